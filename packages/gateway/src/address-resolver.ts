@@ -11,7 +11,7 @@
 import { isIP } from 'node:net'
 import { BoundedMap } from '@quorate/base'
 import { ApiError, BadRequestError, RouteNotFoundError } from '@quorate/client/api'
-import { clientOf, codeOf, ignoredHost, mayBeForwarded, refusePath } from '@quorate/http'
+import { callerOf, codeOf, ignoredHost, mayBeForwarded, refusePath } from '@quorate/http'
 import { cidText, type NamedPath } from '@quorate/ipfs/dag'
 import type { CurrentDenyList, Names, ResolvedName } from '@quorate/ports'
 import type { FastifyRequest } from 'fastify'
@@ -193,7 +193,7 @@ function whyNoSite({ raw, headers }: FastifyRequest, host: Host, address: Addres
   return `${noSite}: ${paths}. A reverse proxy in front of a site must pass on the Host header of the browser`
 }
 
-const schemeOf = (request: FastifyRequest): string => (clientOf(request.raw).isHttps ? 'https' : request.protocol)
+const schemeOf = (request: FastifyRequest): string => (callerOf(request.raw).isHttps ? 'https' : request.protocol)
 
 const notRecord = (what: string): ApiError =>
   new ApiError('bad-request', `${quoted(what)} has no IPNS record: ask for /ipns/<key>`)

@@ -30,8 +30,8 @@ export function conflictOf(
     const { name, addresses } = known.record
     return `the peer ID ${peerId} is in use by ${name} at ${addresses.join(', ')}. Was the identity file of a node copied?`
   }
-  const holder = names.holder(name)
-  if (holder === undefined || holder.record.peerId === peerId) return undefined
-  if (holder.status !== 'alive' && holder.status !== 'suspect') return undefined
-  return `${NAME_IN_USE}${name} is used by ${holder.record.peerId} at ${holder.record.addresses.join(', ')}`
+  const named = names.named(name)
+  if (named === undefined || named.record.peerId === peerId) return undefined
+  if (named.status !== 'alive' && named.status !== 'suspect') return undefined
+  return `${NAME_IN_USE}${name} is used by ${named.record.peerId} at ${named.record.addresses.join(', ')}`
 }

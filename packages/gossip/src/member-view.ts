@@ -44,7 +44,7 @@ const keyOf = ({ record }: ReadEntry): string => record.name.toLowerCase()
  */
 export class Names {
   /** Maps each name, in lower case, to the peer ID of the member that keeps the name. */
-  #holders = new Map<string, string>()
+  #namedPeers = new Map<string, string>()
   readonly #entryOf: (peerId: string) => ReadEntry | undefined
 
   constructor(entryOf: (peerId: string) => ReadEntry | undefined) {
@@ -52,13 +52,13 @@ export class Names {
   }
 
   get size(): number {
-    return this.#holders.size
+    return this.#namedPeers.size
   }
 
   /** Returns the member that keeps this name, or undefined if no member has it. */
-  holder(name: string): ReadEntry | undefined {
+  named(name: string): ReadEntry | undefined {
     const key = name.toLowerCase()
-    const entry = this.#entryOf(this.#holders.get(key) ?? '')
+    const entry = this.#entryOf(this.#namedPeers.get(key) ?? '')
     return entry !== undefined && keyOf(entry) === key ? entry : undefined
   }
 
@@ -67,8 +67,9 @@ export class Names {
    * left. Call this whenever a member changes.
    */
   update(entry: ReadEntry): void {
-    const holder = this.holder(entry.record.name)
-    if (holder === undefined || (isLive(entry) && !isLive(holder))) this.#holders.set(keyOf(entry), entry.record.peerId)
+    const named = this.named(entry.record.name)
+    if (named === undefined || (isLive(entry) && !isLive(named)))
+      this.#namedPeers.set(keyOf(entry), entry.record.peerId)
   }
 
   /**
@@ -77,13 +78,13 @@ export class Names {
    */
   list(entries: readonly ReadEntry[]): readonly Member[] {
     for (const entry of entries) this.update(entry)
-    this.#holders = new Map(entries.map((entry) => [keyOf(entry), this.#holders.get(keyOf(entry))!]))
+    this.#namedPeers = new Map(entries.map((entry) => [keyOf(entry), this.#namedPeers.get(keyOf(entry))!]))
     return entries.map((entry) => this.memberOf(entry)).sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0))
   }
 
   memberOf(entry: ReadEntry): Member {
     const { name, peerId } = entry.record
-    const keepsName = (this.holder(name) ?? entry) === entry
+    const keepsName = (this.named(name) ?? entry) === entry
     return memberOf(entry, keepsName ? name : `${name}~${peerId.slice(-6)}`)
   }
 }

@@ -8,7 +8,7 @@ import type { Logger } from '@quorate/base'
 import { hideTokenSecrets } from '@quorate/client/api'
 import type { FastifyReply } from 'fastify'
 import { onAnswerEnd } from './answer-end.ts'
-import { clientOf } from './forwarded.ts'
+import { callerOf } from './forwarded.ts'
 
 export class AccessLog {
   readonly #stream: WriteStream
@@ -31,7 +31,7 @@ export class AccessLog {
     const bytes = String(reply.getHeader('content-length') ?? '-')
     // `toUTCString` returns text such as `Sat, 21 Nov 2026 12:32:44 GMT`.
     const [, day, month, year, time] = new Date().toUTCString().split(' ')
-    const client = clientOf(request).address || '-'
+    const client = callerOf(request).address || '-'
     this.#stream.write(
       `${client} - - [${day}/${month}/${year}:${time} +0000] "${request.method} ${hideTokenSecrets(request.url ?? '')} HTTP/${request.httpVersion}" ${status} ${bytes}\n`
     )

@@ -16,7 +16,7 @@ import { errorCodeHeader, hideTokenSecrets } from '@quorate/client/api'
 import type { FastifyReply } from 'fastify'
 import { onAnswerEnd } from './answer-end.ts'
 import type { Sender } from './authenticate.ts'
-import { clientOf } from './forwarded.ts'
+import { callerOf } from './forwarded.ts'
 
 /** Longer URLs are truncated in the log. */
 const MAX_URL_CHARACTERS = 1024
@@ -53,7 +53,7 @@ export class AuditLog {
         time: new Date().toISOString(),
         user: name,
         role,
-        from: clientOf(request).address,
+        from: callerOf(request).address,
         method: request.method,
         url: hideTokenSecrets(request.url ?? '').slice(0, MAX_URL_CHARACTERS),
         status,

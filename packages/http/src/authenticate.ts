@@ -25,7 +25,7 @@ import {
 } from '@quorate/client/api'
 import type { HttpApiSection } from '@quorate/config'
 import { type AccessTokens, type ClusterPeer, clusterClock, idOfToken, isTokenOf } from '@quorate/ports'
-import { clientOf } from './forwarded.ts'
+import { callerOf } from './forwarded.ts'
 import { verifyJwt } from './json-web-token.ts'
 
 const REALM = 'realm="Restricted IPFS Cluster API"'
@@ -96,7 +96,7 @@ export const senderOf = (request: IncomingMessage): Sender | undefined => (reque
  * datacenter that sent the request, or the address of an anonymous sender.
  */
 export const nameOfSender = (request: IncomingMessage): string =>
-  senderOf(request)?.name || clientOf(request).address || 'local socket'
+  senderOf(request)?.name || callerOf(request).address || 'local socket'
 
 /** @throws {ApiError} if the role of the sender does not include `needed` */
 export function checkRole({ name, role }: Sender, needed: AccessRole): void {

@@ -12,7 +12,7 @@ import { BlockList, isIP, SocketAddress } from 'node:net'
 import { parseRange } from '@quorate/config'
 
 /** The address of the caller of a request, and the URL under which the caller reached the endpoint. */
-export interface Client {
+export interface Caller {
   /** The caller's IP address, or its peer ID for a request over libp2p. Empty for a Unix socket. */
   readonly address: string
   /** Set if the connection comes from a trusted proxy. The remaining fields are what that proxy reports. */
@@ -55,7 +55,7 @@ export class TrustedProxies {
    * @param isUnix - whether the request came through a Unix socket. This cannot be inferred from a missing remote
    *   address, because a closed TCP socket has no address either
    */
-  clientOf({ socket, headers }: Pick<IncomingMessage, 'socket' | 'headers'>, isUnix = false): Client {
+  callerOf({ socket, headers }: Pick<IncomingMessage, 'socket' | 'headers'>, isUnix = false): Caller {
     let address = unmapped(socket.remoteAddress ?? '')
     if (this.#isEmpty || !(isUnix ? this.#trustsUnix : this.#has(address))) {
       if ('x-forwarded-host' in headers || 'x-forwarded-for' in headers) this.#report(isUnix ? 'unix' : address)
@@ -127,16 +127,16 @@ const prefixOf = (text = ''): string | undefined => /^((?:\/[\w.~%@:+=-]+)+)\/?$
 const CLIENT = Symbol('client')
 
 interface Located extends IncomingMessage {
-  [CLIENT]?: Client
+  [CLIENT]?: Caller
 }
 
-/** Stores the caller on the request, so that `clientOf` can return it. */
-export function rememberClient(request: IncomingMessage, client: Client): void {
+/** Stores the caller on the request, so that `callerOf` can return it. */
+export function rememberCaller(request: IncomingMessage, client: Caller): void {
   ;(request as Located)[CLIENT] = client
 }
 
-/** Returns the caller that `rememberClient` stored. Falls back to the remote address of the socket. */
-export const clientOf = (request: IncomingMessage): Client =>
+/** Returns the caller that `rememberCaller` stored. Falls back to the remote address of the socket. */
+export const callerOf = (request: IncomingMessage): Caller =>
   (request as Located)[CLIENT] ?? { address: request.socket.remoteAddress ?? '' }
 
 /**
@@ -148,7 +148,7 @@ export const clientOf = (request: IncomingMessage): Client =>
  */
 export function ignoredHost(request: IncomingMessage, section: string): string | undefined {
   const [reported] = listOf(request.headers['x-forwarded-host'])
-  if (!reported || reported === request.headers.host || clientOf(request).isForwarded) return undefined
+  if (!reported || reported === request.headers.host || callerOf(request).isForwarded) return undefined
   return `X-Forwarded-Host ${JSON.stringify(reported.slice(0, 80))} is ignored, because the address of the proxy is not in ${section}.trusted_proxies`
 }
 

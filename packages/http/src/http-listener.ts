@@ -41,7 +41,7 @@ import { type Certificate, readCertificate, watchCertificate } from './certifica
 import { Connections } from './connections.ts'
 import { anyOriginHeaders, corsHeaders, preflightHeaders } from './cors.ts'
 import { codeOf, type ErrorResponse, retryAfter } from './error-response.ts'
-import { clientOf, ignoredHost, rememberClient, TrustedProxies } from './forwarded.ts'
+import { callerOf, ignoredHost, rememberCaller, TrustedProxies } from './forwarded.ts'
 import { serveHttp2 } from './http2.ts'
 import type { Libp2pSockets } from './libp2p-sockets.ts'
 import { keepPrivate } from './private-answer.ts'
@@ -354,8 +354,8 @@ export class HttpListener implements Startable {
     const ownHeaders = Object.entries(config.headers)
     app.addHook(
       'onRequest',
-      atOnce((request, reply) => {
-        rememberClient(request.raw, this.#proxies.clientOf(request.raw, options.isUnix))
+      checkHook((request, reply) => {
+        rememberCaller(request.raw, this.#proxies.callerOf(request.raw, options.isUnix))
         this.#accessLog?.watch(reply)
         for (const [name, values] of ownHeaders) reply.header(name, [...values])
         return this.#admit(policy, checkHost, request, reply)
@@ -389,7 +389,7 @@ export class HttpListener implements Startable {
   ): Checked {
     const { raw } = request
     const { method = 'GET' } = raw
-    const client = clientOf(raw)
+    const client = callerOf(raw)
     const { host: ownHost, origin } = raw.headers
     if (ownHost === undefined && raw.httpVersion === '1.1')
       throw new ApiError('bad-request', 'the request has no Host header, which HTTP/1.1 needs')
@@ -506,7 +506,7 @@ export class HttpListener implements Startable {
  * the response.
  */
 function addPrefix({ raw }: FastifyRequest, reply: FastifyReply, _payload: unknown, done: () => void): void {
-  const { prefix } = clientOf(raw)
+  const { prefix } = callerOf(raw)
   for (const name of ['location', 'content-location']) {
     const target = reply.getHeader(name)
     if (prefix !== undefined && typeof target === 'string' && /^\/(?!\/)/.test(target))
@@ -542,7 +542,7 @@ type Checked = FastifyReply | undefined | Promise<undefined>
  *
  * @param check - throws or rejects if the request is refused
  */
-export function atOnce(check: (request: FastifyRequest, reply: FastifyReply) => Checked) {
+export function checkHook(check: (request: FastifyRequest, reply: FastifyReply) => Checked) {
   return (request: FastifyRequest, reply: FastifyReply, done: (error?: Error) => void): void => {
     let answered: Checked
     try {

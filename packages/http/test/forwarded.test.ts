@@ -12,7 +12,7 @@ import { TrustedProxies } from '../src/forwarded.ts'
 
 const proxies = new TrustedProxies(['10.0.0.0/8', 'fd00::/64', '192.168.0.1'])
 const from = (remoteAddress: string | undefined, headers: Record<string, string>, trusted = proxies, isUnix = false) =>
-  trusted.clientOf({ socket: { remoteAddress } as Socket, headers }, isUnix)
+  trusted.callerOf({ socket: { remoteAddress } as Socket, headers }, isUnix)
 
 it('the client is the last address that is not a trusted proxy', () => {
   for (const [socket, hops, client] of [

@@ -9,7 +9,7 @@ import { TLSSocket } from 'node:tls'
 import { isPrivateIp } from '@libp2p/utils'
 import { isLocalName, isLoopbackIp, orUndefined } from '@quorate/base'
 import { type MultiaddrString, parseMultiaddr } from '@quorate/client/api'
-import { clientOf, mayBeForwarded } from '@quorate/http'
+import { callerOf, mayBeForwarded } from '@quorate/http'
 import type { PublicNode } from '@quorate/ports'
 import { hostOf, isLoopbackAddress, withoutPeerId } from '@quorate/wire/hosts'
 import { base58btc } from 'multiformats/bases/base58'
@@ -26,7 +26,7 @@ export interface PeerRecord {
  * as coming from the internet.
  */
 export const isNearby = (request: IncomingMessage): boolean =>
-  !mayBeForwarded(request) && isPrivateIp(clientOf(request).address) === true
+  !mayBeForwarded(request) && isPrivateIp(callerOf(request).address) === true
 
 /**
  * Builds the record for a member's IPFS node. It lists only the addresses that the caller can reach, so that callers on
@@ -36,7 +36,7 @@ export function nodeRecord({ id, addresses }: PublicNode, request: IncomingMessa
   const isNear = isNearby(request)
   const isUsable = (address: string): boolean =>
     isLoopbackAddress(address)
-      ? isNear && isLoopbackIp(clientOf(request).address)
+      ? isNear && isLoopbackIp(callerOf(request).address)
       : isNear || (isPrivateIp(hostOf(address)) !== true && !isLocalName(hostOf(address)))
   const Addrs = addresses.map(withoutPeerId).flatMap(valid).filter(isUsable)
   return { Schema: 'peer', ID: id, Addrs, Protocols: ['transport-bitswap'] }
@@ -47,7 +47,7 @@ export function nodeRecord({ id, addresses }: PublicNode, request: IncomingMessa
  * serves the gateway under a path prefix, because IPFS clients do not expect a path in a multiaddr.
  */
 export function gatewayRecords(request: IncomingMessage): PeerRecord[] {
-  const { isForwarded, isHttps, prefix } = clientOf(request)
+  const { isForwarded, isHttps, prefix } = callerOf(request)
   const isSecure = isForwarded ? isHttps === true : request.socket instanceof TLSSocket
   const url = URL.parse(`${isSecure ? 'https' : 'http'}://${request.headers.host ?? ''}`)
   if (url === null || prefix !== undefined) return []

@@ -17,7 +17,7 @@ import {
 } from '@quorate/client/api'
 import type { HttpApiSection } from '@quorate/config'
 import {
-  atOnce,
+  checkHook,
   checkRole,
   codeOf,
   type EndpointContext,
@@ -75,7 +75,7 @@ export function registerRouting(
   app.addContentTypeParser(RECORD_TYPE, { parseAs: 'buffer' }, (_request, body, done) => done(null, body))
   app.put(
     `${PREFIX}/ipns/:key`,
-    { onRequest: atOnce((request, reply) => admitPut(request, reply, section)) },
+    { onRequest: checkHook((request, reply) => admitPut(request, reply, section)) },
     async (request, reply) => {
       const bytes = request.body instanceof Uint8Array ? request.body : new Uint8Array()
       await parts.names.put(keyOf(request, String), bytes, { signal: signalOf(reply) })

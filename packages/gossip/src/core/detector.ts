@@ -26,7 +26,7 @@ const MAX_REQUESTS = 256
  * open link.
  */
 const CONNECT_FACTOR = 3
-const MAX_PATIENCE = 64
+const MAX_TIMEOUT_FACTOR = 64
 
 /** A pending request from the member `from` to probe `target`. */
 interface ProbeRequest {
@@ -121,7 +121,7 @@ export class Detector {
       return
     }
     if (link.up && nowMs - link.pingedMs >= pingRetryMs) this.#links.ping(link)
-    const factor = (1 + HEALTH_STEP * this.#badness) * (link.up || link.lost ? 1 : CONNECT_FACTOR) * link.patience
+    const factor = (1 + HEALTH_STEP * this.#badness) * (link.up || link.lost ? 1 : CONNECT_FACTOR) * link.timeoutFactor
     const silentMs = nowMs - link.silentSinceMs
     if (silentMs >= directTimeoutMs * factor && link.asked === undefined) this.#askOthers(link)
     if (silentMs < probeTimeoutMs * factor) return
@@ -133,7 +133,7 @@ export class Detector {
   #giveUp(link: Link, closed: boolean): void {
     link.silentSinceMs = this.#step.nowMs
     link.asked = undefined
-    if (!link.up && !link.lost) link.patience = Math.min(MAX_PATIENCE, link.patience * 2)
+    if (!link.up && !link.lost) link.timeoutFactor = Math.min(MAX_TIMEOUT_FACTOR, link.timeoutFactor * 2)
     this.#actions.accuse(link, closed)
   }
 
@@ -203,6 +203,6 @@ export class Detector {
     // will close the link if it is broken.
     link.silentSinceMs = this.#step.nowMs
     link.asked = undefined
-    link.patience = 1
+    link.timeoutFactor = 1
   }
 }

@@ -335,7 +335,7 @@ export class GossipCore {
     link.up = true
     link.lost = false
     link.isIndirect = false
-    link.patience = 1
+    link.timeoutFactor = 1
     link.heardMs = this.#step.nowMs
     link.silentSinceMs = undefined
     link.asked = undefined

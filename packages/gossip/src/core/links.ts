@@ -54,7 +54,7 @@ export interface Link {
    * A multiplier for the timeouts of this link. It doubles each time this node accuses a peer to which it has not
    * managed to connect, so that such accusations become less frequent.
    */
-  patience: number
+  timeoutFactor: number
   readonly news: Map<string, Lacks>
   newsSentMs: number
   /** The highest sequence number of a ping that the peer has acknowledged. */
@@ -107,7 +107,7 @@ export class Links {
         pingedMs: nowMs,
         asked: undefined,
         isIndirect: false,
-        patience: 1,
+        timeoutFactor: 1,
         news: new Map(),
         newsSentMs: Number.NEGATIVE_INFINITY,
         acknowledged: 0,

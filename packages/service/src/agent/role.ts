@@ -9,7 +9,7 @@ import type { MembershipLoss } from '../cluster/members/membership-watch.ts'
 import type { OpenFeatures } from '../features/feature.ts'
 import type { OpResult } from '../state/ops.ts'
 import type { ServedRole } from './listeners/start-progress.ts'
-import type { PeerSources } from './shared/components.ts'
+import type { RoleComponents } from './shared/components.ts'
 import type { ResolvingIpfsNode } from './shared/ipfs-node.ts'
 import type { OpenFeature, Peer } from './shared/peer.ts'
 
@@ -67,7 +67,7 @@ export interface Role {
  * The parts that differ between a server and a client. The methods are called in the order in which they are listed.
  */
 export interface RoleParts {
-  readonly sources: PeerSources
+  readonly sources: RoleComponents
   readonly api: Pick<
     ServedRole,
     'servicesOf' | 'refreshServices' | 'asksServer' | 'tokens' | 'ownRaft' | 'notReady' | 'refusal'

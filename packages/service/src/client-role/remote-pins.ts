@@ -41,7 +41,7 @@ import { MAX_PINS_AT_ONCE } from '../cluster/rpc/schemas.ts'
 import type { ChangeFeed } from '../state/change-feed.ts'
 import { UPLOAD } from '../state/claims.ts'
 import { decodePin, readPinKey } from '../state/pin-codec.ts'
-import { asApiError, isOfServer, mayHaveArrived, type ServerLink, type Terms } from './server-link.ts'
+import { asApiError, type CallPolicy, isOfServer, mayHaveArrived, type ServerLink } from './server-link.ts'
 
 const methods = rpcMethods.pins
 
@@ -268,7 +268,7 @@ export class RemotePins implements Pins {
     what: string,
     method: M,
     request: Omit<RpcRequest<M>, 'stamp' | 'after'>,
-    call: AbortOptions & Pick<Terms, 'ifOff'>
+    call: AbortOptions & Pick<CallPolicy, 'ifOff'>
   ): Promise<RpcResponse<M>> {
     const { rpc, seen } = this.#parts
     return this.#send(what, call, async (server, stamp, _again, limits) => {
@@ -280,7 +280,7 @@ export class RemotePins implements Pins {
   /** Retries a write until a server answers. All attempts use the same number in the session. */
   async #send<T extends { readonly index: number }>(
     what: string,
-    call: AbortOptions & Pick<Terms, 'ifOff'>,
+    call: AbortOptions & Pick<CallPolicy, 'ifOff'>,
     send: (
       server: PeerIdString,
       stamp: SessionStamp,

@@ -3,7 +3,7 @@
 import type { PeerIdString } from '@quorate/client/api'
 import type { PeersApi, Servers } from '@quorate/ports'
 import { rpcMethods } from '../cluster/rpc/methods.ts'
-import type { ServerLink, Terms } from './server-link.ts'
+import type { CallPolicy, ServerLink } from './server-link.ts'
 
 /**
  * How long a rebalance may run without reporting progress. It starts with garbage collection, for which the IPFS nodes
@@ -24,22 +24,22 @@ export interface RemoteServers extends Servers {
  * @param timeoutMs - the timeout for one attempt at one server
  */
 export function remoteServers(link: ServerLink, timeoutMs: number): RemoteServers {
-  const terms: Terms = { timeoutMs }
+  const policy: CallPolicy = { timeoutMs }
   return {
     async add(peer, options = {}) {
-      await link.call('add a peer', servers.add, { peer }, options, terms)
+      await link.call('add a peer', servers.add, { peer }, options, policy)
     },
     async admit({ peer, storing }, options = {}) {
-      await link.call('admit a peer', servers.admit, { peer, storing }, options, terms)
+      await link.call('admit a peer', servers.admit, { peer, storing }, options, policy)
     },
     async remove(peer, options = {}) {
-      await link.call('remove a peer', servers.remove, { peer }, options, terms)
+      await link.call('remove a peer', servers.remove, { peer }, options, policy)
     },
     async drain(peer, draining, options = {}) {
-      await link.call('drain a peer', servers.drain, { peer, draining }, options, terms)
+      await link.call('drain a peer', servers.drain, { peer, draining }, options, policy)
     },
     async transfer(to, options = {}) {
-      const { leader } = await link.call('hand leadership over', servers.transfer, { to }, options, terms)
+      const { leader } = await link.call('hand leadership over', servers.transfer, { to }, options, policy)
       return leader
     },
     async *status(options = {}) {

@@ -7,13 +7,13 @@ import { TRASH_IS_OFF } from '../state/feature-levels.ts'
 import { cidToBytes, decodePin, idOfCid } from '../state/pin-codec.ts'
 import { decodeEntry } from '../state/removed-pin.ts'
 import type { RemotePinsComponents } from './remote-pins.ts'
-import type { Terms } from './server-link.ts'
+import type { CallPolicy } from './server-link.ts'
 
 /**
  * The timeout is long, because a server may have to read a large trash or wait for other peers before it sends the
  * first row.
  */
-const TERMS: Terms = { timeoutMs: 120_000, ifUnknown: TRASH_IS_OFF }
+const POLICY: CallPolicy = { timeoutMs: 120_000, ifUnknown: TRASH_IS_OFF }
 
 const { pins, trash } = rpcMethods
 
@@ -31,7 +31,7 @@ export function remoteTrash({ link, seen }: Pick<RemotePinsComponents, 'link' | 
     async *list(selection, call = {}) {
       let last: CidString | undefined
       const request = () => ({ ...requestOf(selection), last: last && idOfCid(cidToBytes(last)) })
-      for await (const row of link.stream('list the removed pins', trash.list, request, call, TERMS)) {
+      for await (const row of link.stream('list the removed pins', trash.list, request, call, POLICY)) {
         const entry = decodeEntry(row)
         last = entry.pin.cid
         yield [entry]
@@ -39,14 +39,14 @@ export function remoteTrash({ link, seen }: Pick<RemotePinsComponents, 'link' | 
     },
     /** If the server fails, the next server restores the remaining pins. */
     async *restore(selection, call = {}) {
-      const rows = link.stream('restore pins', trash.restore, () => requestOf(selection), call, TERMS)
+      const rows = link.stream('restore pins', trash.restore, () => requestOf(selection), call, POLICY)
       for await (const { index, ...restored } of rows) {
         seen.through(index)
         yield [restored]
       }
     },
     async *purge(selection, call = {}) {
-      const rows = link.stream('purge removed pins', trash.purge, () => requestOf(selection), call, TERMS)
+      const rows = link.stream('purge removed pins', trash.purge, () => requestOf(selection), call, POLICY)
       for await (const row of rows) yield [decodeEntry(row)]
     }
   }

@@ -41,7 +41,7 @@ export interface ServerLinkComponents {
   readonly random?: () => number
 }
 
-export interface Terms {
+export interface CallPolicy {
   /** The timeout for one attempt. */
   readonly timeoutMs?: number
   /** How long the call keeps trying servers. No new attempt starts after this time. */
@@ -192,10 +192,10 @@ export class ServerLink {
     method: M,
     request: Asked<M>,
     options: AbortOptions,
-    terms: Terms = {}
+    policy: CallPolicy = {}
   ): Promise<RpcResponse<M>> {
-    return this.ask(what, { ...options, ...terms }, (server, signal) =>
-      this.#parts.rpc.call(server, method, requestOf(request), { ...terms, signal })
+    return this.ask(what, { ...options, ...policy }, (server, signal) =>
+      this.#parts.rpc.call(server, method, requestOf(request), { ...policy, signal })
     )
   }
 
@@ -205,10 +205,10 @@ export class ServerLink {
     method: M,
     request: RpcRequest<M>,
     options: AbortOptions,
-    terms: Terms = {}
+    policy: CallPolicy = {}
   ): Promise<RpcResponse<M>[number][]> {
-    return this.ask(what, { ...options, ...terms }, (server, signal) =>
-      Array.fromAsync(this.#parts.rpc.stream(server, method, request, { ...terms, signal }))
+    return this.ask(what, { ...options, ...policy }, (server, signal) =>
+      Array.fromAsync(this.#parts.rpc.stream(server, method, request, { ...policy, signal }))
     )
   }
 
@@ -221,7 +221,7 @@ export class ServerLink {
    */
   async ask<T>(
     what: string,
-    { signal, findMs = FIND_SERVER_MS, ifUnknown, ifOff }: AbortOptions & Omit<Terms, 'timeoutMs'>,
+    { signal, findMs = FIND_SERVER_MS, ifUnknown, ifOff }: AbortOptions & Omit<CallPolicy, 'timeoutMs'>,
     ask: Ask<T>
   ): Promise<T> {
     const endMs = performance.now() + findMs
@@ -252,7 +252,9 @@ export class ServerLink {
     }
   }
 
-  /** Returns a function that decides from the failures of one call whether its feature is off. See `Terms.ifOff`. */
+  /**
+   * Returns a function that decides from the failures of one call whether its feature is off. See `CallPolicy.ifOff`.
+   */
   #offTest(ifOff: string | undefined): (server: PeerIdString, error: unknown) => boolean {
     const startMs = performance.now()
     const refusing = new Set<PeerIdString>()
@@ -290,11 +292,11 @@ export class ServerLink {
     method: M,
     request: Asked<M>,
     options: AbortOptions,
-    terms: Terms = {}
+    policy: CallPolicy = {}
   ): AsyncGenerator<RpcResponse<M>[number]> {
     for (;;) {
-      const { server, items, first } = await this.ask(what, { ...options, ...terms }, async (server, inUse) => {
-        const rows = this.#parts.rpc.stream(server, method, requestOf(request), { ...terms, signal: inUse })
+      const { server, items, first } = await this.ask(what, { ...options, ...policy }, async (server, inUse) => {
+        const rows = this.#parts.rpc.stream(server, method, requestOf(request), { ...policy, signal: inUse })
         const items = rows[Symbol.asyncIterator]()
         return { server, items, first: await items.next() }
       })
@@ -303,7 +305,7 @@ export class ServerLink {
         return
       } catch (error) {
         options.signal?.throwIfAborted()
-        throwIfFinal(error, terms.ifUnknown)
+        throwIfFinal(error, policy.ifUnknown)
         this.leave(server, error)
       } finally {
         await items.return?.()

@@ -51,7 +51,7 @@ export interface ContentOperationsComponents {
   readonly copies: Copies
   readonly sharded: ShardedUploads
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
-  readonly refuseFollower: () => void
+  readonly refuseIfReadOnly: () => void
   /** Returns the error, with advice on how to fix the problem appended to its message if there is any. */
   readonly advised: (error: unknown) => unknown
 }
@@ -129,7 +129,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   ): AsyncIterable<AddedOutput> {
     if (asked.nocopy) throw new InvalidPinError('nocopy=true: content is always copied into the IPFS node')
     if (asked.onlyHash === true) return yield* hashOnly(inTurns(entries), asked, call)
-    this.#parts.refuseFollower()
+    this.#parts.refuseIfReadOnly()
     // The option `local` makes this peer the preferred holder.
     const options = asked.local ? { ...asked, userAllocations: [this.#init.id, ...asked.userAllocations] } : asked
     const { connector, copies, denyList } = this.#parts

@@ -17,7 +17,7 @@ import { Leadership } from '../../cluster/consensus/leadership.ts'
 import { Membership } from '../../cluster/consensus/membership.ts'
 import { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { Admissions, rightsInState } from '../../cluster/members/admissions.ts'
-import { answerStrangers } from '../../cluster/members/introductions.ts'
+import { answerNonMembers } from '../../cluster/members/introductions.ts'
 import { MembershipWatch, type Recovery } from '../../cluster/members/membership-watch.ts'
 import { PeerRecordPublisher } from '../../cluster/members/peer-record.ts'
 import { RaftMembers } from '../../cluster/members/raft-members.ts'
@@ -107,7 +107,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
   const { consensus } = core
   const { records, recovery } = startMembership(init, node, core, parts)
   const { members, servers } = startMembers(init, core, parts)
-  const founding = keepFounding(init, core, parts)
+  const founding = recordFoundingId(init, core, parts)
   const { trust } = network
   const shards = new ShardClaims({ state, consensus, connector: init.connector })
   parts.defer(changes.follow((change) => shards.onChange(change)))
@@ -186,7 +186,7 @@ async function reaches(raft: Raft<OpResult>, index: number, signal: AbortSignal 
 }
 
 /** Starts the recorder that gives the cluster its founding ID, and saves that ID in this server's data folder. */
-function keepFounding(
+function recordFoundingId(
   { config, bootstrap, logger }: ReplicatedStateInit,
   { raft, state, consensus }: ConsensusParts,
   parts: AsyncDisposableStack
@@ -329,7 +329,7 @@ function startMembership(
   const { sessions, isTrusted, trust } = network
   const admission = { isTrusted, trust, datacenter: config.cluster.datacenter }
   const isClient = (peer: PeerIdString): boolean => isClientIn(state, peer)
-  answerStrangers({ rpc, raft, consensus, membership, sessions, seen, admission, isClient }, id, group.clusterId)
+  answerNonMembers({ rpc, raft, consensus, membership, sessions, seen, admission, isClient }, id, group.clusterId)
   const records = new PeerRecordPublisher(
     { libp2p, consensus, state, addressBook, logger: logger('pstoremgr') },
     { id, peername: config.cluster.peername }

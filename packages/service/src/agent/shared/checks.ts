@@ -10,13 +10,13 @@ import { PortChecks } from '../../cluster/monitor/port-checks.ts'
 import { PortProbe } from '../../cluster/network/port-probe.ts'
 import { REMOTE_NODES_METRIC, readRemoteMetric } from '../../cluster/swarm/remote-metrics.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
-import type { PeerComponents, PeerSources } from './components.ts'
+import type { PeerComponents, RoleComponents } from './components.ts'
 import type { IpfsNode } from './ipfs-node.ts'
 
 export function createChecks(
   { network: { id, rpc }, agent, config, endpoints }: PeerComponents,
   { swarm, connector }: IpfsNode,
-  { members, monitor }: PeerSources,
+  { members, monitor }: RoleComponents,
   tracker: Pick<LocalPinTracker, 'stalledPins'>
 ): Checks {
   const ports = new PortChecks({

@@ -36,7 +36,7 @@ export interface PeerComponents {
 }
 
 /** What the shared parts need from the role. A server provides these from its own state, and a client asks a server. */
-export interface PeerSources
+export interface RoleComponents
   extends Pick<PeerParts, 'clusterId' | 'members' | 'leader' | 'pins' | 'ownPins' | 'trash'> {
   readonly servers: Servers
   /** Returns whether this peer has learned that it was removed from the cluster. */

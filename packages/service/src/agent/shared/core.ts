@@ -11,7 +11,14 @@ import { Copies } from '../../content/upload/copies.ts'
 import type { PeerParts } from '../../features/feature.ts'
 import { HandOver } from '../../pins/placement/hand-over.ts'
 import { createChecks } from './checks.ts'
-import { adviceOf, metricTtlMs, type PeerComponents, type PeerSources, repinGraceMs, storingIn } from './components.ts'
+import {
+  adviceOf,
+  metricTtlMs,
+  type PeerComponents,
+  type RoleComponents,
+  repinGraceMs,
+  storingIn
+} from './components.ts'
 import type { Holder } from './holder.ts'
 import type { ResolvingIpfsNode } from './ipfs-node.ts'
 
@@ -22,7 +29,7 @@ import type { ResolvingIpfsNode } from './ipfs-node.ts'
 export function createCore(
   node: PeerComponents,
   ipfs: ResolvingIpfsNode,
-  sources: PeerSources,
+  sources: RoleComponents,
   given: Holder & Pick<PeerParts, 'features' | 'refreshMetric'> & { readonly workers: Workers }
 ): PeerParts {
   const { tracker, calls, workers, features, refreshMetric } = given

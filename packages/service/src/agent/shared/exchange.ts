@@ -13,7 +13,7 @@ import { createServicesInformer } from '../../cluster/monitor/informers/services
 import { createTagsInformer } from '../../cluster/monitor/informers/tags.ts'
 import { limitStoringMetric } from '../../cluster/monitor/storing-metrics.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
-import { metricTtlMs, type PeerComponents, type PeerSources, storingIn } from './components.ts'
+import { metricTtlMs, type PeerComponents, type RoleComponents, storingIn } from './components.ts'
 import type { IpfsNode } from './ipfs-node.ts'
 import { noteMetric } from './swarm-news.ts'
 
@@ -24,7 +24,7 @@ import { noteMetric } from './swarm-news.ts'
 export function createExchange(
   { config, network, endpoints: { registry }, logger, isFirstJoin = () => false }: PeerComponents,
   { connector, swarm }: IpfsNode,
-  sources: PeerSources,
+  sources: RoleComponents,
   tracker: LocalPinTracker
 ): MetricsExchange {
   const { id, rpc } = network

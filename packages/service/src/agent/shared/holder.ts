@@ -17,7 +17,7 @@ import {
 } from '../../pins/placement/copies-confirmed.ts'
 import { createWantedPins } from '../../pins/placement/wanted-pins.ts'
 import { LocalPinTracker } from '../../pins/tracker/tracker.ts'
-import { adviceOf, type PeerComponents, type PeerSources, storingIn } from './components.ts'
+import { adviceOf, type PeerComponents, type RoleComponents, storingIn } from './components.ts'
 import { type AllCopyCalls, connectCopyCalls } from './copy-calls.ts'
 import type { IpfsNode } from './ipfs-node.ts'
 
@@ -31,7 +31,7 @@ export interface Holder {
 export function createHolder(
   { config, network, logger }: PeerComponents,
   { connector, swarm }: IpfsNode,
-  sources: PeerSources,
+  sources: RoleComponents,
   { hooks }: OpenFeatures,
   onProblemsChanged: () => void
 ): Holder {

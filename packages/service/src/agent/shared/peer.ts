@@ -14,7 +14,7 @@ import type { Feature, FeatureParts, OpenFeatures, PeerParts } from '../../featu
 import { features as allFeatures } from '../../features/index.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import { heldPins } from '../../pins/tracker/held-pins.ts'
-import type { PeerComponents, PeerSources } from './components.ts'
+import type { PeerComponents, RoleComponents } from './components.ts'
 import { createCore } from './core.ts'
 import { createExchange } from './exchange.ts'
 import { createHolder, type Holder } from './holder.ts'
@@ -56,7 +56,7 @@ export const unopenedFeatures = (): OpenFeatures => ({
 export async function createPeer(
   node: PeerComponents,
   ipfs: ResolvingIpfsNode,
-  { sources, openFeature }: { readonly sources: PeerSources; readonly openFeature: OpenFeature },
+  { sources, openFeature }: { readonly sources: RoleComponents; readonly openFeature: OpenFeature },
   features: OpenFeatures,
   stack: AsyncDisposableStack
 ): Promise<Peer> {

@@ -16,7 +16,7 @@ export function noteMetric(
   isStoring = false
 ): void {
   if (name === 'ping') swarm.setPeer(peer, ipfsAddressesIn(value), { isStoring })
-  else if (name === REMOTE_NODES_METRIC) swarm.setFar(readRemoteMetric(value))
+  else if (name === REMOTE_NODES_METRIC) swarm.setRemoteNodes(readRemoteMetric(value))
   else if (name === REMOTE_READERS_METRIC) swarm.setReaders(readRemoteMetric(value))
 }
 
@@ -27,7 +27,7 @@ export function noteMembers(swarm: SwarmPeering, members: readonly FollowedMembe
       ipfsAddresses.filter((address) => !farAddresses.includes(address)),
       { isStoring: storing !== undefined }
     )
-    swarm.setFar(farAddresses)
+    swarm.setRemoteNodes(farAddresses)
     if (farReaders !== undefined) swarm.setReaders(farReaders)
   }
 }

@@ -17,7 +17,7 @@ import { backupScheduleIn, backupsMetric } from '@quorate/client'
 import type { Owner, TrackerStatus } from '@quorate/client/api'
 import { listenOptions, type MetricsSection } from '@quorate/config'
 import { StartError } from '@quorate/config/errors'
-import { type Client, hostRefusal, limitPipelining, RateLimit, retryAfter, TrustedProxies } from '@quorate/http'
+import { type Caller, hostRefusal, limitPipelining, RateLimit, retryAfter, TrustedProxies } from '@quorate/http'
 import type { ClusterHealth, OwnersApi, PeerMonitor, PinsetReader, PinTracker } from '@quorate/ports'
 import type { Raft, RaftMetrics } from '@quorate/raft'
 import type { Registry } from 'prom-client'
@@ -193,7 +193,7 @@ export class MetricsServer implements Startable {
    * other than loopback, Prometheus may use any DNS name for it. The host is then checked only if `allowed_hosts` is
    * configured.
    */
-  #hostRefusal({ headers }: IncomingMessage, client: Client): string | undefined {
+  #hostRefusal({ headers }: IncomingMessage, client: Caller): string | undefined {
     const { section, ownHosts = [] } = this.#init
     const { allowedHosts = [] } = section
     if (allowedHosts.length === 0 && !this.#isOnLoopback) return undefined
@@ -207,7 +207,7 @@ export class MetricsServer implements Startable {
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     request.resume()
-    const client = this.#proxies.clientOf(request)
+    const client = this.#proxies.callerOf(request)
     const hostFault = this.#hostRefusal(request, client)
     if (hostFault !== undefined) return plain(response, 403, `${hostFault}\n`)
     const refusal = this.#rateLimit.take(client.address)

@@ -75,7 +75,7 @@ export interface CorePeer {
   /**
    * @throws {ApiError} if this peer must not change the cluster, because it is in follower mode or is a storing member
    */
-  readonly refuseFollower: () => void
+  readonly refuseIfReadOnly: () => void
 }
 
 /** Creates the core operations of a peer, and registers the RPC methods that these operations call on other peers. */
@@ -85,7 +85,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
   const status = new ClusterStatus(components, init)
   const sharded = new ShardedUploads(components, init.id)
   const holders = new Holders(components, init)
-  const refuseFollower = (): void => {
+  const refuseIfReadOnly = (): void => {
     if (init.onlyStores?.() === true)
       throw new ApiError('forbidden', 'this member only stores, and cannot change the cluster. Ask another member')
     if (init.followerMode) throw new ApiError('read-only', errorCodes['read-only'].message)
@@ -97,7 +97,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     return error
   }
   const content = new ContentOperations(
-    { pins, connector, denyList, copies, sharded, refuseFollower, advised, onRefused },
+    { pins, connector, denyList, copies, sharded, refuseIfReadOnly, advised, onRefused },
     init
   )
   const repositories = new Repositories({ status, holders })
@@ -109,11 +109,11 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     trash: {
       list: (selection, call) => components.trash.list(selection, call),
       async *restore(selection, call) {
-        refuseFollower()
+        refuseIfReadOnly()
         yield* components.trash.restore(selection, call)
       },
       async *purge(selection, call) {
-        refuseFollower()
+        refuseIfReadOnly()
         yield* components.trash.purge(selection, call)
       }
     },
@@ -122,11 +122,11 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
       status: listedStatus(pins, status),
       connector: refusing,
       denyList,
-      refuseFollower,
+      refuseIfReadOnly,
       advised
     }),
     sizes: new SizeOperations({ members, pins: listedPins(pins), connector, rpc }, init.id),
-    peers: peerOperations({ ...components, status, holders, refuseFollower }, init),
+    peers: peerOperations({ ...components, status, holders, refuseIfReadOnly }, init),
     content: {
       add: content.add.bind(content),
       cat: content.cat.bind(content),
@@ -137,5 +137,5 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     copiesOf: (cid, call) => copiesOf({ pins, members, connector, status: api.pins.status }, cid, call),
     workers: async (options) => [...workers.list(), ...((await connector.embedded?.workers(options)) ?? [])]
   }
-  return { api, blocks, content, status, refuseFollower }
+  return { api, blocks, content, status, refuseIfReadOnly }
 }

@@ -38,7 +38,7 @@ export interface PeerOperationsComponents {
    */
   readonly mover: PinMover | PeersApi['rebalance']
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
-  readonly refuseFollower: () => void
+  readonly refuseIfReadOnly: () => void
 }
 
 export interface PeerOperationsInit {
@@ -56,7 +56,7 @@ export interface PeerOperationsInit {
 }
 
 export function peerOperations(components: PeerOperationsComponents, init: PeerOperationsInit): PeersApi {
-  const { members, servers, directory, pins, status, holders, rpc, refuseFollower } = components
+  const { members, servers, directory, pins, status, holders, rpc, refuseIfReadOnly } = components
   const refuseWhilePaused = (what: string): void => {
     const reason = init.pausedFor?.()
     if (reason !== undefined) throw new ApiError('bad-request', `cannot ${what}: ${reason}`)
@@ -66,16 +66,16 @@ export function peerOperations(components: PeerOperationsComponents, init: PeerO
     info: (options = {}) => directory.info(options),
     list: (options = {}) => directory.peers(options),
     async add(peer, options = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       await servers.add(peer, options)
       return await directory.infoOf(peer, options)
     },
     async remove(peer, options = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       await remove(api, components, init, peer, options)
     },
     async *drain(peer, options = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       refuseWhilePaused(`move the pins of ${nameOfPeer(peer)}`)
       await servers.drain(peer, true, options)
       const isDown = !(await answers(components, init.id, peer, options))
@@ -93,17 +93,17 @@ export function peerOperations(components: PeerOperationsComponents, init: PeerO
       )
     },
     async undrain(peer, options = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       await servers.drain(peer, false, options)
     },
     async *rebalance(options = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       refuseWhilePaused('rebalance')
       yield* evenOut(components, options)
     },
     raft: (options = {}) => servers.status(options),
     async transfer(to, options = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       return await servers.transfer(to, options)
     }
   }

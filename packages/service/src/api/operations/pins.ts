@@ -44,13 +44,13 @@ export interface PinOperationsComponents {
   readonly connector: Pick<IpfsConnector, 'resolve'>
   readonly denyList?: DenyListSource | undefined
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
-  readonly refuseFollower: () => void
+  readonly refuseIfReadOnly: () => void
   /** Returns the error, after adding advice on how to fix the problem to its message, if there is any. */
   readonly advised: (error: unknown) => unknown
 }
 
 export function pinOperations(components: PinOperationsComponents): PinsApi {
-  const { pins, status, connector, refuseFollower, advised, batchSlots = new Semaphore(MAX_BATCHES) } = components
+  const { pins, status, connector, refuseIfReadOnly, advised, batchSlots = new Semaphore(MAX_BATCHES) } = components
   const { denyList } = components
   async function pinAllowed(requests: readonly PinRequest[], call: WarnOptions) {
     const refusals = requests.map(({ cid }) => refusalOf(denyList, cid))
@@ -60,7 +60,7 @@ export function pinOperations(components: PinOperationsComponents): PinsApi {
   }
   const api: PinsApi = {
     async pin(cid, options, call = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       refuseDenied(denyList, cid)
       try {
         return await pins.pin(cid, options, call)
@@ -69,17 +69,17 @@ export function pinOperations(components: PinOperationsComponents): PinsApi {
       }
     },
     async *pinMany(lines, call = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       yield* pinLines(lines, (requests, warn) => pinAllowed(requests, { ...call, warn }), batchSlots)
     },
     pinPath: async (path, options, call = {}) => await api.pin(await resolvePath(connector, path, call), options, call),
     async unpin(cid, call = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       return await pins.unpin(cid, call)
     },
     unpinPath: async (path, call = {}) => await api.unpin(await resolvePath(connector, path, call), call),
     async protect(cid, isProtected, call = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       const pin = await pins.protect(cid, isProtected, call)
       if (isExpired(pin)) {
         const expiry = new Date(pin.expireAtMs!).toISOString()

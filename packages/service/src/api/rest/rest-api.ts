@@ -9,7 +9,7 @@ import { ApiError, blockFramesType, ndjsonType, staleHeader } from '@quorate/cli
 import type { PublicGateway, RestApiSection } from '@quorate/config'
 import {
   askDatacenter,
-  atOnce,
+  checkHook,
   cleanLocation,
   type DeniedPathsComponents,
   type EndpointContext,
@@ -146,7 +146,7 @@ function register(
   holdDuringStart(app, parts, (request) => needOf(pathOf(request)))
   app.addHook(
     'onRequest',
-    atOnce((request, reply) => {
+    checkHook((request, reply) => {
       const path = pathOf(request.raw)
       if (!METHODS.includes(request.method))
         throw new ApiError('method-not-allowed', `this API does not take ${request.method}`)

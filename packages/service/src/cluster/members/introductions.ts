@@ -65,7 +65,7 @@ export interface IntroductionsComponents {
 }
 
 /** Registers the handlers of the membership calls on a server. */
-export function answerStrangers(components: IntroductionsComponents, self: PeerIdString, clusterId: string): void {
+export function answerNonMembers(components: IntroductionsComponents, self: PeerIdString, clusterId: string): void {
   const { rpc, raft, consensus, membership, sessions, seen } = components
 
   rpc.handle(rpcMethods.peer.duplicates, async ({ session }, { peer }) => ({

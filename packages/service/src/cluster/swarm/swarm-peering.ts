@@ -185,7 +185,7 @@ export class SwarmPeering {
    * Sets the addresses of the IPFS nodes in other datacenters. An empty list is ignored, because a new leader does not
    * know the addresses at first.
    */
-  setFar(addresses: readonly MultiaddrString[]): void {
+  setRemoteNodes(addresses: readonly MultiaddrString[]): void {
     if (addresses.length === 0 || this.#stopping.signal.aborted || this.#far.join() === addresses.join()) return
     this.#far = addresses
     this.#connectSoon()

@@ -25,11 +25,11 @@ export type BackupOperationsComponents = ChainComponents &
     readonly connector: IpfsConnector
     readonly blocks: BlockReader
     /** @throws {ApiError} `read-only` if this peer must not change the cluster */
-    readonly refuseFollower: () => void
+    readonly refuseIfReadOnly: () => void
   }
 
 export function backupOperations(components: BackupOperationsComponents, self: PeerIdString): BackupApi {
-  const { backupState, refuseFollower } = components
+  const { backupState, refuseIfReadOnly } = components
   const manyCopies = new ManyCopies(components, self)
   const parts = { ...components, self, manyCopies }
   const extras = new Extras(components, self)
@@ -60,7 +60,7 @@ export function backupOperations(components: BackupOperationsComponents, self: P
       return stored
     },
     async restore(read, query, signal) {
-      refuseFollower()
+      refuseIfReadOnly()
       if (restoreCount >= MAX_RESTORES)
         throw new ApiError('too-many-streams', `this peer is busy with ${MAX_RESTORES} restores. Try again later`)
       restoreCount++
@@ -71,17 +71,17 @@ export function backupOperations(components: BackupOperationsComponents, self: P
       }
     },
     async restoreExtra(kind, value, signal) {
-      refuseFollower()
+      refuseIfReadOnly()
       return await extras[kind === 'tokens' ? 'restoreTokens' : 'restoreServices'](value, signal)
     },
     owners: (signal) => backupState.owners(signal),
     async restoreOwners(json, signal) {
-      refuseFollower()
+      refuseIfReadOnly()
       return await backupState.restoreOwners(json, signal)
     },
     series: (signal) => backupState.series(signal),
     async restoreSeries(json, isPartial, signal) {
-      refuseFollower()
+      refuseIfReadOnly()
       return await restoreLine(components, json, isPartial, signal)
     }
   }

@@ -6,7 +6,7 @@
 import { errorCode } from '@quorate/base'
 import { ApiError, type CidString, ConsensusUnavailableError, type Pin } from '@quorate/client/api'
 import type { BackupState, PinsetRecords, RestoreResult, SavedClaim } from '@quorate/ports'
-import type { ServerLink, Terms } from '../../client-role/server-link.ts'
+import type { CallPolicy, ServerLink } from '../../client-role/server-link.ts'
 import type { RpcRequest, RpcResponse, StreamMethod, UnaryMethod } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../../cluster/rpc/schemas.ts'
@@ -22,11 +22,11 @@ const PAGE_PINS = 256
 
 /** Returns the `BackupState` of a client. @param writeTimeoutMs - the timeout for a write at a server */
 export function remoteBackupState(rpc: PeerRpc, link: ServerLink, writeTimeoutMs: number): BackupState {
-  const terms: Terms = { timeoutMs: writeTimeoutMs }
+  const policy: CallPolicy = { timeoutMs: writeTimeoutMs }
   const call = <M extends UnaryMethod>(what: string, method: M, request: RpcRequest<M>, signal: AbortSignal) =>
-    link.call(what, method, request, { signal }, terms).catch(explainRefusal(what))
+    link.call(what, method, request, { signal }, policy).catch(explainRefusal(what))
   const collect = <M extends StreamMethod>(what: string, method: M, request: RpcRequest<M>, signal: AbortSignal) =>
-    link.collect(what, method, request, { signal }, terms).catch(explainRefusal(what))
+    link.collect(what, method, request, { signal }, policy).catch(explainRefusal(what))
   return {
     pinset: (signal) => openPinset(rpc, link, signal),
     async pins(cids, signal) {
@@ -65,11 +65,17 @@ export function remoteBackupState(rpc: PeerRpc, link: ServerLink, writeTimeoutMs
     async *owners(signal) {
       // A server that lacks this call runs a release without owners, so the list is empty. If the servers refuse this
       // client for another reason, `pinset` reports that.
-      const rows = link.collect('read the owners', backup.owners, null, { signal }, { ...terms, ifOff: OWNERS_ARE_OFF })
+      const rows = link.collect(
+        'read the owners',
+        backup.owners,
+        null,
+        { signal },
+        { ...policy, ifOff: OWNERS_ARE_OFF }
+      )
       yield* await rows.catch((error: unknown) => (error instanceof FeatureOffError ? [] : Promise.reject(error)))
     },
     restoreOwners: (json, signal) =>
-      link.call('restore the owners', backup.restoreOwners, { json }, { signal }, { ...terms, ifOff: OWNERS_ARE_OFF }),
+      link.call('restore the owners', backup.restoreOwners, { json }, { signal }, { ...policy, ifOff: OWNERS_ARE_OFF }),
     async tokens(signal) {
       return (await collect('read the tokens', backup.tokens, null, signal)).map((record) => decodeTokenRecord(record))
     },

@@ -46,12 +46,12 @@ export const datacenters: Feature = {
   onClient: (peer, { link }) => onEveryPeer(peer, remoteMirrors(link))
 }
 
-const onEveryPeer = ({ refuseFollower }: PeerParts, mirrors: MirrorsApi): FeatureParts => ({
+const onEveryPeer = ({ refuseIfReadOnly }: PeerParts, mirrors: MirrorsApi): FeatureParts => ({
   api: {
     mirrors: {
       identity: (call) => mirrors.identity(call),
       async decide(from, decision, call) {
-        refuseFollower()
+        refuseIfReadOnly()
         await mirrors.decide(from, decision, call)
       }
     }

@@ -69,7 +69,7 @@ export const names: Feature = {
 }
 
 function onEveryPeer(peer: PeerParts, ownNames: OwnNames, series: SeriesParts): FeatureParts {
-  const { api, refuseFollower } = peer
+  const { api, refuseIfReadOnly } = peer
   const { versions } = series
   const contents = new NameContents({
     ...peer,
@@ -81,8 +81,8 @@ function onEveryPeer(peer: PeerParts, ownNames: OwnNames, series: SeriesParts): 
   const ownerParts = { ...peer, series }
   return {
     api: {
-      names: guardNames(ownNames, contents, refuseFollower),
-      follows: guardFollows(series.follows, refuseFollower),
+      names: guardNames(ownNames, contents, refuseIfReadOnly),
+      follows: guardFollows(series.follows, refuseIfReadOnly),
       versions: versionOperations({
         ...peer,
         versions,

@@ -45,13 +45,13 @@ async function* budgeted<T extends { readonly pin: Pin }>(
 
 type OwnerParts = Pick<ClusterPeer, 'owners' | 'ownerClaims'>
 
-export function guardOwners({ owners, ownerClaims: claims }: OwnerParts, refuseFollower: () => void): OwnerParts {
+export function guardOwners({ owners, ownerClaims: claims }: OwnerParts, refuseIfReadOnly: () => void): OwnerParts {
   async function guarded<T>(call: () => Promise<T>): Promise<T> {
-    refuseFollower()
+    refuseIfReadOnly()
     return await call()
   }
   async function* guardedPages<T>(call: () => AsyncIterable<T>): AsyncGenerator<T> {
-    refuseFollower()
+    refuseIfReadOnly()
     yield* call()
   }
   return {

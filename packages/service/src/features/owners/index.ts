@@ -92,7 +92,7 @@ function onEveryPeer(peer: PeerParts, owners: OwnersApi, ownerClaims: OwnerClaim
   const events = new OwnerEvents(viewParts)
   return {
     api: {
-      ...guardOwners({ owners, ownerClaims }, peer.refuseFollower),
+      ...guardOwners({ owners, ownerClaims }, peer.refuseIfReadOnly),
       ofOwner: (owner) =>
         ownerView(viewParts, owner, Object.assign({}, ...peer.features.all.map((other) => other.ofOwner?.(owner))))
     },

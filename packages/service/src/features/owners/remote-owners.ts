@@ -5,7 +5,7 @@
 
 import { ApiError, type TrashSelection } from '@quorate/client/api'
 import type { OwnedChange, OwnedPin, OwnerClaims, OwnersApi, PinsetChange } from '@quorate/ports'
-import { asApiError, type Terms } from '../../client-role/server-link.ts'
+import { asApiError, type CallPolicy } from '../../client-role/server-link.ts'
 import { keepsContent, keptContentError } from '../../cluster/consensus/owner-errors.ts'
 import type { RpcResponse } from '../../cluster/rpc/methods.ts'
 import { DISCARD_MS, MAX_PINS_AT_ONCE } from '../../cluster/rpc/schemas.ts'
@@ -16,12 +16,12 @@ import type { ServerCalls } from '../feature.ts'
 import { HEARTBEAT_MS } from './answer-owners.ts'
 import { ownerMethods as methods } from './calls.ts'
 
-const TERMS: Terms = { ifOff: OWNERS_ARE_OFF }
+const POLICY: CallPolicy = { ifOff: OWNERS_ARE_OFF }
 /**
  * The timeout is long, because a server may have to read a long list or wait for other peers before it sends the first
  * row.
  */
-const SLOW: Terms = { ...TERMS, timeoutMs: 120_000 }
+const SLOW: CallPolicy = { ...POLICY, timeoutMs: 120_000 }
 const PAGE_ROWS = 256
 const PAGE_BYTES = 64 * 1024
 /**
@@ -35,15 +35,15 @@ export function remoteOwners(parts: ServerCalls): OwnersApi {
   return {
     /** If the server fails, the list is read from the start at the next server. */
     async *list(call = {}) {
-      const all = await link.collect('list the owners', methods.list, { after: seen.index }, call, TERMS)
+      const all = await link.collect('list the owners', methods.list, { after: seen.index }, call, POLICY)
       for (let from = 0; from < all.length; from += PAGE_ROWS) yield all.slice(from, from + PAGE_ROWS)
     },
     get: (owner, call = {}) =>
-      link.call('read an owner', methods.get, () => ({ owner, after: seen.index }), call, TERMS),
+      link.call('read an owner', methods.get, () => ({ owner, after: seen.index }), call, POLICY),
     create: async (owner, limits, call) =>
-      (await pins.write('create an owner', methods.create, { owner, limits }, { ...call, ...TERMS })).owner,
+      (await pins.write('create an owner', methods.create, { owner, limits }, { ...call, ...POLICY })).owner,
     set: async (owner, changes, call) =>
-      (await pins.write('change an owner', methods.set, { owner, changes }, { ...call, ...TERMS })).owner,
+      (await pins.write('change an owner', methods.set, { owner, changes }, { ...call, ...POLICY })).owner,
     async remove(owner, { purgeTrash = false, ...call } = {}) {
       // Check the trash here, because a server of an older release would purge it without confirmation.
       if (!purgeTrash) {
@@ -52,10 +52,10 @@ export function remoteOwners(parts: ServerCalls): OwnersApi {
           if (kept !== undefined) throw keptContentError(owner, kept.pin.cid, 'trash')
         }
       }
-      await pins.write('remove an owner', methods.remove, { owner, purgeTrash }, { ...call, ...TERMS })
+      await pins.write('remove an owner', methods.remove, { owner, purgeTrash }, { ...call, ...POLICY })
     },
     discard: (blocks, call = {}) =>
-      link.call('discard blocks', methods.discard, { blocks: [...blocks] }, call, { ...TERMS, timeoutMs: DISCARD_MS })
+      link.call('discard blocks', methods.discard, { blocks: [...blocks] }, call, { ...POLICY, timeoutMs: DISCARD_MS })
   }
 }
 
@@ -74,7 +74,7 @@ export function remoteOwnerClaims(parts: ServerCalls): OwnerClaims {
   return {
     async get(owner, cid, call = {}) {
       const request = () => ({ owner, cid, after: seen.index })
-      const { found } = await link.call('read a pin', methods.pin, request, call, TERMS)
+      const { found } = await link.call('read a pin', methods.pin, request, call, POLICY)
       return found && decodeOwned(found)
     },
     /** If the server fails, the next server continues after the last pin received. */
@@ -97,7 +97,7 @@ export function remoteOwnerClaims(parts: ServerCalls): OwnerClaims {
       // Send the batches one after another, because a later request may be about the same CID.
       for (let from = 0; from < all.length; from += MAX_PINS_AT_ONCE) {
         const requests = all.slice(from, from + MAX_PINS_AT_ONCE)
-        const answer = await pins.write('pin', methods.claim, { owner, requests }, { ...call, ...TERMS })
+        const answer = await pins.write('pin', methods.claim, { owner, requests }, { ...call, ...POLICY })
         for (const warning of answer.warnings ?? []) call?.warn?.(...warning)
         for (const row of answer.results)
           results.push('code' in row ? asApiError(row.code, row.message) : decodeOwned(row))
@@ -105,7 +105,7 @@ export function remoteOwnerClaims(parts: ServerCalls): OwnerClaims {
       return results
     },
     release: async (owner, cid, { by, ...call } = {}) =>
-      decodePin((await pins.write('unpin', methods.release, { owner, cid, by }, { ...call, ...TERMS })).pin).pin,
+      decodePin((await pins.write('unpin', methods.release, { owner, cid, by }, { ...call, ...POLICY })).pin).pin,
     async *trashed(owner, selection, { after: last, ...call } = {}) {
       const request = () => ({ ...requestOf(owner, selection), last })
       for await (const row of link.stream('list the removed pins', methods.trashed, request, call, SLOW)) {
@@ -151,13 +151,13 @@ function remoteChanges({ link, seen }: ServerCalls): OwnerClaims['changes'] {
       return { owner, after }
     }
     try {
-      const terms = { ...TERMS, timeoutMs: 3 * HEARTBEAT_MS }
+      const policy = { ...POLICY, timeoutMs: 3 * HEARTBEAT_MS }
       for await (const { index, change } of link.stream(
         'follow the pins',
         methods.changes,
         request,
         { signal },
-        terms
+        policy
       )) {
         if (change !== undefined) group.push({ index, change: decodeChange(change) })
         else if (group.length > 0 || !hasBegun) {

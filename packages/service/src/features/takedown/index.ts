@@ -81,7 +81,7 @@ function onEveryPeer(
       takedown: {
         search,
         async *erase(request, call) {
-          peer.refuseFollower()
+          peer.refuseIfReadOnly()
           yield* erase({ ...parts, search, erasing, readBlocks, variantsOf: denialsApi.variants }, request, call)
         }
       }

@@ -34,7 +34,7 @@ export async function* stepsOf(
  * Runs a long task and yields `sign` as a heartbeat, so that no proxy closes the idle connection. The heartbeats start
  * only after `SILENCE_MS`, because an error can get its own HTTP status only while nothing has been sent.
  */
-export async function* withSignsOfLife<Result, Sign>(
+export async function* withHeartbeat<Result, Sign>(
   work: (signal: AbortSignal) => Promise<Result>,
   sign: Sign,
   signal: AbortSignal

@@ -3,8 +3,8 @@
  * (decision 0078). The member is removed only if all of these conditions are known to be true:
  *
  * - Another member with the same name and role, the *successor*, reports that it replaces the lost member
- *   (`cluster/monitor/informers/predecessors.ts`). The successor is running, is not a storing member, and is not being drained.
- *   If it is a server, it is a voter.
+ *   (`cluster/monitor/informers/predecessors.ts`). The successor is running, is not a storing member, and is not being
+ *   drained. If it is a server, it is a voter.
  * - For the whole grace period, this leader has seen that report and no sign of the lost member. A new leader restarts
  *   the grace period.
  * - All content has a verified copy on the remaining members (`all-copies.ts`).

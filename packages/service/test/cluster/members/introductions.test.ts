@@ -7,7 +7,7 @@ import { askToJoin } from '../../../src/cluster/bootstrap/join.ts'
 import { Membership } from '../../../src/cluster/consensus/membership.ts'
 import { RaftConsensus } from '../../../src/cluster/consensus/raft-consensus.ts'
 import { watchForDuplicateIdentities } from '../../../src/cluster/members/duplicate-identities.ts'
-import { answerStrangers } from '../../../src/cluster/members/introductions.ts'
+import { answerNonMembers } from '../../../src/cluster/members/introductions.ts'
 import type { ClusterHost } from '../../../src/cluster/network/host.ts'
 import type { DuplicateIdentity, Sessions } from '../../../src/cluster/network/sessions.ts'
 import { FakeRaft, FakeRpc, hang, named, noGrants, silent, turn, until } from '../consensus/fakes.ts'
@@ -37,7 +37,7 @@ function setUp({
   const isClient = (peer: string) => peer === 'client'
   const admission = { isTrusted, datacenter: 'dc1' }
   const components = { rpc: rpc.asPeerRpc, raft, consensus, membership, sessions, seen, admission, isClient }
-  answerStrangers(components, 'a', 'cluster')
+  answerNonMembers(components, 'a', 'cluster')
   return { raft, rpc, duplicates, seen }
 }
 

@@ -119,7 +119,7 @@ it('keeps the denials of one content together, also if a request is interrupted 
     denials,
     readBlocks: read,
     connector: { resolve: async () => '' },
-    refuseFollower: () => undefined
+    refuseIfReadOnly: () => undefined
   })
   async function interrupted(request: () => Promise<Denial>): Promise<Denial> {
     for (let tries = 0; tries < 20; tries++) {

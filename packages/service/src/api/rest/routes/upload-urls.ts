@@ -19,8 +19,8 @@ import {
 import { baseOf } from '@quorate/config'
 import {
   abortWithToken,
+  callerOf,
   checkRole,
-  clientOf,
   confirmAdmitted,
   headersOf,
   linkShare,
@@ -64,7 +64,7 @@ export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: 
   server.raw(routes.uploadUrl, async ({ body, sender, signal }, { raw, protocol }, reply) => {
     const request = termsFor(sender!, body)
     const { token, expireAtMs } = await tokens.create(request, { signal })
-    const { isHttps, prefix = '' } = clientOf(raw)
+    const { isHttps, prefix = '' } = callerOf(raw)
     const path = routes.upload.path.replace(':name', token)
     const called = `${isHttps ? 'https' : protocol}://${raw.headers.host ?? 'localhost'}${prefix}`
     const url = (publicUrl ? baseOf(publicUrl) : called) + path

@@ -135,8 +135,8 @@ class CopyRun implements Disposable {
   /**
    * Pins the missing CIDs in the cluster, and uploads their content if the source provides it.
    *
-   * @param member - if the source is the IPFS node of a member, the ID of that member. New pins must be allocated to it,
-   *   or it could delete content of which there is no other copy yet
+   * @param member - if the source is the IPFS node of a member, the ID of that member. New pins must be allocated to
+   *   it, or it could delete content of which there is no other copy yet
    * @param waiting - receives the pins that may still lack copies
    */
   async #copy(member: string | undefined, waiting: Spool<Named>): Promise<void> {

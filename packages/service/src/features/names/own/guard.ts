@@ -9,10 +9,10 @@ import type { NameContents } from './name-content.ts'
 export function guardNames(
   names: OwnNames,
   contents: Pick<NameContents, 'describe'>,
-  refuseFollower: () => void
+  refuseIfReadOnly: () => void
 ): OwnNames {
   const guarded = async <T>(call: () => Promise<T>): Promise<T> => {
-    refuseFollower()
+    refuseIfReadOnly()
     return await call()
   }
   return {

@@ -9,7 +9,7 @@
 import { errorCode } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { OwnName, OwnNames } from '@quorate/ports'
-import type { Terms } from '../../../client-role/server-link.ts'
+import type { CallPolicy } from '../../../client-role/server-link.ts'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
 import type { ClientParts } from '../../feature.ts'
 import { nameMethods as methods } from '../calls.ts'
@@ -27,15 +27,16 @@ const refuseKeys = (): Promise<never> =>
   )
 
 export function remoteNames({ rpc, link, writeTimeoutMs }: ClientParts, received: NameReceiver): OwnNames {
-  const terms: Terms = { timeoutMs: writeTimeoutMs + NETWORK_LOOKUP_MS }
-  const get: OwnNames['get'] = (which, options = {}) => link.call('read a name', methods.get, { which }, options, terms)
+  const policy: CallPolicy = { timeoutMs: writeTimeoutMs + NETWORK_LOOKUP_MS }
+  const get: OwnNames['get'] = (which, options = {}) =>
+    link.call('read a name', methods.get, { which }, options, policy)
   /** Waits until the changed name has arrived at this client in the stream from its server. */
   const arrived = async (name: OwnName): Promise<OwnName> => {
     await received.arrival(name.id, name.revision)
     return name
   }
   return {
-    list: (options = {}) => link.collect('list the names', methods.list, null, options, terms),
+    list: (options = {}) => link.collect('list the names', methods.list, null, options, policy),
     get,
     async create(label, options = {}) {
       const { keyType, bits } = options
@@ -45,7 +46,7 @@ export function remoteNames({ rpc, link, writeTimeoutMs }: ClientParts, received
       )
       let attempts = 0
       const created = await link.ask('create a name', options, async (server, signal) => {
-        const call = { ...terms, signal }
+        const call = { ...policy, signal }
         const isRepeated = attempts++ > 0
         try {
           return await rpc.call(server, methods.create, { label, keyType, bits }, call)
@@ -60,17 +61,17 @@ export function remoteNames({ rpc, link, writeTimeoutMs }: ClientParts, received
     async publish(which, value, options = {}) {
       const { ttlMs, lifetimeMs, ifValue, isLimited } = options
       const request = { which, value, ttlMs, lifetimeMs, ifValue, isLimited }
-      return await arrived(await link.call('publish a name', methods.publish, request, options, terms))
+      return await arrived(await link.call('publish a name', methods.publish, request, options, policy))
     },
     async rename(which, label, options = {}) {
       const id = ownedId(await get(which, options))
-      return await arrived(await link.call('rename a name', methods.rename, { which: id, label }, options, terms))
+      return await arrived(await link.call('rename a name', methods.rename, { which: id, label }, options, policy))
     },
     async remove(which, options = {}) {
       // Remove the name by its ID, so that a retry cannot remove a new name that has the same label.
       const name = await get(which, options)
       await link
-        .call('remove a name', methods.remove, { which: ownedId(name) }, options, terms)
+        .call('remove a name', methods.remove, { which: ownedId(name) }, options, policy)
         .catch((error: unknown) => {
           if (errorCode(error) !== 'name-not-found') throw error
         })
@@ -79,14 +80,14 @@ export function remoteNames({ rpc, link, writeTimeoutMs }: ClientParts, received
     },
     async importKey(label, key, options = {}) {
       checkKeyFileSize(key)
-      return await arrived(await link.call('import a key', methods.importKey, { label, key }, options, terms))
+      return await arrived(await link.call('import a key', methods.importKey, { label, key }, options, policy))
     },
     sign: (which, message, options = {}) =>
-      link.call('sign a message', methods.sign, { which, message }, options, terms),
-    publicKey: (which, options = {}) => link.call('read a public key', methods.publicKey, { which }, options, terms),
+      link.call('sign a message', methods.sign, { which, message }, options, policy),
+    publicKey: (which, options = {}) => link.call('read a public key', methods.publicKey, { which }, options, policy),
     exportKey: refuseKeys,
     saved: refuseKeys,
-    restore: (saved, options = {}) => link.call('restore a name', methods.restore, saved, options, terms)
+    restore: (saved, options = {}) => link.call('restore a name', methods.restore, saved, options, policy)
   }
 }
 

@@ -37,7 +37,7 @@ export interface VersionOperationsComponents extends Pick<ClusterPeer, 'copiesOf
   readonly denyList?: DenyListSource | undefined
   readonly content: Pick<ContentOperations, 'add'>
   /** Throws an `ApiError` if this peer must not change the cluster. */
-  readonly refuseFollower: () => void
+  readonly refuseIfReadOnly: () => void
   /**
    * Returns the operations of one owner. It is set only for the operators, so that content which they publish to an
    * owner's name is charged to that owner.
@@ -59,7 +59,7 @@ export interface VersionOperationsComponents extends Pick<ClusterPeer, 'copiesOf
  * Restricts the follows to those of one owner, or of the operators if `owner` is undefined. Adding and ending a follow
  * are refused on a peer that must not change the cluster.
  */
-export function guardFollows(follows: Follows, refuseFollower: () => void, owner?: string): Follows {
+export function guardFollows(follows: Follows, refuseIfReadOnly: () => void, owner?: string): Follows {
   const prefix = owner ?? ''
   return {
     async list(call) {
@@ -67,18 +67,18 @@ export function guardFollows(follows: Follows, refuseFollower: () => void, owner
       return own.map((follow) => ({ ...follow, path: follow.path.slice(prefix.length) }))
     },
     async add(path, pin, call) {
-      refuseFollower()
+      refuseIfReadOnly()
       return await follows.add(prefix + path, pin, call)
     },
     async end(path, call) {
-      refuseFollower()
+      refuseIfReadOnly()
       await follows.end(prefix + path, call)
     }
   }
 }
 
 export function versionOperations(components: VersionOperationsComponents): VersionsApi {
-  const { versions: store, content, refuseFollower, measure } = components
+  const { versions: store, content, refuseIfReadOnly, measure } = components
   const viewFor = (label: string): VersionsApi | undefined => {
     const owner = ownerIn(label)
     return owner === undefined ? undefined : components.ofOwner?.(owner)
@@ -87,7 +87,7 @@ export function versionOperations(components: VersionOperationsComponents): Vers
   return {
     list: (which, call) => store.list(which, call),
     async *upload(which, entries, add, call = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       checkVersionOptions(add)
       if (add.shard || add.noPin || add.onlyHash === true || add.format === 'car')
         throw new BadRequestError(
@@ -103,7 +103,7 @@ export function versionOperations(components: VersionOperationsComponents): Vers
       })
     },
     async publish(which, cid, { keep, pin }, call = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       checkVersionOptions(pin)
       refuseDenied(components.denyList, cid)
       const { name } = await store.list(which, call)
@@ -115,7 +115,7 @@ export function versionOperations(components: VersionOperationsComponents): Vers
       return await store.switchTo(which, { cid, keep, isRollback: false }, call)
     },
     async rollBack(which, to, call = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       const { name, key, versions } = await store.list(which, call)
       const view = viewFor(name)
       if (view !== undefined) return labelled(name, await view.rollBack(key, to, call))

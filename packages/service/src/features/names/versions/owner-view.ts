@@ -17,7 +17,7 @@ import type { PeerParts } from '../../feature.ts'
 import { asSeenBy } from '../own/owner-view.ts'
 import { guardFollows, versionOperations } from './operations.ts'
 
-interface OwnerSeriesComponents extends Pick<PeerParts, 'api' | 'denyList' | 'refuseFollower'> {
+interface OwnerSeriesComponents extends Pick<PeerParts, 'api' | 'denyList' | 'refuseIfReadOnly'> {
   readonly series: SeriesParts
 }
 
@@ -32,13 +32,13 @@ function refusePeers(owner: string, { userAllocations }: PinOptions): void {
 }
 
 export function ownerVersions(parts: OwnerSeriesComponents, owner: string): VersionsApi {
-  const { api: peer, series, refuseFollower } = parts
+  const { api: peer, series, refuseIfReadOnly } = parts
   const stored = (which: string): string => withOwner(owner, which)
   const answer = (asked: Promise<NameVersions>): Promise<NameVersions> =>
     asked.then((versions) => ({ ...versions, name: withoutOwner(versions.name) }), asSeenBy(owner))
   return versionOperations({
     copiesOf: (...call) => peer.ofOwner(owner).copiesOf(...call),
-    refuseFollower,
+    refuseIfReadOnly,
     denyList: parts.denyList,
     content: { add: (...call) => peer.ofOwner(owner).content.add(...call) },
     versions: {
@@ -53,8 +53,8 @@ export function ownerVersions(parts: OwnerSeriesComponents, owner: string): Vers
   })
 }
 
-export function ownerFollows({ series, refuseFollower }: OwnerSeriesComponents, owner: string): Follows {
-  const follows = guardFollows(series.follows, refuseFollower, owner)
+export function ownerFollows({ series, refuseIfReadOnly }: OwnerSeriesComponents, owner: string): Follows {
+  const follows = guardFollows(series.follows, refuseIfReadOnly, owner)
   return {
     ...follows,
     async add(path, pin, call) {

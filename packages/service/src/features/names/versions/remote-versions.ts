@@ -5,7 +5,7 @@
 import type { AbortOptions } from '@quorate/base'
 import { encodeJson, followCodec, nameVersionsCodec, parseJson, parsePeerId } from '@quorate/client/api'
 import { ownerIn, type SeriesParts } from '@quorate/ports'
-import type { Terms } from '../../../client-role/server-link.ts'
+import type { CallPolicy } from '../../../client-role/server-link.ts'
 import type { RpcRequest, RpcResponse, UnaryMethod } from '../../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
 import { decodePin, encodePin } from '../../../state/pin-codec.ts'
@@ -18,7 +18,7 @@ const TIMEOUT_MS = 120_000
 /** The timeout for adding an owner's follow. It is long, because the server fetches the content before it answers. */
 const FETCH_MS = 3_600_000
 
-const termsOf = (what: string): Terms => ({
+const policyOf = (what: string): CallPolicy => ({
   timeoutMs: TIMEOUT_MS,
   ifUnknown: `cannot ${what}: a server runs an older version`
 })
@@ -31,7 +31,7 @@ export function remoteSeries({ link, seen }: ServerCalls, received: NameReceiver
     options: AbortOptions,
     timeoutMs: number = TIMEOUT_MS
   ): Promise<RpcResponse<M>> {
-    const answer = await link.call(what, method, request, options, { ...termsOf(what), timeoutMs })
+    const answer = await link.call(what, method, request, options, { ...policyOf(what), timeoutMs })
     seen.through((answer as { readonly index: number }).index)
     return answer
   }
@@ -53,7 +53,7 @@ export function remoteSeries({ link, seen }: ServerCalls, received: NameReceiver
     },
     follows: {
       async list(options = {}) {
-        const rows = await link.collect('list the follows', series.follows, null, options, termsOf('list the follows'))
+        const rows = await link.collect('list the follows', series.follows, null, options, policyOf('list the follows'))
         return rows.map((row) => followCodec.decode(parseJson(row, 'a follow')))
       },
       async add(path, pin, { by, ...options } = {}) {

@@ -8,7 +8,7 @@ import type { PeerParts } from '../../feature.ts'
 import type { Rooms } from '../room.ts'
 
 export interface OwnerViewComponents
-  extends Pick<PeerParts, 'pins' | 'members' | 'denyList' | 'copies' | 'refuseFollower'> {
+  extends Pick<PeerParts, 'pins' | 'members' | 'denyList' | 'copies' | 'refuseIfReadOnly'> {
   /** The unrestricted operations of the peer, as the operators use them. */
   readonly peer: ClusterPeer
   readonly askCopies: AskCopies

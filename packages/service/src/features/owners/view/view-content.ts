@@ -70,14 +70,14 @@ export function ownerContent(
   parts: OwnerViewComponents,
   owner: string
 ): Pick<ContentApi, 'add' | 'cat'> & { readonly owned: OwnedContent } {
-  const { peer, connector, rooms, refuseFollower } = parts
+  const { peer, connector, rooms, refuseIfReadOnly } = parts
   return {
     // Do not fetch missing blocks from the network. The IPFS node would store them, and no quota would count them.
     cat: (path, call) => peer.content.cat(path, { elsewhere: async () => undefined, ...call }),
 
     async *add(entries, options, { warn, ...call } = {}) {
       if (options.onlyHash === true) return yield* peer.content.add(entries, options, call)
-      refuseFollower()
+      refuseIfReadOnly()
       refuseOptions(options)
       using room = await rooms.open(owner, call)
       refuseCopies(room.owner, options)
@@ -88,7 +88,7 @@ export function ownerContent(
 
     owned: {
       async putBlock(block, isPinned, call = {}) {
-        refuseFollower()
+        refuseIfReadOnly()
         using room = await rooms.open(owner, call)
         const upload = new OwnerUpload(parts, room, { noPin: !isPinned, format: 'unixfs' }, call)
         await upload.admit(block)
@@ -108,7 +108,7 @@ export function ownerContent(
       },
 
       async measure(root, claim, { origins = [], stallMs, progress = { bytes: 0 }, replaces, ...call } = {}) {
-        refuseFollower()
+        refuseIfReadOnly()
         const had = await peer.ownerClaims.get(owner, root.cid, call)
         if (had?.state === 'pinned' && had.pin.mode === root.mode)
           return { value: await claim(had.bytes, 0), [Symbol.dispose]: () => undefined }

@@ -62,12 +62,12 @@ export async function pinOfOwner(
 }
 
 export function ownerPins(parts: OwnerViewComponents, owner: string): PinsApi {
-  const { peer, pins, members, refuseFollower, batchSlots } = parts
+  const { peer, pins, members, refuseIfReadOnly, batchSlots } = parts
   const { ownerClaims } = peer
   return pinOperations({
     connector: { resolve: (path, call = {}) => resolveCounting(parts, owner, path, call) },
     denyList: parts.denyList,
-    refuseFollower,
+    refuseIfReadOnly,
     batchSlots,
     // Add no advice to errors, because only operators could follow it.
     advised: (error) => error,

@@ -114,12 +114,12 @@ export class OwnerStatus {
 
   /** Retries a pin. A pin whose fetch has failed becomes pending again. */
   async recover(cid: CidString, scope: { local: boolean }, call: AbortOptions = {}): Promise<GlobalPinInfo> {
-    const { peer, refuseFollower } = this.#parts
+    const { peer, refuseIfReadOnly } = this.#parts
     const owned = await peer.ownerClaims.get(this.#owner, cid, call)
     if (owned === undefined && scope.local) throw new PinNotFoundError()
     if (owned?.state === 'pinned') await peer.pins.recover(cid, scope, call)
     else if (owned?.state === 'failed') {
-      refuseFollower()
+      refuseIfReadOnly()
       const options = { ...owned.pin, pinUpdate: undefined }
       const [result] = await peer.ownerClaims.claim(this.#owner, [{ cid, options }], call)
       if (result instanceof Error) throw result

@@ -5,7 +5,7 @@ import { ApiError, variantOf } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Denials, DenialsApi, ReadBlocks } from '@quorate/ports'
 import { resolvePath } from '../../../pins/requests/resolve-path.ts'
-import { withSignsOfLife } from '../steps.ts'
+import { withHeartbeat } from '../steps.ts'
 import { denyGroup, groupOf, othersOf } from './denial-group.ts'
 import { computeVariants } from './variants.ts'
 
@@ -27,14 +27,14 @@ export interface DenialOperationsComponents {
   /** Reads blocks from the members that are currently reachable, without storing them on this peer. */
   readonly readBlocks: ReadBlocks
   /** Throws an `ApiError` with the code `read-only` if this peer must not change the cluster. */
-  readonly refuseFollower: () => void
+  readonly refuseIfReadOnly: () => void
 }
 
 export function denialOperations({
   denials,
   connector,
   readBlocks,
-  refuseFollower
+  refuseIfReadOnly
 }: DenialOperationsComponents): DenialsApi {
   const api: DenialsApi = {
     isKnown: () => denials.isKnown(),
@@ -42,7 +42,7 @@ export function denialOperations({
     watch: (listener) => denials.watch(listener),
     list: (call) => denials.list(call),
     async variants(cid, { hashTimeoutMs = ERASE_HASH_TIMEOUT_MS, signal = new AbortController().signal } = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       const listed = await groupOf(denials, [cid], { signal })
       // If the content was erased, its variants were computed and listed before it was removed.
       const isKnown = listed.length > 1 && listed.some(({ erased }) => erased)
@@ -52,10 +52,10 @@ export function denialOperations({
     },
     async *reportVariants(cid, call) {
       const compute = (signal: AbortSignal) => api.variants(cid, { ...call, signal })
-      yield yield* withSignsOfLife(compute, { cids: [], working: true }, call.signal)
+      yield yield* withHeartbeat(compute, { cids: [], working: true }, call.signal)
     },
     async add(request, { hashTimeoutMs = DENY_HASH_TIMEOUT_MS, confirm, ...call } = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       // Deny the CID itself first, because reading the content to compute its variants may take a long time.
       const denial = await denyGroup(denials, request, [], call)
       const { cids, error } = await api.variants(request.cid, { ...call, hashTimeoutMs })
@@ -73,7 +73,7 @@ export function denialOperations({
       }
     },
     async remove(cid, call = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       const group = await groupOf(denials, [cid], call)
       const variants = othersOf(
         cid,
@@ -86,7 +86,7 @@ export function denialOperations({
       return { ...(await denials.remove(cid, call)), variants }
     },
     async find(path, purpose, call = {}) {
-      refuseFollower()
+      refuseIfReadOnly()
       const all = (await Array.fromAsync(denials.list(call))).flat()
       const listed = all.findLast((denial) => denial.path === path && !variantOf(denial))
       // Prefer the CID stored in the list, because the folders along the path may be gone. When adding, an `/ipns/`

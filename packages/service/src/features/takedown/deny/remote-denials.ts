@@ -7,13 +7,13 @@ import { checkDenial } from '@quorate/client/api'
 import type { Denials } from '@quorate/ports'
 import { awaitArrival } from '../../../client-role/arrival.ts'
 import type { ClientChecks } from '../../../client-role/client-checks.ts'
-import type { Terms } from '../../../client-role/server-link.ts'
+import type { CallPolicy } from '../../../client-role/server-link.ts'
 import { DENIALS_ARE_OFF } from '../../../state/feature-levels.ts'
 import type { ServerCalls } from '../../feature.ts'
 import { denialMethods as methods } from '../calls.ts'
 import type { DenialReceiver } from './followed-denials.ts'
 
-const TERMS: Terms = { ifOff: DENIALS_ARE_OFF }
+const POLICY: CallPolicy = { ifOff: DENIALS_ARE_OFF }
 
 export function remoteDenials({ link, seen, pins }: ServerCalls, received: DenialReceiver): Denials {
   return {
@@ -21,17 +21,17 @@ export function remoteDenials({ link, seen, pins }: ServerCalls, received: Denia
     blocks: () => received.blocks(),
     watch: (listener) => received.watch(listener),
     async *list(call = {}) {
-      const all = await link.collect('list the denied content', methods.list, { after: seen.index }, call, TERMS)
+      const all = await link.collect('list the denied content', methods.list, { after: seen.index }, call, POLICY)
       if (all.length > 0) yield all
     },
     async add(request, call = {}) {
       checkDenial(request)
-      const { denial } = await pins.write('deny content', methods.add, { request }, { ...call, ...TERMS })
+      const { denial } = await pins.write('deny content', methods.add, { request }, { ...call, ...POLICY })
       await awaitArrival(() => received.has(request.cid), call.signal)
       return denial
     },
     async remove(cid, call = {}) {
-      const { denial } = await pins.write('remove a denial', methods.remove, { cid }, { ...call, ...TERMS })
+      const { denial } = await pins.write('remove a denial', methods.remove, { cid }, { ...call, ...POLICY })
       await awaitArrival(() => !received.has(cid), call.signal)
       return denial
     }

@@ -33,7 +33,7 @@ import { protectedMessage } from '../../../state/erase-writes.ts'
 import { hashOfCid } from '../../../state/stored-denial.ts'
 import { erasureMethods } from '../calls.ts'
 import { denyGroup, groupOf, othersOf } from '../deny/denial-group.ts'
-import { SILENCE_MS, withSignsOfLife } from '../steps.ts'
+import { SILENCE_MS, withHeartbeat } from '../steps.ts'
 import { BlockList } from './block-list.ts'
 import { refuseUnsearched, type UnsearchedComponents } from './unsearched.ts'
 
@@ -81,7 +81,7 @@ export async function* erase(
   if (!hasBlock(cid))
     throw new BadRequestError(`${cid} has no block, because its content is in the CID. Erase the folder that names it`)
   const compute = (signal: AbortSignal) => parts.variantsOf(cid, { signal, hashTimeoutMs })
-  const { cids, error } = given === undefined ? yield* withSignsOfLife(compute, NO_NEWS, signal) : { cids: given }
+  const { cids, error } = given === undefined ? yield* withHeartbeat(compute, NO_NEWS, signal) : { cids: given }
   const listed = await groupOf(parts.denials, [cid, ...cids], call)
   const variants = othersOf(cid, [...cids, ...listed.map((entry) => entry.cid)]).filter(hasBlock)
   // Prepare the CID and all variants before changing anything, so that a protected pin stops the whole erasure.
@@ -138,7 +138,7 @@ async function* prepare(
   const list = await BlockList.read(parts.erasures, cid, call)
   // Skip this check if the block is already erased, because the command then only shows the progress.
   if (!allowUnsearched && list.erasedIndex === 0)
-    yield* withSignsOfLife((signal) => refuseUnsearched(parts, cid, unasked, { signal }), NO_NEWS, signal)
+    yield* withHeartbeat((signal) => refuseUnsearched(parts, cid, unasked, { signal }), NO_NEWS, signal)
   if (!list.isComplete) await list.extend(parts.readBlocks, signal)
   return { list, found }
 }

@@ -6,12 +6,12 @@
 import type { ErasureLog } from '@quorate/ports'
 import type { ClientChecks } from '../../../client-role/client-checks.ts'
 import type { RemotePinsComponents } from '../../../client-role/remote-pins.ts'
-import type { Terms } from '../../../client-role/server-link.ts'
+import type { CallPolicy } from '../../../client-role/server-link.ts'
 import { DENIALS_ARE_OFF } from '../../../state/feature-levels.ts'
 import { erasureMethods as methods } from '../calls.ts'
 
 /** The timeout is long, because a server may have to read a large trash before it answers. */
-const TERMS: Terms = { timeoutMs: 120_000, ifOff: DENIALS_ARE_OFF }
+const POLICY: CallPolicy = { timeoutMs: 120_000, ifOff: DENIALS_ARE_OFF }
 const WHAT = 'erase content'
 
 export function remoteErasures({ link, seen }: Pick<RemotePinsComponents, 'link' | 'seen'>): ErasureLog {
@@ -22,16 +22,16 @@ export function remoteErasures({ link, seen }: Pick<RemotePinsComponents, 'link'
   }
   return {
     async begin(request, roots, call) {
-      await noted(link.call(WHAT, methods.begin, { request, roots: [...roots], after: seen.index }, call, TERMS))
+      await noted(link.call(WHAT, methods.begin, { request, roots: [...roots], after: seen.index }, call, POLICY))
     },
     async addBlocks(cid, blocks, call) {
-      await noted(link.call(WHAT, methods.addBlocks, { cid, blocks: [...blocks], after: seen.index }, call, TERMS))
+      await noted(link.call(WHAT, methods.addBlocks, { cid, blocks: [...blocks], after: seen.index }, call, POLICY))
     },
     end(cid, roots, how, call) {
       const request = { cid, roots: [...roots], ...how, shards: [...how.shards], after: seen.index }
-      return noted(link.call(WHAT, methods.end, request, call, TERMS))
+      return noted(link.call(WHAT, methods.end, request, call, POLICY))
     },
-    listed: (cid, call) => link.stream(WHAT, methods.listed, { cid, after: seen.index }, call, TERMS)
+    listed: (cid, call) => link.stream(WHAT, methods.listed, { cid, after: seen.index }, call, POLICY)
   }
 }
 

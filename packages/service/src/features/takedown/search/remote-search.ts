@@ -2,11 +2,11 @@
 
 import { ApiError, searchReportCodec } from '@quorate/client/api'
 import type { ServerSearch } from '@quorate/ports'
-import type { ServerLink, Terms } from '../../../client-role/server-link.ts'
+import type { CallPolicy, ServerLink } from '../../../client-role/server-link.ts'
 import { searchMethods } from '../calls.ts'
 
 /** The timeout is long, because a server may have to read the pins of many owners before it sends the first row. */
-const TERMS: Terms = { timeoutMs: 120_000, ifOff: 'the servers run a release that cannot search for a block' }
+const POLICY: CallPolicy = { timeoutMs: 120_000, ifOff: 'the servers run a release that cannot search for a block' }
 const WHAT = 'search for a block'
 
 export function remoteSearch(link: ServerLink): ServerSearch {
@@ -14,7 +14,7 @@ export function remoteSearch(link: ServerLink): ServerSearch {
     /** Yields nothing on a storing member, which is not allowed to read these roots. */
     async *unlisted(call) {
       try {
-        yield* link.stream(WHAT, searchMethods.unlisted, null, call, TERMS)
+        yield* link.stream(WHAT, searchMethods.unlisted, null, call, POLICY)
       } catch (error) {
         if (!(error instanceof ApiError && error.code === 'forbidden')) throw error
       }
@@ -24,7 +24,7 @@ export function remoteSearch(link: ServerLink): ServerSearch {
      */
     async *everywhere(cid, _here, call = {}) {
       const seen = new Set<string>()
-      for await (const json of link.stream(WHAT, searchMethods.everywhere, { cid }, call, TERMS)) {
+      for await (const json of link.stream(WHAT, searchMethods.everywhere, { cid }, call, POLICY)) {
         const report = searchReportCodec.decode(JSON.parse(json))
         yield { ...report, found: report.found.filter((root) => !seen.has(root.cid) && seen.add(root.cid)) }
       }
