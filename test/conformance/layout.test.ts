@@ -36,9 +36,11 @@ it('has at most twelve entries in the source of the service', () => {
 })
 
 it('wraps comments at the width of the code', () => {
-  // A link or an instruction for a linter cannot be wrapped.
+  // A link, a row of a table or an instruction for a linter cannot be wrapped.
   const isTooLong = (line: string): boolean =>
-    line.length > WIDTH && /^\s*(?:\/\*\*|\*|\/\/)/.test(line) && !/https?:\/\/|biome-ignore|oxlint-disable/.test(line)
+    line.length > WIDTH &&
+    /^\s*(?:\/\*\*|\*|\/\/)/.test(line) &&
+    !/https?:\/\/|\* \| |biome-ignore|oxlint-disable/.test(line)
   assert.ok(isTooLong(`  // ${'word '.repeat(24)}`))
   const found = sources
     .filter(({ path }) => !path.startsWith('raft/src/core/'))

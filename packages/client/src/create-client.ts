@@ -79,7 +79,8 @@ export interface ClientOptions {
  * ```ts
  * const client = createClient({ baseUrl: 'http://127.0.0.1:9094' })
  * await client.pin('QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG', { name: 'readme', replicationFactorMin: 2 })
- * for await (const { cid, peerMap } of client.statusAll()) console.log(cid, Object.values(peerMap).map((copy) => copy.status))
+ * for await (const { cid, peerMap } of client.statusAll())
+ *   console.log(cid, Object.values(peerMap).map((copy) => copy.status))
  * ```
  * @throws {ClientConfigError} if an address is invalid or missing
  */

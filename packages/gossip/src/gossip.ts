@@ -241,7 +241,7 @@ class Libp2pGossip implements Gossip {
     await this.#save()
   }
 
-  // --- the core ---------------------------------------------------------------------------------------------------------------
+  // --- the core ------------------------------------------------------------------------------------------------------
 
   #onTick(): void {
     this.#busyMs = 0
@@ -330,7 +330,7 @@ class Libp2pGossip implements Gossip {
     })
   }
 
-  // --- this node --------------------------------------------------------------------------------------------------------------
+  // --- this node -----------------------------------------------------------------------------------------------------
 
   /** Signs and publishes a new record of this node with the given changes. Calls run one at a time, in order. */
   #publish(change: () => Partial<Statement>): Promise<void> {
@@ -372,7 +372,7 @@ class Libp2pGossip implements Gossip {
     )
   }
 
-  // --- links ------------------------------------------------------------------------------------------------------------------
+  // --- links ---------------------------------------------------------------------------------------------------------
 
   #onHello(peerId: string, hello: Uint8Array): string | undefined {
     const refused = this.#init.refuseLink?.(peerId)
@@ -506,7 +506,7 @@ class Libp2pGossip implements Gossip {
     }, signal)
   }
 
-  // --- the file ---------------------------------------------------------------------------------------------------------------
+  // --- the file ------------------------------------------------------------------------------------------------------
 
   async #remember(peers: readonly RememberedPeer[] | string): Promise<void> {
     if (this.#file === undefined) return

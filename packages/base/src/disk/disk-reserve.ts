@@ -130,7 +130,8 @@ export interface DiskReserve extends DiskWatch {
  *
  * @example
  * const disk = openDiskReserve({ folder })
- * const raft = await openRaft({ storage: openSegmentLog({ folder, reserve: disk }), disk, snapshots, transport, stateMachine }, init)
+ * const storage = openSegmentLog({ folder, reserve: disk })
+ * const raft = await openRaft({ storage, disk, snapshots, transport, stateMachine }, init)
  */
 export function openDiskReserve(init: DiskReserveInit): DiskReserve {
   return new Reserve(init)

@@ -218,7 +218,7 @@ export class GossipCore {
     }
   }
 
-  // --- time -------------------------------------------------------------------------------------------------------------------
+  // --- time ----------------------------------------------------------------------------------------------------------
 
   #onTick(): void {
     const { nowMs } = this.#step
@@ -328,7 +328,7 @@ export class GossipCore {
     this.#step.effects.changed.add(entry.record.peerId)
   }
 
-  // --- links ------------------------------------------------------------------------------------------------------------------
+  // --- links ---------------------------------------------------------------------------------------------------------
 
   #onUp(peerId: string): void {
     const link = this.#links.open(peerId)
@@ -399,7 +399,7 @@ export class GossipCore {
     return neighbours
   }
 
-  // --- messages ---------------------------------------------------------------------------------------------------------------
+  // --- messages ------------------------------------------------------------------------------------------------------
 
   #onMessage(from: string, message: Message): void {
     for (const update of message.updates) {
@@ -467,7 +467,7 @@ export class GossipCore {
     if (times >= DUPLICATE_RECORDS) this.#step.effects.duplicate = record
   }
 
-  // --- accusations ------------------------------------------------------------------------------------------------------------
+  // --- accusations ---------------------------------------------------------------------------------------------------
 
   #accuse(peerId: string, closed: boolean, forced: Forced): void {
     const entry = this.#table.get(peerId)
@@ -520,7 +520,7 @@ export class GossipCore {
     if (accused?.up === true) this.#links.ping(accused)
   }
 
-  // --- members ----------------------------------------------------------------------------------------------------------------
+  // --- members -------------------------------------------------------------------------------------------------------
 
   #setStatus(entry: Entry, status: Entry['status'], ageMs = 0): void {
     if (entry.status === status) return

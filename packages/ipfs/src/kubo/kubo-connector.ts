@@ -165,8 +165,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     return { id: String(ID), addresses: Array.isArray(Addresses) ? Addresses.map(String) : [], error: '' }
   }
 
-  // ---
-  // pins -----------------------------------------------------------------------------------------------------------------
+  // --- pins ----------------------------------------------------------------------------------------------------------
 
   async pin(cid: CidString, options: IpfsPinOptions): Promise<void> {
     await this.#pin(cid, options)
@@ -381,8 +380,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     }
   }
 
-  // ---
-  // blocks ---------------------------------------------------------------------------------------------------------------
+  // --- blocks --------------------------------------------------------------------------------------------------------
 
   async getNameRecords(name: string, options?: AbortOptions): Promise<readonly Uint8Array[]> {
     const args = [`/ipns/${parseName(name)}`]
@@ -496,8 +494,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     return { repoSizeBytes: Number(RepoSize), storageMaxBytes: Number(StorageMax) }
   }
 
-  // ---
-  // peers ----------------------------------------------------------------------------------------------------------------
+  // --- peers ---------------------------------------------------------------------------------------------------------
 
   async swarmPeers(options?: AbortOptions): Promise<readonly PeerIdString[]> {
     const { Peers } = await this.#rpc.object('swarm/peers', this.#limited(options))

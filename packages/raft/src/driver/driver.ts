@@ -144,7 +144,7 @@ class Driver<Result> implements Raft<Result> {
     this.#components.disk?.start((space) => this.reportSpace(space))
   }
 
-  // --- what the application asks for ------------------------------------------------------------------------------------------
+  // --- what the application asks for ---------------------------------------------------------------------------------
 
   async propose(command: Uint8Array, options: ProposeOptions = {}): Promise<Committed<Result>> {
     const [committed] = await this.proposeMany([command], options)
@@ -230,7 +230,7 @@ class Driver<Result> implements Raft<Result> {
     cancel()
   }
 
-  // --- inputs, and the turn ---------------------------------------------------------------------------------------------------
+  // --- inputs, and the turn ------------------------------------------------------------------------------------------
 
   #input(input: Input): void {
     if (this.#stopped !== undefined) return
@@ -367,7 +367,7 @@ class Driver<Result> implements Raft<Result> {
     this.#components.transport.send(to, message)
   }
 
-  // --- what the parts report --------------------------------------------------------------------------------------------------
+  // --- what the parts report -----------------------------------------------------------------------------------------
 
   #onPersisted(seq: number, release: readonly Envelope[]): void {
     if (this.#stopped !== undefined) return

@@ -4,13 +4,12 @@
  * `base-file.ts` stores where the log begins.
  *
  * **One sync per commit.** A call of `persist` writes one frame (a header that says where the log is cut and what
- * follows, then the entries as they
- *   are sent over the wire) to a file that the kernel syncs on each write. The next call begins only when that is done. Nothing is overwritten: a
- *   truncation is a frame, too, and takes effect when the log is read.
+ * follows, then the entries as they are sent over the wire) to a file that the kernel syncs on each write. The next
+ * call begins only when that is done. Nothing is overwritten: a truncation is a frame, too, and takes effect when the
+ * log is read.
  *
  * **Interrupted or corrupt.** If a frame cannot be read, it is dropped if it was never acknowledged, and a fault
- * otherwise. Recording after each commit
- *   that it is durable would need a second sync, so this is inferred:
+ * otherwise. Recording after each commit that it is durable would need a second sync, so this is inferred:
  * 1. A later frame or segment proves that the frame was durable, because frames are written one at a time.
  * 2. The mark in the hard state counts the frames that were durable when it was written. It is updated at most
  *    `markDelayMs` after a commit, in another file, and when the log is loaded and closed.
@@ -22,13 +21,12 @@
  * of this very file; a secret nonce prevents that.
  *
  * **Loading** does not trust the page cache. After a process died between a write and its sync, or after a failed sync,
- * readable data may not be on
- *   disk. Before `load` returns, it writes everything after the mark again in place, with the same bytes, and syncs it. It cuts off an incomplete
- *   last frame. New frames always go to a new segment.
+ * readable data may not be on disk. Before `load` returns, it writes everything after the mark again in place, with the
+ * same bytes, and syncs it. It cuts off an incomplete last frame. New frames always go to a new segment.
  *
  * **A damaged log** is not changed, except for the vote, until `replace` writes a whole one (`driver/repair.ts`). **A
- * full disk** costs a part of the
- *   ballast file (`disk-reserve.ts`), and no commit. If that is used up, the write waits for space.
+ * full disk** costs a part of the ballast file (`disk-reserve.ts`), and no commit. If that is used up, the write waits
+ * for space.
  */
 
 import { randomInt } from 'node:crypto'
@@ -120,9 +118,9 @@ interface ActiveSegment extends Segment {
  * await log.persist({ hardState: { term: 1, votedFor: 'a' }, truncateFrom: undefined, entries: [] })
  * await log.close()
  *
- * Once a method has failed, all reject with {@link StorageFailedError}. Wrong use rejects with {@link StorageMisuseError}. `load` may reject with
- * {@link HardStateLostError} or {@link LogUnusableError}. After a `load` with faults you can only write the hard state, or call `replace` or
- * `reset`.
+ * Once a method has failed, all reject with {@link StorageFailedError}. Wrong use rejects with
+ * {@link StorageMisuseError}. `load` may reject with {@link HardStateLostError} or {@link LogUnusableError}. After a
+ * `load` with faults you can only write the hard state, or call `replace` or `reset`.
  */
 export function openSegmentLog(init: SegmentLogInit): LogStorage {
   const { segmentBytes = DEFAULT_SEGMENT_BYTES } = init

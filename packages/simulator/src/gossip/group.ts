@@ -431,7 +431,7 @@ export class GossipGroup {
     return Math.floor(from.index / size) === Math.floor(to.index / size) ? 0 : delayMs * 1000
   }
 
-  // --- connections ------------------------------------------------------------------------------------------------------------
+  // --- connections ---------------------------------------------------------------------------------------------------
 
   #pair(a: SimNode, b: SimNode): number {
     return Math.min(a.index, b.index) * 65_536 + Math.max(a.index, b.index)

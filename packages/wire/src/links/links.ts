@@ -145,7 +145,11 @@ const MAX_UNASKED_PEERS = 256
  *   hello: () => new TextEncoder().encode('group-a'),
  *   onHello: (peer, hello) => new TextDecoder().decode(hello) === 'group-a' ? undefined : 'this is group-a'
  * })
- * await links.start({ onFrame: (peer, frame) => undefined, onUp: (peer) => links.send(peer, frame), onDown: (peer) => {} })
+ * await links.start({
+ *   onFrame: (peer, frame) => undefined,
+ *   onUp: (peer) => links.send(peer, frame),
+ *   onDown: (peer) => {}
+ * })
  * links.setPeers(['12D3KooW…'])
  */
 export function createLinks(init: LinksInit): FrameLinks {

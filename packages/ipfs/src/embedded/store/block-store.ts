@@ -390,9 +390,7 @@ export class BlockStore {
       for (const [key] of page) yield Buffer.from(key, 'latin1')
   }
 
-  // ---
-  // losse
-  // losses ---------------------------------------------------------------------------------------------------------------
+  // --- losses --------------------------------------------------------------------------------------------------------
 
   /**
    * Removes the location of a block whose bytes are missing or damaged, and reports the loss. Returns false and does
@@ -475,9 +473,7 @@ export class BlockStore {
     this.#onLoss?.()
   }
 
-  // ---
-  // location
-  // locations ---------------------------------------------------------------------------------------------------------------
+  // --- locations -----------------------------------------------------------------------------------------------------
 
   /** Returns the write buffer that contains a block, or undefined if the block is not waiting to be written. */
   #unwritten(key: string): PackBuffer | undefined {
@@ -509,9 +505,7 @@ export class BlockStore {
     return true
   }
 
-  // ---
-  // pack
-  // packs ----------------------------------------------------------------------------------------------------------------
+  // --- packs ---------------------------------------------------------------------------------------------------------
 
   #remove(pack: number, permit: DeletionPermit): void {
     this.packs.remove(pack, permit)
@@ -558,9 +552,7 @@ export class BlockStore {
     return pack
   }
 
-  // ---
-  // writin
-  // writing --------------------------------------------------------------------------------------------------------------
+  // --- writing -------------------------------------------------------------------------------------------------------
 
   #add(key: string, bytes: Uint8Array, cid?: CID): void {
     this.leaves.noteNew(key, bytes, cid)

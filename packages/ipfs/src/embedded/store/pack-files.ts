@@ -236,9 +236,7 @@ export class PackFiles {
     return code === 'ENOENT'
   }
 
-  // ---
-  // deletin
-  // deleting ---------------------------------------------------------------------------------------------------------------
+  // --- deleting ------------------------------------------------------------------------------------------------------
 
   truncate(pack: number, bytes: number, permit: DeletionPermit): void {
     if (!this.#mayChange(pack, permit)) return
@@ -264,9 +262,7 @@ export class PackFiles {
     return isPresent
   }
 
-  // ---
-  // disk
-  // disks ---------------------------------------------------------------------------------------------------------------
+  // --- disks ---------------------------------------------------------------------------------------------------------
 
   /** The first configured disk that is not in use, if there is one. */
   get missingDisk(): Disk | undefined {

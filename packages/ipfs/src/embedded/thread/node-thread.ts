@@ -69,7 +69,7 @@ export class NodeThread {
     this.packs = new PackReader(join(init.folder, 'packs'), (cids) => this.ask('locate', [cids]), this.#removals)
   }
 
-  // --- start and stop -----------------------------------------------------------------------------------------------------------------
+  // --- start and stop ------------------------------------------------------------------------------------------------
 
   async start(): Promise<void> {
     if (this.#running !== undefined) return
@@ -229,7 +229,7 @@ export class NodeThread {
     }, this.#backoff.next())
   }
 
-  // --- calls --------------------------------------------------------------------------------------------------------------------------
+  // --- calls ---------------------------------------------------------------------------------------------------------
 
   get caller(): Caller<Calls> {
     if (this.#running === undefined) throw notRunning(this.#lastFailure)
