@@ -142,8 +142,9 @@ export class Requester {
     // to know.
     const startEndMs = performance.now() + (route.path === routes.healthReady.path ? 0 : startWaitMs)
     try {
-      for (let attempt = 1; ; ) {
-        const endpoint = endpoints[this.#current % endpoints.length] as Endpoint
+      // Each request keeps its own position, so that concurrent failures do not make it skip an endpoint.
+      for (let attempt = 1, at = this.#current; ; ) {
+        const endpoint = endpoints[at] as Endpoint
         const target = (endpoint.prefix ?? '') + path
         log?.(`${route.method} ${endpoint.origin}${target}`)
         try {
@@ -165,10 +166,12 @@ export class Requester {
             body = payload?.again?.()
             continue
           }
-          // If the peer is unreachable, try the next one. That is safe only if sending the body has not begun.
+          // If the peer is unreachable, try the next one, unless sending the body has begun. A connection that breaks
+          // before the response also counts as unreachable, so a request without a body may reach two peers.
           const another = error instanceof TransportError && error.code === 'unreachable' && attempt < endpoints.length
           if (!another || bodyTouched) throw error
-          this.#current = (this.#current + 1) % endpoints.length
+          at = (at + 1) % endpoints.length
+          this.#current = at
           attempt++
         }
       }

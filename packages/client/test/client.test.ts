@@ -169,6 +169,13 @@ for (const [platform, fetch] of [
       assert.equal(fake.requests.length, 2)
     })
 
+    it('tries every address for each of several concurrent requests', async () => {
+      await using fake = await FakePeer.start((_, response) => sendJson(response, 200, { version: 'x' }))
+      const baseUrl = [`http://127.0.0.1:${await deadPort()}`, fake.baseUrl]
+      const client = createClient({ baseUrl, ...(fetch === undefined ? {} : { fetch }) })
+      assert.deepEqual(await Promise.all([client.version(), client.version()]), ['x', 'x'])
+    })
+
     it('refuses an invalid answer', async () => {
       await using fake = await FakePeer.start((_, response) => void response.end('hello'))
       await assert.rejects(connect(fake).id(), DecodeError)
