@@ -51,8 +51,9 @@ export class AwaitedPins {
     if (this.#count >= MAX_WAITS) return await read(false)
     // Start listening before the status is read, so that no change is missed in between.
     const { promise, resolve } = Promise.withResolvers<boolean>()
-    const cancelTimer = this.#clock.after(LONGEST_WAIT_MS, () => resolve(false))
-    options.signal?.addEventListener('abort', () => resolve(false), { once: true })
+    const giveUp = (): void => resolve(false)
+    const cancelTimer = this.#clock.after(LONGEST_WAIT_MS, giveUp)
+    options.signal?.addEventListener('abort', giveUp)
     const waits = this.#waits.get(id) ?? new Set()
     this.#waits.set(id, waits.add(resolve))
     this.#count++
@@ -61,6 +62,7 @@ export class AwaitedPins {
       return isOpen(status) ? await read(await promise) : status
     } finally {
       cancelTimer()
+      options.signal?.removeEventListener('abort', giveUp)
       this.#count--
       waits.delete(resolve)
       if (waits.size === 0) this.#waits.delete(id)
