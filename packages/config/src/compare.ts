@@ -4,7 +4,8 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import type { ServiceConfig } from './schema.ts'
+import { jsonKey } from './field.ts'
+import { type SectionSpec, type ServiceConfig, sections } from './schema.ts'
 
 const notSettings: ReadonlySet<string> = new Set([
   'folder',
@@ -47,8 +48,8 @@ function differences(path: string, before: unknown, after: unknown): readonly st
 }
 
 /**
- * Converts a property name to its key in the file, like `jsonKey` in `field.ts`. It does not know about fields that
- * declare a key of their own.
+ * Converts a property name to its key in the file. A field that declares its own key is found by its name alone, so no
+ * other section may use that name for a different key.
  */
 const fileKey = (name: string): string =>
-  name.replace(/Ms$/, '').replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
+  jsonKey(name, Object.values<SectionSpec>(sections).find(({ shape }) => Object.hasOwn(shape, name))?.shape[name])

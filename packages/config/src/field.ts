@@ -99,8 +99,8 @@ export function group<Members extends Shape>(members: Members): Group<Members> {
  * Returns the key under which a field appears in the file. It is the property name in snake case, without the `Ms` of a
  * duration: `dialPeerTimeoutMs` becomes `dial_peer_timeout`.
  */
-export function jsonKey(name: string, entry: Field<unknown> | Group<Shape>): string {
-  if (entry.kind === 'field' && entry.options.key !== undefined) return entry.options.key
+export function jsonKey(name: string, entry: Field<unknown> | Group<Shape> | undefined): string {
+  if (entry?.kind === 'field' && entry.options.key !== undefined) return entry.options.key
   return name.replace(/Ms$/, '').replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
 }
 

@@ -4,6 +4,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
+import { changedKeys } from '../src/compare.ts'
 import { defaultDocument } from '../src/document.ts'
 import { ConfigError } from '../src/errors.ts'
 import type { JsonObject } from '../src/field.ts'
@@ -36,6 +37,11 @@ function problemsOf(document: JsonObject, env: Record<string, string> = {}): rea
   }
   return []
 }
+
+it('names a changed key as the file spells it, also if its field declares the key', () => {
+  const [before, after] = ['100MB', '200MB'].map((size) => read(changed(['cluster'], { read_memory: size })))
+  assert.deepEqual(changedKeys(before!, after!), ['cluster.read_memory'])
+})
 
 describe('a service.json of IPFS Cluster in raft mode', () => {
   it('works unchanged', () => {
