@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import type { NodeCheck, PortCheck, RaftPeer, StatusCounts, WorkerStatus } from '@quorate/client'
 import { diagnose } from '../src/commands/doctor.ts'
 import type { Facts } from '../src/doctor/facts.ts'
-import { deadHost, peerA, peerB, run } from './harness.ts'
+import { deadHost, FakePeer, peerA, peerB, run } from './harness.ts'
 
 const now = Date.UTC(2026, 4, 6, 7, 8, 9)
 const raft = (id: string, peername: string, role: RaftPeer['role'], clockMs = now): Facts['raft'][number] => ({
@@ -340,6 +340,15 @@ describe('doctor', () => {
     assert.deepEqual(Object.keys(unknown), ['members', 'versions', 'ipfs', 'disk', 'pins'])
     assert.equal(unknown.disk, 'no problem found, but nothing is known of beta')
     assert.equal(unknown.pins, 'not checked: not ready')
+  })
+
+  it('gives up on a peer that accepts the connection and then hangs', { timeout: 10_000 }, async (t) => {
+    const timeout = AbortSignal.timeout.bind(AbortSignal)
+    t.mock.method(AbortSignal, 'timeout', () => timeout(20))
+    await using silent = await FakePeer.start({ 'GET /agent': () => {} })
+    const { code, out } = await run(silent, ['doctor'])
+    assert.equal(code, 1)
+    assert.match(out, /PROBLEM api +the peer does not answer: timed out/)
   })
 
   it('says how to start a peer that does not answer', async () => {

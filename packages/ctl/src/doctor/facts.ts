@@ -22,6 +22,7 @@ import {
   publicReachMetric,
   type RaftPeer,
   type Replacement,
+  TransportError,
   type WorkerStatus
 } from '@quorate/client'
 import type { Context } from '../context.ts'
@@ -111,7 +112,7 @@ export function disagreement({ members, peers }: Pick<Facts, 'members' | 'peers'
 export async function gather({ client, signal, rateLimitWaits }: Context): Promise<Facts> {
   const failures: Partial<Record<Subject, string>> = {}
   async function ask<T>(
-    subject: Subject | undefined,
+    subject: Subject | 'required' | undefined,
     request: (options: { signal: AbortSignal }) => Promise<readonly T[]>,
     timeoutMs = ANSWER_TIMEOUT_MS,
     attempt = 1
@@ -126,6 +127,8 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
       // request.
       if (timeout.aborted && rateLimitWaits() > waitsBefore && attempt < RATE_LIMITED_ATTEMPTS)
         return await ask(subject, request, timeoutMs, attempt + 1)
+      if (subject === 'required')
+        throw timeout.aborted ? new TransportError('timeout', `timed out after ${timeoutMs / 1000} s`) : error
       const reason =
         error instanceof ApiError && error.status === 404 ? 'it runs an earlier release' : errorMessage(error)
       if (subject !== undefined) failures[subject] = timeout.aborted ? `no answer in ${timeoutMs / 1000} s` : reason
@@ -133,12 +136,13 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
     }
   }
 
-  const agent = await client.agent({ signal })
+  // Nothing can be diagnosed without the agent and the members, so a failure of these requests ends the command.
+  const agent = (await ask('required', async (options) => [await client.agent(options)], CHECKS_TIMEOUT_MS))[0]!
   // Run the health checks first. Dead connections between peers are replaced while they run, so the later requests do
   // not hang on them.
   const checks = await ask('checks', (options) => collect(client.healthChecks(options)), CHECKS_TIMEOUT_MS)
   const beganMs = performance.now()
-  let members = await collect(client.members({ signal }))
+  let members = await ask('required', (options) => collect(client.members(options)))
   const answers = await allValues({
     peers: ask('peers', (options) => collect(client.peers(options))),
     wideArea: ask(undefined, (options) => collect(client.members({ ...options, wan: true }))),
@@ -169,7 +173,7 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
   const differs = Object.values(disagreement({ members, peers })).some((nodes) => nodes.length > 0)
   if (differs && agent.clusterId !== '' && peers.length > 0 && performance.now() - beganMs < SETTLE_MS) {
     await pauseOrThrow(beganMs + SETTLE_MS - performance.now(), signal)
-    members = await collect(client.members({ signal }))
+    members = await ask('required', (options) => collect(client.members(options)))
     const again = await ask(undefined, (options) => collect(client.peers(options)))
     if (again.length > 0) peers = again
   }
