@@ -5,8 +5,10 @@
 
 import { each, errorMessage } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
+import { rawCidOf } from '../../dag/cids.ts'
 import { DeniedBlockError } from '../../deny/read-guard.ts'
 import { IpfsRequestError } from '../../errors.ts'
+import type { BlockStore } from '../store/block-store.ts'
 import { AnnouncedContent, type AnnouncedContentInit } from './announced-content.ts'
 import type { DhtClient } from './dht-client.ts'
 
@@ -18,12 +20,13 @@ const MAX_BLOCKS = 1000
 const LOOKUPS_AT_ONCE = 8
 
 export interface ProvideComponents extends Omit<AnnouncedContentInit, 'strategy'> {
-  readonly dht: DhtClient
+  readonly blocks: Pick<BlockStore, 'multihashes' | 'read' | 'has'>
+  readonly dht: Pick<DhtClient, 'addresses' | 'closestPeers' | 'addProvider'>
 }
 
 /**
- * Announces a block, and with `isRecursive` also the blocks below it. Denied blocks below the root are skipped, and so
- * are missing blocks that can have links.
+ * Announces a block, and with `isRecursive` also the blocks below it. Denied and missing blocks below the root are
+ * skipped.
  *
  * @throws {IpfsRequestError} if the blocks cannot be announced
  */
@@ -40,7 +43,8 @@ export async function provide(
   // This is a `RangeError` because `listInside` would swallow an `IpfsRequestError`.
   const tooMany = new RangeError(`it has more than ${MAX_BLOCKS} blocks. Pin it, with "announce": "all"`)
   const add = (multihash: Uint8Array): void => {
-    if (keys.push(multihash) > MAX_BLOCKS) throw tooMany
+    // `listInside` assumes a complete pin, and lists raw leaves without checking that they are stored.
+    if (store.blocks.has(rawCidOf(multihash)) && keys.push(multihash) > MAX_BLOCKS) throw tooMany
   }
   try {
     const pin = { cid, mode: isRecursive ? 'recursive' : 'direct' } as const
