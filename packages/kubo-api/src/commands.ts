@@ -33,12 +33,11 @@ export interface ProxyCall<Given = unknown> extends RawCall {
   readonly options: Given
   /** Whether `--offline` was given. If so, nothing may be fetched from outside the cluster. */
   readonly isOffline: boolean
-  /** Formats a CID for the response, in the base that `--cid-base` requests. */
-  readonly cidText: CidWriter
   /**
-   * Like `cidText`, but for Kubo's low-level commands, which do not convert a CIDv0 just because `--cid-base` is given.
+   * Formats a CID for the response, in the base that `--cid-base` requests. The commands `block/*` and `dag/*` do not
+   * use it, because Kubo ignores the option in their answers.
    */
-  readonly blockCidText: CidWriter
+  readonly cidText: CidWriter
 }
 
 /**

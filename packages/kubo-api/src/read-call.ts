@@ -60,13 +60,13 @@ export async function readCall(declared: Declared, raw: RawCall): Promise<ProxyC
   if (global.encoding.toLowerCase() !== 'json' && declared.answersBytes !== true)
     throw new BadRequestError(`--encoding=${global.encoding.slice(0, 40)} is not supported: the answers are JSON`)
   const [base, upgrades] = [global['cid-base'], global['upgrade-cidv0-in-output']]
-  const writers = { cidText: cidWriter(base, upgrades ?? base !== undefined), blockCidText: cidWriter(base, upgrades) }
+  const writeCid = cidWriter(base, upgrades ?? base !== undefined)
   if (declared.file !== undefined && !isMultipart(request))
     throw new BadRequestError(
       `file argument '${declared.file}' is required: request Content-Type isn't multipart/form-data`
     )
   const args = await checkedArguments(declared, raw)
-  return { ...raw, ...writers, args, options: options as never, isOffline: global.offline }
+  return { ...raw, cidText: writeCid, args, options: options as never, isOffline: global.offline }
 }
 
 async function checkedArguments({ args: names = [], readsStdin }: Declared, raw: RawCall): Promise<readonly string[]> {

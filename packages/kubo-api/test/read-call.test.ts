@@ -60,13 +60,10 @@ describe('a call of the proxy', () => {
   })
 
   it('writes CIDs in the base that is asked for', async () => {
-    const written = async (query: string) => {
-      const { cidText, blockCidText } = await read(`arg=a&${query}`)
-      return [cidText(VERSION_0), blockCidText(VERSION_0)].map((cid) => cid.slice(0, 4)).join()
-    }
-    assert.equal(await written(''), 'QmUN,QmUN')
-    assert.equal(await written('cid-base=base16'), 'f017,QmUN')
-    assert.equal(await written('upgrade-cidv0-in-output'), 'bafy,bafy')
+    const written = async (query: string) => (await read(`arg=a&${query}`)).cidText(VERSION_0).slice(0, 4)
+    assert.equal(await written(''), 'QmUN')
+    assert.equal(await written('cid-base=base16'), 'f017')
+    assert.equal(await written('upgrade-cidv0-in-output'), 'bafy')
   })
 
   it('fails only as a bad request', async () => {
