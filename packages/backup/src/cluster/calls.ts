@@ -11,7 +11,8 @@ const RETRY_TIMEOUT_MS = 30_000
 
 /**
  * True if the error means that the call is unknown to the release that the peer runs. If the peer is a client, its
- * servers may be the ones that run the older release.
+ * servers may be the ones that run the older release, which the client reports as `bad-request`. A backup's reads have
+ * no arguments that could be invalid, and a restore shows the error's message in a note.
  */
 export const isUnknownCall = (error: unknown): error is ApiError =>
   error instanceof ApiError && (error.code === 'route-not-found' || error.code === 'bad-request')

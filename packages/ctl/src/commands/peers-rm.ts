@@ -65,7 +65,8 @@ async function warnOfOnlyCopies(context: Context, peer: string, name: string): P
 
 /**
  * Warns if the peer may have the only copy of content that the trash keeps for removed pins. Such content does not
- * appear in any status, so this starts a drain of the peer and takes the count from its first progress report.
+ * appear in any status, so this starts a drain of the peer and takes the count from its first progress report. If
+ * the removal then fails, the peer stays in the draining state until `peers drain --cancel`.
  */
 async function warnOfKeptContent(context: Context, peer: string, name: string): Promise<void> {
   const { client, signal } = context

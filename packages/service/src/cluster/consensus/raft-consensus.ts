@@ -235,7 +235,11 @@ export class RaftConsensus {
     throw new Error(`Cannot unpin ${pin.cid}: ${result.message}`)
   }
 
-  /** Commits one batch of an import. Pins that callers have changed since the import was read are not touched. */
+  /**
+   * Commits one batch of an import. Pins that callers have changed since the import was read are not touched. A pin of
+   * erased content is skipped while the rest of the batch is applied, so that refusal is not an error here.
+   * `agent/server/finish-import.ts` logs such pins and leaves them out of its count.
+   */
   async logImport(batch: Extract<Operation, { kind: 'batch' }>, options: RemovalOptions = {}): Promise<void> {
     const removal = batch.unpins.length === 0 ? undefined : this.removal(options)
     await this.commit(

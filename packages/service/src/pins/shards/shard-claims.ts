@@ -78,7 +78,10 @@ export class ShardClaims {
     return (await this.#parts.state.get(root))?.type === 'meta-pin'
   }
 
-  /** Returns false if one of the root's shards is missing. A root whose list cannot be read is treated as complete. */
+  /**
+   * Returns false if one of the root's shards is missing. A root whose list cannot be read is treated as complete,
+   * because a restore replaces the shards of an incomplete root, and a temporary read failure must not cause that.
+   */
   async isWhole(root: Pin, call: AbortOptions): Promise<boolean> {
     return (await listShards(root, this.#parts, call).catch(() => undefined))?.fault === undefined
   }
