@@ -17,8 +17,8 @@ import { isPart, keepsAllOf } from './removed-pin.ts'
 /** The default claimant. All callers of the API that are not owners share it. */
 export const OPERATORS = 'operators'
 /**
- * The claimant for an incomplete upload. It claims the parts of a DAG that have arrived, and shards that have no root
- * yet.
+ * The claimant for an incomplete upload. Its claims keep the parts of a DAG that have arrived so far, and the shards
+ * whose root has not been pinned yet.
  */
 export const UPLOAD = 'upload'
 
@@ -38,9 +38,11 @@ export const isClaimant = (text: string): text is Claimant =>
 const OWNER_CLAIMANT = /^owner:([a-z0-9][a-z0-9_.-]{0,63})(?:\/(?:upload|trash|series:[0-9a-f]{32}|superseded:\w+))?$/
 
 /**
- * Returns a claimant of an owner. Without `use`, it is the claimant of the owner's own pins. `upload` is for blocks
- * that the owner uploaded without pinning them, and `trash` is for content that its trash retains. For the versions of
- * an owner's names, see `claimantOf` in `series.ts`.
+ * Returns the claimant under which an owner's claims are recorded. For the versions of an owner's names, see
+ * `claimantOf` in `series.ts` instead.
+ *
+ * @param use - omit it for the owner's normal pins. `upload` is for blocks that the owner uploaded without pinning
+ *   them, and `trash` is for content that the owner's trash retains
  */
 export const ownerClaimant = (owner: string, use?: 'upload' | 'trash'): Claimant =>
   use === undefined ? `owner:${owner}` : `owner:${owner}/${use}`
@@ -51,8 +53,9 @@ export const ownerOf = (claimant: string): string | undefined => OWNER_CLAIMANT.
 export const isOfOwner = ({ claimant }: Pick<Claim, 'claimant'>): boolean => claimant.startsWith('owner:')
 
 /**
- * Strips an owner's claim of its name, metadata, origins and other private options. The cluster's shared pin stores
- * only this form, so that it reveals none of them to other claimants.
+ * Strips an owner's claim of its name, metadata, origins and other private options. All claimants of a CID share one
+ * pin in the pinset. That pin stores only the stripped claim, so that other claimants cannot see the owner's private
+ * options.
  */
 export const bare = (pin: Pin): Pin => ({
   ...pin,
@@ -102,8 +105,8 @@ export const claimOf = (claimed: ClaimedPin | undefined, claimant: Claimant): Pi
 
 /**
  * Fills in the replication factors of a new claim on content that is already sharded. If the claim gives no factors, it
- * inherits those of the existing sharded root instead of the cluster's defaults, because such content may not fit on
- * one peer.
+ * inherits the factors of the existing sharded root. The cluster's defaults are not used, because they may ask for a
+ * copy on every peer, and sharded content may not fit on one peer.
  */
 export function withCopiesOfRoot(options: PinOptions, existing: Pin | undefined): PinOptions {
   if (existing?.type !== 'meta-pin' || options.replicationFactorMin !== 0 || options.replicationFactorMax !== 0)
@@ -116,8 +119,9 @@ export function withCopiesOfRoot(options: PinOptions, existing: Pin | undefined)
 const most = (a: number, b: number): number => (a === -1 || b === -1 ? -1 : Math.max(a, b))
 
 /**
- * Merges the options of several claims into one pin that satisfies all of them: it has the widest mode, the highest
- * replication factors and the latest expiry. The remaining options, such as the name, come from the first claim.
+ * Merges the options of several claims into one pin that satisfies all of them. The pin is recursive if any claim is,
+ * and has the highest replication factors and the latest expiry. The remaining options, such as the name, come from the
+ * first claim.
  */
 export const merge = (pins: readonly Pin[]): Pin => pins.reduce(mergeTwo)
 
@@ -133,8 +137,9 @@ const mergeTwo = (first: Pin, second: Pin): Pin => ({
 })
 
 /**
- * Returns `claim` with the shared fields of the given pin: type, reference, allocations and protection. For sharded
- * content, the mode and the depth are shared too.
+ * Copies into `claim` the fields that must be equal in all claims on a CID, taking them from the pin in the second
+ * argument. These fields are the type, the reference, the allocations and the protection. For sharded content, they
+ * also include the mode and the depth.
  */
 export function sharing(claim: Pin, { type, reference, allocations, mode, maxDepth, ...pin }: Pin): Pin {
   const { protected: _own, ...options } = claim
@@ -151,7 +156,8 @@ export function sharing(claim: Pin, { type, reference, allocations, mode, maxDep
 /**
  * Derives the pin from its claims.
  *
- * @param shared - the pin that supplies the shared fields, such as the allocations and the protection
+ * @param shared - the pin that supplies the fields which are equal in all claims, such as the allocations and the
+ *   protection
  */
 export function derivePin(unsorted: readonly Claim[], shared: Pin): ClaimedPin {
   const claims = unsorted
@@ -170,8 +176,9 @@ export function withClaim(before: ClaimedPin | undefined, claim: Claim, replaces
   const others = before?.claims.filter(({ claimant }) => claimant !== claim.claimant && claimant !== replaces) ?? []
   // A new claim never removes the protection of a pin. Only the `protect` command does.
   const protection = (before?.pin.protected === true || claim.pin.protected === true) && { protected: true }
-  // Switching a pin between sharded and unsharded releases the existing copies before the new ones exist. So only the
-  // operators may cause such a switch, and only if no owner depends on the content.
+  // The new claim may ask for sharded storage although the pin is unsharded, or the reverse. Such a switch releases the
+  // existing copies before the new copies exist. So only the operators may cause it, and only if no owner depends on
+  // the content.
   const owned = others.filter(isOfOwner)
   const keepsShards = claim.claimant !== OPERATORS || (owned.length > 0 && claim.pin.type !== 'meta-pin')
   if (before?.pin.type === 'meta-pin' && keepsShards)
@@ -181,7 +188,8 @@ export function withClaim(before: ClaimedPin | undefined, claim: Claim, replaces
     return withClaim(before, { claimant: claim.claimant, pin }, replaces)
   }
   if (before === undefined || others.length === 0) return derivePin([claim], { ...claim.pin, ...protection })
-  // A shard keeps its type and reference, because the shard lists of other roots may link through it.
+  // If the CID is already pinned as a shard, it stays a shard and keeps its `reference`. Each shard references the
+  // next, so the shard list of another root would break if that link were lost.
   const form = isPart(before.pin) ? before.pin : claim.pin
   const needed = merge(others.map(({ pin }) => pin))
   const allocations = form.type === 'meta-pin' ? [] : allocationsFor(claim, needed)
@@ -189,17 +197,17 @@ export function withClaim(before: ClaimedPin | undefined, claim: Claim, replaces
 }
 
 /**
- * Returns the allocations of a pin after a claim is added. The peers that the operators ask for take precedence over
- * the current allocations. Other claimants can only add peers. In both cases, the pin keeps as many of its copies as
- * the other claims need.
+ * Returns the allocations of a pin after a claim is added. If the operators add the claim, the peers that it asks for
+ * come first, and may displace current holders. If another claimant adds it, the current holders come first. In both
+ * cases, the pin keeps as many copies as the other claims need.
  *
  * @param needed - the other claims merged into one pin, with the current allocations
  */
 function allocationsFor({ claimant, pin }: Claim, needed: Pin): readonly PeerIdString[] {
   if (pin.replicationFactorMin === -1 || needed.replicationFactorMin === -1) return []
   const [asked, present] = [pin.allocations, needed.allocations]
-  // A pin without allocations is held by every peer. If the new claim names too few peers, that stays so until the
-  // leader has allocated enough peers.
+  // The pin has no allocations at present, which means that every peer holds it. If the new claim names fewer peers
+  // than the other claims need, leave the pin on every peer until the leader has allocated enough peers.
   if (present.length === 0 && asked.length < needed.replicationFactorMin) return []
   const peers = new Set(claimant === OPERATORS ? [...asked, ...present] : [...present, ...asked])
   return [...peers].slice(0, Math.max(asked.length, Math.min(present.length, needed.replicationFactorMax)))
@@ -233,8 +241,8 @@ export const unlessHidden = (claimed: ClaimedPin | undefined): Pin | undefined =
   claimed?.claims.some(isSuperseded) === true ? withOnly(claimed, (claim) => !isSuperseded(claim))?.pin : claimed?.pin
 
 /**
- * Merges the replaced claims into one superseded claim, which keeps the same content with the same replication factors.
- * The superseded claim has no expiry, because its removal depends on the successor.
+ * Merges the claims that a newer pin replaces into one superseded claim, which keeps the same content with the same
+ * replication factors. The superseded claim has no expiry, because it is removed when the newer pin has its copies.
  *
  * @param isReplaced - selects the claims to supersede. It must select at least one
  */
@@ -246,8 +254,8 @@ export function superseded(before: ClaimedPin, claimant: Claimant, isReplaced: (
 }
 
 /**
- * Adds and removes claims of one owner on a pin. An owner can remove its claim even if the pin is protected. If that
- * would lose protected content, the operators get a claim that keeps the content.
+ * Adds and removes claims of one owner on a pin. An owner can remove its claim even if the pin is protected. If the
+ * remaining claims would not keep all the protected content, the operators get a claim that keeps it.
  *
  * @param added - the new claims. A claim without allocations inherits the allocations of the pin
  */

@@ -1,4 +1,7 @@
-/** Applies the commands of `erase-ops.ts` within one batch. Called by `pin-batch.ts`. */
+/**
+ * Applies the log commands that erase content, which `erase-ops.ts` defines. Called by `pin-batch.ts` as part of a
+ * batch of commands.
+ */
 
 import type { BatchAccess } from './batch-access.ts'
 import type { DenialWrites } from './denial-writes.ts'
@@ -15,7 +18,10 @@ interface Writes {
   readonly denials: DenialWrites
 }
 
-/** The reason that a new denial gets if the erasure gives none. */
+/**
+ * Erasing a block also adds it to the deny list. The new entry gets this text as its reason if the request to erase
+ * gives no reason.
+ */
 const NO_REASON = 'erased'
 
 export function performErase(writes: Writes, index: number, operation: EraseOperation): CommandOutcome {

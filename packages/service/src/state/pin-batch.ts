@@ -69,7 +69,7 @@ export class PinBatch {
   readonly #sessions: SessionTable
   readonly #digestHead = Buffer.alloc(7)
 
-  /** The batch changes `sessions` in place. */
+  /** The `sessions` table that is passed in is not copied. Applying a command modifies it directly. */
   constructor(
     { pinCount, digest }: Totals,
     peers: Map<PeerIdString, PeerRecord>,
@@ -117,8 +117,11 @@ export class PinBatch {
   }
 
   /**
-   * Applies the command at log index `index`. A retry of a command that its session has already applied returns the
-   * stored result instead. A command that its session does not accept returns a refusal.
+   * Applies the command at log index `index`.
+   *
+   * A command may belong to a session, which numbers the commands of one sender in order to detect retries. If the
+   * command is a retry of one that was already applied, the stored result is returned instead. If the session rejects
+   * the command, for example because the session has expired, a refusal is returned.
    */
   apply(index: number, operation: DecodedOperation): OpResult {
     const { stamp } = operation
@@ -161,7 +164,11 @@ export class PinBatch {
     return { result }
   }
 
-  /** Adds the outcome of a command to the digest. @param effect - the bytes that were written or deleted */
+  /**
+   * Adds the outcome of a command to the digest, the running checksum by which servers compare their states.
+   *
+   * @param effect - the bytes that were written or deleted
+   */
   #chain(index: number, outcome: number, effect?: Uint8Array): void {
     if (this.digest === undefined) return
     const head = this.#digestHead
@@ -276,8 +283,8 @@ export class PinBatch {
   }
 
   /**
-   * Revokes the tokens and upload URLs of a removed owner. The IDs of the tokens are recorded, so that a backup cannot
-   * restore them for a later owner with the same name.
+   * Revokes the tokens and upload URLs of a removed owner. The IDs of the tokens are recorded as revoked. Otherwise,
+   * restoring a backup could bring the tokens back, and give them access to a later owner with the same name.
    */
   #endTokensOf(owner: string): void {
     for (const { id, upload } of [...this.tokens.group('limited', owner), ...this.tokens.group('uploads', owner)]) {
@@ -316,7 +323,8 @@ export class PinBatch {
     else names.set(id, name)
     this.names = names
     this.#set(NAME_PREFIX + id, name && encodeName(name))
-    // The private key must stay out of the digest, because callers with read access can see digests.
+    // Leave the name's private key out of the digest, which is the checksum of the state, because every caller with
+    // read access can see the digest.
     this.#chain(index, OUTCOME.name, name === undefined ? Buffer.from(id) : encodeName(withoutKey(name)))
     return this.#done(index, { ok: true, kind: 'batch' }, NOTHING)
   }

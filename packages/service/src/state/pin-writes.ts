@@ -2,9 +2,10 @@
  * Applies the commands that change pins and the trash, as part of a batch (`pin-batch.ts`). The rules for combining
  * claims are in `claims.ts`.
  *
- * A command without a scope was proposed below feature level 8, before claims existed. Such a command treats the whole
- * pin as a single claim of the operators. It must have exactly the effect that it has in earlier releases, because
- * their servers apply the same log and compare checksums of the state (digests).
+ * The *scope* of a command names the claimant whose claims it changes. A command without a scope was proposed below
+ * feature level 8, before claims existed. Such a command treats the whole pin as a single claim of the operators. It
+ * must have exactly the effect that it has in earlier releases, because servers that run those releases apply the same
+ * log, and the servers compare checksums of their states (digests).
  */
 
 import type { CidString, Pin } from '@quorate/client/api'
@@ -52,8 +53,9 @@ export const supersededKey = (cidBytes: Uint8Array): string => SUPERSEDED_PREFIX
 export const trashKey = (cidBytes: Uint8Array): string => TRASH_PREFIX + idOfCid(cidBytes)
 
 /**
- * Returns the keys that an owner's record refers to, so that the batch can load them too. No command follows more than
- * one such reference in a row.
+ * An owner's record of a CID can refer to other CIDs of that owner, such as a pin that it replaces. Returns the
+ * database keys of those other CIDs, so that the batch can load them in advance. Their own references need not be
+ * loaded, because no command follows them.
  */
 export function linkedKeys(key: string, value: Uint8Array | undefined): readonly string[] {
   if (value === undefined || !key.startsWith(OWNED_PREFIX)) return []
@@ -62,13 +64,14 @@ export function linkedKeys(key: string, value: Uint8Array | undefined): readonly
 }
 
 /**
- * Maximum size of a stored pin with its claims, so that it fits into a snapshot. The operators' claim is exempt from
- * this limit and is never refused. It adds less than this size.
+ * Maximum size of a stored pin with all its claims, so that the pin fits into a snapshot. The operators' claim is never
+ * refused, even if it takes the pin over this limit. The excess is bounded, because that claim alone is smaller than
+ * the limit.
  */
 const MAX_STORED_BYTES = 768 * 1024
 /**
- * A lower size limit for adding the claims of owners, so that owners cannot use up the room that versions and mirrors
- * need.
+ * An owner's claim is refused if it would make the stored pin larger than this. The limit is lower than
+ * `MAX_STORED_BYTES`, so that owners cannot use up the room that the claims of versions and mirrors need.
  */
 const MAX_SHARED_BYTES = 640 * 1024
 const NOTHING = new Uint8Array(0)
@@ -116,8 +119,10 @@ export class PinWrites {
   }
 
   /**
-   * Adds to `keys` the database keys that a command may read, so that the batch can load them in advance. If an earlier
-   * command in the batch adds a CID to a series, the keys of that CID were already added for the earlier command.
+   * Adds to `keys` the database keys that a command may read, so that the batch can load them in advance.
+   *
+   * The CIDs of a series are taken from the state before the batch. This misses a CID that an earlier command of the
+   * same batch adds to the series, but the keys of that CID are loaded for that earlier command.
    */
   addKeys(operation: DecodedOperation, keys: Set<string>): void {
     for (const { cid, claimant } of 'endings' in operation ? operation.endings : []) {
@@ -160,7 +165,8 @@ export class PinWrites {
     const first = this.changes.length
     const performed = this.#perform(index, command)
     const successor = command.kind === 'series-write' ? command.series.versions[0]?.cid : undefined
-    // When a series unpins old content, report its newest version as the successor of that content.
+    // If this command unpins old versions of a name or a follow, name the newest version as their successor in the
+    // changes that listeners receive.
     for (const entry of successor === undefined ? [] : this.changes.slice(first))
       if (entry.change.type === 'unpin') entry.change = { ...entry.change, successor: successor! }
     return performed
@@ -196,7 +202,10 @@ export class PinWrites {
     }
   }
 
-  /** Removes the claims and the trash entry that an erasure selects. Check first that the pin is not protected. */
+  /**
+   * Removes the claims and the trash entry that an erasure selects. This method ignores protection, so the code that
+   * calls it must have checked that the pin is not protected.
+   */
   erase(index: number, { cid, claimant }: ClaimRemoval): void {
     const step = { index, removal: undefined, scope: { claimant: OPERATORS } } as const
     const [cidBytes, owner] = [cidToBytes(cid), claimant && ownerOf(claimant)]
@@ -215,8 +224,8 @@ export class PinWrites {
   }
 
   /**
-   * Applies a command whose scope names a claimant of an owner. Owners cannot pin this way. They use `owner-claim`,
-   * because each of their pins has a size and its own result.
+   * Applies a pin command on behalf of an owner. Commands that simply add a pin are refused here. Owners add pins with
+   * the command `owner-claim` instead, which carries the size of each pin and gives each pin its own result.
    */
   #performFor(owner: string, step: CommandContext, scope: ClaimScope, command: PinCommand): CommandOutcome {
     const { claimant } = scope
@@ -232,7 +241,11 @@ export class PinWrites {
     return this.#ended(step)
   }
 
-  /** Plans how a change of an owner's claims is copied into the cluster's shared pin. */
+  /**
+   * An owner's claims are stored in the owner's own record, and are also copied into the pin in the pinset. This method
+   * prepares the update of that pin after the owner's claims have changed. Nothing is stored until `write` of the
+   * result is called.
+   */
   #share(index: number, cid: CidString, added: readonly Claim[], ended: readonly Claimant[]): SharedChange {
     const step = { index, removal: undefined, scope: { claimant: OPERATORS } } as const
     const cidBytes = cidToBytes(cid)
@@ -314,8 +327,12 @@ export class PinWrites {
   }
 
   /**
-   * Removes a superseded claim. The pin was moved to the trash when it was replaced. Its retention period starts again
-   * at this point, unless the trash entry has been purged. If the pin has been protected in the meantime and would lose
+   * Removes a superseded claim, which has kept the content of a replaced pin until its successor had its copies.
+   *
+   * The replaced pin has been in the trash since the replacement. Its retention period starts again now, unless the
+   * trash entry has been purged.
+   *
+   * The old pin may have been protected since the replacement. If removing the claim would then release protected
    * content, the claim is transferred to the operators instead.
    */
   #endSuperseded({ index, removal }: CommandContext, before: StoredPin, claimant: Claimant): CommandOutcome {
@@ -335,9 +352,11 @@ export class PinWrites {
   }
 
   /**
-   * Checks whether a command may remove claims, and selects them. An `unpin` or a `replace` by the operators removes
-   * their claim and the claims of all features that act for them. It is refused if a sharded root claims the pin. Any
-   * other command removes only the claim of its own claimant.
+   * Checks whether a command may remove claims from a pin, and selects the claims.
+   *
+   * An `unpin` or a `replace` by the operators selects their own claim and the claims of the features that act for
+   * them, such as mirrors. Such a command is refused if the pin is a shard that a sharded root still claims. Any other
+   * command selects only the claim of the claimant that it names.
    *
    * @returns the stored pin and a predicate that selects the claims to remove, or the refusal of the command
    */
@@ -369,8 +388,8 @@ export class PinWrites {
   }
 
   /**
-   * Removes the claims for which `hasEnded` is true. If the command has a removal and the remaining claims keep less
-   * content, records the pin in the trash.
+   * Removes the claims for which `hasEnded` is true. If the command asks for a trash entry (`step.removal`), the pin is
+   * also recorded in the trash, unless the remaining claims still keep all of its content.
    *
    * @param after - the pin that remains, or undefined if no claim remains
    */
@@ -382,8 +401,8 @@ export class PinWrites {
   ): CommandOutcome {
     const { index, removal } = step
     const { cidBytes } = before
-    // Ignore the claims of owners when deciding about the trash, because an owner can remove its claim without creating
-    // an entry in the operators' trash.
+    // The pin goes into the operators' trash even if an owner's claim still keeps the content. The owner could remove
+    // that claim at any time, and doing so would create no entry in the operators' trash.
     const { pin } = withoutOwners(before) ?? before
     const record = pin === before.pin ? recordIn(before.value) : encodePin(pin)
     if (removal !== undefined && !keepsAllOf(withoutOwners(after)?.pin, pin)) {
@@ -473,8 +492,10 @@ type HasEnded = (claim: Pick<Claim, 'claimant'>) => boolean
 type PinChange = Extract<PinsetChange, { type: 'pin' }>
 
 /**
- * Whether the pin must be stored with its claims. A command without a scope can still arrive after the cluster has
- * reached feature level 8. It must not drop the claims that the pin has by then.
+ * Whether the pin must be stored with its list of claims, instead of in the format from before claims existed.
+ *
+ * A command that names no claimant (`scope`) was proposed before the cluster supported claims, and normally writes the
+ * old format. But it may be applied after other commands have given the pin claims, and it must not drop those claims.
  */
 const usesClaims = ({ scope }: CommandContext, { value }: StoredPin): boolean => scope !== undefined || hasClaims(value)
 

@@ -1,7 +1,8 @@
 /**
  * The replicated state of a server, stored in LevelDB. It contains the pinset, the trash, the addresses of the peers,
- * the sessions of writers, and the tokens, names, owners and denials. Consensus calls `apply` with committed commands,
- * and the pin tracker receives the resulting changes (step 7 of "The life of a pin" in `docs/design/architecture.md`).
+ * the sessions that detect repeated writes, and the tokens, names, owners and denials. Consensus calls `apply` with
+ * committed commands, and the pin tracker receives the resulting changes (step 7 of "The life of a pin" in
+ * `docs/design/architecture.md`).
  *
  * The state is a deterministic function of the log: it uses no clock, no network and no randomness. Each call of
  * `apply` writes one LevelDB batch, which also contains the applied index. After a crash, the database therefore holds
@@ -153,8 +154,8 @@ export interface PinsetStateInit {
    */
   readonly onChange?: PinsetListener
   /**
-   * Called if a table of the database has a wrong checksum. If it is omitted, the checksums are not verified, so that
-   * offline commands can salvage what is left of a damaged state.
+   * Called if a table file of the database has a wrong checksum. Without this callback, the checksums are not verified
+   * at all. Offline commands omit the callback, so that they can salvage what is left of a damaged state.
    */
   readonly onDamagedTable?: OnDamagedTable | undefined
 }
@@ -183,7 +184,10 @@ interface Generation extends PinsetStateInit {
   readonly discarded: boolean
 }
 
-/** Opens one generation of the state. Returns undefined if its database is damaged or a batch is missing. */
+/**
+ * Opens one generation of the state, which is one database in its own subfolder. Returns undefined if the database is
+ * damaged, or has lost a batch of writes.
+ */
 async function openGeneration({
   folder,
   name,
@@ -221,8 +225,9 @@ class LevelPinsetState implements PinsetState {
   readonly #nameListeners = new Set<() => void>()
   readonly #tokenListeners = new Set<() => void>()
   /**
-   * The sessions of writers, cached in memory. `apply` changes this table before it writes the batch. That is safe,
-   * because the state is not used again after a failed write.
+   * The sessions that detect repeated writes, cached in memory. `apply` changes this table before it writes the batch,
+   * so the table is ahead of the database if the write fails. That is safe, because the state is not used again after a
+   * failed write.
    */
   #sessions = new SessionTable()
   /** Runs `apply`, `flush`, `restore` and `close` one at a time. */
@@ -403,8 +408,9 @@ class LevelPinsetState implements PinsetState {
     const cidBytes = cidToBytes(cid)
     const done = this.#store.use()
     try {
-      // Read the pin before the trash entry, because a batch may be written between the two reads. If the first read
-      // misses a pin that was just removed, the second read finds its entry.
+      // Read the pin first and the trash entry second, because the pin may be removed between the two reads. In the
+      // opposite order, the first read could come before the removal and the second after it, and neither would find
+      // anything.
       const [record, entry] = await this.#store.getMany([pinKey(cidBytes), trashKey(cidBytes)])
       return { pin: record && decodePin(recordIn(record)).pin, entry: entry && decodeEntry(entry) }
     } finally {
@@ -598,12 +604,13 @@ async function* sessionRows(store: StateStore): AsyncGenerator<{ key: string; va
 }
 
 /**
- * The free space that a flush requires. It exceeds the size of LevelDB's write buffer, which a flush writes to a table.
+ * The free disk space that a flush requires. A flush writes LevelDB's write buffer to a table file, so this must exceed
+ * the size of that buffer.
  */
 const FLUSH_BYTES = 20 * 1024 * 1024
 /**
- * On a small volume, a flush requires only this fraction of the volume to be free. This is less than the space that
- * consensus reserves (`disk-reserve.ts` of `@quorate/base`).
+ * On a small volume, a flush requires only this fraction of the volume to be free, instead of `FLUSH_BYTES`. The
+ * fraction is smaller than the disk reserve of consensus (`disk-reserve.ts` of `@quorate/base`).
  */
 const FLUSH_PART = 1 / 32
 
@@ -618,8 +625,8 @@ function assertSpace(folder: string): void {
 }
 
 /**
- * Whether an error comes from LevelDB. `restore` reports such an error as a `StorageFailedError`, so that consensus
- * keeps the snapshot.
+ * Whether an error comes from LevelDB. `restore` reports such an error as a `StorageFailedError`. This tells consensus
+ * that the local database has failed and the snapshot is not at fault, so that consensus keeps the snapshot.
  */
 function isOfDatabase(error: unknown): boolean {
   return (

@@ -2,8 +2,9 @@
  * Encodes the entries of the trash. An entry is a removed pin, with the time of its removal and who requested it
  * (decision 0051). `pin-writes.ts` writes the entries.
  *
- * Pinning the same CID again does not delete the entry. The entry is only hidden while the new pin keeps at least the
- * same content. So no sequence of pins and unpins can release content before its retention period is over.
+ * Pinning the same CID again does not delete the entry. The entry is merely hidden for as long as the new pin keeps at
+ * least the same content. Because the entry survives, pinning and unpinning the CID again cannot release the content
+ * before its retention period is over.
  */
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
@@ -48,9 +49,10 @@ export function encodeEntry(removal: Removal, record: Uint8Array): Uint8Array {
 }
 
 /**
- * Whether `pin` keeps all the content that `removed`, a pin of the same CID, kept. A direct pin keeps only the root
- * block, so it does not cover a recursive pin. A shard is covered only by a pin of the same type, because only such a
- * pin references the next shard.
+ * Whether `pin` keeps all the content that `removed` kept. Both are pins of the same CID.
+ *
+ * A direct pin keeps only the root block, so it does not make up for a removed recursive pin. A removed shard requires
+ * a pin of the same type, because an ordinary pin lacks the shard's reference to the next shard.
  */
 export const keepsAllOf = (pin: Pin | undefined, removed: Pin): boolean =>
   pin !== undefined &&

@@ -2,15 +2,16 @@
  * Chooses the peers that hold a pin (step 4 of "The life of a pin" in `docs/design/architecture.md`). `candidates.ts`
  * supplies the information about the members.
  *
- * The algorithm follows IPFS Cluster (`cluster_config.go`, `allocate.go`). These rules apply where its code and its
- * manual disagree, or where its choice is random:
+ * The algorithm follows IPFS Cluster (`cluster_config.go`, `allocate.go`). In some cases, the code and the manual of
+ * IPFS Cluster disagree, or its choice is random. This file decides those cases as follows:
  * - Peers are added up to the maximum replication factor, even if the current holders satisfy the minimum.
- * - If a pin has too many holders, the best ones are kept.
+ * - If a pin has too many holders, the best-ranked holders are kept.
  * - A holder with a full disk remains a holder.
  * - Peers that the user names are chosen in the order in which the user lists them.
  * - An unreachable holder keeps its allocation until another peer can replace it.
- * - Storing members could lie about their disks, so they do not get all copies of a pin unless the user asks for that
- *   (`chooseWithStoring`).
+ *
+ * Storing members could lie about their disks. At least one copy of a pin therefore goes to a member that is not a
+ * storing member, unless the user asks otherwise (`chooseWithStoring`).
  */
 
 import { NotEnoughAllocationsError, type PeerIdString } from '@quorate/client/api'
@@ -34,8 +35,8 @@ export interface AllocationInput {
   /** Peers that must not hold the pin. */
   readonly excluded?: ReadonlySet<PeerIdString> | undefined
   /**
-   * The pin's real minimum replication factor. Set it when `replicationFactorMin` has been lowered in order to accept
-   * however many peers are available.
+   * The minimum replication factor that the pin really has. Some calls pass a lower `replicationFactorMin`, so that the
+   * allocation succeeds with however many peers are available. Those calls must set this field.
    */
   readonly wantedMin?: number | undefined
 }
@@ -72,7 +73,8 @@ export function chooseAllocations(input: AllocationInput): AllocationResult {
   const [needed, wanted] = [min - here.length, max - here.length]
   const complete = allowed.filter((candidate) => candidate.isComplete && !holders.includes(candidate))
   const alive = complete.filter(({ isAlive }) => isAlive)
-  // A peer that is briefly disconnected is chosen only if there are not enough connected peers.
+  // Peers that have valid metrics but are disconnected at the moment are considered only if there are not enough
+  // connected peers.
   const available = alive.length >= wanted ? alive : complete
   if (available.length < needed) {
     const reasons = whyNot(input, new Set([...here, ...available]))
@@ -91,7 +93,8 @@ const isCounted = ({ storing }: Candidate): boolean => storing !== 'uncounted'
  * holders to new ones:
  *
  * 1. The first copy goes to a full member, which is a member that is not a storing member.
- * 2. Further copies up to the minimum go to members whose copies count towards the minimum.
+ * 2. Further copies, up to the minimum replication factor, go to full members or to those storing members whose copies
+ *    count towards that minimum.
  * 3. The remaining copies go to any members.
  *
  * @param here - the current holders that are reachable
@@ -117,7 +120,8 @@ function chooseWithStoring(
     chosen.push(...spread(ranked(alive.length >= wanted ? alive : open, userAllocations), chosen, wanted))
   }
   const preferred = named([...here, ...complete], userAllocations).filter(isCounted)
-  // Skip the first step if the user has named enough peers for all copies, and all of them are storing members.
+  // The first copy normally goes to a full member, meaning a member that is not a storing member. The exception is a
+  // user who has named enough peers for all copies, and has named only storing members.
   if (preferred.length < max || preferred.some(isFullMember)) fill(1, isFullMember)
   fill(wantedMin, isCounted)
   if (chosen.length < min) {
@@ -125,7 +129,8 @@ function chooseWithStoring(
     const reasons = whyNot(input, new Set(chosen))
     return { ok: false, needed: min - present, wanted: max - present, available: chosen.length - present, reasons }
   }
-  // If the minimum was not reached, leave that many allocations free for unreachable holders that may return.
+  // Add peers of any kind, up to the maximum. If the peers chosen so far are fewer than the pin's real minimum, leave
+  // one allocation free for each missing peer. Unreachable holders get those allocations, because they may return.
   fill(max - Math.max(0, wantedMin - chosen.length), () => true)
   const away = holders.filter((holder) => !here.includes(holder))
   const waitedFor = [...away.filter(isCounted), ...away.filter((holder) => !isCounted(holder))]
@@ -170,8 +175,9 @@ function ranked(candidates: readonly Candidate[], userAllocations: readonly Peer
 }
 
 /**
- * Picks `count` peers from the ranking so that all copies, including the copies on `holders`, are spread over the zones
- * that the peers' tags define. Two copies share a zone only if every zone already has a copy.
+ * Picks `count` peers from the ranking so that all copies, including the copies on `holders`, are spread over the
+ * zones. A zone is a group of peers that have the same tags, such as the same region and rack. Two copies share a zone
+ * only if every zone already has a copy.
  */
 function spread(ranking: readonly Candidate[], holders: readonly Candidate[], count: number): readonly Candidate[] {
   if (ranking.every(({ zone }) => zone === ranking[0]!.zone)) return ranking.slice(0, count)
@@ -180,7 +186,8 @@ function spread(ranking: readonly Candidate[], holders: readonly Candidate[], co
   const taken: Candidate[] = []
   while (taken.length < count && zones.size > 0) {
     const copies = [...holders, ...taken]
-    // Take the best-ranked candidate of each zone, and pick the one with the fewest copies nearby.
+    // Take the best-ranked candidate of each zone. Among these, pick the candidate whose region, rack or other tag has
+    // the fewest copies so far.
     const [best] = [...zones]
       .map(([zone, [candidate]]) => ({ zone, candidate: candidate!, near: neighbours(candidate!, copies) }))
       .sort((a, b) => compareNumbers(a.near, b.near) || rank.get(a.candidate)! - rank.get(b.candidate)!)

@@ -2,10 +2,13 @@
  * Sorts peers for allocation like the balanced allocator of IPFS Cluster (`allocator/balanced/balanced.go`). Pure
  * functions, called by `allocate.ts`.
  *
- * The first metric divides the peers into buckets. If it is partitionable, such as a tag, peers with the same value
- * share a bucket. Otherwise each peer has its own. Buckets with more weight come first, and the next metric divides
- * each bucket again. Peers are then taken from the buckets in turn, so that all regions, and all zones within a region,
- * are used evenly.
+ * The first metric divides the peers into buckets. For a *partitionable* metric, such as a region tag, peers with the
+ * same value share a bucket. For any other metric, such as free space, each peer gets a bucket of its own. The buckets
+ * are sorted by the total weight of their peers' metrics, highest first. The next metric then divides each bucket in
+ * the same way.
+ *
+ * Finally, peers are taken from the buckets in turn, so that all regions, and all zones within a region, are used
+ * evenly.
  */
 
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
@@ -33,7 +36,10 @@ export interface Candidate {
    * a peer has failed.
    */
   readonly isAlive: boolean
-  /** For a storing member, whether its copies count towards the minimum. Undefined for any other member. */
+  /**
+   * For a storing member, whether its copies count towards the minimum replication factor of a pin. Undefined for any
+   * other member.
+   */
   readonly storing?: StoringCopies | undefined
 }
 
@@ -67,7 +73,10 @@ export function balancedOrder(candidates: readonly Candidate[], level = 0): read
   return inTurn(weighed.map(({ peers }) => balancedOrder(peers, level + 1)))
 }
 
-/** Candidates with the same value of a partitionable metric share a bucket. Every other candidate has its own. */
+/**
+ * Groups the candidates by the metric at index `level`. If the metric is partitionable, as a tag is, candidates with
+ * the same value share a bucket. Otherwise each candidate gets a bucket of its own.
+ */
 function bucketsOf(candidates: readonly Candidate[], level: number): readonly (readonly Candidate[])[] {
   const buckets = Map.groupBy(candidates, (candidate) => {
     const metric = candidate.metrics[level]
@@ -76,7 +85,10 @@ function bucketsOf(candidates: readonly Candidate[], level: number): readonly (r
   return [...buckets.values()]
 }
 
-/** Returns the total weight of a bucket for each metric, starting with the metric at index `level`. */
+/**
+ * Adds up the weights that the peers of one bucket report in their metrics. Returns one sum for each metric, starting
+ * with the metric at index `level`.
+ */
 function weightsOf(peers: readonly Candidate[], level: number): readonly number[] {
   const weights: number[] = []
   for (let at = level; at < peers[0]!.metrics.length; at++) {
@@ -97,7 +109,10 @@ export function compareNumbers(a: readonly number[], b: readonly number[]): numb
   return differs < 0 ? 0 : a[differs]! - (b[differs] ?? 0)
 }
 
-/** Computes `Candidate.zone` from the values of the partitionable metrics. */
+/**
+ * Computes `Candidate.zone`, a key that is equal for peers with the same tags. It joins the values of the partitionable
+ * metrics, which are the metrics that divide peers into groups.
+ */
 export const zoneOf = (metrics: Candidate['metrics']): string =>
   metrics.map((metric) => (metric?.partitionable === true ? `=${metric.value}` : '')).join('\0')
 

@@ -22,7 +22,8 @@ const COLLECT_INTERVAL_MS = 100
 
 interface Reserved {
   /**
-   * When the peer's last `copysize` metric arrived. The reservation covers the copies that were allocated since then.
+   * When the peer last reported its disk metrics, which include `copysize`, the average size of a copy. The reserved
+   * `bytes` are for the copies that were allocated to the peer after that report.
    */
   readonly receivedAtMs: number
   readonly bytes: number
@@ -126,8 +127,9 @@ export class Candidates {
   }
 
   /**
-   * Returns a peer's current metric, with the reserved space subtracted. Returns undefined for the `freespace` metric
-   * of a peer whose disk is full.
+   * Returns a peer's current metric. For a metric of disk space, the weight is reduced by the space reserved for copies
+   * that were allocated since the peer's last report. Returns undefined for the `freespace` metric of a peer whose disk
+   * is full.
    */
   #metric(name: string, peer: PeerIdString): Metric | undefined {
     if (name === 'freespace' && this.#isFull(peer)) return undefined
@@ -137,8 +139,9 @@ export class Candidates {
   }
 
   /**
-   * A disk is full if a block of the maximum size would not fit. Free space rarely reaches zero, because the embedded
-   * IPFS node rejects any block that would exceed its storage limit.
+   * A disk counts as full if a block of the maximum size would not fit. A test for zero free space would rarely
+   * succeed, because the embedded IPFS node rejects any block that would exceed its storage limit, which leaves a small
+   * remainder.
    */
   #isFull(peer: PeerIdString): boolean {
     return Number(this.#parts.monitor.current('freespace', peer)?.value) < MAX_BLOCK_BYTES
@@ -155,8 +158,9 @@ export class Candidates {
   }
 
   /**
-   * Returns the space that is reserved on a peer. A new `copysize` metric resets it to 0, because all disk metrics
-   * arrive together and include the copies that were allocated earlier.
+   * Returns the disk space reserved for copies that were allocated to a peer since it last reported its disk metrics.
+   * The next report already accounts for those copies, so it resets the reservation to 0. All disk metrics arrive
+   * together, so a new `copysize` metric shows that there was a new report.
    */
   #reservedBytes(peer: PeerIdString): number {
     const reserved = this.#reserved.get(peer)

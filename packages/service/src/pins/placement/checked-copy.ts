@@ -47,8 +47,9 @@ export async function askCheck(
   try {
     const answer = await ask()
     if (answer !== undefined) return answer
-    // A peer also rejects the call while it is starting. Ask for its status, and then repeat the call. If the peer
-    // reports a status but still rejects the call, it runs an older release.
+    // The peer has rejected the call, either because it is still starting or because it runs an older release. To find
+    // out which, ask for the status of its copy, and then repeat the call. A peer that can report a status has started,
+    // so a second rejection means an older release.
     const { status } = await statusAt(peer, cid, options)
     if (status === 'pinned' || reason === 'removed') return (await ask()) ?? { state: 'old', detail: OLD }
     return { state: status === 'pinning' || status === 'pin_queued' ? 'fetching' : 'failed', detail: status }
@@ -107,8 +108,9 @@ export async function confirmCopy(
 }
 
 /**
- * Like `confirmCopy`, for a pin that has moved. It first asks all holders for an existing result. If one of them has
- * just fetched the whole content, no holder has to read its copy.
+ * Like `confirmCopy`, for a pin that has moved to other peers. It first asks all holders whether they already know that
+ * their copy is intact, as a holder does that has just fetched the whole content. If one holder knows that, no holder
+ * has to read its copy.
  */
 export async function confirmMovedCopy(
   calls: CopyCalls,

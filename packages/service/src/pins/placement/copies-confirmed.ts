@@ -30,15 +30,16 @@ export interface CopiesConfirmedComponents {
    */
   readonly caughtUp: (options: AbortOptions) => Promise<void>
   /**
-   * For a storing member, returns whether its copies count towards the minimum. Returns undefined for any other member.
+   * For a storing member, returns whether its copies count towards the minimum replication factor of a pin. Returns
+   * undefined for any other member.
    *
    * @default there are no storing members
    */
   readonly storingOf?: (peer: PeerIdString) => StoringCopies | undefined
   readonly statusAt: CopyCalls['statusAt']
   /**
-   * The last check, which runs when all holders report the pin as pinned. Returns a reason to keep the copy if no
-   * holder has verified its own copy yet.
+   * The last check before this peer's copy is removed. It runs once all holders report the pin as pinned. Returns a
+   * reason to keep this peer's copy if no holder has verified the blocks of its own copy yet.
    */
   readonly unchecked: (pin: Pin, signal: AbortSignal) => Promise<string | undefined>
 }
@@ -56,21 +57,23 @@ export async function reasonToKeep(
 ): Promise<string | Retention | undefined> {
   const limited = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)])
   try {
-    // Wait for the pinset to catch up. A peer that has rejoined or has lost its state stores content whose pins are not
-    // in its pinset yet.
+    // Wait for the pinset to catch up. After this peer has rejoined the cluster or lost its state, its pinset is
+    // incomplete at first, and content that is still pinned would look as if it had been unpinned.
     await caughtUp({ signal: limited })
   } catch {
     return 'this copy is kept until a leader confirms that it is not needed'
   }
   const { pin, kept } = await lookUp(cid, { signal })
-  // The root of sharded content (`meta-pin`) has no holders, so a copy of that CID must be left over from a removed
-  // pin.
+  // The root of sharded content (`meta-pin`) has no holders. If this peer has a copy of that CID, the copy is left over
+  // from an earlier pin, so it is treated like the copy of a removed pin.
   if (pin === undefined || pin.type === 'meta-pin' || kept !== undefined) return kept
-  // Either the pin has moved back here and the tracker will see that change soon, or the leader has yet to move it
-  // away.
+  // The tracker wants to remove this copy, but the pin is allocated to this peer. Either the pin has moved back here
+  // and the tracker has not seen that change yet, or this peer has stopped holding pins and the leader has not moved
+  // the pin away yet.
   if (concerns(pin, id) && (holdsPins || pin.allocations.length > 0))
     return 'this copy is kept because the pin is allocated to this peer'
-  // A storing member is not trusted, because it could report a copy that it does not have.
+  // If all new holders are storing members, a peer that is not a storing member keeps its copy. Storing members are not
+  // trusted, because they could report copies that they do not have.
   if (storingOf(id) === undefined && pin.allocations.length > 0 && pin.allocations.every(storingOf))
     return 'this copy is kept because all peers that the pin is allocated to only store'
   const missing = await Promise.all(
@@ -105,13 +108,15 @@ export async function reasonToAwaitCheck(
   signal: AbortSignal
 ): Promise<string | undefined> {
   const others = members.list().filter((member) => member.id !== id && concerns(pin, member.id))
-  // A client that has stopped holding pins also removes the pins that are allocated to all peers. If it never got the
-  // complete content, it has nothing to protect and must not wait.
+  // A pin without allocations is meant for all peers, so this peer removes its copy only if it is a client that has
+  // stopped holding pins. If blocks of that copy are missing, it cannot be the last intact copy, so do not wait for
+  // another peer's check.
   if (pin.allocations.length === 0 && (await contentAt(id, [pin], { signal }))[0] === 'collected') return undefined
   const holders = others
     .filter(({ storing, holdsPins }) => storing === undefined && (holdsPins || pin.allocations.length > 0))
     .map((member) => member.id)
-  // A storing member may rely on the unverified status of other storing members.
+  // Storing members are never asked to verify a copy. If this peer and all other holders are storing members, there is
+  // nobody to ask, and the status `pinned` that the holders have reported is enough.
   if (onlyStores(members, id) && holders.length === 0) return undefined
   const open = await confirmMovedCopy(calls, holders, { cid: pin.cid, mode: pin.mode, sinceMs }, { signal })
   return open && `this copy is kept until another peer has checked its own. ${open.reason}`

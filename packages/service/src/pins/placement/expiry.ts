@@ -18,7 +18,10 @@ import type { PinsetState } from '../../state/pinset-state.ts'
 import { isPart } from '../../state/removed-pin.ts'
 import type { ShardClaims, ShardNeeds } from '../shards/shard-claims.ts'
 
-/** How long a shard may exist without its root before it is removed. An upload commits the root after its shards. */
+/**
+ * How long a shard may stay pinned without its root before the shard is removed. The delay is needed because an upload
+ * commits the shards first and the root last.
+ */
 const ROOT_MS = 60 * 60 * 1000
 
 export interface ExpiryComponents {
@@ -35,8 +38,9 @@ export interface ExpiryComponents {
    */
   readonly follow: (listener: PinsetListener) => () => void
   /**
-   * Returns the current time as agreed by the members, in milliseconds since the Unix epoch. The leader's own clock
-   * could be hours ahead, and an unpin cannot be undone once the content has been deleted.
+   * Returns the current time as agreed by the members, in milliseconds since the Unix epoch. The leader's own clock is
+   * not used, because it could be hours ahead. Pins would then expire too early, which cannot be undone once their
+   * content has been deleted.
    */
   readonly commonTime: (options: AbortOptions) => Promise<number>
   /**
@@ -66,8 +70,8 @@ export class Expiry extends LoopWorker {
    */
   #earliestMs = 0
   /**
-   * Whether the cluster supported claims at the last sweep. When it starts to support them, a sweep has to create the
-   * claims of existing roots on their shards.
+   * Whether the cluster supported claims (feature level 8) at the last sweep of the pinset. When the cluster reaches
+   * that level, a sweep is forced, which gives each existing sharded root its claims on its shards.
    */
   #hadClaims = false
 
@@ -92,7 +96,8 @@ export class Expiry extends LoopWorker {
     else if (change.type === 'pin') {
       for (const { pin } of change.claims ?? [change]) this.#expiresAt(pin.expireAtMs)
       if (isPart(change.pin)) this.#expiresAt(change.pin.timestampMs + ROOT_MS)
-      // A changed root may have new replication factors. Force a sweep, which applies them to its shards.
+      // A sharded root that was changed may have new replication factors. Force a sweep of the pinset, which copies
+      // these factors to the root's shards.
       if (change.pin.type === 'meta-pin' && change.before !== undefined) this.#expiresAt(0)
     } else if (change.pin.type === 'meta-pin') this.#expiresAt(this.#now())
   }
@@ -140,7 +145,8 @@ export class Expiry extends LoopWorker {
     let needs: ShardNeeds | undefined
     for await (const listed of pinset.listClaims({ signal })) {
       this.activity.advance()
-      // Make sure that every root has its claims on its shards before any claim on a shard is removed.
+      // A sharded root from an import or an earlier release may not have claims on its shards yet. Create those claims
+      // before any claim on a shard is removed, or a shard that such a root needs could be unpinned.
       if (isPart(listed.pin)) needs ??= await shards.settle({ signal })
       if ((await this.#ended(listed.claims, sweptAtMs, needs)).length === 0) continue
       if (isPart(listed.pin)) needs = consensus.hasClaims() ? await shards.settle({ signal }) : needs
@@ -151,8 +157,8 @@ export class Expiry extends LoopWorker {
   }
 
   /**
-   * Removes the expired pin requests of owners. Pending and failed requests are not in the pinset, so they need their
-   * own scan.
+   * Removes the expired pin requests of owners. A request that is pending or has failed is not in the pinset, so the
+   * sweep of the pinset does not find it.
    *
    * @returns the number of removed requests
    */
@@ -171,7 +177,8 @@ export class Expiry extends LoopWorker {
   }
 
   /**
-   * Removes those claims on a CID that have expired or whose root is gone.
+   * Removes the expired claims on a CID. If the CID is a shard, also removes the claims of sharded roots that are no
+   * longer pinned.
    *
    * @returns the number of removed claims
    */
@@ -183,7 +190,8 @@ export class Expiry extends LoopWorker {
     const claimed = await pinset.claims(cid)
     const ended = await this.#ended(claimed?.claims ?? [], nowMs, needs)
     if (claimed === undefined || ended.length === 0) return 0
-    // Below feature level 8, the cluster cannot remove single claims, only the whole pin.
+    // Below feature level 8, the cluster cannot remove single claims, only the whole pin. So wait until all claims on
+    // the pin are due for removal.
     if (!hasClaims && ended.length < claimed.claims.length) return 0
     const former = claimed.pin.type === 'meta-pin' ? await shards.prepare(claimed.pin, call) : undefined
     let count = 0
@@ -212,10 +220,13 @@ export class Expiry extends LoopWorker {
     needs: ShardNeeds | undefined
   ): Promise<string | undefined> {
     if (pin.protected === true && !isOfOwner({ claimant })) return undefined
-    // The source datacenter may have protected the pin or extended its expiry without the mirror knowing it yet.
+    // A claim that a mirror has made is removed only when the source datacenter removes its pin. The claim's own expiry
+    // may be outdated, because the source may have protected the pin or extended its expiry since the mirror last
+    // copied it.
     if (this.#parts.followsSource?.({ claimant, pin }) === true) return undefined
-    // A shard that the operators claim comes from an import or an earlier release. Its expiry and its `shard-of`
-    // metadata may belong to one root although another root still needs the shard.
+    // The operators have a claim on a shard only if the shard comes from an import or an earlier release. Such a claim
+    // names just one root in its `shard-of` metadata, and may have the expiry of that root. Other roots may need the
+    // same shard, so keep the claim unless it is certain that none does.
     const isGiven = isPart(pin) && claimant === OPERATORS
     if (isGiven && (needs === undefined || needs.isInDoubt || needs.roots.has(pin.cid))) return undefined
     const root = isGiven ? pin.metadata[SHARD_OF] : idIn(claimant, 'root')

@@ -1,7 +1,7 @@
 /**
- * Tells the embedded IPFS node which pins the cluster needs on this peer although the node does not have them in its
- * own list of pins. The node's `deletion-gate.ts` asks for them at the start of each garbage collection. No database is
- * written, so this also works on a full disk. Used by `agent/shared/holder.ts`.
+ * Tells the embedded IPFS node which pins the cluster needs on this peer but are missing from the node's own list of
+ * pins. The node's `deletion-gate.ts` asks for these pins at the start of each garbage collection. Answering writes to
+ * no database, so it also works on a full disk. Used by `agent/shared/holder.ts`.
  */
 
 import { type AbortOptions, errorMessage } from '@quorate/base'

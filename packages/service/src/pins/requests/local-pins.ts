@@ -111,8 +111,11 @@ export const isExpired = (pin: Pin): boolean =>
   pin.protected !== true && clusterClock.hasPassed(pin.expireAtMs ?? Infinity)
 
 /**
- * Determines the claimant on whose behalf a request is made. For a shard, the claimant is derived from the request's
- * metadata, because clients that run an earlier release do not send one.
+ * Determines the claimant on whose behalf a request is made.
+ *
+ * Clients that run an earlier release send no claimant with a shard, so the claimant of a shard is derived from the
+ * request's metadata. If the metadata names the shard's root, that root is the claimant. Otherwise the unfinished
+ * upload is.
  */
 function scopeOf(request: PinsetRequest | undefined, claimant: ClaimOptions['claimant'] = OPERATORS): ClaimScope {
   if (request?.part?.type !== 'shard-pin') return { claimant }
@@ -121,14 +124,16 @@ function scopeOf(request: PinsetRequest | undefined, claimant: ClaimOptions['cla
 }
 
 /**
- * Returns the options for the additional log commands that a request causes. They omit the request's `stamp`, the
- * sequence number that detects a repeated write, because a stamp is valid for only one command.
+ * Returns the options for the additional log commands that a request causes. The request's `stamp` is left out. A stamp
+ * is a sequence number that detects a repeated write, so it is valid for only one command.
  */
 const ownCall = ({ signal, by }: RemovalOptions): RemovalOptions => ({ ...(signal && { signal }), by })
 
 /**
- * Rethrows any error except `content-denied`. One log command can contain the pins of many requests, and only the
- * erased pins in it are rejected. Each request therefore checks afterwards whether its own CIDs were erased.
+ * Rethrows every error except `content-denied`, which means that a pin was rejected because its CID is erased.
+ *
+ * One log command can contain the pins of many requests, so that error may be about another request's pin. Each request
+ * therefore ignores the error, and checks afterwards whether its own CIDs are erased.
  */
 function unlessErased(error: unknown): void {
   if (errorCode(error) !== 'content-denied') throw error
@@ -179,8 +184,9 @@ export class LocalPins implements Pins {
     const { state, consensus } = this.#parts
     const { pinUpdate } = options
     this.#refuseErased(cid)
-    // Catch up with the leader first. If another server has just pinned the target CID and this server did not see that
-    // pin, the options of the update's source would overwrite it.
+    // With `pinUpdate`, the pin of `cid` copies the options of another pin. Catch up with the leader first, because
+    // another server may have just pinned `cid`. If this server did not see that pin, the copied options would
+    // overwrite it.
     if (pinUpdate !== undefined) await this.refresh('default', call)
     const existing = await state.claims(cid)
     const source = pinUpdate === undefined ? undefined : await state.listed(pinUpdate)
@@ -274,7 +280,7 @@ export class LocalPins implements Pins {
    * Builds the operators' claim for a request. If the request changes nothing, the existing claim is returned as the
    * same object.
    *
-   * @param source - the pin that the option `pinUpdate` refers to
+   * @param source - the pin whose options the request copies, which it names in the option `pinUpdate`
    */
   #prepare(request: PinsetRequest, all: ClaimedPin | undefined, source: Pin | undefined): Pin {
     const { cid, options, stated } = request
@@ -287,24 +293,26 @@ export class LocalPins implements Pins {
       const own = claimOf(claimed, OPERATORS)
       if (own !== undefined && !isExpired(own))
         return stated.length === 0 ? own : this.#merged(own, mergeOptions(own, options, stated))
-      // The operators have no valid claim yet, so start from the pin of the other claimants, such as a version, a
-      // mirror or an upload. Drop its expiry, because the operators' claim must outlast theirs.
+      // The CID is pinned only for other claimants, such as a version, a mirror or an upload. Use the options of that
+      // pin as the starting point for the operators' claim. Leave out the expiry, because the operators' claim must not
+      // expire together with the other claims.
       const taken = { ...existing, metadata: withoutMarks(existing.metadata), expireAtMs: undefined }
       return stated.length === 0 ? taken : this.#merged(taken, mergeOptions(taken, options, stated))
     }
     if (source !== undefined) {
       const own = claimOf(claimed, OPERATORS)
       const pin = prepareUpdate(cid, options, source, existing, clusterClock.now(), own)
-      // Reuse the allocations of the update's source, whose holders already have most of the blocks. If the target is
-      // already pinned, keep its allocations instead.
+      // The request updates the pin `source` to the new content `cid`. Reuse the allocations of `source`, whose holders
+      // already have most of the blocks. If the operators have already pinned `cid`, keep the allocations of that pin
+      // instead.
       const placed = own ?? source
       const isPlaced = hasSameFactors(pin, placed) && options.userAllocations.length === 0
       return isPlaced
         ? { ...pin, allocations: placed.allocations }
         : this.#allocated({ ...pin, allocations: [] }, placed)
     }
-    // The source of the update is not pinned. As in IPFS Cluster, that is allowed only if the source is the target CID
-    // itself.
+    // If the request names a `pinUpdate` at this point, that CID is not pinned, so there are no options to copy. As in
+    // IPFS Cluster, this is an error unless `pinUpdate` is the same CID that is being pinned.
     if (options.pinUpdate !== undefined && options.pinUpdate !== cid) throw new PinNotFoundError()
     return this.#allocated(
       preparePin(cid, options, existing, this.#init.replication, clusterClock.now(), request.part),
@@ -317,8 +325,8 @@ export class LocalPins implements Pins {
    * existing pin.
    */
   #claimOfOther({ cid, options, part }: PinsetRequest, existing: Pin | undefined): Pin {
-    // Clients that run an earlier release give a shard the expiry of its root. Drop that expiry, because the claim is
-    // removed together with the root.
+    // Clients that run an earlier release give a shard the same expiry as its root. Drop the shard's expiry. It is not
+    // needed, because the claim on the shard is removed when the root is removed.
     const lasting =
       part !== undefined && SHARD_OF in options.metadata
         ? { ...options, expireAtMs: undefined }
@@ -356,8 +364,8 @@ export class LocalPins implements Pins {
     const { state, consensus, shards } = this.#parts
     const own = ownCall(call)
     const existing = await state.claims(cid)
-    // Check that the claimant has a claim. Below feature level 8, the command would remove the whole pin regardless of
-    // the claimant.
+    // If the request names a claimant, check here that this claimant has a claim. A cluster below feature level 8 does
+    // not support claims, so the unpin command would ignore the claimant and remove the whole pin.
     if (call.claimant !== undefined && existing !== undefined && claimOf(existing, call.claimant) === undefined)
       throw new PinNotFoundError()
     if (existing !== undefined && isPart(existing.pin)) {

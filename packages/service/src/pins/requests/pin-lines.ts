@@ -69,8 +69,8 @@ export async function* pinLines(
 }
 
 /**
- * Wraps `pin` so that a batch waits for all earlier batches that contain one of its CIDs. The batch must see the pins
- * that those batches create.
+ * Wraps `pin` so that batches which contain the same CID run in order. A batch must see the pins that earlier batches
+ * create, so it waits for every earlier batch with which it shares a CID.
  */
 function inOrder(pin: PinRequests): PinRequests {
   const latest = new Map<CidString, Promise<unknown>>()

@@ -74,9 +74,9 @@ export function preparePin(
  * Builds the pin for a `pin-update`, which is a pin of `cid` with the options and allocations of the pin `source`.
  * Options that the request sets override the copied options, and the request's metadata is merged in.
  *
- * @param existing - the current pin of `cid`, if any. It may be the same pin as `source`
- * @param own - the claim that the new pin replaces. Copying from `source` never shortens this claim's expiry or reduces
- *   its number of copies
+ * @param existing - the current pin of `cid`, if there is one. It may be the same pin as `source`
+ * @param own - the claim on `cid` that the new pin replaces. If this claim has a later expiry or more copies than
+ *   `source`, those values are used instead of the values of `source`
  * @throws {InvalidPinError} if `source` is part of a sharded DAG or conflicts with the existing pin, or if the expiry
  *   is in the past
  */
@@ -112,9 +112,10 @@ export function prepareUpdate(
 }
 
 /**
- * Combines the replication factors of a request (`stated`) with the factors of the source pin (`copied`). A factor that
- * the request omits is copied, and adjusted if it conflicts with the other factor. For example, a stated minimum of 4
- * raises a copied maximum of 3 to 4.
+ * Returns the minimum and maximum replication factor for a `pin-update`. A factor that the request sets (`stated`) is
+ * used as it is. A factor that the request omits is taken from the pin that is being updated (`copied`), and is
+ * adjusted if the minimum and the maximum would conflict. For example, a stated minimum of 4 raises a copied maximum of
+ * 3 to 4.
  */
 function factorsOf(stated: ReplicationDefaults, copied: ReplicationDefaults): ReplicationDefaults {
   let [min, max] = [
@@ -168,8 +169,9 @@ export function mergeOptions(existing: Pin, options: PinOptions, stated: readonl
   }
   const { replicationFactorMin: min, replicationFactorMax: max } = merged
   if (min === -1 ? max === -1 : min > 0 && min <= max) return merged
-  // The request sets one replication factor, and it conflicts with the pin's other factor. Use the request's value for
-  // both, so that the omitted factor falls back to this peer's default.
+  // The request sets only one replication factor, and the result is invalid: for example, the new minimum exceeds the
+  // existing pin's maximum. Take both factors from the request. The omitted factor is 0 there, which selects this
+  // peer's default.
   return {
     ...merged,
     replicationFactorMin: options.replicationFactorMin,

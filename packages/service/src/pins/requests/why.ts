@@ -33,7 +33,8 @@ export async function whyKept(
 ): Promise<PinClaims> {
   const [claimed, { entry }] = await Promise.all([state.claims(cid), state.withEntry(cid)])
   const held = [...(claimed?.claims ?? [])]
-  // If the CID is a shard, add the roots that need it but whose claims on it have not been created yet.
+  // Each sharded root normally has a claim on its shards, but a root from an import or an earlier release may not have
+  // these claims yet. If the CID is a shard of such a root, list the root's claim anyway.
   for (const root of claimed === undefined ? [] : await shards.rootsOf(claimed, call)) {
     const [claimant, { pin }] = [rootClaimant(root), await state.withEntry(root)]
     if (pin !== undefined && !held.some((claim) => claim.claimant === claimant))
@@ -51,8 +52,8 @@ export async function whyKept(
 }
 
 /**
- * Lists the pending replacements of a pin. There is one for each superseded claim, which keeps the pin until its
- * successor has enough copies.
+ * Lists the replacements of a pin that are still in progress. Each superseded claim stands for one replacement: it
+ * keeps the old content until the pin that replaces it (the successor) has enough copies.
  */
 export const replacementsIn = (claimed: ClaimedPin): Replacement[] =>
   claimed.claims.filter(successorOf).map(({ claimant, pin: { cid, name } }) => ({

@@ -1,10 +1,12 @@
 /**
  * Finds the pins in a long queue whose content can be fetched right away. Used by `tracker.ts`.
  *
- * An attempt to pin content that no peer has takes seconds, so the pins queued behind such content could wait for
- * hours. While the queue is blocked in this way, the probe sends the IPFS node hundreds of CIDs at a time and asks
- * which of them the node or another member has. The runner then tries those pins first. The probe asks about newly
- * queued pins first, and then works through the rest of the queue (the "older" pins).
+ * An attempt to pin content that no peer has takes seconds, so the pins queued behind many such pins could wait for
+ * hours. While the queue is blocked in this way, the probe sends the IPFS node hundreds of queued CIDs at a time. The
+ * node answers which of these CIDs are available, either locally or from another member. The runner then tries the
+ * available pins first.
+ *
+ * The probe asks about newly queued pins first, and then works through the rest of the queue (the "older" pins).
  */
 
 import { Backoff, BoundedMap, Tasks } from '@quorate/base'
@@ -15,24 +17,33 @@ import type { OperationStore, Update } from './operation-store.ts'
 import type { Runner } from './runner.ts'
 
 /**
- * Number of older pins in one probe request. A request may contain a few more, because pins are read in whole pages.
+ * Number of CIDs that the probe asks about in one request while it works through the queue. A request may contain a few
+ * more, because the queue is read in whole pages.
  */
 const GROUP = 256
 /**
- * Number of new pins in one probe request if the previous request found none of them available. It is small because
- * callers may add thousands of pins per second.
+ * Number of newly queued pins that the probe asks about in one request, if its previous request about new pins found no
+ * available content. The number is small to limit useless work while callers add thousands of unavailable pins per
+ * second.
  */
 const FEW = 32
 const PAUSE_MS = 200
 /**
- * Pause before the next probe request about older pins, if the previous request found nothing. Each request costs CPU
- * time on all members, so the pause doubles after each pass through the whole queue that finds nothing.
+ * The probe works through the whole queue in groups of pins. If no pin of a group is available, the probe pauses for
+ * this long before the next group. Each request costs CPU time on all members, so the pause doubles after each pass
+ * through the queue that finds nothing.
  */
 const FIRST_OLDER_PAUSE_MS = 1000
 const LONGEST_OLDER_PAUSE_MS = 16_000
-/** Maximum number of new pins that are remembered for probing. Any others are probed later, with the older pins. */
+/**
+ * Maximum number of newly queued pins that are remembered so that they can be probed first. Pins that do not fit are
+ * probed later, when the probe works through the whole queue.
+ */
 const MAX_NEW = 4 * GROUP
-/** The probe pauses while the runner has more than this many preferred pins that it has not tried yet. */
+/**
+ * The probe hands available pins to the runner as *preferred* pins, which are tried before all others. The probe pauses
+ * while more than this many preferred pins are still waiting to be tried.
+ */
 const MAX_PREFERRED = GROUP
 
 export interface AvailabilityProbeComponents {
@@ -53,7 +64,10 @@ export class AvailabilityProbe {
   readonly #new = new BoundedMap<string, CidString>(MAX_NEW)
   /** Whether the previous request about new pins found any of them available. */
   #isNewNear = false
-  /** ID of the last older pin that was probed. The next request continues after it. */
+  /**
+   * The probe's position in its pass through the whole queue: the ID of the last pin that it has read. The next request
+   * continues after this ID.
+   */
   #after: string | undefined
   #olderDueMs = 0
   readonly #olderPause = new Backoff(FIRST_OLDER_PAUSE_MS, LONGEST_OLDER_PAUSE_MS)
@@ -101,7 +115,10 @@ export class AvailabilityProbe {
     else this.#olderDueMs = clock.elapsed() + this.#olderPause.ms
   }
 
-  /** Returns the next group of older pins. After the end of the queue, the next call starts from the beginning. */
+  /**
+   * Reads the next group of queued pins, continuing where the previous call stopped. After the end of the queue, the
+   * next call starts from the beginning.
+   */
   async #nextOlder(): Promise<readonly Waiting[]> {
     const waiting: Waiting[] = []
     for await (const page of this.#components.store.operations({ after: this.#after, signal: this.#tasks.signal })) {
@@ -116,8 +133,8 @@ export class AvailabilityProbe {
   }
 
   /**
-   * Asks the IPFS node which of these pins are available, and makes the runner try those first. Returns true if any are
-   * available.
+   * Asks the IPFS node which of these pins have content that is available locally or from another member, and makes the
+   * runner try those pins first. Returns true if at least one pin is available.
    */
   async #ask(waiting: readonly Waiting[]): Promise<boolean> {
     const { connector, runner } = this.#components

@@ -1,6 +1,7 @@
 /**
  * Lets a status request wait until this peer has finished pinning a CID (long polling). The `add` command sends such a
- * request to each peer. Repeated polling would cost more than copying a small file. Used by `tracker.ts`.
+ * request to each peer. Without long polling, it would have to ask repeatedly, and for a small file those requests
+ * would cost more than copying the file. Used by `tracker.ts`.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -13,8 +14,9 @@ import type { Update } from './operation-store.ts'
  */
 const LONGEST_WAIT_MS = 1_000
 /**
- * Maximum number of waiting requests, so that they leave room for other calls between two peers. Further requests are
- * answered immediately, and have to be repeated.
+ * Maximum number of status requests that wait for a pin at the same time. Without a limit, they could use up the
+ * concurrent calls that one peer may make to another. Further requests are answered immediately, and have to be
+ * repeated.
  */
 const MAX_WAITS = 64
 

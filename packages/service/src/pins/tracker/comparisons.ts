@@ -44,26 +44,31 @@ export interface ComparisonsComponents {
 
 export class Comparisons {
   running: Promise<void> | undefined
-  /** True if the last comparison succeeded and the tracker has dropped no pinset change since it started. */
+  /**
+   * True if the last comparison of the pinset with the IPFS node is still valid. It must have succeeded, and the
+   * tracker must not have dropped a pinset change since the comparison started.
+   */
   isCompared = false
   readonly #components: ComparisonsComponents
   readonly #intervalMs: number
   #compareAgain = false
   /**
-   * The run of the IPFS node during which the last successful comparison took place. Reset to undefined when the
-   * tracker drops a pinset change.
+   * Identifies the *run* of the embedded IPFS node in which the last successful comparison took place. A run lasts
+   * until the node restarts or loses blocks. This field is reset to undefined when the tracker drops a pinset change.
    */
   #comparedRun: object | undefined
   /** Whether the tracker has dropped a pinset change since the last comparison started. */
   #lostChanges = false
   /**
-   * The run of the IPFS node during which the last successful comparison took place, even if changes were dropped
-   * later.
+   * Identifies the *run* of the embedded IPFS node in which the last successful comparison took place. A run lasts
+   * until the node restarts or loses blocks. Unlike `#comparedRun`, this field is not reset when the tracker drops a
+   * pinset change.
    */
   #reconciledRun: unknown
   /**
-   * The run of the IPFS node for which the store's counters are valid. Undefined for Kubo, and `null` before the first
-   * comparison.
+   * Identifies the *run* of the embedded IPFS node for which the operation store's count of pinned copies is correct. A
+   * run lasts until the node restarts or loses blocks. Undefined for Kubo, which reports no runs, and `null` before the
+   * first comparison.
    */
   #countedRun: object | undefined | null = null
   #cancelTimer: (() => void) | undefined
@@ -78,7 +83,10 @@ export class Comparisons {
     return this.#comparedRun !== undefined && this.#comparedRun === this.#components.connector.embedded?.run()
   }
 
-  /** Whether the store's counters are valid for the current run of the IPFS node. */
+  /**
+   * Whether the operation store's count of pinned copies can be trusted. It cannot before the first comparison. After
+   * the embedded IPFS node has restarted or lost blocks, another comparison is needed.
+   */
   get isRunCounted(): boolean {
     return this.#countedRun === this.#components.connector.embedded?.run()
   }
@@ -127,8 +135,9 @@ export class Comparisons {
   }
 
   /**
-   * Detects whether the IPFS node has lost its pins. For Kubo it is enough to check one pin, because a node that was
-   * restarted with an empty repository has lost all of them.
+   * Detects whether the IPFS node has lost pins. The embedded node reports this itself. Kubo is asked about a single
+   * pin that it should have. One pin is enough, because a Kubo that was restarted with an empty repository has lost all
+   * of its pins.
    */
   async #hasLostPins(): Promise<boolean> {
     const { store, runner, connector, stopping: signal } = this.#components
@@ -163,8 +172,9 @@ export class Comparisons {
         signal
       )
       this.#reconciledRun = run
-      // `run` is undefined if the node was still starting. The comparison then waited for the node, so use its current
-      // run.
+      // `run` identifies the period since the embedded node last started or lost blocks. It is undefined if the node
+      // was still starting when the comparison began. The comparison has waited for the node in that case, so ask the
+      // node again.
       this.#countedRun = run ?? connector.embedded?.run()
       if (queued > 0) {
         logger.info({ count: queued }, 'the pinset and the IPFS node differ: queued the missing pins and unpins')

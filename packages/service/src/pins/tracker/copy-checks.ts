@@ -4,8 +4,10 @@
  * `tracker.ts`.
  *
  * A check can take hours, so it runs independently of any one request. Requesters poll until there is a result, and all
- * requesters of a CID share one check. Each request states a maximum age (`withinMs`), and older results are not used
- * for it. Checks are not queued: a check starts only while a request is waiting and a slot is free.
+ * requesters of a CID share one check. Each request states the maximum age of a result that it accepts (`withinMs`).
+ *
+ * The number of concurrent checks is limited, and there is no queue for further checks. A check starts only if a
+ * request for it is waiting at a moment when the limit allows another check.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -18,13 +20,16 @@ import { covers } from './decide.ts'
 /** Longest time that a request waits for a result. After that, the requester has to ask again. */
 const LONGEST_WAIT_MS = 2000
 /**
- * Maximum number of concurrent checks for each kind of request. Uploads have their own slots, because a user is waiting
- * for them. All storing members share one slot.
+ * Maximum number of concurrent checks for each kind of request. `move` is for a peer that wants to remove its own copy.
+ * `upload` is for content that is added again, and has a separate limit because a user is waiting. `storing` is for the
+ * requests of all storing members together.
  */
 const SLOTS = { move: 4, upload: 4, storing: 1 } as const
 /**
- * Limits the rate of checks. After a check for a storing member, the slot stays blocked for this multiple of the
- * check's duration. A copy that fails repeatedly is not read again for the same time, plus `FAILURE_PAUSE_MS`.
+ * Limits the time spent on checks, by pausing for this multiple of a check's duration. The pause applies in two cases:
+ * - After a check that a storing member has requested, no other check for a storing member starts during the pause.
+ * - After a copy has failed two checks in a row, it is not read again during the pause and a further
+ *   `FAILURE_PAUSE_MS`.
  */
 const PAUSE_FACTOR = 4
 const FAILURE_PAUSE_MS = 10_000
@@ -36,7 +41,10 @@ type Lane = keyof typeof SLOTS
 interface Result extends PinCheck, Pick<PinRoot, 'mode'> {
   /** When the check finished, on the monotonic clock (`clock.elapsed()`). */
   readonly endedAtMs: number
-  /** Until this time, a request that finds this failed result gets it as the answer, and does not start a new check. */
+  /**
+   * For a failed check, the earliest time at which the copy may be checked again. Until then, requests get this result
+   * as their answer.
+   */
   readonly retryAtMs: number
 }
 
@@ -51,8 +59,8 @@ export interface CopyChecksComponents {
   /** Fetches and verifies the content of a removed pin, so that this peer retains it in place of another peer. */
   readonly keep: (root: PinRoot, signal: AbortSignal) => Promise<PinCheck>
   /**
-   * Whether the IPFS node reports that a pin has fetched or read every block. If not, `CopyChecks.fetched` is never
-   * called.
+   * Whether the IPFS node can report that it fetched or read every block of a pin while pinning it. Such a report
+   * counts as a successful check. If this is false, `CopyChecks.fetched` is never called.
    */
   readonly knowsFetches: boolean
   readonly clock: TrackerClock
@@ -71,7 +79,10 @@ export class CopyChecks {
     this.#parts = components
   }
 
-  /** Records a successful check for a pin that has just fetched or read every one of its blocks. */
+  /**
+   * Call this when the IPFS node has fetched or read every block of a pin while pinning it. That proves the copy
+   * intact, so it is recorded as a successful check.
+   */
   fetched({ cid, mode }: PinRoot): void {
     this.#results.set(cid, { isWhole: true, detail: '', mode, endedAtMs: this.#parts.clock.elapsed(), retryAtMs: 0 })
   }
@@ -94,8 +105,8 @@ export class CopyChecks {
       ? await this.#awaitResult({ ...request, reason }, sinceMs, lane, options)
       : this.#resultOf(request, sinceMs)
     if (result === undefined) return { state: mayRead ? 'checking' : 'unread', detail: '' }
-    // Check the allocation again, because the pin may have moved away during the check. Otherwise two peers could both
-    // remove their copies, each relying on the other's answer.
+    // Check again that the pin is allocated to this peer, because it may have moved to other peers during the check.
+    // Otherwise two peers could each confirm an intact copy to the other, and then both remove their copies.
     return (await state()) ?? { state: result.isWhole ? 'intact' : 'failed', detail: result.detail }
   }
 
@@ -143,7 +154,8 @@ export class CopyChecks {
     }))
     const endedAtMs = clock.elapsed()
     const pauseMs = PAUSE_FACTOR * (endedAtMs - beganMs)
-    // The first failure triggers a repair, so the copy may be checked again without a delay.
+    // A failed result normally delays the next check. The first failure of a pinned copy does not, because it triggers
+    // a repair, after which another check may succeed.
     const retryAtMs = hasFailed || reason === 'removed' ? endedAtMs + FAILURE_PAUSE_MS + pauseMs : 0
     this.#results.set(cid, { ...check, mode, endedAtMs, retryAtMs })
     this.#running.delete(cid)

@@ -55,16 +55,18 @@ export function mergeChanges(first: PinChange | undefined, second: PinChange): P
 export function decideOnChange(entry: Entry, change: PinChange, peerId: PeerIdString, nowMs: number): Entry {
   if (change.type === 'pin' && concerns(change.pin, peerId)) {
     const { pin, before } = change
-    // A pin keeps its timestamp when it is only protected, or moved between other peers. Queue nothing in that case, or
-    // the copy on this peer would appear incomplete.
+    // Protecting a pin, or moving one of its copies between two other peers, changes the pin but not its timestamp. If
+    // this peer's copy is already complete, queue nothing for such a change. A queued operation would make the copy
+    // appear incomplete.
     const isSameRequest = before?.timestampMs === pin.timestampMs && before.mode === pin.mode
     if (isSameRequest && concerns(before, peerId) && entry.held && entry.operation === undefined) return entry
     // Queue the pin even if it was pinned before, because the IPFS node may have lost it. If the node still has the
     // pin, the operation completes immediately.
     return { operation: queuedOperation('pin', pin, nowMs, entry.operation), held: true }
   }
-  // Unpin only CIDs that this peer has pinned for the cluster. That includes a removed pin that was allocated to this
-  // peer but has no entry, because the tracker's database may have been lost.
+  // Unpin only CIDs that this peer has pinned for the cluster, which the entry normally shows. The entry may be missing
+  // because the tracker's database was lost. So also unpin the CID if a pin that was allocated to this peer has just
+  // been removed.
   const ours = entry.held || entry.operation !== undefined || (change.type === 'unpin' && concerns(change.pin, peerId))
   return ours ? { operation: queuedOperation('unpin', change.pin, nowMs, entry.operation), held: true } : entry
 }
@@ -72,8 +74,8 @@ export function decideOnChange(entry: Entry, change: PinChange, peerId: PeerIdSt
 /**
  * Returns the new entry of a CID after the pinset was compared with the IPFS node.
  *
- * The node's list of pins may be out of date, so `ipfs` is ignored while an operation is pending. The operation will
- * find out by itself if there is nothing left to do.
+ * `ipfs` says how the node has pinned the CID. It is ignored while an operation is pending, because it may be out of
+ * date. If the pending operation is no longer necessary, running it does no harm.
  *
  * @param placeholder - creates a stand-in pin for an unpin operation whose original pin is no longer known
  * @param hasLostIndex - true if the node has lost its index, so that its pins are missing although it probably still
@@ -94,18 +96,20 @@ export function decideOnCompare(
     if (operation === undefined && ipfs === 'unknown') return entry
     if (operation === undefined && covers(ipfs, pin)) return held ? entry : { operation: undefined, held: true }
     if (operation === undefined && held && ipfs === 'absent' && !hasLostIndex) {
-      // Queue the pin in the error phase, so that the status, the alerts and `doctor` show the loss until it is
-      // repaired.
+      // The IPFS node has lost a pin that it had. Queue the pin again, but mark the operation as failed, so that the
+      // status, the alerts and `doctor` show the loss until it is repaired.
       return { operation: { ...queuedOperation('pin', pin, nowMs), phase: 'error', error: LOST }, held }
     }
-    // A missed pin is scheduled at the time when it was created, where it would have been in the queue anyway. This
-    // keeps thousands of missed pins from being tried before a pin that a user has just made.
+    // The tracker has missed this pin. Use the pin's creation time as the due time, which gives the pin the place in
+    // the queue that it would have had. If the current time were used, thousands of missed pins would count as the
+    // newest, and would be tried before a pin that a user has just made.
     const dueAtMs = Math.min(nowMs, pin.timestampMs)
     return { operation: { ...queuedOperation('pin', pin, nowMs), dueAtMs }, held: true }
   }
   if (operation?.kind === 'unpin') return entry
-  // If the CID is not held, any pin on the node was made outside the cluster and must stay. A held CID is unpinned even
-  // if the node reports its pin as absent, because the node may still be keeping some of its blocks.
+  // This peer should not store the CID. If `held` is false, this peer never pinned the CID for the cluster, so a pin on
+  // the node was made by someone else and must stay. If `held` is true, queue an unpin even if the node reports no pin,
+  // because the node may still be keeping some of the blocks.
   if (operation === undefined && (!held || ipfs === 'unknown')) return entry
   return { operation: queuedOperation('unpin', pin ?? operation?.pin ?? placeholder(), nowMs), held: true }
 }

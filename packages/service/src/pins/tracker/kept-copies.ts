@@ -19,13 +19,15 @@ import { placeholderPin } from './reconcile.ts'
 /** Maximum number of concurrent reads of the trash. On a client, each read is a call to a server. */
 const CONCURRENT_LOOKUPS = 32
 /**
- * A release pass reads all retention notes, so it is followed by a pause of this multiple of its duration. The pause is
- * at least `SHORTEST_PAUSE_MS`.
+ * A release pass reads the deadlines of all removed content that this peer retains, and unpins the content that is due.
+ * To limit its cost, each pass is followed by a pause of this multiple of its duration, and of at least
+ * `SHORTEST_PAUSE_MS`.
  */
 const PAUSE_FACTOR = 20
 const SHORTEST_PAUSE_MS = 1000
 /**
- * Longest wait before the next release pass. The wait is limited because the system clock may be adjusted during it.
+ * Longest wait before the deadlines of retained content are checked again. Deadlines are compared with the system
+ * clock, so a longer timer could fire much too late if that clock were adjusted in the meantime.
  */
 const LONGEST_PAUSE_MS = 10 * 60_000
 const RETRY_MS = 10_000
@@ -42,17 +44,24 @@ export interface KeptCopiesComponents {
 }
 
 /**
- * Converts a deadline from the cluster's clock to the system clock. An inexact result is harmless: the deadline only
- * decides when the trash is read again, and the trash decides whether the content is released.
+ * Converts the deadline of retained content from the cluster's clock to the system clock. An inexact result is
+ * harmless, because the converted deadline only decides when this peer reads the trash again. Whether the content is
+ * released depends on what the trash says then.
  */
 const bySystemClock = (deadlineMs: number): number => deadlineMs - clusterClock.offsetMs()
 
 export class KeptCopies {
   readonly #parts: KeptCopiesComponents
   #running: Promise<void> = Promise.resolve()
-  /** The release pass that will start after the running one. All calls made in the meantime share it. */
+  /**
+   * The next pass that releases expired content, if one is waiting to start after the running pass. All requests for a
+   * pass that arrive in the meantime share it.
+   */
   #next: Promise<void> | undefined
-  /** Whether the next release pass also checks the notes whose deadline has not passed yet. */
+  /**
+   * Whether the next pass checks all retained content against the trash, including content whose deadline has not
+   * passed yet.
+   */
   #checksAll = false
   #timer: { readonly atMs: number; readonly cancel: () => void } | undefined
   #pauseMs = SHORTEST_PAUSE_MS
@@ -61,21 +70,26 @@ export class KeptCopies {
     this.#parts = components
   }
 
-  /** Schedules a release pass for each new retention note. Must be called after each write to the operation store. */
+  /**
+   * Schedules a check at the deadline of any removed content that these updates retain. Must be called after each write
+   * to the operation store.
+   */
   written(updates: readonly Update[]): void {
     for (const { kept } of updates) if (kept) this.#wakeAt(bySystemClock(kept.untilMs))
   }
 
   /**
-   * Checks every retention note against the trash, and queues an unpin for all content that no longer has to be
-   * retained. Never rejects, because a failed pass is retried later.
+   * Checks all removed content that this peer retains against the trash, and queues an unpin for the content that no
+   * longer has to be retained. Never rejects: if the check fails, it is retried later.
    */
   releaseAll(): Promise<void> {
     this.#checksAll = true
     return this.#release()
   }
 
-  /** Waits for the running release pass to finish. Call it after the `stopping` signal has been aborted. */
+  /**
+   * Waits for a running check of the retained content to finish. Call it after the `stopping` signal has been aborted.
+   */
   async stop(): Promise<void> {
     this.#timer?.cancel()
     await this.#running
@@ -117,9 +131,10 @@ export class KeptCopies {
   }
 
   /**
-   * Runs one release pass.
+   * Goes through the retained content once, and releases the content that the trash no longer keeps.
    *
-   * @returns the earliest deadline of the remaining notes, or infinity if none remain
+   * @param checksAll - whether to check content whose deadline has not passed yet, too
+   * @returns the earliest deadline of the content that is still retained, or infinity if there is none
    */
   async #releaseOnce(checksAll: boolean): Promise<number> {
     const { store, clock, stopping } = this.#parts
@@ -137,8 +152,11 @@ export class KeptCopies {
   }
 
   /**
-   * Compares these retention notes with the trash, and updates or releases those that differ. An outdated answer from
-   * the trash is harmless, because each queued operation reads the trash again.
+   * Compares retention notes with the trash. A note is this peer's record that it retains the content of a removed pin
+   * until a deadline. If the trash has a different deadline, the note is updated. If the trash no longer keeps the
+   * content, the note is deleted and the content is released.
+   *
+   * An outdated answer from the trash is harmless, because a queued unpin reads the trash again before it runs.
    *
    * @returns the earliest deadline of the notes that remain, or infinity if none remain
    */
@@ -160,8 +178,9 @@ export class KeptCopies {
             const isHere = pin !== undefined && concerns(pin, peerId)
             if (kept !== undefined || before.operation !== undefined)
               return { id, before, after: before, kept: kept ?? false }
-            // If the CID was pinned again in direct mode, a pin operation has to replace the recursive pin that the
-            // IPFS node retained.
+            // The retained content is normally unpinned. But the CID may have been pinned again on this peer in direct
+            // mode, which keeps only the root block. A pin operation is then queued, to replace the retained recursive
+            // pin on the IPFS node with a direct pin.
             const operation = queuedOperation(isHere ? 'pin' : 'unpin', pin ?? placeholder, clock.now())
             const isSettled = before.held && !(isHere && pin.mode === 'direct')
             return { id, before, after: isSettled ? before : { operation, held: true }, kept: false }

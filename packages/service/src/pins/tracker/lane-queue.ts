@@ -8,7 +8,7 @@ import type { StoredOperation } from './operation.ts'
 
 /** Number of operations that are read from the database at a time. */
 const PAGE = 64
-/** A sentinel that sorts after every key of a lane. */
+/** A sentinel that sorts after every database key of a queue. */
 const NONE = '~'
 
 export interface LaneReader {
@@ -20,16 +20,19 @@ export interface LaneReader {
 
 export class LaneQueue {
   readonly #reader: LaneReader
-  /** The cache. It contains every operation of the lane whose key is below `#from`, in key order. */
+  /** The cache. It contains every operation of this queue whose key is below `#from`, in key order. */
   readonly #ahead = new Map<string, StoredOperation>()
   /** The key at which the next database read starts. */
   #from: string
-  /** An upper bound for the keys of the lane. */
+  /** No key of this queue is greater than this key. */
   #last: string
-  /** The lowest key at or above `#from` that has changed since the last read started, or `NONE`. */
+  /**
+   * Detects changes that happen during a database read. It is the lowest key that has changed since the last read
+   * started, among the keys that are not cached yet (`#from` and above). It is `NONE` if no such key has changed.
+   */
   #changed = NONE
 
-  /** @param range - a key range that contains all keys of the lane and no other keys */
+  /** @param range - a range of database keys that contains all keys of this queue and no other keys */
   constructor(reader: LaneReader, range: { readonly first: string; readonly last: string }) {
     this.#reader = reader
     this.#from = range.first
@@ -46,7 +49,7 @@ export class LaneQueue {
   }
 
   /**
-   * Updates the cache. Must be called after each change to the lane in the database.
+   * Updates the cache. Must be called after each change to this queue in the database.
    *
    * @param stored - the new operation, or undefined if the key was deleted
    */

@@ -15,8 +15,9 @@ import { ipfsDeadline } from '@quorate/ipfs'
 import type { IpfsPinState } from './decide.ts'
 
 /**
- * Maximum number of newly completed pins that a listing remembers. Once the limit is reached, the IPFS node is asked
- * separately about each CID that is missing from the list.
+ * A listing is a copy in memory of Kubo's list of pins. It also remembers the pins that complete after it was opened,
+ * up to this number. Once the limit is reached, Kubo is asked separately about each CID that is missing from the
+ * listing.
  */
 const MAX_PINNED_SINCE = 100_000
 
@@ -27,7 +28,7 @@ export interface AskedPin {
   readonly mode: PinMode
 }
 
-/** An open listing of the IPFS node's pins. */
+/** Answers which CIDs the IPFS node has pinned. It must be closed after use. */
 export interface IpfsPins {
   /**
    * Returns how the IPFS node has pinned the CID of each pin.
@@ -38,7 +39,10 @@ export interface IpfsPins {
   close(): void
 }
 
-/** Opens listings of the IPFS node's pins, and keeps the open listings up to date as pins complete. */
+/**
+ * Opens listings, which answer which CIDs the IPFS node has pinned. Pins that complete while a listing is open are
+ * added to it.
+ */
 export class Listings {
   readonly #connector: IpfsConnector
   readonly #open = new Set<Listing>()

@@ -16,9 +16,9 @@ type Row<Lists extends readonly unknown[]> = {
 }
 
 /**
- * Joins the sorted lists, and yields one row for each ID. It works on whole pages, because an `await` for each item
- * would take longer than processing the item. The next page of a list is requested only after all earlier rows have
- * been yielded.
+ * Joins lists that are sorted by ID, and yields one row for each ID. The lists are read and the rows are yielded in
+ * pages, because an `await` for each item would take longer than processing the item. The next page of a list is
+ * requested only after the rows from its previous page have been yielded.
  */
 export async function* mergePages<const Lists extends readonly AsyncIterable<readonly Item[]>[]>(
   lists: Lists

@@ -4,21 +4,22 @@
  *
  * In the keys below, <cid> is the CID's bytes in hex, so that keys sort in the same order as the pinset.
  *
- *   /o/<cid>                The pending operation.
- *   /s/<lane>/<due>/<cid>   The schedule. It has one key with an empty value for each operation.
- *   /m/schedule             The settings with which the schedule was built, and whether it was synced to disk.
- *   /m/counts               The numbers of operations and of held CIDs. They are written with each batch.
- *   /h/<cid>                The CID is *held*: this peer has pinned it for the cluster, or has started to.
- *                           Only held CIDs are ever unpinned.
- *   /k/<cid>                The CID is *kept*: its pin was removed, but the IPFS node retains the content until a
- *                           deadline (see `kept-copies.ts`).
+ * - `/o/<cid>`: The pending operation.
+ * - `/s/<lane>/<due>/<cid>`: The schedule. It has one key with an empty value for each operation.
+ * - `/m/schedule`: The settings with which the schedule was built, and whether it was synced to disk.
+ * - `/m/counts`: The numbers of operations and of held CIDs. They are written with each batch.
+ * - `/h/<cid>`: The CID is *held*: this peer has pinned it for the cluster, or has started to. Only held CIDs are ever
+ *   unpinned.
+ * - `/k/<cid>`: The CID is *kept*: its pin was removed, but the IPFS node retains the content until a deadline (see
+ *   `kept-copies.ts`).
  *
  * Writes are not synced to disk, because every start compares the pinset with the IPFS node and queues lost operations
  * again. A process crash loses nothing, because the kernel already has the written data. A system crash may lose some
  * writes, so the schedule is rebuilt after one.
  *
- * LevelDB keeps deleted keys for a while, and every read from the head of a lane would have to skip them.
- * `lane-queue.ts` therefore continues where its last read ended. Memory use does not depend on the length of the queue.
+ * Completed operations are deleted from the start of a lane, but LevelDB keeps deleted keys for a while. A read that
+ * began at the start of the lane would have to skip all of them, so `lane-queue.ts` continues where its last read
+ * ended. Memory use does not depend on the length of the queue.
  */
 
 import { readFile } from 'node:fs/promises'
@@ -93,9 +94,9 @@ export interface Entry {
 /** The entry of a CID before and after a change. */
 export interface Update {
   /**
-   * Stores a note that the IPFS node retains the content of a removed pin until a deadline. `false` deletes the note.
+   * Records that the IPFS node retains the content of this removed pin until a deadline. `false` deletes that record.
    *
-   * @default the note is left unchanged
+   * @default the record is left unchanged
    */
   readonly kept?: Retention | false | undefined
   readonly id: string
@@ -103,15 +104,18 @@ export interface Update {
   readonly after: Entry
 }
 
-/** A schedule key that a write has added, updated or deleted. */
+/**
+ * A change that a write makes to the schedule: an operation's key in one of the queues was added, updated or deleted.
+ */
 interface Move {
   readonly lane: Lane
   readonly key: string
   /** The new operation, or undefined if the key was deleted. */
   readonly stored: StoredOperation | undefined
   /**
-   * Whether the operation counts as one of the newest in its lane. False for a missed pin that a comparison has queued,
-   * because it belongs among the older operations.
+   * Whether the operation has just been added to the end of its queue, so that `takeNewest` should return it. False for
+   * a pin that the tracker had missed and a comparison has found. Such a pin is queued at its creation time, among the
+   * older operations.
    */
   readonly isNew: boolean
 }
@@ -145,8 +149,8 @@ export class OperationStore {
   /** Cache of recently written entries, oldest first. */
   readonly #known = new BoundedMap<string, Entry>(MAX_KNOWN)
   /**
-   * IDs of the most recently queued operations in each lane, newest last, at most 2 × `MAX_RECENT` per lane. Some of
-   * these operations may have completed already.
+   * IDs of the most recently added operations in each queue (lane), newest last, at most 2 × `MAX_RECENT` per queue.
+   * Some of these operations may have completed already.
    */
   readonly #recent = new Map<Lane, string[]>()
   readonly #queues: ReadonlyMap<Lane, LaneQueue>
@@ -176,7 +180,8 @@ export class OperationStore {
     try {
       await store.#load()
     } catch (error) {
-      // Close the database directly, because `store.close()` also writes, and a damaged database may reject the write.
+      // Close the database directly, because `store.close()` would first write to it, and a damaged database may reject
+      // the write.
       await store.#store.close()
       throw error
     }
@@ -207,7 +212,10 @@ export class OperationStore {
     return this.#counts.operations[countKeys[kind][phase]] ?? 0
   }
 
-  /** The number of held CIDs. Every CID with a pending operation is held. */
+  /**
+   * The number of CIDs that this peer has pinned for the cluster, or has started to pin. It includes every CID with a
+   * pending operation.
+   */
   get heldCount(): number {
     return this.#counts.held
   }
@@ -237,10 +245,11 @@ export class OperationStore {
 
   async #readEntries(ids: readonly string[]): Promise<Entry[]> {
     const held = await this.#reads.getMany(ids.map((id) => HELD_PREFIX + id))
-    // Read operations only for held CIDs. Other CIDs cannot have an operation, and most requested CIDs are new.
+    // Only a CID with the `held` flag can have a pending operation, so read operations only for those CIDs. This saves
+    // most reads, because most requested CIDs are new to this peer.
     const known = ids.filter((_id, at) => held[at] !== undefined)
-    // Read the `held` flag again after the operation, because the batch that completes an operation may also change the
-    // flag.
+    // Read the `held` flag a second time, after the operation. An unpin may have completed since the first read, which
+    // deletes both the operation and the flag. The old flag without the operation would then look like a complete copy.
     const values = await this.#reads.getMany([
       ...known.map((id) => OPERATION_PREFIX + id),
       ...known.map((id) => HELD_PREFIX + id)
@@ -256,7 +265,10 @@ export class OperationStore {
     })
   }
 
-  /** Writes all updates in one batch. Call it inside `exclusive`, and read each `before` entry inside the same call. */
+  /**
+   * Writes all updates in one batch. Call it inside `exclusive`. The `before` entry of each update must have been read
+   * inside that same call of `exclusive`.
+   */
   async write(updates: readonly Update[]): Promise<void> {
     const batch = beginBatch(this.#store)
     const moved: Move[] = []
@@ -324,8 +336,8 @@ export class OperationStore {
   }
 
   /**
-   * Returns the first operation of a lane for which `skip` returns false, even if the operation is not due yet. Calls
-   * for the same lane must not overlap.
+   * Returns the first operation in a queue (lane) for which `skip` returns false, even if the operation is not due yet.
+   * Calls for the same queue must not overlap.
    */
   async next(lane: Lane, skip: (id: string) => boolean): Promise<Scheduled | undefined> {
     const stored = await this.#queues.get(lane)?.next(skip)
@@ -337,11 +349,11 @@ export class OperationStore {
   }
 
   /**
-   * Returns the newest operation of a lane. Each operation is returned only once, unless it is put back with
+   * Returns the newest operation in a queue (lane). Each operation is returned only once, unless it is put back with
    * `giveBack`.
    *
-   * Only the newest operations are tracked, so the result can be undefined although the lane is not empty. They are
-   * tracked in memory, because LevelDB would have to skip all deleted keys at the end of the range.
+   * The result comes from a short list in memory, so it can be undefined although the queue is not empty. The database
+   * is not used, because LevelDB would have to skip all deleted keys to find the end of the queue.
    */
   async takeNewest(lane: Lane, skip: (id: string) => boolean): Promise<Scheduled | undefined> {
     const recent = this.#recent.get(lane)
@@ -359,8 +371,8 @@ export class OperationStore {
   }
 
   /**
-   * Puts back an operation so that `takeNewest` returns `count` other operations before it. If fewer are in memory, the
-   * operation comes last.
+   * Puts an operation back into the list from which `takeNewest` takes, so that `count` other operations are returned
+   * before it. If the list has fewer than `count` operations, this operation is returned after all of them.
    */
   giveBackAfter(count: number, id: string, operation: Operation): void {
     const recent = this.#recent.get(laneOf(operation, this.#config)) ?? []
@@ -379,7 +391,7 @@ export class OperationStore {
     }
   }
 
-  /** Yields all held CIDs in pages, sorted by CID. */
+  /** Yields the CIDs that this peer has pinned for the cluster or has started to pin, in pages and sorted by CID. */
   async *held(signal?: AbortSignal): AsyncGenerator<readonly { readonly id: string }[]> {
     for await (const page of scanPages(this.#store, HELD_PREFIX, signal === undefined ? {} : { signal }))
       yield page.map(([key]) => ({ id: key.slice(HELD_PREFIX.length) }))
@@ -418,8 +430,8 @@ export class OperationStore {
   }
 
   /**
-   * Whether the stored schedule can be reused. This requires that no writes were lost in a system crash, and that the
-   * settings which assign operations to lanes are unchanged.
+   * Whether the stored schedule can be reused. This requires that no writes were lost in a system crash. The priority
+   * settings must also be unchanged, because they decide in which queue each operation waits.
    */
   #isComplete({ boot: noted, ...settings }: ScheduleNote, boot: string): boolean {
     if (noted !== 'closed' && (noted === '' || noted !== boot)) return false
@@ -442,8 +454,8 @@ export class OperationStore {
   }
 
   /**
-   * Loads the newest operations of each lane into `#recent`. This is done only at startup, because later the read would
-   * have to skip many deleted keys.
+   * Loads the newest operations of each queue (lane) from the database into `#recent`. This is done only at startup.
+   * Later, LevelDB would have to skip the deleted keys of many completed operations to find them.
    */
   async #recall(): Promise<void> {
     for (const lane of lanes) {
@@ -459,7 +471,7 @@ export class OperationStore {
     this.#recent.set(lane, recent.length < 2 * MAX_RECENT ? recent : recent.slice(-MAX_RECENT))
   }
 
-  /** The settings that decide the lane of an operation. */
+  /** The settings that decide in which queue (lane) an operation waits. */
   #settings(): Omit<ScheduleNote, 'boot'> {
     const { priorityPinMaxAgeMs, priorityPinMaxRetries } = this.#config
     return { priorityPinMaxAgeMs, priorityPinMaxRetries }
@@ -485,7 +497,7 @@ function formatDue(dueAtMs: number): string {
 }
 
 /**
- * Decodes an operation, or returns undefined if another release wrote it in a different format. The comparison at
- * startup then queues the operation again.
+ * Decodes an operation, or returns undefined if another release wrote it in a different format. Such an operation is
+ * not lost, because the tracker compares the pinset with the IPFS node at startup and queues it again.
  */
 const readOperation = (bytes: Uint8Array): Operation | undefined => orUndefined(() => decodeOperation(bytes))

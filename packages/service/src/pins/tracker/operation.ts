@@ -79,8 +79,11 @@ export interface Operation {
 
 /**
  * The queue in which an operation waits. The `fresh` lanes contain pins that have not failed, and the `retry` lanes
- * pins that have. Fresh pins run before retries, so that content without a source does not delay new pins. The
- * exception is a few slots that `runner.ts` reserves for retries. Operations in the `erased` lane are never run.
+ * contain pins that have failed. The `erased` lane contains pins that failed because of an erased block, and these are
+ * never run.
+ *
+ * Fresh pins run before retries, so that content without a source does not delay new pins. But `runner.ts` reserves a
+ * few of its slots for retries, so that retries still make progress.
  */
 export type Lane = 'unpin' | 'fresh-priority' | 'fresh' | 'retry-priority' | 'retry' | 'erased'
 
@@ -134,8 +137,8 @@ export function failedOperation(
 }
 
 /**
- * Returns the operation as it should be stored after an attempt that was premature. The attempt is not counted as a
- * failure, and the next attempt is due after `retryDelayMs`.
+ * Returns the operation as it should be stored after an attempt that came too early, such as an unpin of a copy that
+ * other peers still need. The attempt is not counted as a failure, and the next attempt is due after `retryDelayMs`.
  */
 export function postponedOperation(before: Operation, error: string, config: TrackerConfig, nowMs: number): Operation {
   const dueAtMs = nowMs + (config.retryDelayMs ?? DEFAULT_RETRY_DELAY_MS)
@@ -170,10 +173,12 @@ export function laneOf(operation: Operation, config: TrackerConfig): Lane {
 }
 
 /**
- * True if a running attempt for operation `a` also completes operation `b`, so that it does not have to be restarted.
+ * True if a running attempt for operation `a` also completes operation `b`, so that the attempt does not have to be
+ * restarted.
  *
- * When a DAG is uploaded as several CAR files, the arrival of the last file does require a restart. The running attempt
- * has been waiting for the missing blocks, and may time out before it requests them again.
+ * One special case is a DAG that is uploaded as several CAR files. Its pin has the metadata key `PARTS_UNTIL` until the
+ * last file arrives. When that key disappears, the attempt must be restarted: it has been waiting for the missing
+ * blocks, and might time out before it requests them again.
  */
 export function sameWork(a: Operation, b: Operation): boolean {
   return (
@@ -220,7 +225,8 @@ export function encodeOperation(operation: Operation): Uint8Array {
 /**
  * Decodes an operation that `encodeOperation` has encoded.
  *
- * @throws if another release wrote the operation in a different format. The comparison at startup then queues it again
+ * @throws if another release wrote the operation in a different format. The tracker then queues the operation again
+ *   when it compares the pinset with the IPFS node at startup
  */
 export function decodeOperation(bytes: Uint8Array): Operation {
   const reader = new ByteReader(bytes)

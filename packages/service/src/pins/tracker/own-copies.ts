@@ -82,7 +82,8 @@ async function verify(parts: OwnCopiesComponents, root: PinRoot, signal: AbortSi
 
 /**
  * Fetches and verifies the content of a removed pin, so that this peer retains it. The result is the same as if this
- * peer had held the pin when it was removed: a pin on the IPFS node, and a retention note for `kept-copies.ts`.
+ * peer had been a holder when the pin was removed: the IPFS node pins the content, and the operation store records the
+ * deadline at which `kept-copies.ts` releases it.
  */
 async function keep(parts: OwnCopiesComponents, root: PinRoot, signal: AbortSignal): Promise<PinCheck> {
   const { connector, store, lookUp, write, repairInKubo } = parts
@@ -92,8 +93,8 @@ async function keep(parts: OwnCopiesComponents, root: PinRoot, signal: AbortSign
   const { mode } = kept
   const id = idOf(cid)
   /**
-   * Pins the content and stores its retention note. Returns true if every block was fetched or read, so that no further
-   * verification is needed.
+   * Pins the content, and records until when it must be retained. Returns true if the IPFS node fetched or read every
+   * block while pinning, so that no further verification is needed.
    */
   const fetch = async (isRepair: boolean): Promise<boolean> => {
     using deadline = new Deadline(STALL_MS, signal, () => new Error('no peer sends its blocks'))
@@ -107,8 +108,8 @@ async function keep(parts: OwnCopiesComponents, root: PinRoot, signal: AbortSign
       await connector.pin(cid, { mode, signal: deadline.signal, onProgress })
     await store.exclusive(async () => {
       const [entry] = await store.entries([id])
-      // If the pin was purged from the trash or restored in the meantime, store a note whose deadline has already
-      // passed.
+      // Read the trash again, because the pin may have been purged or restored during the fetch. In that case, record a
+      // deadline that has already passed, so that `kept-copies.ts` ends the retention soon.
       const now = await lookUp(cid, { signal }).catch(() => ({ kept }))
       await write([{ id, before: entry!, after: entry!, kept: now.kept ?? { mode, untilMs: 0 } }])
     })

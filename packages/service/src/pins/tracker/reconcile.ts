@@ -61,8 +61,9 @@ async function settle(
   const { peerId, pinset, store, now } = components
   return await store.exclusive(async () => {
     const entries = await store.entries(rows.map((row) => row.id))
-    // Query the node while the store is locked, so that no pin appears lost by mistake. An operation that is just
-    // completing is then still in its entry, and a completed operation is already visible on the node.
+    // Query the node only now, with the store locked and the entries read. Each pin then either still has its operation
+    // in `entries`, or is already pinned on the node. If the node were queried earlier, a pin that completed in between
+    // would show up in neither place, and would appear lost.
     const states = await ipfs.states(rows.map(({ id, pin }) => ({ id, ...(pin ?? placeholderPin(id)) })))
     const updates: Update[] = []
     for (const [position, { id, pin: listed }] of rows.entries()) {

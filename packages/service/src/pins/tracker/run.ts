@@ -13,12 +13,16 @@ import type { KuboRepair } from './kubo-repair.ts'
 import { failedOperation, formatSeconds, type Operation, postponedOperation, type TrackerConfig } from './operation.ts'
 
 /**
- * How long a trial attempt waits for its first block before it may be interrupted. A peer of the cluster that has the
+ * The runner uses some of its slots for *trials*: short attempts that find out whether the content of a pin is
+ * available. A trial may be interrupted if it has received no block after this time. A peer of the cluster that has the
  * content sends the first block in a fraction of this time.
  */
 export const TRIAL_MS = 500
 const MAX_ORIGINS = 10
-/** How long to wait for an aborted call to return before its slot is reused anyway. */
+/**
+ * How long to wait for an aborted call to the IPFS node to return. After this time, another operation may start in its
+ * place even if the call is still running.
+ */
 const ABORT_GRACE_MS = 5000
 /**
  * Maximum length of an error message from the IPFS node. It is limited because the message is stored for each failed
@@ -27,8 +31,11 @@ const ABORT_GRACE_MS = 5000
 const MAX_REASON_LENGTH = 500
 
 /**
- * Why an attempt ended without success. `superseded` means that its operation was replaced, `stopped` that the runner
- * is shutting down, and `tried` that a trial attempt got no block and gave up its slot.
+ * Why an attempt ended without success. The less obvious reasons are:
+ * - `superseded`: the operation was replaced or deleted while the attempt ran.
+ * - `stopped`: the runner is shutting down.
+ * - `tried`: the attempt was only a short test of whether the content is available. It got no block, and was
+ *   interrupted to make room for another pin.
  */
 type EndReason = 'superseded' | 'stalled' | 'timeout' | 'stopped' | 'tried' | 'failed'
 
@@ -50,19 +57,25 @@ export interface RunComponents {
   readonly clock: TrackerClock
   /** Returns a random number in [0, 1). */
   readonly random: () => number
-  /** Called just before a pin completes, if the pin has fetched or read every one of its blocks. */
+  /**
+   * Called just before a pin completes, if the IPFS node has fetched or read every block of the content while pinning
+   * it.
+   */
   readonly onFetched: (root: PinRoot) => void
   readonly reasonToKeep: ReasonToKeep
   readonly repairInKubo: KuboRepair
   readonly lookUp: KeptLookUp
-  /** Appends advice on how to fix the problem to an error message. */
+  /** Takes an error message, and returns it with added advice on how to fix the problem. */
   readonly advise: (message: string) => string
-  /** Returns a counter that increases whenever erased content may have been allowed again. */
+  /** Returns a counter that increases each time an erased block may have been removed from the deny list. */
   readonly allowedCount: () => number
 }
 
 interface RunInit extends Pick<Run, 'id' | 'operation' | 'trial'> {
-  /** Called when the attempt has stalled, so that the runner can give its slot to another pin. */
+  /**
+   * Called when the attempt has made no progress for a while, so that the runner can interrupt it and start another
+   * pin.
+   */
   readonly onStalled: () => void
 }
 
@@ -85,8 +98,8 @@ export class Run {
   operation: Operation
   readonly retry: boolean
   /**
-   * Whether this is a trial attempt. The runner may interrupt a trial attempt that has received no block after
-   * `TRIAL_MS`, if other new pins are waiting.
+   * Whether this attempt is a trial, which is a short test of whether the content is available. If a trial has received
+   * no block after `TRIAL_MS` and other new pins are waiting, the runner may interrupt it.
    */
   readonly trial: boolean
   readonly beganAtMs: number
@@ -97,7 +110,10 @@ export class Run {
   /** True while the pin waits for the embedded node to rebuild its index. */
   isWaiting: boolean | undefined
   ended: EndReason | undefined
-  /** Set if the attempt left the IPFS node unchanged, because the node must retain the content of a removed pin. */
+  /**
+   * Set if the attempt did not remove the IPFS node's pin, because the content of the removed pin must be retained. It
+   * says until when.
+   */
   kept: Retention | undefined
   /** True once the call to the IPFS node has returned and its result is being written to the store. */
   settling = false
@@ -182,7 +198,8 @@ export class Run {
     const outcome = { error, stalled: wasEnded && this.blocks === 0 }
     const failed = failedOperation(stored, outcome, this.#config, nowMs, this.#components.random())
     const isErased = stored.kind === 'pin' && failure instanceof IpfsRequestError && failure.code === 'denied'
-    // Do not mark the pin as erased if the block may have been allowed again while this attempt ran.
+    // A pin that is marked as erased is not retried until the block is allowed again. If that may already have happened
+    // during this attempt, leave the mark off, or the pin would miss its retry.
     return isErased && this.#allowedCount === this.#components.allowedCount() ? { ...failed, isErased } : failed
   }
 
@@ -260,9 +277,9 @@ export class Run {
   }
 
   /**
-   * True if a direct pin must be skipped, because the existing recursive pin of the same CID is still needed. The
-   * embedded node would replace the recursive pin with the direct pin and so release its content. Kubo keeps the
-   * recursive pin by itself.
+   * True if this direct pin must be skipped, because the node has a recursive pin of the same CID that is still needed.
+   * The embedded node would replace the recursive pin with the direct pin, and so release all blocks below the root.
+   * Kubo never replaces a recursive pin in this way, so the result is false for Kubo.
    */
   async #staysRecursive(): Promise<boolean> {
     const { connector, lookUp } = this.#components

@@ -3,18 +3,20 @@
  * the result. `run.ts` implements a single attempt. Used by `tracker.ts` (step 9 of "The life of a pin" in
  * `docs/design/architecture.md`).
  *
- * Pins run in `concurrentPins` slots. These rules keep content that has no source from delaying other content:
+ * Each running pin takes one of `concurrentPins` slots. These rules keep content that nobody provides from delaying
+ * other content:
  * - A pin that makes no progress for `stallGraceMs` is *stalled*. If all slots are taken and a new pin is waiting, the
  *   pin that stalled first is interrupted and retried later.
- * - Stalled pins may keep up to a quarter of the slots for the whole `pinTimeoutMs`, because some providers take long
- *   to find.
+ * - No stalled pin is interrupted while stalled pins take at most a quarter of the slots. They may then run for the
+ *   whole `pinTimeoutMs`, because some providers take long to find.
  * - A quarter of the slots is reserved for retries, so that a long queue of new pins does not starve them.
- * - New pins are taken alternately from both ends of the queue, so that a pin made now does not wait for all older
- *   pins.
- * - A quarter of the slots makes short *trial* attempts at the newest pins. If a trial gets no block within `TRIAL_MS`
- *   and other pins are waiting, its pin goes back into the queue. Available content is therefore pinned promptly,
- *   however many pins without a source are queued. With the embedded node, a trial may last longer, because
- *   `availability-probe.ts` finds the available content instead.
+ * - The runner alternates between the oldest and the newest waiting pin, so that a pin made now does not wait for all
+ *   older pins.
+ * - A quarter of the slots is used for *trials*, which are short attempts at the newest pins. If a trial gets no block
+ *   within `TRIAL_MS` and other pins are waiting, its pin goes back into the queue. A new pin with available content
+ *   therefore completes promptly, however many unavailable pins are queued.
+ * - With the embedded node, a trial may last longer than `TRIAL_MS`, because `availability-probe.ts` does the job of
+ *   finding the available content.
  * - A pin is *preferred*, which means tried before all others, if a caller is waiting for it or if
  *   `availability-probe.ts` has found its content.
  *
@@ -148,14 +150,14 @@ export class Runner {
     this.#ipfs.failed(error)
   }
 
-  /** The number of preferred pins that have not been tried yet. */
+  /** The number of pins that `prefer` has moved to the front of the queue and that have not been tried yet. */
   get preferredCount(): number {
     return this.#preferred.size
   }
 
   /**
-   * True if all slots for pins are taken, and at least one of those pins has waited `TRIAL_MS` or longer for its first
-   * block.
+   * True if the queue is blocked by content that may be unavailable: the maximum number of pins is running, and at
+   * least one of them has waited `TRIAL_MS` or longer for its first block.
    */
   get isHeldUp(): boolean {
     const runs = this.#running('pin')
@@ -163,8 +165,8 @@ export class Runner {
   }
 
   /**
-   * Moves a pin ahead of all others. This has no effect if the pin is already running, or if it last failed for a
-   * reason other than stalling.
+   * Moves a waiting pin ahead of all others. This has no effect on a pin that is already running. A pin whose last
+   * attempt failed is moved only if that attempt was aborted for receiving no block.
    */
   prefer(id: string): void {
     if (this.#runs.has(id)) return
@@ -285,7 +287,10 @@ export class Runner {
     return await this.#start(await this.#peek(lane), trial)
   }
 
-  /** Returns true if the operation was started, or if the caller should look for another one. */
+  /**
+   * Starts the operation if it is due. Returns true if it was started. Also returns true if the operation has completed
+   * or changed since it was chosen, so that the runner goes on to choose another.
+   */
   async #start(scheduled: Scheduled | undefined, trial: boolean): Promise<boolean> {
     if (scheduled === undefined || !isDue(scheduled.dueAtMs, this.#config, this.#now())) return false
     const operation = await this.#components.store.get(scheduled.id)
@@ -312,9 +317,12 @@ export class Runner {
   }
 
   /**
-   * Returns how long a trial attempt may wait for its first block. Every attempt costs CPU time on all members. With
-   * the embedded node, `availability-probe.ts` finds the available content, so trials are long and rare unless a
-   * preferred pin needs the slot.
+   * Returns how long a trial, which is a short attempt that tests whether content is available, may wait for its first
+   * block.
+   *
+   * Short trials get through the queue quickly, but every attempt costs CPU time on all members. With the embedded
+   * node, `availability-probe.ts` finds the available content, so a trial may wait as long as a normal attempt. Trials
+   * are short with Kubo, and while a pin that was moved to the front of the queue is waiting to start.
    */
   #trialMs(): number {
     return this.#components.connector.embedded === undefined || this.#preferred.size > 0
@@ -323,7 +331,8 @@ export class Runner {
   }
 
   /**
-   * Returns the pin that stalled first, if more than `exempt` pins are stalled. Only one pin is interrupted at a time.
+   * Chooses a stalled pin to interrupt: the pin that has gone longest without progress. Returns undefined if at most
+   * `exempt` pins are stalled, or if another attempt is already being aborted.
    */
   #stalledLongest(runs: readonly Run[], exempt: number): Run | undefined {
     const graceMs = graceMsOf(this.#config)
@@ -355,8 +364,8 @@ export class Runner {
     try {
       await run.perform()
     } catch (failure) {
-      // A pin that got no block may lack a source, or the IPFS node may be hung. Ask the node to tell these cases
-      // apart.
+      // If a pin attempt ended without a single block, either nobody provides the content or the IPFS node is hung. To
+      // find out which, test whether the node answers a simple request.
       const hangs = run.hasEndedWithoutBlock && !(await this.#ipfs.answers())
       run.settling = true
       return await this.#components.store.exclusive(() => this.#recordFailure(run, failure, hangs))
@@ -371,7 +380,9 @@ export class Runner {
     const [entry] = await store.entries([run.id])
     if (entry?.operation === undefined) return
     if (run.ended === 'tried') {
-      // The first block may just have been slow to arrive, so a recently queued pin is tried again soon.
+      // The attempt was a short trial that got no block, so the pin goes back into the queue without counting as
+      // failed. If the pin was queued only recently, try it again soon, because its first block may just have been slow
+      // to arrive.
       const soon = this.#now() - entry.operation.changedAtMs < graceMsOf(this.#config)
       store.giveBackAfter(soon ? 1 : Number.POSITIVE_INFINITY, run.id, entry.operation)
       return

@@ -1,10 +1,13 @@
 /**
- * Reports the status of the copies on this peer, using the status names of IPFS Cluster. A status is computed on
- * request. It comes from the pending operation if there is one. Otherwise it comes from the pinset, and the IPFS node
- * is asked if the pin is allocated to this peer. Used by `tracker.ts`.
+ * Reports the status of the copies on this peer, using the status names of IPFS Cluster. Used by `tracker.ts`.
+ *
+ * A status is computed on request. If the CID has a pending operation, that operation determines the status. If the CID
+ * has none and is allocated to this peer, the IPFS node is asked whether it has the pin. In all other cases, the pinset
+ * alone determines the status.
  *
  * This differs from IPFS Cluster (`pintracker/stateless`) in three ways. A direct pin is checked against the node's
- * direct pins. Lists always include pending unpins. A filter never changes the status that is shown.
+ * direct pins. Lists always include pending unpins. Filtering a list by status never changes which status a copy is
+ * shown with.
  */
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
@@ -58,8 +61,9 @@ const MAX_SHARED_COPIES = 1000
  */
 const IPFS_ANSWER_MS = 4000
 /**
- * After `IPFS_ANSWER_MS` has run out, a node that answers a small request within this time is considered slow instead
- * of down. Both timeouts together must fit into the five seconds that other peers wait for a status.
+ * If the IPFS node has not answered within `IPFS_ANSWER_MS`, it is sent a small request with this timeout. A node that
+ * answers this request is only slow, not down. Both timeouts together must fit into the five seconds that other peers
+ * wait for a status.
  */
 const IPFS_SIGN_MS = 500
 
@@ -145,19 +149,20 @@ export class StatusReader {
   }
 
   /**
-   * Yields the *unsettled* copies, whose status cannot be derived from the pinset alone. These are the copies whose
-   * status is not `pinned`, `remote` or `sharded`.
+   * Yields the copies whose status cannot be derived from the pinset alone, which are called *unsettled*. These are the
+   * copies with any status other than `pinned`, `remote` and `sharded`.
    *
-   * @param isCompared - true if every pin that is missing from the IPFS node has a pending operation, so that reading
-   *   the operations is enough
+   * @param isCompared - true if every pin that the IPFS node lacks is known to have a pending operation. Only the
+   *   operations are then read, and the node is not asked
    */
   async *unsettled(isCompared: boolean, options: PageOptions): AsyncGenerator<readonly UnsettledCopy[]> {
     if (!isCompared) {
       const settled: ReadonlySet<TrackerStatus> = new Set(settledStatuses)
       for await (const page of this.pages(undefined, options)) {
         const copies: UnsettledCopy[] = page.filter(({ copy }) => !settled.has(copy.status))
-        // Always include the last copy of the page, to tell the receiver how far the list has advanced. Otherwise the
-        // receiver might be unable to show any pin until the IPFS node had been asked about all pins.
+        // Include the last copy of each page whatever its status, to tell the receiver that no unsettled copy before
+        // that CID is still to come. If no copy were unsettled, the receiver would otherwise hear nothing, and could
+        // show no pin until the IPFS node had been asked about all pins.
         const last = page.at(-1)
         if (last !== undefined && last !== copies.at(-1))
           copies.push({ id: last.id, copy: last.copy, timestampMs: last.timestampMs })
@@ -191,8 +196,9 @@ export class StatusReader {
   }
 
   /**
-   * Prepares to ask the IPFS node about many pins. Kubo is slow to list all its pins, so the full list is requested
-   * only when Kubo cannot confirm that it has every pin of a page.
+   * Prepares to ask the IPFS node about many pins, one page at a time. Kubo is slow to list all its pins, so it is
+   * first asked only whether it has every pin of the page. The full list is requested only if Kubo does not confirm
+   * that.
    */
   #openIpfs(signal: AbortSignal | undefined) {
     const { listings, store, connector } = this.#components
@@ -212,7 +218,8 @@ export class StatusReader {
       if (rows.length === 0) return []
       const copies = await this.#fromIpfs(rows, () => statesOf(rows))
       signal?.throwIfAborted()
-      // An operation may have been queued since the list of operations was opened.
+      // A pin that the IPFS node lacks is not lost if an operation for it has been queued since the list of operations
+      // was opened. So read the operations of those pins again.
       const doubtful = rows.filter((_row, at) => copies[at]!.state === lost)
       const entries = new Map(
         (await store.entries(doubtful.map(({ id }) => id))).map((entry, at) => [doubtful[at]!.id, entry])
@@ -228,11 +235,11 @@ export class StatusReader {
 
   /**
    * Provides a fallback for when the IPFS node has not listed its pins in time. A node with many pins or a busy disk
-   * may need longer than a user will wait. If the node still answers a small request, the result of the last comparison
-   * is used instead.
+   * may need longer than a user will wait. If the node still answers a small request, the tracker's own records are
+   * used instead. They must have been confirmed by the last comparison of the pinset with the node.
    *
-   * @returns a function that returns the states of the given pins, or throws `error` if the fallback cannot be used for
-   *   them
+   * @returns a function that returns the states of the given pins. That function throws `error` if the tracker's
+   *   records cannot be used
    */
   async #withoutList(
     error: unknown,
@@ -274,8 +281,9 @@ export class StatusReader {
   }
 
   /**
-   * Returns the status of a copy whose pin has moved to other peers, or undefined if this peer has no copy. The copy
-   * exists until the tracker has removed it. If the unpin is about to be queued, it is reported as queued already.
+   * Returns the status of this peer's leftover copy of a pin that has moved to other peers. Returns undefined if this
+   * peer has no such copy. If the tracker has not queued the unpin of the copy yet, it will shortly, so the status is
+   * already `unpin_queued`.
    */
   #ofMoved(id: string, entry: Entry | undefined, pin: () => Pin): CopyStatus | undefined {
     if (entry?.operation !== undefined) return this.#fromOperation(id, entry.operation)

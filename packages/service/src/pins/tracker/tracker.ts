@@ -63,18 +63,20 @@ import { pinInfoOf, StatusReader, statusOf } from './status.ts'
 /** Maximum number of changes that are written to disk in one batch. */
 const DRAIN_CHANGES = 500
 /**
- * Pause between two batches, which is skipped if a request is waiting for a change. Under load, the pause makes the
- * batches larger. That is cheaper, because the fixed cost of a batch exceeds the cost of its changes.
+ * Pause between two batches of pinset changes that are written to disk. Under load, the pause lets more changes collect
+ * in each batch. Fewer and larger batches are cheaper, because most of the cost of a batch is fixed. The pause is
+ * skipped if a request is waiting for a change to be written.
  */
 const DRAIN_PAUSE_MS = 50
 /**
- * Maximum number of changes in the inbox (about 100 MB). On overflow, the whole inbox is dropped and a comparison finds
- * the changes instead.
+ * Maximum number of pinset changes that wait in memory to be written to disk (about 100 MB). On overflow, all waiting
+ * changes are dropped. The tracker then finds them by comparing the pinset with the IPFS node.
  */
 const MAX_INBOX_CHANGES = 100_000
 /**
- * The statuses that a copy can have on its way to `pinned`. They include `unpinned` and `unexpectedly_unpinned`, which
- * appear just before and just after a new pin reaches this peer's pinset.
+ * The statuses that a copy can have on its way to `pinned`. `unpinned` is among them, because it is shown until a new
+ * pin reaches this peer's pinset. `unexpectedly_unpinned` is shown briefly after that, until the tracker has queued the
+ * pin.
  */
 const toBeMade: ReadonlySet<TrackerStatus> = new Set(['unpinned', 'unexpectedly_unpinned', 'pin_queued', 'pinning'])
 
@@ -101,14 +103,14 @@ export interface TrackerComponents {
    */
   readonly lookUp?: KeptLookUp
   /**
-   * Appends advice on how to fix the problem to the error message of a failed pin.
+   * Takes the error message of a failed pin, and returns it with added advice on how to fix the problem.
    *
    * @default the message is left unchanged
    */
   readonly advise?: (message: string) => string
   /**
-   * Called when the number of failed pins rises from zero or returns to zero, and after a comparison has queued
-   * operations.
+   * Called when the number of failed pins rises from zero or returns to zero. Also called when a comparison of the
+   * pinset with the IPFS node has found differences and queued operations for them.
    */
   readonly onProblemsChanged?: () => void
   /** @default the system clock */
@@ -141,8 +143,8 @@ export class LocalPinTracker implements PinTracker {
   #parts: Parts | undefined
   #inbox: PinChange[] = []
   /**
-   * `#received` counts all changes received, and `#drained` those that were written or dropped. The difference is the
-   * number of changes in the inbox or in the current batch.
+   * `#received` counts all pinset changes that have arrived. `#drained` counts the changes that have been written to
+   * disk or dropped. The difference is the number of changes that are waiting in `#inbox` or are being written.
    */
   #received = 0
   #drained = 0
@@ -154,11 +156,14 @@ export class LocalPinTracker implements PinTracker {
   readonly #pause = new Wakeup()
   readonly #followers = new Set<(copy: CopyChange) => void>()
   readonly #awaited: AwaitedPins
-  /** True if a request is waiting for changes that are still in the inbox. */
+  /**
+   * True if a request is waiting for pinset changes that have not been written to disk yet. The pause before the next
+   * batch is then skipped.
+   */
   #isHurried = false
   /**
-   * How often `retryErased` has been called. A running attempt uses it to detect that erased content may have been
-   * allowed again.
+   * The number of calls of `retryErased`. If this number changes while a pin attempt runs, an erased block on which the
+   * attempt failed may have been allowed again in the meantime.
    */
   #allowedCount = 0
 
@@ -256,7 +261,8 @@ export class LocalPinTracker implements PinTracker {
   async stop(): Promise<void> {
     const parts = this.#parts
     if (parts === undefined || this.#stopping.signal.aborted) return
-    // Changes that are still in the inbox are dropped. The comparison at the next start finds them.
+    // Pinset changes that have not been written to disk yet are dropped. The tracker finds them at the next start, when
+    // it compares the pinset with the IPFS node.
     this.#stopping.abort()
     this.#pause.wake()
     await this.#draining
@@ -306,8 +312,8 @@ export class LocalPinTracker implements PinTracker {
     // Wait for a running comparison, because it finds the pins that were removed while this peer was down.
     await comparisons.running
     await this.#caughtUp()
-    // List the pending unpins first. An unpin that turns into a retention note in the meantime is then still found by
-    // the second loop.
+    // List the pending unpins first, and the retained content second. When an unpin completes, its CID can move from
+    // the first list to the second. In the opposite order, a CID that moved between the two loops would be missed.
     for await (const page of store.operations({ signal }))
       yield page.flatMap(({ operation: { kind, pin } }) => (kind === 'unpin' ? [{ cid: pin.cid, mode: pin.mode }] : []))
     for await (const page of store.kept(signal))
@@ -365,7 +371,8 @@ export class LocalPinTracker implements PinTracker {
   onChange(change: PinsetChange): void {
     if (this.#stopping.signal.aborted) return
     if (change.type === 'restored' || this.#inbox.length >= MAX_INBOX_CHANGES) {
-      // The buffered changes are either outdated by a snapshot or too many. Drop them, and run a comparison instead.
+      // Either a snapshot has replaced the pinset, which makes the buffered changes outdated, or the buffer is full.
+      // Drop the buffered changes, and compare the pinset with the IPFS node instead.
       this.#giveUpInbox()
       this.compare()
       return
@@ -484,7 +491,8 @@ export class LocalPinTracker implements PinTracker {
   async retryErased(signal: AbortSignal): Promise<void> {
     const { store, runner } = this.#started()
     this.#allowedCount++
-    // Read the count under the store's lock, because a failure may be in the middle of being written.
+    // Nothing has to be retried if no pin has failed. Read the number of failed pins under the store's lock, so that it
+    // includes a failure that is just being written.
     if ((await store.exclusive(async () => store.failedPinCount)) === 0) return
     for await (const page of store.operations({ signal })) {
       const ids = page.flatMap(({ id, operation }) => (operation.isErased === true ? id : []))
@@ -536,7 +544,8 @@ export class LocalPinTracker implements PinTracker {
 
   async #drainBatch({ store, runner }: Parts): Promise<void> {
     await store.exclusive(async () => {
-      // Merge the changes of each CID into one, because no operation has been started for the earlier changes.
+      // If the batch has several changes of one CID, merge them into one. No operation has been started for the earlier
+      // changes, so only the combined effect matters.
       const latest = new Map<string, PinChange>()
       const changes = this.#inbox.splice(0, DRAIN_CHANGES)
       for (const change of changes) {
@@ -583,7 +592,10 @@ export class LocalPinTracker implements PinTracker {
     }
   }
 
-  /** Drops all changes in the inbox. The next comparison finds them. */
+  /**
+   * Drops all pinset changes that have not been written to disk yet. The next comparison of the pinset with the IPFS
+   * node finds them.
+   */
   #giveUpInbox(): void {
     this.#parts?.comparisons.loseChanges()
     this.#drained += this.#inbox.length

@@ -50,8 +50,8 @@ async function stateOf(connector: IpfsConnector, root: PinRoot, signal: AbortSig
     const cid = parseCid(root.cid)
     const bytes = await read(root.cid)
     if (root.mode === 'direct' || isLeafCodec(cid)) return 'present'
-    // A DAG that Kubo has pinned recursively is complete. For the embedded node, `checkContent` has already checked the
-    // pins.
+    // If Kubo has pinned the DAG recursively, the DAG is complete and its blocks need not be read. This shortcut is
+    // needed only for Kubo, because `checkContent` has already applied it to the embedded node.
     if (connector.embedded === undefined && (await connector.pinLsCid(root.cid, { signal })) === 'recursive')
       return 'present'
     const visit = async (block: CID): Promise<Uint8Array | undefined> => {

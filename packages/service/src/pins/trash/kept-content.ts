@@ -14,8 +14,8 @@ import { concerns } from '../tracker/decide.ts'
 import { CHECK_MS, checkContent } from './check-content.ts'
 
 /**
- * How long to wait for a peer to release purged content. This can be slow, because a client asks its server about each
- * removed pin. The peer continues the work after the timeout.
+ * How long to wait for a peer to release the content of purged pins. A client can be slow at this, because it asks its
+ * server about each removed pin. After the timeout, only the waiting stops, and the peer continues its work.
  */
 const RELEASE_MS = 20_000
 
@@ -36,8 +36,8 @@ export interface KeptContentComponents {
 }
 
 /**
- * Combines the states of two parts of some content into the worse of them. `collected` is worse than `unknown`, which
- * is worse than `present`.
+ * Returns the worse of two states, for content that consists of several parts. From best to worst, the states are
+ * `present` (a peer has all blocks), `unknown`, and `collected` (no peer has all blocks).
  */
 export const worstContent = (a: ContentState, b: ContentState): ContentState =>
   a === 'collected' || b === 'present' ? a : b
@@ -50,8 +50,9 @@ export class KeptContent {
   }
 
   /**
-   * Returns a function that finds out which members have the content of the given pins. Use it for one restore. It does
-   * not ask a peer again after a failure, because every call would wait for that peer.
+   * Returns a function that finds out which members have the content of the given pins. Create a new function for each
+   * restore. Once a peer has failed to answer, the function does not ask that peer again, because each later call would
+   * have to wait for the same timeout.
    */
   finder(call: AbortOptions): (pins: readonly Pin[]) => Promise<readonly FoundContent[]> {
     const silent = new Set<PeerIdString>()

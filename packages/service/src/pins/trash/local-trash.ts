@@ -103,8 +103,11 @@ export class LocalTrash implements Trash {
   }
 
   /**
-   * Returns the shards that belong to the roots in `entries` and to no other root in the trash. If any list of shards
-   * cannot be read, it returns none, and the shards stay in the trash until they expire.
+   * Returns the shards that can be purged together with the sharded roots in `entries`. These are the shards of those
+   * roots that no other root in the trash needs.
+   *
+   * If the shard list of one of the roots in the trash cannot be read, the result is empty. The shards then stay in the
+   * trash until their entries expire.
    */
   async #onlyShardsOf(entries: readonly TrashEntry[], call: AbortOptions): Promise<readonly CidString[]> {
     const roots = new Map(entries.flatMap((entry) => (entry.pin.type === 'meta-pin' ? [[entry.pin.cid, entry]] : [])))
@@ -149,11 +152,11 @@ export class LocalTrash implements Trash {
   }
 
   /**
-   * Filters the entries down to those that a caller should see. It omits pins that have been pinned again, and shards,
-   * which are restored and purged together with their root.
+   * Returns the trash entries that a caller should see. An entry is omitted if its CID has been pinned again. Shards
+   * are omitted too, because they are restored and purged together with their root.
    *
-   * @param isAskedFor - true if the caller named these CIDs. An entry is then omitted only if the operators have pinned
-   *   its CID again, and not if another claimant has
+   * @param isAskedFor - true if the caller named these CIDs explicitly. In that case, only a new pin by the operators
+   *   hides an entry. A claim of another claimant, such as a mirror, does not
    */
   async #visible(entries: readonly TrashEntry[], isAskedFor = false): Promise<readonly TrashEntry[]> {
     const found = await Promise.all(
@@ -202,8 +205,8 @@ export class LocalTrash implements Trash {
   }
 
   /**
-   * Restores sharded content. As in an upload, the root is pinned after its shards, so the root is still in the trash
-   * if the restore is interrupted.
+   * Restores sharded content. As in an upload, the shards are pinned first and the root last. If the restore is
+   * interrupted, the root is therefore still in the trash, and can be restored again.
    */
   async #restoreSharded({ pin: root, removedAtMs }: TrashEntry, find: Find, call: AbortOptions): Promise<TrashOutcome> {
     let list: ShardList

@@ -19,7 +19,10 @@ export interface OldEntriesComponents {
   readonly state: Pick<PinsetState, 'trashPages' | 'owners' | 'claims'>
   readonly consensus: Pick<RaftConsensus, 'hasTrash' | 'commit'>
   readonly isLeader: () => boolean
-  /** Returns the current time as agreed by the members. The leader's own clock could be days ahead. */
+  /**
+   * Returns the current time as agreed by the members. The leader's own clock is not used, because it could be days
+   * ahead, and entries would then be purged too early.
+   */
   readonly commonTime: (options: AbortOptions) => Promise<number>
   readonly logger: Logger
 }
@@ -65,8 +68,9 @@ export class OldEntries extends LoopWorker {
     const sweep = async (page: readonly TrashEntry[], owner?: string): Promise<void> => {
       nowMs ??= await commonTime(options)
       const due = page.filter((entry) => endOf(entry) <= nowMs!)
-      // Keep the entry of a replaced pin that is still waiting for its successor. Its retention period restarts when
-      // the successor has enough copies, and that requires the entry.
+      // A replaced pin enters the trash at once, but its content stays pinned until the new pin has enough copies. The
+      // retention period in its trash entry then starts again. Do not purge such an entry before that time, or there
+      // would be no retention period to restart.
       const pins = await Promise.all(due.map(({ pin }) => state.claims(pin.cid)))
       const old = due.filter((_entry, at) => pins[at]?.claims.some(successorOf) !== true)
       await purgeEntries(consensus, old, options, owner)
