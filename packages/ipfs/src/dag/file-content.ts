@@ -1,13 +1,13 @@
 /**
- * Streams the content of a file with backpressure. `ipfs-unixfs-exporter` reads a whole requested range into memory,
- * however slowly the range is consumed, so it is asked for one small range at a time. Used by the embedded node, the
- * gateway and the IPFS proxy.
+ * Streams the content of a file with backpressure. The library `ipfs-unixfs-exporter` reads a whole requested byte
+ * range into memory, even if the consumer is slow. This module therefore requests one small range at a time. Used by
+ * the embedded node, the gateway and the IPFS proxy.
  */
 
 import type { ExportContentOptions, UnixFSFile } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 
-/** The size of each range, which is four blocks of the typical size. */
+/** A file is read in byte ranges of this size, which is four blocks of the typical size. */
 const RANGE_BYTES = 1024 * 1024
 /**
  * Maximum number of ranges that are read ahead: `MAX_AHEAD` for one reader, and `MAX_ALL_AHEAD` for all readers in this
@@ -84,8 +84,9 @@ export async function* contentOf(
     for (let count = 1; ahead.length > 0 || start < offset + length; count++) {
       if (ahead.length > 0) allAheadCount--
       const { pieces, first } = ahead.shift() ?? begin()
-      // The read-ahead starts small and grows, because many readers stop early. It is refilled several ranges at a
-      // time, so that the requests for their blocks share network messages.
+      // Many readers stop early, so only one range is read ahead at first, and then more. New ranges are started only
+      // when at most one range is still ahead. Several ranges then start together, and the requests for their blocks
+      // can share network messages.
       const limit = ahead.length > MAX_AHEAD / 4 ? 0 : Math.min(count, MAX_AHEAD)
       while (ahead.length < limit && allAheadCount < MAX_ALL_AHEAD && start < offset + length) {
         ahead.push(begin())

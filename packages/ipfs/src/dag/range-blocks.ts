@@ -51,8 +51,9 @@ export async function* blocksOfRange(
     allowance.hold(-memoryOfPart(part))
     const { link, start, size } = part
     const cid = unpackCid(link)
-    // A repeated node is skipped only if it lies completely inside the range. A node at either end of the range is only
-    // partly covered, so another occurrence of it may need different children.
+    // A file can contain the same subtree several times. A repetition is skipped only if both it and an earlier
+    // occurrence lie completely inside the range. An occurrence that crosses an end of the range is walked only in
+    // part, so another occurrence may need children that have not been yielded yet.
     if (!hasDuplicates && start >= from && start + size <= to && !walked.see(cid)) {
       if (++skipCount % SKIPS_PER_TURN === 0) await allowance.turn(BLOCK_WORK)
       continue

@@ -1,7 +1,7 @@
 /**
- * Reads the blocks for one request from the IPFS node. Every download through the gateway or Kubo's API, and most reads
- * of the REST API, pass through here. This is therefore where denied blocks are refused and where the request's budget
- * is charged.
+ * Reads the blocks for one request from the IPFS node. Every download through the gateway or Kubo's API passes through
+ * this module, and so do most reads of the REST API. This module therefore refuses denied blocks, and charges each read
+ * to the request's budget of memory and processor time.
  */
 
 import type { CID } from 'multiformats/cid'
@@ -16,11 +16,15 @@ import { DAG_PB, inlineBytes, RAW } from './cids.ts'
 import { plainLeafData } from './pb-links.ts'
 import type { BlockSource, UnixFsNode } from './unixfs-node.ts'
 
-/** The cost of decoding one byte of a block that may have links, in the unit of `Allowance.turn`. */
+/**
+ * The processor time that is charged for decoding one byte of a block that may have links. The unit is the time that it
+ * takes to send one byte (see `Allowance.turn`).
+ */
 const DECODING_WORK = 4
 /**
- * After a large block was not found on disk, this many following blocks skip the fast path `readStored`. They are
- * probably missing too, and each attempt costs a call to the IPFS node's thread.
+ * A read first tries the fast path `readStored`, which only finds blocks on the local disk. If a large block is not
+ * found there, the next blocks are probably not there either, and each attempt wastes a call to the IPFS node's thread.
+ * The fast path is then skipped for this many blocks.
  */
 const SKIPS_AFTER_MISS = 32
 
@@ -49,7 +53,7 @@ export async function localBlock(
 }
 
 /**
- * Creates the block reader for one request.
+ * Creates the object through which one request reads its blocks.
  *
  * @param cache - the cache of decoded directories and inner file blocks, which all requests share
  * @param allowance - the request's share of memory and processor time
@@ -75,8 +79,9 @@ export function readableBlocks(
     guard?.check(cid)
     const list = guard?.list()
     const bytes = inlineBytes(cid) ?? (await load(cid))
-    // The decoding of a block with links is charged in advance. Decoding a large directory takes 10 ms, and the blocks
-    // for many requests can arrive at the same moment.
+    // Before a block with links is returned, the request waits for its share of processor time to decode that block.
+    // Decoding a large directory takes 10 ms, so many requests whose blocks arrive at the same moment would otherwise
+    // block the thread.
     const isLeaf = cid.code === RAW || (cid.code === DAG_PB && plainLeafData(bytes) !== undefined)
     await allowance.turn(BLOCK_WORK + (isLeaf ? 0 : DECODING_WORK * bytes.length), bytes.length)
     if (guard?.list() !== list) guard?.check(cid)

@@ -1,7 +1,7 @@
 /**
- * Reads the content of a UnixFS file. `unixfs-exporter.ts` uses this instead of the library's own function. That
- * function causes an unhandled promise rejection, which would crash the process, if a block below the second level is
- * unreadable or malformed.
+ * Reads the content of a UnixFS file. `unixfs-exporter.ts` uses this module to replace the function that the library
+ * `ipfs-unixfs-exporter` has for this purpose. If a block below the second level of the DAG is unreadable or malformed,
+ * the library's function causes an unhandled promise rejection, which would crash the process.
  */
 
 import { type ExportContentOptions, exporter, type ReadableStorage } from 'ipfs-unixfs-exporter'
@@ -13,15 +13,16 @@ import { MAX_BLOCK_BYTES, RAW, unpackCid } from './cids.ts'
 import { type BlockSource, type FileNode, memoryOf, readNode, type UnixFsNode } from './unixfs-node.ts'
 
 /**
- * The reader calls `Allowance.turn` after processing this many links, because a node from the cache is returned without
- * such a call. Each node with links counts as `NODE_LINKS` additional links.
+ * After processing this many links, the reader pauses so that other requests can run (`Allowance.turn`). Reading a
+ * block includes such a pause, but taking a node from the cache does not. Without this limit, a cached DAG could block
+ * the thread. For each node that has links, `NODE_LINKS` is added to the count.
  */
 const LINKS_PER_TURN = 2048
 const NODE_LINKS = 32
 /** The estimated memory of a `Part`, excluding the characters of its link. */
 const PART_BYTES = 160
 
-/** A block of the file, together with its descendants, whose content has not been yielded yet. */
+/** A subtree of the file's DAG (a block and its descendants) whose content has not been yielded yet. */
 export interface Part {
   /** The CID of the block, encoded by `packCid`. */
   readonly link: string
@@ -72,8 +73,8 @@ export async function* readContent(
   const waiting: Part[] = []
   let readingCount = 0
   /**
-   * Pushes the children of a node that overlap the range, and returns the requested bytes that the node's own block
-   * contains.
+   * Pushes onto `waiting` those children of a node that overlap the requested range. A node can also contain file data
+   * itself. The function returns the part of that data that lies in the range.
    */
   const open = (cid: CID, node: FileNode, start: number): Uint8Array => {
     const parts = partsOf(cid, node, start, from, to)
@@ -90,8 +91,8 @@ export async function* readContent(
     return true
   }
 
-  // This memory is not released if the consumer stops early. That is harmless, because the request and its allowance
-  // end then.
+  // The memory of the root is charged to the request's memory budget (`allowance`). If the consumer stops early, the
+  // charge is never taken back. That is harmless, because the request then ends, and its budget is discarded.
   const rootBytes = memoryWithData(file)
   allowance.hold(rootBytes)
   if (needsTurn(file)) await allowance.turn(BLOCK_WORK + 4 * file.links.length)
@@ -114,7 +115,8 @@ export async function* readContent(
     if (reading !== undefined) readingCount--
     let piece: Uint8Array
     if (node instanceof Uint8Array) {
-      // The block is passed to the library only to get an error that explains why it is malformed.
+      // `readNode` returned plain bytes. Unless the block is a raw leaf, this means that it is not valid UnixFS. The
+      // library is then asked to decode it, only because the library's error explains what is wrong.
       if (cid.code !== RAW) await exporter(cid, only(node))
       if (cid.code !== RAW || node.length !== size) throw corrupt(cid)
       piece = within(node, start)
@@ -141,8 +143,8 @@ export function partsOf(cid: CID, { data, links, ends }: FileNode, start: number
     const at = ends[index - 1] ?? data.length
     if (start + at >= to) break
     const size = ends[index]! - at
-    // Empty children are skipped, because a few empty blocks that link to each other many times can form a practically
-    // endless tree.
+    // Children without content are skipped. Otherwise a few empty blocks, each with many links to the next, could form
+    // a tree that takes practically forever to walk.
     if (size > 0) parts.push({ link: links[index]!, start: start + at, size })
   }
   return parts
@@ -151,8 +153,8 @@ export function partsOf(cid: CID, { data, links, ends }: FileNode, start: number
 export const memoryOfPart = ({ link }: Part): number => PART_BYTES + link.length
 
 /**
- * The memory of a node including its file data. That data is a view of the node's block, and so keeps the whole block
- * in memory.
+ * Returns the memory that a decoded node occupies, including its file data. The data is a view into the buffer of the
+ * node's block, so that whole buffer stays in memory and is counted.
  */
 const memoryWithData = (node: UnixFsNode): number =>
   memoryOf(node) + (node.type === 'file' ? Math.min(node.data.buffer.byteLength, MAX_BLOCK_BYTES) : 0)

@@ -1,11 +1,12 @@
 /**
- * Wraps `ipfs-unixfs-exporter`, the library that reads files and directories from blocks, and replaces two of its
- * functions that are unsafe. Import the library only through this file. The replaced functions read the content of a
- * file (`unixfs-content.ts`) and find a name in a directory, above all in a sharded one.
+ * Wraps `ipfs-unixfs-exporter`, the library that reads files and directories from blocks. Import the library only
+ * through this file, because this file replaces two unsafe functions of the library. One reads the content of a file
+ * (see `unixfs-content.ts`). The other finds a name in a directory.
  *
- * A sharded directory is a tree of blocks (a HAMT), in which the hash of a name determines the path to its entry. The
- * library inserts all names that it sees into a tree of its own. It loops forever if two names have the same hash, or
- * if the tree has no branches. Anybody can create such a directory, and reading it would hang the whole process.
+ * Finding a name is unsafe in a sharded directory. That is a large directory stored as a tree of blocks (a HAMT), in
+ * which the hash of a name determines the path to its entry. The library copies all names that it sees into a similar
+ * tree in memory. That copying loops forever if two names have the same hash, or if the directory declares that its
+ * blocks have no branches. Anybody can create such a directory, and reading it would hang the whole process.
  *
  * @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory
  */
@@ -40,8 +41,9 @@ export { walkPath } from 'ipfs-unixfs-exporter'
 export { blocksOfRange } from './range-blocks.ts'
 
 /**
- * Returns the entry of the file or directory at a path. Unlike in the library, the entry's `node` has no links, and a
- * CBOR or JSON document is not decoded. Both would take many times the memory of the block.
+ * Returns the entry of the file or directory at a path. It differs from the library's `exporter` in two ways: the links
+ * in the entry's `node` are left out, and a CBOR or JSON document is not decoded. Decoded links and documents would
+ * take many times the memory of their block.
  */
 export async function exporter(
   path: string | CID,
@@ -56,8 +58,8 @@ export async function exporter(
   let last: { readonly node: PbNode; readonly bytes: number } | undefined
   const read = (cid: CID): Promise<Uint8Array> => readBlock(blocks, cid)
   /**
-   * The library calls this only for the block at the end of the path. The links are stripped from a DAG-PB block before
-   * the library sees it.
+   * Supplies a block to the library, which calls this function only for the block at the end of the path. A DAG-PB
+   * block is supplied without its links, because the library would need much memory to decode them.
    */
   async function* get(cid: CID): AsyncGenerator<Uint8Array> {
     const block = await read(cid)
@@ -88,7 +90,8 @@ export async function exporter(
     entry.unixfs.blockSizes = []
     entry.content = (range = {}) => readContent(entry.cid, node, blocks, range)
   }
-  // The variable is cleared, because the closures on the entry would otherwise keep the block in memory.
+  // The functions that were attached to the entry above keep this scope alive. Clear `last`, or its block would stay in
+  // memory for as long as the entry does.
   last = undefined
   return entry
 }
@@ -107,15 +110,19 @@ async function* entriesOf(
 ): AsyncGenerator<Omit<UnixFSDirectoryEntry, 'path'>> {
   const { allowance = unlimited } = blocks
   const shards = new LinkStack(allowance)
-  /** The blocks from the root to the current shard, each with the index of its next link. */
+  /**
+   * The directory's blocks from its root down to the block that is being listed. `at` is the index of the next link to
+   * visit in each block.
+   */
   const path: { readonly node: PbNode; at: number }[] = []
   const open = async (cid: CID): Promise<void> => {
     signal?.throwIfAborted()
     if (path.length > HASH_BITS)
       throw new IpfsRequestError(`the shard ${cid} is deeper than a hash can lead`, 'corrupt')
     const node = new PbNode(await readBlock(blocks, cid))
-    // In a valid directory no shard appears twice, because the hash of a name leads to exactly one place. With repeated
-    // shards, a few blocks could form a practically endless directory.
+    // A shard is one block of a large directory. In a valid directory no shard appears twice, because the hash of a
+    // name leads to exactly one place. Repeated shards are refused, because with them a few blocks could form a
+    // practically endless listing.
     if (path.length > 0 && node.linkCount > 0 && !shards.see(cid))
       throw new TooCostlyError(`the directory ${root} is not listed, because it has the shard ${cid} more than once`)
     path.push({ node, at: 0 })
@@ -140,13 +147,14 @@ async function* entriesOf(
 }
 
 /**
- * Resolves a path, and returns the CIDs from the root to the last name, as `walkPath` would yield them. It is faster
- * because it follows directories without joining the path into a string and parsing it again.
+ * Resolves a path, and returns the CID of the root followed by the CID of each name. The result is the same as from the
+ * library's `walkPath`. This function is faster, because it does not join the names into a string that must be parsed
+ * again.
  */
 export async function followPath(root: CID, names: readonly string[], blocks: BlockSource): Promise<CID[]> {
   const path = [root]
-  // Unusual names are left to the library, so that they behave as in `walkPath`: it treats a backslash before a slash
-  // as an escape, and skips empty names.
+  // The library's `walkPath` skips empty names, and treats a backslash before a slash as an escape. A path with such
+  // names is passed to `walkPath`, so that both functions give the same result.
   const isPlain = names.every((name) => name !== '' && !name.endsWith('\\'))
   let rest = [...names]
   for (let cid = root; isPlain && rest.length > 0 && cid.code === DAG_PB; ) {
@@ -195,8 +203,8 @@ const HASH_BITS = 64
 /** Maximum fanout of a sharded directory, the same as in Kubo. */
 const MAX_BRANCHES = 1024
 /**
- * Path resolution yields to other tasks after this many names, because a directory from the cache is returned without
- * yielding.
+ * After this many names of a path, resolution pauses so that other tasks can run. Taking a directory from the cache
+ * involves no pause, so a long cached path would otherwise block the thread.
  */
 const NAMES_PER_TURN = 32
 
@@ -222,8 +230,8 @@ async function followLink(
   const node = await readNode(blocks, directory)
   const [name = '', ...rest] = path
   const missing = () => new NotFoundError(`No link "${name}" found under ${directory}`)
-  // `translateHAMTPath: false` prevents the library from using its unsafe lookup in shards, even if it decodes this
-  // block as a sharded directory.
+  // The library might decode this block as a sharded (HAMT) directory, and its search for a name in such a directory
+  // can loop forever. `translateHAMTPath: false` turns that search off.
   const askLibrary = async (bytes: Uint8Array) =>
     (await resolveInSmallDirectory(directory, path, only(bytes), { ...options, translateHAMTPath: false }).next())
       .value ?? undefined
@@ -235,8 +243,8 @@ async function followLink(
     if (link === undefined) throw missing()
     return { cid: unpackCid(link), name, rest }
   }
-  // A path below a file is rejected here, because the library would resolve any path below a small file to the file
-  // itself.
+  // The path continues below a file, as in `file.txt/more`. This is rejected here, because for a small file the library
+  // would ignore the rest of the path and return the file.
   if (node.type === 'file') throw missing()
   const { branches, links, names } = node
   const link = branches === undefined ? links[names.get(name) ?? -1] : await find(name, node, branches, blocks)
@@ -245,9 +253,9 @@ async function followLink(
 }
 
 /**
- * Finds a name in a sharded directory, and returns its link. At each level, the next bits of the name's hash select a
- * branch. A link to an entry is named with the branch number followed by the entry's name. A link to the next level is
- * named with the branch number alone.
+ * Finds a name in a sharded (HAMT) directory, and returns its link. At each level, the next bits of the name's hash
+ * select a branch, such as `1F`. If the block has a link called `1F` plus the name, that link is the entry. A link
+ * called only `1F` leads to the next level.
  */
 async function find(
   name: string,
@@ -273,7 +281,10 @@ async function find(
   return undefined
 }
 
-/** Reads the named links of a shard. The UnixFS type that the block declares is ignored. */
+/**
+ * Reads the named links of a shard, which is one block of a large directory. The UnixFS type that the block declares is
+ * ignored.
+ */
 async function readShard(blocks: BlockSource, cid: CID): Promise<NamedLinks> {
   const node = await readNode(blocks, cid)
   if (node instanceof Uint8Array) return namedLinks(new PbNode(node))

@@ -19,7 +19,7 @@ import type { Place } from './store/pack-format.ts'
 
 /** How long a garbage collection waits for a missing or damaged pinned block to be fetched. */
 const RESTORE_TIMEOUT_MS = 30_000
-/** How long a garbage collection waits for such a block while no other node is connected. */
+/** How long a garbage collection waits for a missing or damaged pinned block if no other node is connected. */
 const RESTORE_ALONE_TIMEOUT_MS = 1000
 
 export interface BlockLoaderComponents {
@@ -61,23 +61,23 @@ export class BlockLoader {
     assertHashKnown(cid)
     blocks.pace.noteUse()
     garbage.touchForRead(cid)
-    // If the configuration lists disks, every read is handed to another thread. `served` uses the thread pool, where
-    // several such reads can be in progress at once.
+    // If the configuration lists disks, `blocks.read` hands each read to another thread and waits for it, so only one
+    // read runs at a time. `served.readAll` is used instead, because it runs several reads at once in the thread pool.
     const [found] =
       blocks.packs.listed.length > 0 ? await served.readAll([cid], signal) : [await blocks.read(cid, signal)]
     if (found !== undefined) return found
     const fetched = await this.fetch(cid, signal, 'read', supply)
-    // The buffer of the result may be transferred to the main thread. The block is therefore copied if other requests
-    // have received the same buffer, or if the buffer also contains other blocks.
+    // The buffer of the result may be transferred to the main thread, which makes it unusable in this thread. The block
+    // is therefore copied if other requests have received the same buffer, or if the buffer also contains other blocks.
     return isOnlyUse(fetched) ? fetched : new Uint8Array(fetched)
   }
 
   /**
    * Fetches a block from other nodes and stores it.
    *
-   * @param purpose - why the block is needed. `repair` means that it replaces a lost block. A repair ignores
-   *   `storage_max`, because the lost bytes may still count towards that limit, and because a garbage collection may
-   *   need the block
+   * @param purpose - why the block is needed. `repair` means that it replaces a lost block. A repair stores the block
+   *   even if the repository has reached `storage_max`. One reason is that the lost copy may still count towards that
+   *   limit. The other is that garbage collection may have to read the block before it can free any space.
    */
   async fetch(
     cid: CID,
@@ -142,8 +142,8 @@ export class BlockLoader {
   }
 
   /**
-   * Implements `EmbeddedFeatures.isOutOfReach`: true if this node is private, lacks the block, and knows that no
-   * connected node can supply it.
+   * Implements `EmbeddedFeatures.isOutOfReach`. Returns true if the block cannot be obtained: this node does not use
+   * the public IPFS network, lacks the block, and knows that no connected node can supply it.
    */
   async isOutOfReach(text: CidString): Promise<boolean> {
     const cid = parseCid(text)

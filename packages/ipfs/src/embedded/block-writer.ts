@@ -80,8 +80,9 @@ export class BlockWriter {
   /** Like `store`, but ignores the size limit of the repository. */
   async put(cid: CID, data: Uint8Array, isCold: boolean): Promise<boolean> {
     this.assertNotErased(cid)
-    // There must be no `await` between `touch` and `put`. A garbage collection that is already running keeps the block
-    // because it was touched. A collection that starts later finds the block through the blocks that link to it.
+    // `touch` protects the block from a garbage collection that is already running. A collection that starts later
+    // keeps the block by walking the DAG of its pin, but it can only walk through blocks that are stored. There must be
+    // no `await` between `touch` and `put`, or a collection could start in that gap.
     this.#parts.garbage.touch(cid)
     const isNew = await this.#parts.blocks.put(cid, data, isCold)
     this.#parts.onStored(cid, data)

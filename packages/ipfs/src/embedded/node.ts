@@ -66,7 +66,7 @@ export interface NodeEmbedder {
    * @throws if the embedder does not know all of its pins
    */
   missingPins(signal: AbortSignal): AsyncIterable<PinRoot>
-  /** Called when some pins have lost blocks. The node reports those pins as absent from then on. */
+  /** Called when some pins have lost blocks. From then on, the node reports those pins as not pinned. */
   onPinsLost(): void
   /** Called when a block was deleted, lost or moved. */
   onRemoval?(): void
@@ -254,12 +254,12 @@ export class EmbeddedNode {
   }
 
   /**
-   * Checks whether an error was caused by a damaged index, and if so has the node restarted with a new index. This is
-   * needed because some damage is detected only when a record is read.
+   * Checks whether an error was caused by a damaged index. If so, asks the embedder to restart the node, which then
+   * rebuilds the index. A check at startup would not be enough, because some damage shows only when a record is read.
    */
   noteFailure(error: unknown): void {
-    // For a request error only the cause is examined. Its own message may begin with text from a caller, which must not
-    // be mistaken for a LevelDB error.
+    // The message of an `IpfsRequestError` may begin with text that a caller supplied, and that text could look like a
+    // LevelDB error. So only the cause of such an error is examined.
     if (error instanceof IpfsRequestError) this.noteFailure(error.cause)
     else if (isDamage(error) && !this.#isIndexUnusable) this.#replaceIndex(error)
   }
@@ -332,8 +332,8 @@ export class EmbeddedNode {
   }
 
   /**
-   * Completes the pending requests for blocks that are on disk by now. A pin or a read may be waiting for a block on a
-   * disk that was missing and is available again.
+   * Looks on disk for each block that is being requested from other nodes, and completes the request if the block is
+   * found. This happens when a missing disk returns while a pin or a read is waiting for one of its blocks.
    */
   async #endWaitsForStored(): Promise<void> {
     const exchange = this.#network?.exchange

@@ -2,8 +2,8 @@
  * Adds, removes, lists and verifies the pins of the embedded node.
  *
  * When `pin` resolves, the pin and every block of its DAG are durable: they survive a power failure, and garbage
- * collection does not delete them until `unpin` is called. To guarantee this, the block store writes a pin together
- * with its last blocks, or after them (`store/block-store.ts`).
+ * collection does not delete them until `unpin` is called. To guarantee this, the block store never writes a pin to
+ * disk before the pin's blocks (`store/block-store.ts`).
  */
 
 import type { CID } from 'multiformats/cid'
@@ -69,11 +69,11 @@ export class Pinner {
     const cid = parseCid(cidString)
     assertHashKnown(cid)
     if (options.mode === 'recursive') assertCodecKnown(cid)
-    // An existing pin is accepted without a check only if the store has not lost blocks. After a loss, any pin may be
-    // incomplete.
+    // If the CID is already pinned, its DAG need not be walked again. The exception is when the store has lost blocks
+    // and has not yet found out which pins needed them, because this pin could be one of those.
     if (!blocks.hasLoss && pins.get(cid) === options.mode) {
-      // An interrupted `unpin` may still have a pending write. After the commit, that write has either succeeded or
-      // failed, so the pin is checked again.
+      // An earlier `unpin` of this CID may have been interrupted while its deletion was still waiting to be written.
+      // Wait for all pending writes, and then check that the pin still exists.
       await blocks.commit().catch(() => undefined)
       if (pins.get(cid) === options.mode) return
     }
@@ -105,8 +105,9 @@ export class Pinner {
       this.#parts.onFetched(pin)
       await pins.put(cid, options.mode, since, bytes)
     })
-    // If the store lost blocks while this pin was being fetched, the pin is checked here. The audit of all pins that
-    // follows a loss did not include this pin, because it was not written yet.
+    // When the store loses a block, it checks all stored pins for completeness. A pin that is still being fetched is
+    // not stored yet, so that check misses it. If a block was lost during the fetch, this pin is therefore checked
+    // here.
     if (blocks.losses !== losses && !(await isComplete(blocks, pin, this.#parts.stopped))) {
       await pins.markIncomplete(cid)
       throw new IpfsRequestError(`a block of ${cid} was lost on this disk while it was being pinned`, 'corrupt')
@@ -126,7 +127,7 @@ export class Pinner {
 
   /**
    * Implements `IpfsConnector.verifyPin`: checks that all blocks of a pin are present and intact. A pin that fails the
-   * check is reported as absent from then on.
+   * check is reported as not pinned from then on.
    */
   async verify({ cid, mode }: PinRoot, signal: AbortSignal): Promise<PinCheck> {
     const { blocks, pins, onPinsLost } = this.#parts
@@ -134,8 +135,8 @@ export class Pinner {
     const readIntact = (block: CID): Promise<Uint8Array | undefined> =>
       despiteBusyDisks(() => blocks.readIntact(block), signal)
     const check = await checkDag({ root, mode, readIntact, signal })
-    // The pin is marked immediately, because the caller may pin it again at once, before the audit that follows a lost
-    // block has finished.
+    // Mark the pin as incomplete now, instead of waiting for the background check of all pins that follows the loss of
+    // a block. The caller may pin the CID again at once to repair it, before that check has finished.
     if (!check.isWhole && [mode, 'recursive'].includes(pins.get(root) ?? '')) {
       await pins.markIncomplete(root).finally(onPinsLost)
     }

@@ -26,7 +26,10 @@ export interface UploadsComponents {
    */
   readonly store: (cid: CID, bytes: Uint8Array) => Promise<boolean>
   readonly pushTo: (nodes: readonly string[], uploadId: number) => BlockPusher
-  /** Called when blocks have lost their protection, so that some of them may be garbage. */
+  /**
+   * Called when the blocks of an upload are no longer protected from garbage collection. Those that were not pinned are
+   * then garbage.
+   */
   readonly onReleased: () => void
 }
 
@@ -103,8 +106,8 @@ export class Uploads implements BlockSink {
     }
     hold.blocks.add(cid)
     const { blocks, store } = this.#components
-    // If the block already exists, the stored copy is verified and replaced if necessary. Uploading content again thus
-    // repairs damaged blocks.
+    // `store` returns false if the block already existed. The existing copy is then verified, and is replaced if it is
+    // damaged. Uploading content again thus repairs its damaged blocks.
     if (!(await store(cid, bytes)) && (await despiteBusyDisks(() => blocks.verify(cid))) !== 'intact')
       await store(cid, bytes)
   }

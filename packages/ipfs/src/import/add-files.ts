@@ -16,8 +16,8 @@ import { type ImportCall, importFiles, isTopEntry } from './import-files.ts'
  */
 const MAX_TOP_ENTRIES = 100_000
 /**
- * The import lets other requests run (`threadTurns`) after this many blocks. A few bytes of input can produce a whole
- * block, so waiting for input would not be enough.
+ * After this many blocks, the import pauses so that other requests can run. Its waits for input are too rare for that
+ * purpose, because a few bytes of input can produce a whole block.
  */
 const BLOCKS_PER_TURN = 128
 
@@ -34,7 +34,7 @@ export interface AddFilesInit extends ImportCall {
 }
 
 export interface AddedFiles {
-  /** The root CID of the upload. Empty for CAR files without a root. */
+  /** The root CID of the upload. It is an empty string if the upload consists of CAR files that name no root. */
   readonly root: CidString
   /**
    * The other top-level files and directories, if the upload is not wrapped in a directory. They are not part of the
@@ -49,8 +49,9 @@ export interface AddedFiles {
 }
 
 /**
- * Imports an upload and stores its blocks. Yields the output for the caller, with the root last, and returns when all
- * blocks are stored. If the iteration is stopped early, the blocks lose their protection from garbage collection.
+ * Imports an upload and stores its blocks. While it runs, it yields the lines of the response: progress reports, and
+ * the CID of each file and directory, with the root last. It returns when all blocks are stored. If the iteration is
+ * stopped early, the blocks lose their protection from garbage collection.
  *
  * @throws {AddError} if the upload or an option is invalid
  * @throws {IpfsRequestError} if the node rejects a block
@@ -68,7 +69,7 @@ export async function* addFiles({
   const abandoned = new AbortController()
   const putSignal = signal === undefined ? abandoned.signal : AbortSignal.any([signal, abandoned.signal])
   const putting = connector.putBlocks(queue, { signal: putSignal, ...(copyTo === undefined ? {} : { copyTo }) })
-  // If storing fails, `push` must not wait any longer.
+  // If storing fails, nothing empties the queue any more. Fail the queue, or `queue.push` below would wait forever.
   putting.catch((error) => queue.fail(error))
   const top = new Set<CidString>()
   let finished = false

@@ -1,7 +1,7 @@
 /**
  * Imports CAR archives (https://ipld.io/specs/transport/car/) of version 1 or 2, and leaves their blocks and roots
- * unchanged. `@ipld/car` parses them through a reader that limits memory use. Hashes are not checked here, but by the
- * code that stores the blocks. Called by `import-files.ts`.
+ * unchanged. The library `@ipld/car` parses the archives, through a reader that limits memory use. The hashes of the
+ * blocks are checked later, when the blocks are stored. Called by `import-files.ts`.
  */
 
 import { asyncIterableReader, createDecoder } from '@ipld/car/decoder'
@@ -39,7 +39,7 @@ export async function* importCar(
     try {
       root = (yield* importArchive(entry.path, content, options.needsNoRoot === true)) ?? root ?? ''
     } finally {
-      // Closes the content of the entry, because the library does not.
+      // The CAR library does not close the stream that it reads, so the stream is closed here.
       await content.return()
     }
   }

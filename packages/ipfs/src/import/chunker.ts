@@ -13,8 +13,8 @@ import { cutByContent } from './rabin.ts'
 
 const DEFAULT_CHUNK_BYTES = 262_144
 /**
- * Maximum chunk size, the same as in Kubo. A chunk and its UnixFS header form one block, and IPFS nodes do not exchange
- * blocks larger than `MAX_BLOCK_BYTES`.
+ * Maximum chunk size, the same as in Kubo. IPFS nodes do not exchange blocks larger than `MAX_BLOCK_BYTES`. A block
+ * contains a UnixFS header as well as the chunk, so 256 bytes are left for that header.
  */
 const MAX_CHUNK_BYTES = MAX_BLOCK_BYTES - 256
 const MIN_RABIN_BYTES = 16

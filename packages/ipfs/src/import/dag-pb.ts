@@ -1,6 +1,7 @@
 /**
- * Encodes the dag-pb nodes of an upload: files and their chunks, symbolic links, directories, and directory shards.
- * Fields are built as strings with one byte per character, which is faster than using many small buffers.
+ * Encodes the dag-pb nodes of an upload: files and their chunks, symbolic links, directories, and the blocks into which
+ * a large directory is split. Fields are built as strings with one byte per character, which is faster than using many
+ * small buffers.
  *
  * @see https://ipld.io/specs/codecs/dag-pb/spec/ and https://specs.ipfs.tech/unixfs/ for the fields
  */
@@ -8,7 +9,10 @@
 import { bytesOfName } from '@quorate/base/byte-names'
 import type { FileStat } from '../types.ts'
 
-/** The protobuf tags of the fields of a node, a link, and the UnixFS data in a node. */
+/**
+ * Protobuf tags: `NODE` for the fields of a dag-pb node, `LINK` for those of a link, and `UNIXFS` for those of the
+ * UnixFS data inside a node.
+ */
 const NODE = { data: 0x0a, link: 0x12 } as const
 const LINK = { hash: 0x0a, name: 0x12, dagBytes: 0x18 } as const
 const UNIXFS = {
@@ -80,9 +84,10 @@ export function encodeSymlink(target: Buffer, stat?: FileStat): Uint8Array {
 }
 
 /**
- * Encodes one shard of a sharded (HAMT) directory.
+ * Encodes one block (a shard) of a large directory that is split into a hash tree (HAMT).
  *
- * @param slots - the slot number of each link, in ascending order
+ * @param slots - for each link, the number of the hash bucket that it occupies in this shard. The numbers must be in
+ *   ascending order.
  */
 export function encodeShard(
   links: readonly NamedNode[],
@@ -99,18 +104,20 @@ export function encodeShard(
 }
 
 /**
- * Encodes the mode and the modification time. As in Kubo, a symbolic link never stores a mode, and only a directory
- * stores a mode that has no permission bits set.
+ * Encodes the mode and the modification time. As in Kubo, the mode is never stored for a symbolic link. A mode without
+ * any permission bits is stored for a directory, but left out for a file.
  */
 function statFields(stat: FileStat | undefined, type: 'file' | 'directory' | 'symlink'): string {
   if (stat === undefined) return ''
   const { mode = 0, mtime, mtimeNsecs = 0 } = stat
-  // Go stores setuid, setgid and the sticky bit in bits 23, 22 and 20. Move them to their POSIX positions.
+  // The mode arrives in the format of Go, which has setuid, setgid and the sticky bit in bits 23, 22 and 20. Move these
+  // three bits to their POSIX positions.
   const permissions = (mode & 0o777) | ((mode >>> 12) & 0o6000) | ((mode >>> 11) & 0o1000)
   const hasMode = type === 'directory' ? mode !== 0 : type === 'file' && permissions !== 0
   const modeField = hasMode ? field(UNIXFS.mode, permissions) : ''
   if (mtime === undefined) return modeField
-  // The seconds are encoded here, because `field` cannot encode a negative number, which needs 64-bit two's complement.
+  // A time before 1970 is negative, and protobuf encodes a negative number in 64-bit two's complement. `field` cannot
+  // do that, so the seconds are encoded here.
   let time = String.fromCharCode(TIME.seconds)
   let rest = BigInt.asUintN(64, BigInt(mtime))
   for (; rest >= 0x80n; rest >>= 7n) time += String.fromCharCode(0x80 + Number(rest & 0x7fn))

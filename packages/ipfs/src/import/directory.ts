@@ -17,7 +17,10 @@ const MAX_ENTRIES = 1_000_000
 
 type FileEntry = Omit<NamedNode, 'name'>
 
-/** Creates the DAG node of one directory, and yields events while it does so. */
+/**
+ * A function that encodes one directory and returns its DAG node. While it works, it yields events such as the encoded
+ * blocks.
+ */
 type MakeDirectory<T> = (
   entries: readonly NamedNode[],
   path: string,
@@ -28,7 +31,7 @@ export class Directory {
   /** The mode and modification time that the caller sent for this directory. */
   stat: FileStat | undefined
   readonly #entries = new Map<string, FileEntry | Directory>()
-  /** Number of files and directories that were added by calls on this object, at any depth. */
+  /** Number of files and directories that `addFile` and `directoryAt` of this object have created, at any depth. */
   #count = 0
 
   /** Adds a file below this directory, and creates missing parents. @throws {AddError} if the path already exists */
@@ -68,8 +71,11 @@ export class Directory {
   }
 
   /**
-   * Creates the DAG nodes of this directory and all its subdirectories, children before parents and sorted by name. It
-   * uses an explicit stack, because with nested generators the cost of each step would grow with the depth of the path.
+   * Creates the DAG nodes of this directory and all its subdirectories. Children are created before their parents, and
+   * siblings in the order of their names.
+   *
+   * The method uses a stack instead of recursion. With recursive generators, each event would pass through one
+   * generator for every level of the path, which is slow for deep paths.
    *
    * @param keepsEmpty - if false, empty subdirectories are left out
    */
@@ -99,7 +105,10 @@ export class Directory {
   }
 }
 
-/** A directory whose entries are being created. */
+/**
+ * A directory that `make` has entered but not finished. `rest` has the entries that remain to be visited, and `made`
+ * has the links to the finished entries.
+ */
 interface OpenDirectory {
   readonly name: string
   readonly path: string

@@ -1,7 +1,7 @@
 /**
- * The error for an upload that cannot be added. `invalid-parameter` is thrown before any content is read, and the other
- * codes are thrown later. Messages about parameters are the same as in IPFS Cluster and Kubo, because callers may match
- * on them.
+ * The reasons why an upload cannot be added. An error with the code `invalid-parameter` is thrown before any content is
+ * read. The other codes occur later. Messages about parameters are the same as in IPFS Cluster and Kubo, because
+ * callers may depend on the exact text.
  */
 
 export type AddErrorCode =

@@ -1,7 +1,7 @@
 /**
- * Turns a producer that uses callbacks into a generator, for example the `put` calls of `UnixfsWriter`. Each callback
- * resolves when the consumer has processed the value and requests the next one, so a slow consumer slows down the
- * producer. Called by `import-files.ts`.
+ * Turns a producer that passes its values to a callback into a generator. One such producer is `UnixfsWriter`, which
+ * passes each block to `put`. The callback's promise resolves only when the consumer has processed the value and
+ * requests the next one, so a slow consumer slows down the producer. Called by `import-files.ts`.
  */
 
 import { Wakeup } from '@quorate/base'

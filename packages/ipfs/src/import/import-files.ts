@@ -1,10 +1,12 @@
 /**
- * Converts an upload into UnixFS blocks, with the same CIDs as Kubo produces for the same options. Called by
- * `add-files.ts`.
+ * Converts an upload into UnixFS blocks, with the same CIDs as Kubo produces for the same options. Memory use does not
+ * depend on the size of a file. Called by `add-files.ts`.
  *
- * The generator yields two kinds of events. Blocks are yielded with children before their parents. Output for the
- * caller is yielded in the same order as in IPFS Cluster: first the files as they arrive, with optional progress
- * reports, then the directories, and the root last. Memory use does not depend on the size of a file.
+ * The import yields two kinds of events:
+ *
+ * - Blocks, with children before their parents.
+ * - Outputs, which are the lines of the response to the caller. Their order is the same as in IPFS Cluster: first the
+ *   files as they arrive, with optional progress reports, then the directories, and the root last.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -38,11 +40,11 @@ export interface ImportCall extends AbortOptions {
 }
 
 /**
- * Yields the blocks and the output of an upload, and returns its root. If the upload has several top-level entries and
- * `wrapWithDirectory` is off, the root of the last entry is returned.
+ * Yields the blocks of an upload and the lines of its response, and returns its root CID. If the upload has several
+ * top-level entries and `wrapWithDirectory` is off, the root of the last entry is returned.
  *
- * As in Kubo, a directory without a name contains all entries that follow it. Kubo's Go client sends every folder this
- * way.
+ * If the upload has a directory entry with an empty name, all later entries are put into that directory, as in Kubo.
+ * Kubo's Go client sends every folder this way.
  *
  * @throws {AddError} `invalid-parameter` before anything is read, or `invalid-content` if the upload cannot be encoded
  * @throws {DeniedBlockError} if `denyList` denies a block of the upload
@@ -69,11 +71,14 @@ class Importer {
   readonly #writer: UnixfsWriter
   /** Number of files and directories whose import has begun. */
   #steps = 0
-  /** Whether all further entries belong to one directory without a name. */
+  /**
+   * True if the upload is wrapped, which means that all further entries are put into one directory without a name. The
+   * option `wrapWithDirectory` causes this, and so does a directory entry with an empty name.
+   */
   #isWrapped: boolean
   /**
-   * The top-level directory that is being imported. Unless the upload is wrapped, each top-level entry is a separate
-   * tree, which is completed before the next one starts.
+   * The top-level directory that is being imported. An upload that is not wrapped in one directory may have several
+   * top-level directories. Each of them is completed before the next one starts.
    */
   #tree: { readonly name: string; readonly directory: Directory } | undefined
   /** The root of the most recently completed top-level entry. */
@@ -118,8 +123,8 @@ class Importer {
   }
 
   /**
-   * Removes the first segment from a path and returns it. That segment names the top-level entry. In a wrapped upload,
-   * the path is left unchanged and the name is empty.
+   * Returns the name of the top-level entry to which a path belongs, and removes that first segment from `path`. If the
+   * whole upload is wrapped in one unnamed directory, returns an empty string and leaves `path` unchanged.
    */
   #takeTop(path: string[]): string {
     return this.#isWrapped ? '' : (path.shift() ?? '')
@@ -154,8 +159,8 @@ class Importer {
   }
 
   /**
-   * Fast path for a file that fits into one block and is already in memory. Returns undefined for any other entry. It
-   * is not a generator, because a generator would cost more than importing such a file.
+   * Fast path for a file that fits into one block and is already in memory. Returns undefined for any other entry. This
+   * method is not a generator, because running a generator would take longer than importing such a small file.
    */
   #smallFile({ type, path, bytes, stat }: AddEntry, place: ImportPlace) {
     if (type !== 'file' || bytes === undefined) return undefined
@@ -178,8 +183,8 @@ class Importer {
       }
       const onRead = (readBytes: number) => {
         bytes = readBytes
-        // The report is not awaited, because this callback is synchronous. Emitting the next block is awaited, which
-        // provides the backpressure.
+        // This callback is synchronous, so it cannot await the progress report. A slow consumer still slows the import
+        // down, because the writer awaits `emit` for each block.
         if (this.#options.progress && bytes - reportedBytes >= PROGRESS_BYTES) report().catch(() => undefined)
       }
       const node = await this.#writer.file(
@@ -207,7 +212,10 @@ class Importer {
     return node
   }
 
-  /** Encodes the directories of the current top-level tree. If there is no tree, it creates an empty directory. */
+  /**
+   * Encodes the top-level directory that is being imported, with all its subdirectories. If no such directory was
+   * begun, an empty directory is encoded.
+   */
   async *#finishTree(): AsyncGenerator<ImportEvent> {
     const name = this.#tree?.name ?? ''
     const top = this.#treeOf(name)
@@ -236,8 +244,8 @@ class Importer {
   }
 
   /**
-   * Whether the import should let other requests run now. Small files and directories never wait for I/O, so they would
-   * otherwise block the event loop. Throws if the upload was aborted.
+   * Whether the import should pause now so that other requests can run. Importing small files and directories involves
+   * no I/O, so without these pauses it would block the event loop. Throws if the upload was aborted.
    */
   #mustGiveWay(links = 0): boolean {
     this.#signal?.throwIfAborted()

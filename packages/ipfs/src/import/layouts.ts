@@ -1,11 +1,11 @@
 /**
- * Arranges the leaves of a file into a tree with the same shape as Kubo builds. Only the links of the nodes on the
- * current path are kept in memory. Called by `unixfs.ts`.
+ * Arranges the leaves of a file into a tree with the same shape as Kubo builds. Only the unfinished nodes, which lie
+ * between the root and the current leaf, are kept in memory. Called by `unixfs.ts`.
  *
  * @see https://specs.ipfs.tech/unixfs/#layout
  */
 
-/** In the trickle layout, a node has this many subtrees of each depth. */
+/** In the trickle layout, a node links to this many subtrees of depth 1, then to this many of depth 2, and so on. */
 const TREES_PER_DEPTH = 4
 
 export interface TreeParts<Node> {

@@ -63,15 +63,15 @@ export async function* cutByContent(
   const { outHigh, outLow, reduceHigh, reduceLow } = tables
   const chunk = new Uint8Array(maxBytes)
   let filled = 0
-  // The initial window of each chunk contains a single byte 1.
+  // At the start of each chunk, the sliding window contains one byte with the value 1, and otherwise zeros.
   let high = 0
   let low = 1
   let at = 1
   window[0] = 1
   for await (const piece of content) {
     for (let i = 0; i < piece.length; ) {
-      // A chunk cannot end before `minBytes`, so the bytes before that position's window are copied without being
-      // hashed.
+      // A chunk cannot end before `minBytes`, and the fingerprint depends only on the last `WINDOW_BYTES` bytes. The
+      // first `minBytes - WINDOW_BYTES` bytes of a chunk are therefore copied without being hashed.
       const skipped = Math.min(minBytes - WINDOW_BYTES - filled, piece.length - i)
       if (skipped > 0) {
         chunk.set(piece.subarray(i, i + skipped), filled)

@@ -9,11 +9,11 @@ import type { CidString, ImportOutput } from '../types.ts'
 export type ImportEvent = { readonly block: IpfsBlock } | { readonly output: ImportOutput }
 
 /**
- * Forwards the events of an import until it meets a denied block. The error should name the affected file or directory,
- * but that name only arrives after the entry's blocks. So the remaining blocks are dropped until the name arrives, and
- * then the error is thrown.
+ * Forwards the events of an import until it meets a denied block, and then throws. The error should name the file or
+ * directory that contains the block, but the event with that name comes after the entry's blocks. The function
+ * therefore drops the blocks that follow, and throws when the name arrives.
  *
- * @param hasNames - false for CAR files, for which the error is thrown at once
+ * @param hasNames - false for a CAR upload, whose blocks belong to no named file. The error is then thrown at once.
  * @throws {DeniedBlockError} if a block is denied
  */
 export async function* refuseBlocks(
@@ -37,9 +37,10 @@ export async function* refuseBlocks(
         return step.value
       }
       const event = step.value
-      // Check outputs as well as blocks, because a CAR file may name a root without containing its block.
+      // The CIDs in output events are checked too, because a CAR file may name a denied root without containing its
+      // block.
       denied ??= 'block' in event ? deniedOf(event.block.cid, event.block.packedCid) : deniedOf(event.output.cid)
-      // Copy the bytes, because the upload's buffers are reused.
+      // The error carries the bytes of the denied block. They are copied, because the upload's buffers are reused.
       if (denied !== undefined && 'block' in event && matchesCid(denied, event.block.bytes))
         bytes ??= Uint8Array.from(event.block.bytes)
       if (denied === undefined) yield event

@@ -15,8 +15,8 @@ import { type DagNode, type UnixfsOptions, UnixfsWriter } from './unixfs.ts'
 /** Maximum depth of folders, the same as for an upload. */
 const MAX_LEVELS = 256
 /**
- * Maximum total number of entries in the folders on the current path. Each entry takes about 250 bytes of memory per
- * set of options.
+ * Maximum number of folder entries in memory at a time. These are the entries of the folder that is being read, and of
+ * all its parent folders. Each entry takes about 250 bytes for each set of import options.
  */
 const MAX_OPEN_ENTRIES = 200_000
 
@@ -67,7 +67,8 @@ export async function reimport(
 
 async function encodeFile(file: OpenFile, writers: readonly UnixfsWriter[], signal: AbortSignal): Promise<DagNode[]> {
   if (isSymlink(file)) return writers.map((writer) => writer.symlink(Buffer.from(file.unixfs.data ?? [])).node)
-  // The file is piped to all writers with backpressure from the slowest one, so it is never in memory as a whole.
+  // The file is read once and piped to all writers. Reading proceeds at the speed of the slowest writer, so the whole
+  // file is never in memory.
   const source = Readable.from(contentOf(file, { signal }), { objectMode: false })
   const copies = writers.map(() => source.pipe(new PassThrough()))
   source.once('error', (error) => {

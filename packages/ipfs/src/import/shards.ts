@@ -1,7 +1,8 @@
 /**
- * Splits the entries of a large directory over a tree of blocks called shards (a HAMT), as Kubo does. Each level of the
- * tree uses the next bits of the hash of an entry's name. Only the shards on the current path are kept in memory.
- * Called by `unixfs.ts`.
+ * Splits the entries of a large directory over a hash tree (HAMT), as Kubo does. The blocks of that tree are called
+ * shards, and have nothing to do with the shards of a large pin. The hash of an entry's name determines the entry's
+ * place: the first bits select a slot in the root shard, the next bits a slot one level down, and so on. Only the shard
+ * that is being built and its ancestors are kept in memory. Called by `unixfs.ts`.
  *
  * @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory
  */
@@ -13,9 +14,9 @@ import type { FileStat } from '../types.ts'
 import { encodeShard, type NamedNode } from './dag-pb.ts'
 import { AddError } from './errors.ts'
 
-/** Kubo uses the first 64 bits of the hash. */
+/** Number of bytes of a name's hash that are used. Kubo uses the first 64 bits. */
 const HASH_BYTES = 8
-/** Sharding lets other requests run (`threadTurns`) after this many entries. */
+/** After this many entries, the splitting of a directory pauses so that other requests can run. */
 const ENTRIES_PER_TURN = 256
 
 type Link = Omit<NamedNode, 'name'>

@@ -1,7 +1,9 @@
 /**
  * Encodes files, symbolic links and directories as UnixFS (https://specs.ipfs.tech/unixfs/), with the same CIDs as
- * Kubo. Called by `import-files.ts` for each file and each directory. Each leaf block has its own buffer, which is not
- * read again here, so the buffer can be transferred to the IPFS node's thread.
+ * Kubo. Called by `import-files.ts` for each file and each directory.
+ *
+ * Each leaf block gets a buffer of its own, and this module does not use that buffer after handing the block over. The
+ * buffer can therefore be transferred to the IPFS node's thread without a copy.
  */
 
 import { CID } from 'multiformats/cid'
@@ -36,27 +38,28 @@ import { balanced, trickle } from './layouts.ts'
 import { makeShards } from './shards.ts'
 
 /**
- * Default maximum number of links of a node in a file's DAG. 174 links to a CIDv0 fit into 8 KiB. The profile
- * `unixfs-v1-2025` uses 1,024.
+ * Default maximum number of links of a node in a file's DAG. It is 174 because that many links with a CIDv0 fit into a
+ * block of 8 KiB. The import profile `unixfs-v1-2025` uses 1,024 instead.
  *
  * @see https://specs.ipfs.tech/ipips/ipip-0499/
  */
 const MAX_CHILDREN = 174
 const MAX_CHILDREN_2025 = 1024
 /**
- * Upper bound on the links of a node. No block has room for more, because each link and its size take at least 13
- * bytes.
+ * Upper bound on the number of links of a node, whatever the options say. Each child takes at least 13 bytes in its
+ * parent's block, so no block has room for more children.
  */
 const MOST_CHILDREN = Math.ceil(MAX_BLOCK_BYTES / 13)
 /**
- * As in Kubo 0.40, a directory is sharded if the names and CIDs of its entries total more than this many bytes. In the
- * profile `unixfs-v1-2025`, the size of the whole encoded block is compared instead.
+ * As in Kubo 0.40, a directory is split into several blocks (sharded) if the names and CIDs of its entries total more
+ * than this many bytes. With the import profile `unixfs-v1-2025`, the limit applies to the size of the directory's
+ * whole encoded block.
  */
 const SHARDING_THRESHOLD_BYTES = 256 * 1024
 const DEFAULT_FANOUT = 256
 /**
- * The allowed shard widths and the maximum size of an inline block. Kubo cannot read wider shards or longer inline
- * CIDs.
+ * `FANOUTS` lists the allowed numbers of slots in one block of a sharded directory. `MAX_INLINE_BYTES` is the maximum
+ * size of a block that is embedded in its CID. Kubo cannot read content that exceeds either limit.
  */
 const FANOUTS = [8, 16, 32, 64, 128, 256, 512, 1024]
 const MAX_INLINE_BYTES = 128
@@ -129,7 +132,8 @@ export class UnixfsWriter {
       return store(this.#node(encodeFile(children, fileBytes, ofRoot), children), fileBytes)
     }
     try {
-      // Up to two chunks are read ahead. If there is no second chunk, the first chunk is the whole file.
+      // Up to two chunks are read ahead, to find out whether the file has only one chunk. In the balanced layout, such
+      // a file is a single leaf without a parent node.
       const ahead: Chunk[] = []
       const readAhead = async () => {
         const next = await chunks.next()

@@ -1,17 +1,18 @@
 /**
- * Requests blocks from the sources over Quorate's own block protocol. The sources are the trusted nodes (those of this
- * cluster) and the remote nodes (those of other datacenters). Each pair of nodes shares one long-lived stream, and one
- * message requests or returns many blocks. `block-server.ts` answers the requests. A trusted node that is not connected
- * is asked through a relay (`block-relay.ts`).
+ * Requests blocks from the sources over Quorate's own block protocol. There are two kinds of sources: trusted nodes,
+ * which belong to this cluster, and remote nodes, which belong to other datacenters. A trusted node that is not
+ * connected is asked through a relay (`block-relay.ts`). `block-server.ts` answers the requests.
  *
- * The requests for the blocks of a DAG are spread over all sources that have the DAG (`likely-sources.ts`).
+ * Each pair of nodes shares one long-lived stream, and one message requests or returns many blocks. The requests for
+ * the blocks of a DAG are spread over all sources that have the DAG (`likely-sources.ts`).
  *
- * Bitswap is not used for the sources, because it opens and negotiates new streams for each block, and because every
- * node that has a block sends it. `exchange.ts` tries this client first, and then asks other nodes by bitswap.
+ * Bitswap, the standard protocol of IPFS, is not used for the sources. It opens and negotiates new streams for each
+ * block, and every node that has a wanted block sends its own copy.
  *
- * This client never delays bitswap for long. A source that lacks the block says so at once, and a source that does not
- * respond within half a second is skipped for a while. All blocks are verified here. A source that sends wrong bytes is
- * not asked again for ten minutes.
+ * `exchange.ts` tries this client first, and then asks other nodes by bitswap. The first step never takes long: a
+ * source that lacks the block says so at once, and a source that is silent for half a second is skipped for a while.
+ *
+ * All received blocks are verified here. A source that sends wrong bytes is not asked again for ten minutes.
  */
 
 import type { Logger } from '@quorate/base'
@@ -30,8 +31,8 @@ import { verifyBlock } from './verify-block.ts'
 /** The maximum number of concurrent requests to one source. Further blocks wait and go into the next request. */
 const CONCURRENT_CALLS = 6
 /**
- * The target size of the response to one request. A larger response would have to wait for flow-control credit, which
- * takes a round trip.
+ * A request asks for only as many blocks as are expected to total this size. With a larger response, the sender would
+ * have to stop partway and wait a round trip until flow control allows more data.
  */
 export const CALL_BYTES = 1536 * 1024
 /** The number of bytes to keep in flight. This is enough for 100 MB/s on a link with a round-trip time of 80 ms. */
@@ -44,25 +45,32 @@ const USUAL_BLOCK_BYTES = 256 * 1024
 const ESTIMATE_WEIGHT = 1 / 16
 /** A source is considered unresponsive if it sends nothing for this long while blocks are expected from it. */
 const SILENCE_MS = 500
-/** Replaces `SILENCE_MS` for a source that is asked through a relay. */
+/**
+ * A source that is asked through a relay is considered unresponsive after this much silence, instead of after
+ * `SILENCE_MS`.
+ */
 const RELAYED_SILENCE_MS = 3000
-/** How long an unresponsive source is skipped. The pause starts at the first value and doubles up to the second. */
+/**
+ * How long an unresponsive source is skipped. The pause starts at `FIRST_PAUSE_MS`, and doubles with each further
+ * failure up to `LONGEST_PAUSE_MS`.
+ */
 const FIRST_PAUSE_MS = 1000
 const LONGEST_PAUSE_MS = 60_000
 /**
- * The first pause for a source whose request fails before it has ever answered. The pause is short because a member
- * refuses a new node only until it has learned of that node, which takes a moment.
+ * How long a source is skipped after its first failed request, if it has never answered before. Such a source has
+ * probably refused the request because it has not yet learned that this node belongs to the cluster. It learns that
+ * within moments, so the pause is short.
  */
 const NEW_SOURCE_PAUSE_MS = 100
 const LIAR_PAUSE_MS = 600_000
 /**
- * A request fails if it receives no message for this long. The timeout is long because, on a slow link, its messages
- * queue behind the messages of all other requests.
+ * A request fails if no message of its response arrives for this long. The timeout is long because, on a slow link,
+ * those messages queue behind the responses to all other requests.
  */
 const CALL_TIMEOUT_MS = 60_000
 /**
- * If the sources lacked this many blocks in a row, and other nodes can be asked instead, the sources are asked for only
- * one block in every `MISSES`.
+ * If the sources lacked this many blocks in a row, they probably lack the next blocks too. If other nodes can be asked
+ * by bitswap, only every 16th block is then requested from the sources, until a source delivers a block again.
  */
 const MISSES = 16
 
@@ -80,8 +88,9 @@ interface Source {
   /** Blocks that were requested but not received yet. */
   readonly asked: Map<string, Want>
   /**
-   * The keys of all blocks that running calls may still deliver. These blocks are not requested from this source again,
-   * because duplicates would make a slow link even slower.
+   * The keys of the blocks that running requests to this source may still deliver, even if this node has stopped
+   * waiting for them. They are not requested from this source again, because duplicates would make a slow link even
+   * slower.
    */
   readonly inFlight: Set<string>
   /** The relay through which this source is asked while it is not connected directly. */
@@ -144,8 +153,8 @@ export class BlockClient {
   }
 
   /**
-   * Must be called when a source has connected. It clears the source's backoff, because earlier failures say nothing
-   * about the new connection.
+   * Must be called when a source has connected. If the source was being skipped after failed requests, it is used again
+   * at once, because those failures say nothing about the new connection.
    */
   onConnected(id: string): void {
     Object.assign(this.#source(id), { relay: undefined, pausedUntilMs: 0, pauseMs: FIRST_PAUSE_MS })
@@ -179,8 +188,8 @@ export class BlockClient {
       if (this.#likely.beginLocating(likely)) this.#locateMore(cid, likely, sources)
       if (await this.#get(likely, cid, signal)) return
     }
-    // Another likely source is tried before all sources are asked who has the block, because that query might select
-    // the slow source again.
+    // The first source lacked the block or was too slow. Try another source that had the previous blocks, before asking
+    // all sources which of them has this block. That query could select the slow source again.
     const next = this.#likely.choose((source) => source !== likely && sources.includes(source) && isUsable(source))
     if (next !== undefined && !signal.aborted && (await this.#get(next, cid, signal))) return
     const others = sources.filter((source) => source !== likely && source !== next)
@@ -192,16 +201,17 @@ export class BlockClient {
   }
 
   /**
-   * How many blocks should be requested at a time to keep a high-latency link busy. 0 if the sources lacked the last
-   * block: further requests would then probably go to bitswap, which has no flow control.
+   * How many blocks should be requested at a time to keep a high-latency link busy. The value is 0 if the sources
+   * lacked the last block. The next blocks will then probably be fetched by bitswap, which has no flow control and so
+   * should not get that many requests at once.
    */
   get usefulWants(): number {
     return this.#missesInRow > 0 ? 0 : Math.ceil(FLIGHT_BYTES / this.#blockBytes)
   }
 
   /**
-   * Tests with an empty request whether a node is a source that answers the block protocol. A new source may not answer
-   * yet, because two nodes do not learn of each other at the same moment.
+   * Tests with an empty request whether a node is a source that answers the block protocol. A new source may still
+   * refuse requests, because this node can learn of the source before the source learns of this node.
    */
   async answers(id: string): Promise<boolean> {
     const { sources, rpc } = this.#components
@@ -230,8 +240,8 @@ export class BlockClient {
   }
 
   /**
-   * Whether any connected node has never answered a request of the block protocol, and so may be reachable only by
-   * bitswap. This includes sources that run Kubo, which does not know the block protocol.
+   * Whether there is a connected node that has never answered a request of Quorate's block protocol. Such a node may
+   * offer its blocks only by bitswap. An example is a source that runs Kubo.
    */
   hasOthers(): boolean {
     return this.#components.peers().some((node) => !this.hasAnswered(node))
@@ -273,9 +283,12 @@ export class BlockClient {
   }
 
   /**
-   * Asks the other sources whether they also have this block, and adds those that do to the likely sources. Only
-   * sources of the same kind as `known` are asked, so that content that this datacenter has is not fetched from another
-   * datacenter.
+   * Asks more sources whether they have this block, so that a fetch can be spread over several sources. Each source
+   * that has the block is added to `#likely`, the sources that are asked first for the next blocks.
+   *
+   * `known` is the source that is already in use. If it belongs to this cluster, only sources of this cluster are
+   * asked, so that content that is available here is not fetched from another datacenter. Otherwise only sources in
+   * other datacenters are asked.
    */
   #locateMore(cid: CID, known: Source, sources: readonly Source[]): void {
     const { rpc, isTrusted } = this.#components
@@ -302,7 +315,8 @@ export class BlockClient {
       for (const [i, { resolve }] of questions.entries()) if (answer[i] === 1) resolve(source)
     })
     await Promise.allSettled(asking)
-    // Only the blocks that no source has are still unresolved. Resolving the others again has no effect.
+    // Report the blocks that no source has. The promises of the blocks that were found are already resolved, so this
+    // call does not change them.
     for (const { resolve } of questions) resolve(silent === 0 ? 'nowhere' : undefined)
   }
 
@@ -396,8 +410,9 @@ export class BlockClient {
             continue
           }
           const isIntact = bytes !== undefined && verifyBlock(cid, bytes)
-          // A synchronous result must not be awaited. Any `await` would let the DAG walk run and request the children
-          // of the previous block, although they may follow in this same message.
+          // `verifyBlock` returns either a boolean or a promise, and a boolean must not be awaited. During an `await`,
+          // the code that walks the DAG would run and request the children of the previous block. That request could be
+          // wasted, because the source may have sent those children later in this same message.
           const isWrong = !(typeof isIntact === 'boolean' ? isIntact : await isIntact)
           wants.delete(key)
           source.inFlight.delete(key)
@@ -414,13 +429,15 @@ export class BlockClient {
           }
           source.pausedUntilMs = 0
           source.pauseMs = FIRST_PAUSE_MS
-          // The likely sources are updated only if the block was still expected. A block that arrives too late says
-          // nothing about where the next blocks are.
+          // A source that delivers a block is asked first for the next blocks. That does not apply if this node had
+          // already stopped waiting for the block, because such a late block says nothing about where the next blocks
+          // are.
           if (source.asked.has(key)) this.#likely.onSent(source)
           this.#blockBytes += (Math.max(1, bytes.length) - this.#blockBytes) * ESTIMATE_WEIGHT
           this.#missesInRow = 0
-          // `settle` must come before `onBlock`. `onBlock` aborts the signal of the want, which would settle it as
-          // failed and make `ask` try other sources.
+          // Report the success with `settle` before calling `onBlock`. `onBlock` aborts the signal that was passed to
+          // `ask`, because the block is no longer wanted. If that came first, the abort would end the wait as a
+          // failure, and `ask` would go on to other sources.
           want.settle(true)
           onBlock(cid, bytes)
         }

@@ -30,7 +30,10 @@ const CONCURRENT_CALLS = 4
  */
 const HELD_BYTES = 16 * 1024 * 1024
 const ALL_HELD_BYTES = 64 * 1024 * 1024
-/** The upload is paused while even the fastest nodes have more than this many bytes in their queues. */
+/**
+ * A node is behind if its queue has at least this many bytes in memory. `room` pauses the upload while too few nodes
+ * keep up.
+ */
 const WAITING_BYTES = 4 * 1024 * 1024
 /** `room` stops slowing the upload down when no node has accepted a message for this long. */
 const STALLED_MS = 100
@@ -39,8 +42,9 @@ const MAX_BEHIND = 100_000
 /** `finish` stops waiting when no node has accepted a message for this long. */
 const SILENCE_MS = 2000
 /**
- * The grace period for slower nodes, once enough nodes have all blocks. It is this fraction of the time that the upload
- * has taken so far, and at least `LEAST_EXTRA_MS`. After a 10-second upload, the slower nodes get 2 more seconds.
+ * When the required number of nodes have received all blocks, `finish` waits a little longer for the slower nodes. It
+ * waits for this fraction of the time that the upload has taken so far, and at least `LEAST_EXTRA_MS`. After a
+ * 10-second upload, the slower nodes get 2 more seconds.
  */
 const EXTRA_SHARE = 0.2
 const LEAST_EXTRA_MS = 100
@@ -55,8 +59,8 @@ interface QueuedBlock {
 interface HeldBlock {
   readonly bytes: Uint8Array
   /**
-   * A reference count of the queues and calls that need the bytes. The bytes are freed when it reaches 0. Infinite if
-   * the caller of `add` keeps using the bytes.
+   * A reference count of the queues and calls that need the bytes. The bytes are freed when the count reaches 0. If the
+   * caller of `add` keeps using the bytes, the count is infinite, so they are never freed here.
    */
   users: number
 }
@@ -76,7 +80,7 @@ export interface BlockPusherComponents {
   readonly direct: Pick<DirectLinks, 'put'>
   readonly blocks: LocalBlocks
   readonly logger: Logger
-  /** The total size of the blocks in memory in the queues of all uploads. All pushers share this counter. */
+  /** The total size of the queued blocks that all uploads together keep in memory. All pushers share this counter. */
   readonly held: { bytes: number }
 }
 
@@ -131,9 +135,13 @@ export class BlockPusher {
   }
 
   /**
-   * Sends the remaining blocks. Resolves when all nodes have all blocks, when `count` nodes have all blocks and the
-   * grace period for the other nodes is over, or when no node makes progress. Blocks that are still queued then are
-   * discarded.
+   * Sends the remaining blocks, and resolves in the first of these cases:
+   *
+   * - All nodes have received all blocks.
+   * - `count` nodes have received all blocks, and the slower nodes have had some extra time (`EXTRA_SHARE`).
+   * - No node has accepted a message for `SILENCE_MS`.
+   *
+   * Blocks that are still queued at that moment are not sent.
    */
   async finish(count: number, signal: AbortSignal): Promise<void> {
     this.#isFinishing = true
@@ -169,8 +177,9 @@ export class BlockPusher {
   }
 
   /**
-   * Whether a message should be sent to a node now. While other calls to that node are unanswered, blocks are buffered
-   * until they fill a message. Blocks that must be read from disk are sent without waiting.
+   * Whether a message should be sent to a node now. While earlier messages to that node are unanswered, the pusher
+   * waits until the queued blocks fill a message. It does not wait if the upload is finishing, or if the next block
+   * must be read from disk.
    */
   #isDue({ queue, heldBytes }: Target, otherCalls: number): boolean {
     if (queue.length === 0) return false
@@ -184,7 +193,10 @@ export class BlockPusher {
     setImmediate(() => void this.#sendQueue(target))
   }
 
-  /** Sends messages to a node for as long as one is due. Gives up on the node if a call fails. Never rejects. */
+  /**
+   * Sends the queued blocks to a node, message by message, for as long as `#isDue` returns true. Gives up on the node
+   * if a call fails. Never rejects.
+   */
   async #sendQueue(target: Target): Promise<void> {
     try {
       while (this.#isDue(target, target.calls - 1)) {
@@ -192,8 +204,9 @@ export class BlockPusher {
         const { direct, rpc } = this.#components
         const sending = direct.put(target.node, parts)
         await (sending ?? rpc.call(target.node, 'put', parts, { timeoutMs: CALL_TIMEOUT_MS }))
-        // Blocks are freed only if they were sent over a direct connection. Over libp2p, the other node's response can
-        // arrive while libp2p still references the bytes.
+        // The buffers of the sent blocks are freed only after a send over a direct connection (plain TLS, without
+        // libp2p). After a send over libp2p that would be unsafe, because libp2p may still reference the buffers when
+        // the response arrives.
         if (sending !== undefined) for (const block of blocks) release(block)
         this.#progressAtMs = performance.now()
         this.#changed.wake()

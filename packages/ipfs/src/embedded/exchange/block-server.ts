@@ -2,8 +2,9 @@
  * Answers requests of the block protocol from the nodes that may read from this node. Created by `network.ts`.
  * `block-client.ts` sends the requests.
  *
- * A response also contains descendants of the requested blocks, if those descendants can have links themselves. Such
- * inner blocks are small, and sending them ahead saves one round trip for each level of a deep DAG.
+ * A response also contains blocks that were not requested: those descendants of the requested blocks that can have
+ * links themselves. Such inner blocks of a DAG are small, and sending them in advance saves one round trip for each
+ * level of a deep DAG.
  */
 
 import { orUndefined } from '@quorate/base'
@@ -18,7 +19,10 @@ import type { ServedBlocks } from './served-blocks.ts'
 
 /** Small blocks are combined into messages of up to this size. */
 const MESSAGE_BYTES = 256 * 1024
-/** Limits on the blocks that one response sends ahead: their total size, and the number of links that are followed. */
+/**
+ * A response includes descendants of the requested blocks in advance. `AHEAD_BYTES` limits their total size, and
+ * `AHEAD_BLOCKS` limits the number of links that are followed to find them.
+ */
 const AHEAD_BYTES = 256 * 1024
 const AHEAD_BLOCKS = 1000
 /** Maximum number of blocks that one response reads from disk at a time. */
@@ -35,8 +39,8 @@ export type AnswerGet = (peer: string, request: Uint8Array, signal: AbortSignal)
 /**
  * Registers the handlers for the calls `get` and `has`.
  *
- * @param deniedTo - returns the list of blocks that are reported as missing to a given node
- * @returns the handler for `get`, so that direct connections can use it too
+ * @param deniedTo - returns the deny list that applies to a requesting node. Denied blocks are reported as missing.
+ * @returns the handler for `get`, so that it can also answer requests on direct connections, which bypass libp2p
  */
 export function serveBlocks(rpc: RpcEndpoint, all: Served, deniedTo: (peer: string) => DenyList): AnswerGet {
   const servedTo = (peer: string): Served => {
@@ -44,8 +48,8 @@ export function serveBlocks(rpc: RpcEndpoint, all: Served, deniedTo: (peer: stri
     return {
       has: (cid) => isAllowed(cid) && all.has(cid),
       sizeOf: (cid) => (isAllowed(cid) ? all.sizeOf(cid) : undefined),
-      // The deny list is checked again after the read, because a block may have been denied since a slow reader
-      // requested it.
+      // The deny list is checked after the read. A response to a slow node can take long, and a block may have been
+      // denied since the request arrived.
       readAll: async (cids, signal) =>
         (await all.readAll(cids, signal)).map((bytes, at) => (isAllowed(cids[at]!) ? bytes : undefined))
     }
@@ -61,8 +65,8 @@ export function serveBlocks(rpc: RpcEndpoint, all: Served, deniedTo: (peer: stri
 
 async function* answer(blocks: Served, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Uint8Array[]> {
   const ahead = new BlocksAhead(blocks, cids)
-  // Blocks from several levels of the DAG share a message, so that the children have already arrived when the receiver
-  // wants them.
+  // Blocks from several levels of the DAG share a message. When the receiver has decoded a block and wants its
+  // children, they have then already arrived.
   const parts: Uint8Array[] = []
   let messageBytes = 0
   for (const group of ahead.groups()) {
@@ -70,8 +74,8 @@ async function* answer(blocks: Served, cids: readonly CID[], signal: AbortSignal
       yield* lent(parts.splice(0))
       messageBytes = 0
     }
-    // Only blocks that existed when their size was looked up are read. A block that was stored since then might not fit
-    // into the message.
+    // The message was planned from the sizes of its blocks. A block that was missing then is not read, even if it has
+    // been stored since, because it might not fit into the message.
     const present = group.blocks.flatMap(({ cid, bytes }) => (bytes === undefined ? [] : cid))
     const read = (await blocks.readAll(present, signal)).values()
     for (const { cid, bytes } of group.blocks) {
@@ -114,11 +118,14 @@ class BlocksAhead {
     while (this.#nextLevel.length > 0) yield* groupsOf(this.#nextLevel.splice(0))
   }
 
-  /** Adds the children of a block to the next level if they can have links themselves, as far as the limits allow. */
+  /**
+   * Schedules children of a block to be sent in the same response, although they were not requested. Only children that
+   * can have links themselves are scheduled, and only within `AHEAD_BYTES` and `AHEAD_BLOCKS`.
+   */
   follow(parent: CID, data: Uint8Array): void {
     const links = this.#bytes > AHEAD_BYTES || this.#count >= AHEAD_BLOCKS ? [] : nodesBelow(parent, data)
-    // The block's buffer may be reused only if no links were taken from it, because the CID of a link points into that
-    // buffer.
+    // `markOnlyUse` allows the block's buffer to be reused after the block is sent. That is safe only if `links` is
+    // empty, because each CID in `links` is a view into that buffer.
     if (links.length === 0) markOnlyUse(data)
     for (const cid of links) {
       if (this.#bytes > AHEAD_BYTES || this.#count++ >= AHEAD_BLOCKS) break

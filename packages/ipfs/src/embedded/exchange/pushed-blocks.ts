@@ -39,7 +39,8 @@ export class PushedBlocks {
   readonly #uploads = new Map<string, Map<number, Upload>>()
 
   /**
-   * @param onBulk - called when a node has sent a large message over libp2p, so that a direct connection can be opened
+   * @param onBulk - called when a node has sent a large message over libp2p, so that a direct connection (plain TLS,
+   *   without libp2p) can be opened for its further blocks
    */
   constructor(rpc: RpcEndpoint, sink: BlockSink, onBulk: (peer: string) => void) {
     this.#sink = sink

@@ -13,22 +13,25 @@ import type { DirectLinks } from '../direct/direct-links.ts'
 import { BULK_BYTES, decodeRecords, encodeCids, isAlone, MAX_CIDS } from './block-frames.ts'
 
 /**
- * Maximum number of concurrent read calls. The other node accepts 16 calls from this node, of which pins need six and
- * uploads four. The embedder (the program that runs this node) limits downloads to four of the five calls here, and all
- * other readers together to four as well. Neither group can therefore block the other.
+ * Maximum number of concurrent read calls. The other node accepts 16 concurrent calls from this node. Fetching pins
+ * needs six of them and pushing uploads needs four, so five fit into the rest.
+ *
+ * The embedder lets downloads use at most four of these five calls. It also lets all other readers together, such as
+ * backups, use at most four. So neither group can take all five and block the other.
  */
 const CONCURRENT_CALLS = 5
 const SILENCE_MS = 10_000
 /**
- * Maximum number of CIDs in a read over a direct connection. Longer lists use libp2p, which has flow control for each
- * call. A direct connection would send all blocks even if the reader had stopped consuming them.
+ * Maximum number of CIDs in a read over a direct connection (plain TLS, without libp2p). Such a connection would send
+ * all requested blocks even if the reader had stopped consuming them. Longer lists are therefore read over libp2p,
+ * which has flow control for each call.
  */
 const MAX_DIRECT_CIDS = 32
 
 type Blocks = AsyncGenerator<{ at: number; bytes: Uint8Array }>
 /**
- * The blocks that the node has not answered for yet. Maps each CID, encoded by `packCid`, to its positions in the
- * requested list.
+ * The requested blocks that the other node has neither sent nor reported as missing yet. Maps each CID, encoded by
+ * `packCid`, to its positions in the list of requested CIDs.
  */
 type Open = Map<string, number[]>
 
@@ -72,7 +75,8 @@ export class RemoteReader {
 
 function* take(open: Open, message: Uint8Array): Generator<{ at: number; bytes: Uint8Array }> {
   for (const { cid, bytes } of decodeRecords(message)) {
-    // The response may also contain blocks that were not requested. They have no positions, and are dropped.
+    // The response may also contain blocks that were not requested. They are not in `open`, so nothing is yielded for
+    // them.
     const key = packCid(cid)
     const positions = open.get(key) ?? []
     open.delete(key)

@@ -6,15 +6,17 @@
  * A block is treated as stored only if its pack exists and is long enough to contain it. The store reports every lost
  * block, and `upkeep.ts` then marks the pins that needed the block as incomplete.
  *
- * **Writing.** New blocks are buffered in memory and written in batches, called groups. The store appends a group to
- * the newest pack and syncs the pack. Then one synced LevelDB batch adds the locations and any other changes passed to
- * `commit`, such as pins. A pin is therefore never on disk without its blocks, and concurrent writes share the two
- * syncs. After a crash, the end of a pack may contain blocks that are not indexed. The next start adds them to the
- * index as garbage, and begins a new pack.
+ * **Writing.** New blocks are buffered in memory and written in batches, called groups. A group is written in two
+ * steps. First, the store appends its blocks to the newest pack and syncs the pack. Second, one synced LevelDB batch
+ * adds their locations and any changes that were passed to `commit`, such as pins. A pin is therefore never on disk
+ * without its blocks, and all writes of a group share the two syncs.
+ *
+ * A crash between the two steps leaves blocks at the end of a pack that are not in the index. The next start indexes
+ * them, so that garbage collection can delete them, and begins a new pack.
  *
  * **Deleting** a block requires a permit from `deletion-gate.ts`, and only removes the block's location from the index.
  * `sweep.ts` then frees the space: it copies the remaining blocks of a pack into the newest pack and deletes the old
- * one.
+ * pack.
  *
  * **Reading** is synchronous for two reasons. First, reading a block takes less time than a round trip to the thread
  * pool. Second, garbage collection must check and delete a block in one step. Downloads and the block server only call
@@ -55,14 +57,17 @@ const GATHER_MS = 100
 /** `put` waits while more than this many bytes are buffered and not yet on disk. */
 const UNWRITTEN_BYTES = 16 * 1024 * 1024
 /**
- * Index key that records an unhandled loss. It is set when a block is lost, and deleted when the pins that needed the
- * block have been marked as incomplete.
+ * This key is written to the index when a block is lost. It is deleted when the pins that needed the block have been
+ * marked as incomplete. If the key exists at startup, those pins still have to be found.
  */
 const LOSS_KEY = '/loss'
 
 interface Commit {
   readonly changes: readonly Change[]
-  /** The value of `mark` (the number of failed writes) when the caller began to rely on buffered blocks. */
+  /**
+   * The number of failed writes (`BlockStore.mark`) at the moment when the caller began to rely on buffered blocks. If
+   * the number has risen since, those blocks may be lost, and the commit is rejected.
+   */
   readonly since: number
   readonly resolve: () => void
   readonly reject: (error: unknown) => void
@@ -73,8 +78,8 @@ class Group {
   readonly blocks: PackBuffer
   readonly deleted = new Set<string>()
   /**
-   * Index changes that the store itself makes. If this group fails, they are retried with the next group, as are the
-   * deletions in `deleted`.
+   * Changes to the index that the store makes for its own bookkeeping. If writing this group fails, these changes and
+   * the deletions in `deleted` are retried with the next group.
    */
   notes: Change[] = []
   commits: Commit[] = []
@@ -95,8 +100,9 @@ class Group {
   }
 
   /**
-   * The size of the group that is compared with the buffer limits. Cold bytes (not expected to be read soon) are
-   * weighted by half, which allows larger groups, because no page cache buffers their writes.
+   * The size of the group for the purposes of `GATHER_BYTES` and `UNWRITTEN_BYTES`. Blocks that are not expected to be
+   * read soon (cold blocks) count with only half their size, so their groups can be twice as large. They need larger
+   * groups because their writes bypass the page cache, which would otherwise buffer them.
    */
   get weight(): number {
     return this.bytes - this.blocks.coldBytes / 2
@@ -150,15 +156,16 @@ export class BlockStore {
    */
   readonly #kept = new Set<number>()
   /**
-   * `#losses` counts the losses of blocks since the start. An unhandled loss from an earlier run adds 1.
-   * `#explainedLosses` counts the losses whose affected pins have been marked as incomplete.
+   * `#losses` is the number of times that blocks were lost since the start. It begins at 1 if an earlier run lost
+   * blocks and did not find the affected pins. `#explainedLosses` is the number of these losses whose affected pins
+   * have been marked as incomplete.
    */
   #losses = 0
   #explainedLosses = 0
   /**
    * Keys of the blocks that the disk failed to read. These blocks are treated as missing, so that the store accepts a
-   * copy from another node. Until a copy arrives, their locations stay in the index, because the disk may be able to
-   * read them later.
+   * copy from another node. Until a copy arrives, their old locations stay in the index, because the read error may be
+   * temporary.
    */
   readonly #unreadable = new Set<string>()
   /** The pack that new blocks are appended to. */
@@ -325,8 +332,9 @@ export class BlockStore {
   }
 
   /**
-   * The number of failed writes so far. Read it before the first `put` or `has` that a later `commit` relies on, and
-   * pass it to that `commit`. The commit then fails if a write has failed in between.
+   * The number of failed writes so far. A failed write loses the blocks that were buffered for it, and this number lets
+   * a caller detect that. Read it before storing blocks with `put` or finding them with `has`, and later pass it to
+   * `commit`. The commit fails if a write has failed in between.
    */
   get mark(): number {
     return this.#failures
@@ -335,9 +343,10 @@ export class BlockStore {
   /**
    * Writes changes to the index. Resolves when the changes, and all blocks stored before the call, are durable.
    *
-   * @param since - the value of `mark` when the caller began to rely on blocks that may not have been on disk yet
-   * @throws {IpfsRequestError} if a write has failed since that mark. The code is `no-space` if the disk is full. None
-   *   of the changes is applied.
+   * @param since - the value of `mark` (the number of failed writes) when the caller began to rely on blocks that may
+   *   not have been on disk yet
+   * @throws {IpfsRequestError} if a write has failed since `mark` had that value. None of the changes is then applied.
+   *   The code is `no-space` if the disk is full.
    */
   commit(changes: readonly Change[] = [], since = this.#failures): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -400,7 +409,8 @@ export class BlockStore {
     if (this.#unwritten(key) !== undefined || this.#isDeleted(key) || !isSamePlace(this.index.place(key), place))
       return false
     this.#next.deleted.add(key)
-    // Make the next start scan the whole pack, because the operator may restore the pack from a backup.
+    // Delete the index's record of how much of this pack is indexed, so that the next start scans the whole pack. If
+    // the operator restores the pack from a backup, that scan finds the lost block again.
     this.#next.notes.push(packChange(place.pack))
     this.tables.revoke(place.pack)
     this.#lose()
@@ -451,10 +461,10 @@ export class BlockStore {
   }
 
   /**
-   * Call this before identifying the pins that needed the lost blocks.
+   * Call this before searching for the pins that needed the lost blocks.
    *
-   * @returns a function to call once those pins are marked as incomplete. It records that all losses up to this call
-   *   are handled.
+   * @returns a function to call once those pins are marked as incomplete. That function records that the losses from
+   *   before the search are handled. A loss that occurs during the search remains unhandled.
    */
   beginExplainingLoss(): () => Promise<void> {
     const losses = this.#losses
@@ -493,8 +503,8 @@ export class BlockStore {
   }
 
   /**
-   * Deletes a block. Returns false if the block is not on disk. Also returns false if the block is being written again,
-   * because that means it is still needed.
+   * Deletes a block, and returns true. Returns false and deletes nothing if the block is not on disk. The same applies
+   * if a new copy of the block is waiting to be written, because the block is then still needed.
    */
   #delete(key: string, permit: DeletionPermit): boolean {
     permit.assertValid()
@@ -525,7 +535,8 @@ export class BlockStore {
   #beginPack(): void {
     const newest = this.#newest
     this.#newest = undefined
-    // Close the file only after the running write, which uses it until its sync completes.
+    // A write to this pack may still be running, and needs the file until its sync completes. Close the file after
+    // that.
     if (newest !== undefined) void Promise.resolve(this.#running).then(() => newest.close())
   }
 
@@ -535,7 +546,8 @@ export class BlockStore {
     if (this.#newest?.isUnlinked === true) this.#beginPack()
     if (this.#newest !== undefined && this.#newest.bytes >= this.#fullPackBytes) this.#beginPack()
     if (this.#newest !== undefined) return this.#newest
-    // This `await` must come first. A sweep relies on `lastPack` and `#newest` changing in one synchronous step.
+    // There must be no `await` between incrementing `lastPack` and setting `#newest`, so this call comes before both. A
+    // sweep relies on the two fields changing together.
     await this.origin.claimUpTo(this.index.lastPack + 1)
     const number = ++this.index.lastPack
     const pack = this.packs.create(number, (path, io) => new PackWriter(number, path, io))
@@ -593,7 +605,8 @@ export class BlockStore {
       const group = this.#next
       this.#next = new Group(this.#pool, (this.#newest?.bytes ?? 0) + group.bytes)
       this.#writing = group
-      // Reject the commits that may rely on blocks of an earlier group that failed.
+      // If an earlier group could not be written, its blocks are lost. Reject each commit whose caller began its work
+      // before that failure, because the caller may rely on those blocks.
       for (const { since, reject } of group.commits) {
         if (since !== this.#failures) reject(writeError(this.#lastFailure))
       }
@@ -604,7 +617,8 @@ export class BlockStore {
         for (const { resolve } of group.commits) resolve()
       } catch (error) {
         this.#writing = undefined
-        // Retry the deletions with the next group, because `sweep` relies on them when it removes packs.
+        // Retry the deletions with the next group. A sweep removes packs on the assumption that the index no longer
+        // lists the deleted blocks.
         for (const key of group.deleted) this.#next.deleted.add(key)
         this.#next.notes = [...group.notes, ...this.#next.notes]
         this.#failures++
@@ -620,10 +634,12 @@ export class BlockStore {
 
   async #write(group: Group): Promise<void> {
     const leaves = this.leaves.take(group.deleted, group.blocks.places)
-    // Repair the log of LevelDB first. Otherwise blocks would be appended whose locations cannot be written.
+    // If an earlier write left LevelDB's log unusable, repair the log before appending to the pack. Otherwise the pack
+    // would get blocks whose locations cannot be written to the index.
     await repairLog(this.#database).catch((error: unknown) => this.#failed(error))
     const batch: Change[] = []
-    // Deletions come first, because a block may have been stored again after its deletion.
+    // A block may have been deleted and then stored again. The deletions come first in the batch, so that they do not
+    // remove the block's new location.
     for (const key of group.deleted) batch.push({ type: 'del', key: PLACE_PREFIX + key })
     const appended = group.bytes > 0 ? await this.packs.onSomeDisk(() => this.#append(group)) : []
     const changes = batch.concat(
@@ -658,8 +674,9 @@ export class BlockStore {
 }
 
 /**
- * Whether the key is the hash of zero bytes. Earlier releases wrote some blocks without their bytes but with a valid
- * checksum. A stored block of length 0 with any other hash is therefore treated as missing, and must be fetched again.
+ * Whether the key is the hash of an empty block. Earlier releases wrote some blocks without their bytes but with a
+ * valid checksum, so the checksum does not reveal that damage. A stored block of length 0 is therefore accepted only if
+ * this function returns true. Otherwise it is treated as missing, and must be fetched again.
  */
 function isEmptyBlock(key: string): boolean {
   const multihash = Digest.decode(Buffer.from(key, 'latin1'))

@@ -11,18 +11,20 @@ import type { Garbage } from './garbage.ts'
 /** Garbage collection starts when the repository reaches this fraction of its size limit. Kubo has the same default. */
 const COLLECT_AT = 0.9
 /**
- * If the repository is still nearly full after a collection, it must grow by this fraction of its limit before the next
- * one starts. This avoids frequent collections, each of which walks all pins.
+ * If the repository is still nearly full after a collection, the next automatic collection waits until the repository
+ * has grown by this fraction of its limit, or is completely full. This avoids frequent collections, each of which walks
+ * all pins.
  */
 const COLLECT_AGAIN_AFTER = 0.01
 /** Minimum delay before a failed automatic collection is retried. */
 const COLLECT_RETRY_MS = 2000
 /**
- * While a collection runs, new blocks must leave this much room in the repository (four packs), because compaction
- * needs it to copy blocks. In a small repository, they leave the fraction `COPY_SHARE` instead.
+ * The room that is kept free below the repository's limit while a collection runs (the size of four packs). The
+ * collection needs it to copy live blocks out of packs before it deletes those packs, so new blocks wait instead of
+ * using it. In a small repository, the room is only the fraction `COPY_SHARE` of the limit.
  */
 const COPY_BYTES = 256 * 1024 * 1024
-/** How often a block that is waiting for free space checks again. */
+/** How often a write that is waiting for free space checks whether there is room. */
 const LOOK_INTERVAL_MS = 20
 
 export interface CollectorComponents {
@@ -45,7 +47,9 @@ export class Collector implements BackgroundWorker {
   #mayHaveGarbage = true
   /** The size of the repository at the end of the last collection. */
   #bytesAfterCollection = 0
-  /** Resolves when it is time to check for free space again. All waiting blocks share this one timer. */
+  /**
+   * Resolves when it is time to check for free space again. All writes that are waiting for space share this one timer.
+   */
   #nextLook: Promise<void> | undefined
 
   constructor(components: CollectorComponents) {
@@ -77,16 +81,19 @@ export class Collector implements BackgroundWorker {
   }
 
   /**
-   * Starts a collection if the repository is nearly full, and yields the promises that the caller must await before it
-   * stores a new block. If the block fits, nothing is yielded. Otherwise the wait lasts until the collection has freed
-   * enough space or has ended. The generator is synchronous, so that the caller can store its block before another
-   * block takes the space.
+   * Makes room for a new block. If the repository is nearly full, it starts a garbage collection. If there is no room
+   * for the block, it yields promises that the caller must await, until the collection has freed enough space or has
+   * ended.
+   *
+   * The generator is synchronous, so that no `await` separates its last check from the caller's write. Otherwise
+   * another block could take the space in between.
    *
    * @param exceeds - returns whether the repository, including the new block, would exceed the given fraction of its
    *   limit
    */
   *waitsForRoom(exceeds: (part: number) => boolean): Generator<Promise<void>> {
-    // Allow two collections, because the first may have begun before the latest blocks became garbage.
+    // Wait for up to two collections. The first may have been running already, and then does not delete blocks that
+    // became garbage after it began.
     for (let round = 0; round < 2 && exceeds(COLLECT_AT); round++) {
       this.#collectIfUseful(exceeds(1))
       const collecting = this.#collecting

@@ -1,11 +1,12 @@
 /**
- * Frees the space of deleted blocks by compacting packs (the files that contain blocks). The live blocks of a pack with
- * much garbage are copied into the newest pack. The old pack is deleted once the new locations are durable. Called by
- * `sweep.ts` and `wipe-packs.ts`.
+ * Frees the space of deleted blocks by compacting packs (the files that contain blocks). If a pack has much garbage,
+ * its live blocks, which are those that the index still points to, are copied into the newest pack. The old pack is
+ * deleted once the new locations are durable. Called by `sweep.ts` and `wipe-packs.ts`.
  *
- * The blocks to copy are listed from the pack itself (`pack-listing.ts`), which avoids reading the whole index. That
- * list is verified: the sizes of its live blocks must add up to the total that the sweep computed from the index. If
- * they do not, the pack is damaged, and its blocks are listed from the whole index instead.
+ * To find the live blocks without reading the whole index, compaction lists the blocks in the pack itself
+ * (`pack-listing.ts`). As a check, the sizes of the live blocks in that list must add up to the total that the sweep
+ * computed from the index. If the totals differ, the pack is damaged, and the whole index is scanned for its blocks
+ * instead.
  */
 
 import { dirname } from 'node:path'
@@ -36,7 +37,8 @@ export interface SweptStore {
   /**
    * Resolves when all changes so far are durable.
    *
-   * @throws if a write has failed since `mark` returned the value `since`
+   * @param since - an earlier result of `mark`, which counts the failed writes
+   * @throws if a write has failed since that call of `mark`
    */
   commit(since?: number): Promise<void>
   room(): Promise<void>
@@ -49,7 +51,10 @@ export interface SweptStore {
   rewrite(key: string, bytes: Uint8Array): void
   /** Reports that the bytes at a block's location are missing or damaged. */
   forget(key: string, place: Place): void
-  /** Deletes a block. Returns false and deletes nothing if `placeOnDisk` returns undefined for the block. */
+  /**
+   * Deletes a block. Returns false and deletes nothing if the block is missing, or if a new copy of it is waiting to be
+   * written.
+   */
   delete(key: string): boolean
   /** Makes the store write further blocks to a new pack. */
   beginPack(): void
@@ -57,8 +62,8 @@ export interface SweptStore {
   isKept(pack: number): boolean
   removePack(pack: number): void
   /**
-   * Checks whether a finished pack is longer on disk than its recorded size. If so, returns true and starts a new
-   * comparison of the index with the packs.
+   * Checks whether the file of a pack that is no longer written to has grown, as after a restore from a backup. If so,
+   * returns true and starts a new comparison of the index with the packs.
    */
   adoptGrowth(pack: number): boolean
 }
@@ -70,15 +75,19 @@ const GARBAGE_SHARE = 0.2
  */
 export const COPY_SHARE = 0.05
 /**
- * Compaction copies about this many bytes per write when the disk is full, and when uploads may be waiting for the same
- * write.
+ * Compaction limits each write to about this many bytes in two cases. On a nearly full disk, there is no room to copy a
+ * whole pack at once. While the store is busy, an upload may share a write with compaction, and a large write would
+ * delay the upload.
  */
 const STEP_BYTES = 256 * 1024
 /**
  * The cost of updating one block's index entry, expressed as the number of bytes that can be written in the same time.
  */
 const ENTRY_COST_BYTES = 16 * 1024
-/** While uploads or reads are running, a deleted pack is truncated in steps of this size. */
+/**
+ * Freeing the space of a large file at once delays other writes. So while uploads or reads are running, the file of a
+ * deleted pack is truncated in steps of this size.
+ */
 const FREED_BYTES = 2 * 1024 * 1024
 
 const recordBytes = ({ key, place }: PackEntry): number => HEADER_BYTES + key.length + place.bytes
@@ -100,7 +109,8 @@ export async function compactPacks(
   const isSparse = (pack: number, bytes: number): boolean => sizeOf(pack) <= bytes * (1 - GARBAGE_SHARE)
   const sparse: number[] = []
   for (const [pack, bytes] of store.packs.sizes) {
-    // Check again without the table at the end of the pack, because the table is not garbage.
+    // A pack may end with a table of its blocks. The first test counts that table as garbage, so a pack that passes it
+    // is tested again with the table's size left out.
     if (pack < firstNew && isSparse(pack, bytes) && isSparse(pack, store.tables.rangeOf(pack)?.start ?? bytes))
       sparse.push(pack)
     if (turn.isOver) await turn.pause()
@@ -137,7 +147,8 @@ export async function compactPack(
   turn: Turn,
   signal: AbortSignal
 ): Promise<void> {
-  // The permit is invalid if a disk has disappeared or returned, because `bytes` may then be out of date.
+  // Throws if a disk has disappeared or returned since the permit was issued. The total size of the live blocks
+  // (`bytes`) may then be out of date.
   store.permit.assertValid()
   if (!isRemovable(store, pack)) return
   if (bytes > 0) await moveBlocks(store, pack, bytes, turn, signal)
@@ -145,9 +156,9 @@ export async function compactPack(
 }
 
 /**
- * Deletes a pack. The operating system frees a file's space when its last descriptor is closed, and delays other syncs
- * while it does so. This function therefore keeps the file open, and frees the space in the thread pool and in small
- * steps.
+ * Deletes a pack. The operating system frees a deleted file's space when its last descriptor is closed, and that delays
+ * the syncs of other files. This function therefore keeps the file open while it deletes it. If the store is busy, it
+ * then truncates the file in small steps, in the thread pool, before it closes the file.
  */
 async function removePack(store: SweptStore, pack: number, turn: Turn): Promise<void> {
   await using file = await store.packs.openFile(pack, 'r+').catch(() => undefined)
@@ -162,8 +173,9 @@ async function removePack(store: SweptStore, pack: number, turn: Turn): Promise<
 }
 
 /**
- * Whether a pack may be deleted. A protected pack may not, nor may a pack that is larger than recorded: it was restored
- * from a backup, and the next start indexes its blocks.
+ * Whether a pack may be deleted. It may not if it could contain blocks that are not indexed. That applies to a pack
+ * that the store has protected (`isKept`). It also applies to a pack whose file is larger than recorded: such a file
+ * was restored from a backup, and the next start indexes its blocks.
  */
 const isRemovable = (store: SweptStore, pack: number): boolean =>
   !store.isKept(pack) && (store.packs.sizeOnDisk(pack) ?? 0) <= (store.packs.sizes.get(pack) ?? -1)
@@ -242,9 +254,10 @@ function move(store: SweptStore, { key, place }: PackEntry): void {
 }
 
 /**
- * Moves the live blocks of a pack when the disk is too full for a whole copy. Each step copies the last blocks of the
- * pack, using the reserved disk space, and then truncates the pack, which gives that space back. A crash loses nothing,
- * because the pack is only truncated after the new locations are durable.
+ * Moves the live blocks of a pack when the disk is too full to copy them all at once. Each step copies the last few
+ * blocks of the pack, using the space that the node reserves for a full disk. It then truncates the pack, which frees
+ * that much space for the next step. A crash loses nothing, because the pack is truncated only after the new locations
+ * are durable.
  */
 async function moveInSteps(store: SweptStore, needed: PackList, folder: string, turn: Turn): Promise<void> {
   const { pack } = needed

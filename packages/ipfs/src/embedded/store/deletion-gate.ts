@@ -1,34 +1,39 @@
 /**
  * Defines all conditions under which the embedded node deletes blocks, and issues the `DeletionPermit`. Without a
  * permit, the store does not remove a block from the index, and does not truncate or delete a pack. Every pass of a
- * garbage collection requests a permit (`garbage.ts`), whether an operator or a full repository started it. When in
- * doubt, the data is kept: a condition that cannot be checked is treated as not met. See
+ * garbage collection requests a permit (`garbage.ts`), whether an operator or a full repository started the collection.
+ * When in doubt, the data is kept: a condition that cannot be checked is treated as not met. See
  * `docs/decisions/0061-one-gate-for-deleting.md`.
  *
  * The *embedder* is the program that embeds the node. A *wanted* pin is a pin that the embedder expects this node to
- * store.
+ * store. A pin is *complete* if all its blocks are stored on this node.
  *
  * A permit is issued if all of these conditions are met:
  *
  * 1. **The index agrees with the packs** (`store-check.ts`).
- * 2. **The origin of all packs is known** (`pack-origin.ts`), or the operator has accepted the unknown packs. A node
- *    that has lost its list of pins must also have served only one cluster, because one cluster's pinset says nothing
- *    about another cluster's blocks.
- * 3. **The embedder has listed every wanted pin that the node lacks** (`Embedder`). Quorate's `wanted-pins.ts` only
- *    answers if a leader has confirmed its pinset and no import is pending. Its list includes removed pins that are
- *    still retained, and copies that their new holders have not confirmed yet.
- * 4. **Either no disk is missing, or the node has all its pins and all of them are complete.** A block on a missing
- *    disk may link to blocks on the other disks.
- * 5. **Every block with links has been read, for each pin that was or may have been complete on this node.** The
- *    children of an unread block are unknown. If the node has lost its list of pins, this rule applies to all wanted
- *    pins. Any other pin is only walked as far as its blocks are stored, and the walk stops before an erased block. A
- *    missing erased block is never fetched, so the walk of that branch ends there.
+ * 2. **The origin of all blocks is known**, or the operator has accepted that unknown blocks are deleted. The origin is
+ *    unknown in two cases. In the first, the node has found packs that it did not write (`pack-origin.ts`). In the
+ *    second, the node has lost its list of pins and has stored blocks for several clusters. The current cluster's
+ *    pinset cannot tell which blocks of another cluster are needed.
+ * 3. **The embedder has listed every wanted pin that the node lacks** (`Embedder`). In Quorate, `wanted-pins.ts` makes
+ *    this list. It answers only if a leader has confirmed the peer's pinset and no import is pending. The list includes
+ *    removed pins whose retention period has not ended. It also includes pins that are moving to other peers, until the
+ *    new holders have confirmed their copies.
+ * 4. **If a disk is missing, the node has all wanted pins, and all its pins are complete.** Otherwise a needed block on
+ *    the missing disk could link to blocks on the other disks, and those would look like garbage.
+ * 5. **The DAG of every pin has been walked.** How far depends on the pin:
+ *    - A complete pin is walked fully, and so is a wanted pin that was complete until it lost blocks. Every block with
+ *      links must be read, because the children of an unread block are unknown. A missing block is fetched for this
+ *      purpose. A missing block that was erased is never fetched, so that branch of the walk ends there.
+ *    - If the node has lost its list of pins, every wanted pin is walked fully, because it may have been complete.
+ *    - Every other pin is walked only through the blocks that are stored. Unless the pin is being fetched, its walk
+ *      also leaves out erased blocks.
  *
  * The permit allows a block to be deleted if all of these conditions are met:
  *
  * 6. **No pin reaches the block.** This covers the node's own pins, the wanted pins, and the pins that are being
  *    fetched.
- * 7. **No upload protects the block, and it has not been requested or stored** since the pass began.
+ * 7. **The block is not in use.** No upload protects it, and it has not been requested or stored since the pass began.
  * 8. **No disk has disappeared or returned** since the pass began.
  *
  * Two operations need no permit, because they destroy no content. The store removes a damaged block from the index, and
@@ -55,19 +60,23 @@ import type { Upkeep } from './upkeep.ts'
 const CHECK_MS = 60_000
 
 /**
- * The view that one pass of a garbage collection (`garbage.ts`) has of the blocks: which are marked and which are in
- * use.
+ * What the deletion gate needs from one pass of a garbage collection (`garbage.ts`). Through this interface, the gate
+ * marks the blocks of pins as needed, and asks whether a block is marked or in use.
  */
 export interface Survey {
   /**
    * Marks the blocks of a pin as needed.
    *
-   * @throws if the stage is `finished` and a block with links can be neither read nor fetched
+   * @param stage - how far the pin has been fetched. `finished` means that all its blocks should be on this node.
+   * @throws if the stage is `finished`, and a block with links can be neither read nor fetched
    */
   mark(pin: StoredPin, stage: PinStage): Promise<void>
   /** The pins that are being fetched. */
   running(): readonly StoredPin[]
-  /** Whether a block has not been marked, requested or stored since the pass began. */
+  /**
+   * True if, since the pass began, the block has not been marked as needed, has not been requested, and has not been
+   * stored.
+   */
   isUnmarked(multihash: Uint8Array): boolean
   isHeld(multihash: Uint8Array): boolean
 }
@@ -77,9 +86,10 @@ export interface DeletionGateComponents {
   readonly pins: PinStore
   readonly upkeep: Pick<Upkeep, 'settledWithin' | 'doubt'>
   /**
-   * Lists the wanted pins for which `DeletionGate.lacks` returns true. There may be millions.
+   * Lists the pins that the embedder expects this node to store, and for which `DeletionGate.lacks` returns true. There
+   * may be millions.
    *
-   * @throws if the wanted pins are not known. This can also happen in the middle of the list.
+   * @throws if the embedder does not know all the pins that it expects. This can also happen in the middle of the list.
    */
   readonly missingPins: (signal: AbortSignal) => AsyncIterable<PinRoot>
 }
@@ -102,20 +112,24 @@ export class DeletionGate {
   }
 
   /**
-   * The reason why no permit can be issued until an operator acts. Undefined if no such reason is known without running
-   * a collection.
+   * The reason why garbage collection is refused until an operator acts: the node has packs of unknown origin.
+   * Undefined otherwise, although a collection may still be refused for a reason that shows only when it runs.
    */
   get blocker(): string | undefined {
     const { unknown } = this.#parts.blocks.origin
     return unknown && unknownOrigin(unknown)
   }
 
-  /** Returns, for each pin, whether the node may store some of its blocks without having it as a complete pin. */
+  /**
+   * Returns one boolean for each given pin. It is true if the node does not have the complete pin, but may store some
+   * of the pin's blocks. Garbage collection must walk such a pin to keep those blocks.
+   */
   async lacks(roots: readonly PinRoot[]): Promise<readonly boolean[]> {
     const { blocks, pins } = this.#parts
     const modes = await pins.getMany(roots.map(({ cid }) => cid))
-    // Unless the list of pins is lost or a disk is missing, a pin whose root block is absent has never had any other
-    // block here.
+    // A pin is fetched from its root downwards. So if the root block is absent, the node normally has fetched nothing
+    // of that pin. This conclusion is unsafe if the node has lost its list of pins or a disk is missing, because the
+    // root block may have been lost too.
     const mayHaveLostRoots = this.#hasLostPins || this.#missingDisk !== undefined
     return roots.map(({ cid: text, mode }, at) => {
       if (modes[at] === 'recursive' || modes[at] === mode) return false
@@ -125,11 +139,12 @@ export class DeletionGate {
   }
 
   /**
-   * Checks the conditions in the header of this file, marks the blocks of all pins, and issues a permit.
+   * Checks that deleting blocks is safe (the conditions are in the header of this file), marks the blocks of all pins
+   * as needed, and issues a permit.
    *
-   * @param collectsUnknown - true if the operator accepts that blocks in the packs of unknown origin found so far may
-   *   be deleted. The acceptance is recorded only if a permit is issued.
-   * @throws {IpfsRequestError} if a condition is not met. The message names the condition and the remedy.
+   * @param collectsUnknown - true if the operator agrees to delete unpinned blocks even from packs of unknown origin.
+   *   The consent covers only the packs that have been found so far, and is recorded only if a permit is issued.
+   * @throws {IpfsRequestError} if deleting is not safe. The message says why, and what the operator can do.
    */
   async permit(survey: Survey, collectsUnknown: boolean, signal: AbortSignal): Promise<DeletionPermit> {
     const { blocks, pins, upkeep } = this.#parts
@@ -152,21 +167,23 @@ export class DeletionGate {
       this.#assertNoDiskMissing()
       await survey.mark(pin, hasLostPins || pins.isIncomplete(pin.cid) ? 'finished' : 'unfinished')
     }
-    // Read the file only after the embedder has answered, because the embedder first adds its cluster to the file.
+    // `readClusters` reads the file that lists the clusters for which this node has stored blocks. The embedder adds
+    // the current cluster to that file before it lists the missing pins, so the file must be read after the loop above.
     const clusters = hasLostPins ? await readClusters(this.#folder) : []
     if (clusters.length > 1 && !collectsUnknown)
       throw refusal(
         unknownOrigin(`it has lost its list of pins, and has blocks of another cluster (${clusters.join(', ')})`)
       )
 
-    // Get the running pins before listing the stored pins. In the other order, a pin that finishes in between would be
-    // in neither list.
+    // Get the pins that are being fetched before listing the stored pins. In the other order, a pin whose fetch
+    // finishes in between would be in neither list.
     const running = survey.running()
     for await (const pin of pins.list()) {
       const isIncomplete = incomplete.has(pin.cid)
       if (isIncomplete) this.#assertNoDiskMissing()
-      // An incomplete pin that the embedder wants was already marked above. Any other incomplete pin will never be
-      // repaired, so its missing blocks must not make every collection fail.
+      // An incomplete pin (one that has lost blocks) is walked here only through the blocks that remain. If the
+      // embedder still wants the pin, the loop above has already walked it fully. If not, nobody will repair the pin,
+      // and insisting on its missing blocks would make every collection fail.
       await survey.mark(pin, isIncomplete ? 'unfinished' : 'finished')
     }
     for (const pin of running) await survey.mark(pin, 'running')

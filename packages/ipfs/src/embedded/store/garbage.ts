@@ -1,17 +1,23 @@
 /**
  * Mark-and-sweep garbage collection that runs while pins, uploads and reads continue. It marks the blocks that
  * `deletion-gate.ts` requires to be kept, and deletes the blocks that the gate's permit allows. It also protects blocks
- * that are in use but belong to no finished pin yet: the blocks of uploads (`Hold`), the blocks of pins that are being
- * fetched, and every block that was requested or stored since the collection began (`touch`).
+ * that are in use but belong to no finished pin yet:
  *
- * Why a pin that is being fetched is safe: let B be a block that the pin has already visited. If the pin visited B
- * after the collection began, B was touched. If it visited B earlier, the parents of B were already on disk, so marking
- * reaches B from the root. `touch` and "delete if not touched" are both synchronous, so they cannot interleave. A pin
- * that visits B after its deletion finds B missing and fetches it.
+ * - the blocks of uploads (`Hold`)
+ * - the blocks of pins that are being fetched
+ * - every block that was requested or stored since the collection began. Such a block is *touched* (`touch`).
  *
- * Memory use is bounded. Pins are read one at a time, and the marks, the visited DAG nodes and the DAG nodes still to
- * be read spill to temporary files. If the disk has no room for the marks, the collection makes several passes. Each
- * pass is a full mark and sweep with its own permit, but only deletes blocks in one range of hashes.
+ * A pin that is being fetched never loses a block to a collection. For any block B of that pin, there are three cases:
+ *
+ * - The fetch reached B before the collection began. The ancestors of B were then already stored, so marking reaches B
+ *   from the pin's root.
+ * - The fetch reaches B during the collection, while B still exists. It touches B, so B is kept. Touching and "delete
+ *   if not touched" are both synchronous, so they cannot interleave.
+ * - The fetch reaches B after B was deleted. It finds B missing, and fetches it.
+ *
+ * Memory use is bounded. Pins are read one at a time. The marks, the visited DAG nodes and the DAG nodes still to be
+ * read spill to temporary files. If the disk has no room for the marks, the collection makes several passes. Each pass
+ * is a full mark and sweep with its own permit, but handles only the blocks in one range of hashes.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -34,8 +40,8 @@ import { SpillingStack } from './spilling-stack.ts'
 import { WipeList } from './wipe-list.ts'
 
 /**
- * Memory for the marks, enough for about 1.4 million blocks. The set of visited DAG nodes gets half this amount, and
- * the stack of unread DAG nodes an eighth.
+ * Memory for the set of blocks that are marked as needed, enough for about 1.4 million blocks. In addition, the set of
+ * visited DAG nodes gets half this amount, and the stack of unread DAG nodes an eighth.
  */
 const MARK_BYTES = 32 * 1024 * 1024
 const MAX_PASSES = 4096
@@ -44,7 +50,7 @@ export interface GarbageInit {
   /** The folder for temporary files. */
   readonly folder: string
   /**
-   * Memory for the marks, in bytes.
+   * Memory for the set of blocks that are marked as needed, in bytes.
    *
    * @default MARK_BYTES
    */
@@ -69,11 +75,14 @@ export interface GarbageComponents {
   readonly isErased: (cid: CID) => boolean
 }
 
-/** Describes one kind of collection: what each pass deletes once it has its permit, and what else it must keep. */
+/**
+ * The settings in which `collect`, `remove`, `discard` and `wipe` differ: which blocks to delete once the permit is
+ * issued, and which unpinned content to keep.
+ */
 interface Deletion<T> {
   readonly collectsUnknown: boolean
   readonly delete: (permit: DeletionPermit) => AsyncIterable<T> | Iterable<T>
-  /** Roots to keep although they are not pinned. Their DAGs are marked as far as their blocks are stored. */
+  /** Roots that are not pinned, but whose content must be kept. Missing blocks of this content are not fetched. */
   readonly spared?: readonly StoredPin[]
   /** Called with the `blockKey` of each block that a pin needs. */
   readonly onMarked?: (key: string, pin: StoredPin, stage: PinStage) => unknown
@@ -86,7 +95,7 @@ export class Garbage {
   readonly #pinning = new Map<object, StoredPin>()
   readonly #activity = new Activity('collection')
   readonly #one = new Semaphore(1)
-  /** The marks of the current pass. Undefined if no pass is running. */
+  /** The blocks that the running pass of a collection has marked as needed. Undefined if no pass is running. */
   #marks: Marks | undefined
   #isDiscarding = false
 
@@ -134,8 +143,8 @@ export class Garbage {
   }
 
   /**
-   * Like `touch`, for a block that is only being read. It does nothing during `discard`, because a reader could
-   * otherwise prevent the deletion.
+   * Protects a block that is being read from the running collection, like `touch`. It gives no protection while
+   * `discard` is deleting specific content, because anybody could otherwise keep that content on disk by reading it.
    */
   touchForRead(cid: CID): void {
     if (!this.#isDiscarding) this.touch(cid)
@@ -165,7 +174,8 @@ export class Garbage {
       if (!signal.aborted) this.#activity.fail(error)
       throw error
     } finally {
-      // Reset the status, in case the caller cancelled the collection.
+      // If the caller cancelled the collection, neither `finish` nor `fail` was called, and the status must be reset
+      // here.
       this.#activity.wait('idle', '')
       done()
     }
@@ -262,8 +272,8 @@ export class Garbage {
       const deletion: Deletion<Uint8Array> = {
         collectsUnknown: false,
         delete: (permit) => blocks.sweep(permit, signal, list),
-        // Do not report a block as pinned because of a pin that is still being fetched. That pin may fail, and the
-        // block would then be unneeded.
+        // The result of the wipe says which blocks were kept because a pin needs them. A pin that is still being
+        // fetched is not counted as such a pin, because the fetch may fail, and the block would then be unneeded.
         onMarked: (key, pin, stage) => stage !== 'running' && list.notePinned(key, pin.cid)
       }
       let wiped = 0
@@ -330,7 +340,10 @@ export class Garbage {
   }
 }
 
-/** Rethrows the error of a pin that could not be marked, with advice for the operator added to the message. */
+/**
+ * Rethrows an error that occurred while the DAG of a pin was being walked. If it is an `IpfsRequestError`, the new
+ * message also tells the operator how to fix the problem.
+ */
 function withAdvice(cause: unknown, { cid }: StoredPin): never {
   if (!(cause instanceof IpfsRequestError)) throw cause
   const advice =

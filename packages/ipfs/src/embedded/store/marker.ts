@@ -1,8 +1,9 @@
 /**
- * The mark phase of one garbage collection pass: walks the DAGs of pins and marks their blocks. Called by `garbage.ts`.
+ * The mark phase of one garbage collection pass: walks the DAGs of pins and marks their blocks as needed. Called by
+ * `garbage.ts`.
  *
- * It does not use `dag-walk.ts`, because that walker's memory grows with the depth of the DAG, and its promises cost
- * more than marking a leaf.
+ * The general DAG walker, `dag-walk.ts`, is not used here for two reasons. Its memory grows with the depth of the DAG.
+ * It also creates promises for each block, which takes longer than marking a leaf.
  */
 
 import type { CID } from 'multiformats/cid'
@@ -18,18 +19,22 @@ import type { SpillingStack } from './spilling-stack.ts'
 
 const NOTES_AT_A_TIME = 1024
 /**
- * Maximum number of times that the set of visited nodes is cleared for lack of disk space. Clearing it is safe, but in
- * a DAG with many shared nodes the repeated visits might never end.
+ * If the disk has no room for the set of visited DAG nodes, the set is cleared. That is safe, because it only makes the
+ * walk visit some nodes again. But in a DAG with many shared nodes the repeated visits might never end, so the
+ * collection fails if it has to clear the set more often than this.
  */
 const MAX_FORGETTING = 1000
 
 /**
  * How far a pin has been fetched, which determines where the walk of its DAG stops.
  *
- * - `finished`: the whole DAG is walked, and missing blocks with links are fetched.
- * - `running`: the walk stops at a missing or malformed block, because the pin cannot have visited anything below that
- *   block. Erased blocks are followed, because the pin may have fetched them before the erasure.
- * - `unfinished`: like `running`, but the walk also stops before an erased block, which the pin will never receive.
+ * - `finished`: the pin was fetched completely, or may have been. The whole DAG is walked, and missing blocks with
+ *   links are fetched.
+ * - `running`: the pin is being fetched now. The walk stops at a missing or malformed block, because the fetch cannot
+ *   have reached anything below that block. The walk does continue through erased blocks, because they may have been
+ *   fetched before they were erased.
+ * - `unfinished`: the pin lacks blocks. The walk stops at a missing or malformed block. It also leaves out an erased
+ *   block and everything below it, because the pin will never receive that block.
  */
 export type PinStage = 'finished' | 'unfinished' | 'running'
 
@@ -46,8 +51,8 @@ export interface MarkerComponents {
   readonly isErased: (cid: CID) => boolean
   readonly salt: string
   /**
-   * Whether the disk has room for new leaf notes (`leaf-notes.ts`). The walk adds a note for each leaf that it had to
-   * read.
+   * Whether the disk has room to record which blocks are leaves (`leaf-notes.ts`). When the walk reads a block and
+   * finds no links, it records that in the index, so that later walks need not read the block.
    */
   readonly mayNote: () => boolean
 }
@@ -99,8 +104,9 @@ export class Marker {
     marks.add(key)
     if (mode === 'direct' || blocks.leaves.isLeaf(cid)) return
     const node = `${cid.code} ${key}`
-    // A node that was visited for a finished pin needs no further visit. Walks of the other stages may stop early, so
-    // their visits only apply to walks of the same stage.
+    // The walk of a `finished` pin covers everything below a node, so no later walk needs to visit that node again. The
+    // walk of a `running` or `unfinished` pin may stop early. A node that it has visited is therefore skipped only by
+    // later walks with the same `stage`.
     if (stage !== 'finished' && visited.has(fingerprintOf(salt, `finished ${node}`))) return
     const result = visited.add(fingerprintOf(salt, `${stage} ${node}`))
     if (result === 'present') return
@@ -127,7 +133,8 @@ export class Marker {
     const { blocks, mayNote } = this.#parts
     blocks.leaves.note(blockKey(cid), bytes, cid)
     if (blocks.leaves.waiting < NOTES_AT_A_TIME) return
-    // If the write fails, stop adding leaf notes. They are only an optimisation, so the collection continues.
+    // Write the buffered notes that say which blocks are leaves. If the write fails, the collection continues without
+    // adding more notes, because they only save reads in later walks.
     this.#mayNote = await blocks.commit().then(mayNote, () => false)
   }
 

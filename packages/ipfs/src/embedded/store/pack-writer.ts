@@ -52,11 +52,11 @@ export class PackWriter {
   }
 
   /**
-   * Appends a group of blocks. Resolves to the group's offset in the pack once the group is durable. Calls must not
-   * overlap.
+   * Appends a group (batch) of blocks. Resolves to the group's offset in the pack once the group is durable. Calls must
+   * not overlap.
    *
-   * @param mayLeave - see `DiskIo.run`. An abandoned write may later add bytes after the synced end of the pack. No
-   *   index entry points to those bytes.
+   * @param mayLeave - called while the write is slow. If it returns true, the write is abandoned (see `DiskIo.run`). An
+   *   abandoned write may still add bytes to the pack later, but no index entry points to those bytes.
    * @throws the error of the file system. The pack is then closed, because its content on disk is unknown after a
    *   failed sync.
    */
@@ -91,8 +91,8 @@ export class PackWriter {
       group.alignWith(start)
       await writeUpTo(Math.ceil(start / PAGE_BYTES) * PAGE_BYTES - start)
       await writeUpTo(group.bytes - ((start + group.bytes) % PAGE_BYTES), this.#uncached).catch((error: unknown) => {
-        // EINVAL means that the file system needs a different alignment. The rest is then written through the page
-        // cache.
+        // The write that bypasses the page cache fails with EINVAL if the file system needs a different alignment. The
+        // error is ignored, because the code below writes the remaining bytes in the normal way.
         if (errorCode(error) !== 'EINVAL') throw error
       })
     }

@@ -1,18 +1,20 @@
 /**
- * Stores the pins of the embedded node: the root CID and the mode of each pin. It keeps no reference counts for blocks,
- * because such counts can diverge from the pins. (Helia uses reference counts. After add A, add B, remove A, add A,
- * remove B, its collector deletes a block that A needs.) Instead, garbage collection walks the DAG of each pin.
+ * Stores the pins of the embedded node: the root CID and the mode of each pin.
  *
- * Pins are stored in the same LevelDB as the locations of the blocks. The block store writes a pin together with its
- * last blocks, or after them. The key is `/pin/` followed by the CID in base32. The value is a letter for the mode,
- * followed by the CID. As in Kubo, two CIDs of the same block are two separate pins, because the links of a block
- * depend on the codec.
+ * There are no reference counts for blocks. Instead, garbage collection walks the DAG of each pin, because counts can
+ * diverge from the pins. Helia, another IPFS implementation, shows the risk. If pins A and B share a block, the
+ * sequence add A, add B, remove A, add A, remove B makes Helia delete that block although A needs it.
+ *
+ * Pins are stored in the same LevelDB as the locations of the blocks. The block store never writes a pin before its
+ * blocks. The key is `/pin/` followed by the CID in base32. The value is a letter for the mode, followed by the CID. As
+ * in Kubo, two CIDs of the same block are two separate pins, because the links of a block depend on the codec in the
+ * CID.
  *
  * The size of a pin is stored under a separate key (`size-table.ts`), which is written and deleted in the same batch as
  * the pin.
  *
  * A pin that has lost a block is *incomplete*, which is recorded by a second key with the prefix `/incomplete/`. An
- * incomplete pin is reported as absent until it is pinned again, but it still protects its remaining blocks from
+ * incomplete pin is reported as not pinned until it is pinned again, but it still protects its remaining blocks from
  * garbage collection.
  */
 
@@ -46,7 +48,9 @@ export interface PinStoreComponents {
 export class PinStore {
   readonly #database: LevelDatastore['db']
   readonly #blocks: BlockStore
-  /** False if no pin is incomplete, which saves an index read for each pin. */
+  /**
+   * False if it is certain that no pin is incomplete (has lost a block). `isIncomplete` then need not read the index.
+   */
   #mayHaveIncomplete = false
   /** The CIDs, in base32, of the pins that are marked as incomplete in memory but not yet on disk. */
   readonly #unwritten = new Set<string>()
@@ -118,9 +122,10 @@ export class PinStore {
   /**
    * Stores a pin. Resolves when the pin and all blocks stored before it are durable.
    *
-   * @param since - the value of `BlockStore.mark` from before the caller first checked for a block of this pin
+   * @param since - the number of failed writes (`BlockStore.mark`) from before the caller first checked for a block of
+   *   this pin
    * @param bytes - the size of the pin. If it is omitted, the pin is measured after the next start.
-   * @throws {IpfsRequestError} if a write of blocks has failed since that mark
+   * @throws {IpfsRequestError} if another write has failed since then, because blocks of this pin may have been lost
    */
   async put(cid: CID, mode: PinMode, since: number, bytes?: number): Promise<void> {
     const name = base32.encode(cid.bytes)
@@ -145,7 +150,8 @@ export class PinStore {
   }
 
   /**
-   * Lists the size ID (see `size-table.ts`) of every pin, page by page.
+   * Lists the size ID of every pin, page by page. A size ID is the first letter of the pin's mode followed by its CID,
+   * and identifies the pin in the table of sizes (`size-table.ts`).
    *
    * @param after - the list starts after this size ID
    */

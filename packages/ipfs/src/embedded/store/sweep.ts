@@ -8,8 +8,8 @@ import { WipeList } from './wipe-list.ts'
 import { wipePacks } from './wipe-packs.ts'
 
 /**
- * Deletions are committed in batches of this size. Such a batch is quick to write, and fits into the reserved space of
- * a full disk.
+ * Deletions are written to the index in batches of this size. Such a batch is quick to write. It is also small enough
+ * for the space that the node reserves for the case that the disk is full.
  */
 const DELETIONS_AT_A_TIME = 1024
 
@@ -40,15 +40,17 @@ export type SweptBlocks = Pick<WipeList, 'has'>
 /** Deletes the blocks that the permit allows, and compacts the packs. See `BlockStore.sweep`. */
 export async function* sweep(store: SweptStore, signal: AbortSignal, list?: SweptBlocks): AsyncGenerator<Uint8Array> {
   await store.commit()
-  // Blocks that are being written right now may still end up in an older pack. The second `commit` waits for them, so
-  // that the index snapshot read below includes every block in the packs before `firstNew`.
+  // From here on, new blocks go to packs with the number `firstNew` or higher, which this sweep does not compact. But a
+  // write that is already running may still add blocks to an older pack. The `commit` below waits for that write, so
+  // that the following scan of the index sees every block in the older packs.
   store.beginPack()
   const firstNew = store.index.lastPack + 1
   await store.commit()
   const neededBytes = new PackSums()
   let deleted = 0
   for await (const page of store.index.places(signal)) {
-    // Begin a new turn for each page, so that the time spent waiting for the page does not lengthen the next pause.
+    // The sweep works in time slices (turns), and each pause is proportional to the slice before it. A new slice begins
+    // for each page of the index, so that waiting for the page does not count as work and lengthen the pause.
     const turn = store.pace.turn(signal)
     for (const [key, place] of page) {
       if (turn.isOver) await turn.pause()

@@ -14,7 +14,10 @@ import type { Scratch } from './scratch.ts'
 import { fingerprintOf, SpillingSet } from './spilling-set.ts'
 import { SpillingStack } from './spilling-stack.ts'
 
-/** The result lists the CIDs of at most this many pinned blocks, and of at most this many blocks that are in use. */
+/**
+ * The result of a wipe names the blocks that could not be deleted. It names at most this many blocks that a pin needs,
+ * and at most this many blocks that were in use.
+ */
 const NAMED_BLOCKS = 1000
 
 /** The blocks of one wipe. Each `key` is the `blockKey` of a block. */

@@ -2,9 +2,10 @@
  * Removes the leftover bytes of deleted blocks, called remains, from the packs. Every pack that may contain remains is
  * compacted, no matter how little garbage it has. Called by `sweep.ts`.
  *
- * The records are listed from the packs themselves, not from the index. This also finds records left by an earlier
- * collection or an interrupted wipe, duplicate copies, and records that were never indexed. Bytes that belong to no
- * valid record are assumed to be remains, because they could come from any block.
+ * To find remains, this module lists the records (stored blocks) in the packs themselves, because the index does not
+ * know them all. The index lacks blocks that an earlier collection or an interrupted wipe has deleted, duplicate copies
+ * of a block, and blocks that were never indexed. Bytes that belong to no valid record are assumed to be remains,
+ * because they could come from any block.
  */
 
 import { readdir, rm, stat } from 'node:fs/promises'
@@ -27,11 +28,11 @@ const failure = (reason: string, cause?: unknown): IpfsRequestError => {
 }
 
 /**
- * Rewrites every pack that may contain remains of the listed blocks. Resolves when the deletion of the old packs is
- * durable. See `compactPacks` for `sizeOf` and `firstNew`.
+ * Rewrites every pack that may still contain bytes of a listed block that was deleted. Resolves when the deletion of
+ * the old packs is durable. See `compactPacks` for `sizeOf` and `firstNew`.
  *
- * @throws {IpfsRequestError} if some remains may be left. All packs that can be rewritten are rewritten before the
- *   error is thrown.
+ * @throws {IpfsRequestError} if such bytes may be left on a disk. All packs that can be rewritten are rewritten before
+ *   the error is thrown.
  */
 export async function wipePacks(
   store: SweptStore,
@@ -62,8 +63,8 @@ export async function wipePacks(
     }
   }
   await store.commit()
-  // Wait for any move of a pack to another disk. The move has made a copy, and deletes it when it finds that the
-  // original is gone.
+  // A pack that was just deleted may have been in the middle of a move to another disk. The copy on that disk still
+  // contains the wiped bytes. Wait for the move to end: it deletes its copy when it finds that the original is gone.
   await packs.moving.run(async () => {
     for (const disk of new Set([packs.builtIn, ...packs.listed]))
       await despiteBusyDisks(() => settleFolder(packs, disk), signal)
@@ -73,7 +74,7 @@ export async function wipePacks(
 }
 
 /**
- * Whether a pack may contain remains that the wipe must remove.
+ * Whether a pack may still contain bytes of a deleted block that the wipe must remove.
  *
  * @param neededBytes - the total size of the pack's live records, which are the records that the index points to
  */
@@ -96,8 +97,8 @@ async function hasRemains(
 }
 
 /**
- * Deletes the temporary file of an interrupted move, and syncs the folder. The sync makes all deletions of files
- * durable, including deletions by earlier collections.
+ * Finishes a wipe on one disk. It deletes the temporary copy that an interrupted move of a pack may have left, and
+ * syncs the folder. The sync makes all deletions of files durable, including deletions by earlier collections.
  */
 async function settleFolder(packs: PackFiles, disk: Disk): Promise<void> {
   const { folder, io } = disk
@@ -106,8 +107,8 @@ async function settleFolder(packs: PackFiles, disk: Disk): Promise<void> {
   for (const name of await io.run(() => readdir(folder))) {
     const [path, pack] = [join(folder, name), packNumber(name)]
     if (name === UNFINISHED_COPY) await io.run(() => rm(path, { force: true }))
-    // This is a pack file that the store does not use, such as the original of a moved pack that a failing disk could
-    // not delete.
+    // The store does not use this pack file, so the wipe has not checked it, and it may contain wiped blocks. Such a
+    // file remains, for example, if a pack was moved and a failing disk could not delete the original.
     else if (pack !== undefined && packs.catalog.disk(pack) !== disk && (await io.run(() => stat(path))).size > 0)
       throw failure(`${path} is not in use, so its content is not known. Restart this peer`)
   }

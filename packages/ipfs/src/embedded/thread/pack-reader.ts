@@ -1,10 +1,11 @@
 /**
- * Reads blocks directly from the packs (the files that contain blocks), using the thread pool. `node-thread.ts` uses it
- * on the main thread, so that the bytes do not have to be sent between threads. This reader does not report damage. If
- * it cannot return a block, its caller requests the block from the store instead.
+ * Reads blocks directly from the packs (the files that contain blocks), using the thread pool. `node-thread.ts` uses
+ * this reader on the main thread, so that the bytes do not have to be sent between threads. The reader does not report
+ * damage. If it cannot return a block, its caller requests the block from the block store instead.
  *
- * The locations of blocks are cached until the node removes any block. The node increments a counter in shared memory
- * before it reports a removal, so this reader never returns a deleted block.
+ * The reader caches the locations of blocks. Whenever the IPFS node removes a block, it first increments a counter in
+ * shared memory, and only then reports the removal as done. The reader clears its cache when that counter changes, so
+ * it never returns a deleted block.
  */
 
 import { close, open, read } from 'node:fs'
@@ -17,12 +18,13 @@ import { checksumOf } from '../store/checksum.ts'
 import { type PlaceOnDisk as Place, packPath } from '../store/pack-files.ts'
 
 /**
- * Maximum number of concurrent reads. It is well below the size of the thread pool, so that the consensus log never has
- * to wait for a thread.
+ * Maximum number of concurrent reads. Writes to the consensus log use the same thread pool. The limit is well below the
+ * size of the pool, so that those writes never have to wait for a thread.
  */
 const MAX_READS = 4
 /**
- * A read from one of the configured disks is abandoned after this long. Reads from the built-in folder have no timeout.
+ * A read from a disk that the configuration lists is abandoned after this long. Reads from the node's own default
+ * folder have no timeout.
  */
 const OVERDUE_MS = 1000
 const MAX_WAITING = 4096
@@ -38,8 +40,8 @@ const PLACE_BYTES = 64
 const openFile = promisify(open)
 const closeFile = promisify(close)
 /**
- * One lock per folder, so that its files are closed one at a time. Closing a file on a hanging disk blocks a pool
- * thread too.
+ * One lock per folder, so that the folder's files are closed one at a time. Closing a file on a hanging disk blocks a
+ * thread of the pool. With the lock, the closing of that disk's files blocks at most one thread.
  */
 const closing = new Map<string, Lock>()
 
@@ -70,14 +72,16 @@ export class PackReader {
   readonly #removals: Int32Array | undefined
   readonly #open = new Map<number, OpenPack>()
   /**
-   * Reads that are waiting for a running read to finish. They are resolved with false, and give up, if all running
-   * reads are overdue.
+   * The reads that are waiting because `MAX_READS` reads are already running. Each callback gets true when its read may
+   * start. It gets false, and the read is given up, if all running reads have exceeded `OVERDUE_MS`.
    */
   readonly #queued: ((mayRead: boolean) => void)[] = []
   /** The folder of each running read that has exceeded `OVERDUE_MS`. */
   readonly #overdue: string[] = []
   #places = new ByteCache<Place>(PLACE_CACHE_BYTES)
-  /** The value of the removal counter when the cache `#places` was created. */
+  /**
+   * The value of `#removals`, which changes whenever the node removes a block, when the cache `#places` was created.
+   */
   #removalCount = 0
   #waitingCount = 0
   #readCount = 0
@@ -118,8 +122,9 @@ export class PackReader {
       const run = { ...first, bytes: last.offset + last.bytes - first.offset }
       const data = await this.#waitFor(() => this.#readInTurn(run, undefined), undefined)
       if (data !== undefined && blocks.length > 1) markShared(data)
-      // If the range is mostly gaps, copy the blocks out of it. Otherwise another node could request tiny blocks and
-      // make this node keep the gaps in memory.
+      // The blocks are views into one buffer, which also contains the unrequested bytes between them. If those gaps
+      // make up most of the buffer, the blocks are copied so that the buffer can be freed. Otherwise another node could
+      // occupy much memory here by requesting tiny blocks.
       const isSparse = 2 * blocks.reduce((sum, { bytes }) => sum + bytes, 0) < run.bytes
       for (const place of blocks) {
         const block = checked(data?.subarray(place.offset - run.offset), place)
@@ -163,8 +168,8 @@ export class PackReader {
   }
 
   async #find(cid: string): Promise<Place | undefined> {
-    // Get the cache before asking the node. If a block is removed in the meantime, this cache is discarded together
-    // with the outdated response.
+    // Get the cache before asking the node for the location. If the node removes a block in the meantime, the answer
+    // may be outdated. It is then added to the old cache, which is discarded, and never reaches the new cache.
     const places = this.#knownPlaces()
     const place = await this.#locate(cid)
     if (place !== undefined) places?.add(cid, place, PLACE_BYTES)
@@ -191,8 +196,8 @@ export class PackReader {
   }
 
   /**
-   * Resolves to undefined if a read takes longer than `OVERDUE_MS`. The hanging read still occupies its pool thread,
-   * but nothing waits for it. Diagnosing the disk is left to the store.
+   * Resolves to the result of a read, or to undefined if the read takes longer than `OVERDUE_MS`. The hanging read
+   * still occupies its pool thread, but nothing waits for it. Diagnosing the disk is left to the block store.
    */
   #unlessOverdue(reading: Promise<Uint8Array | undefined>, folder: string): Promise<Uint8Array | undefined> {
     return new Promise((resolve) => {
