@@ -74,8 +74,8 @@ export class AddressResolver {
     if (/^(?:\/[^/]*)?\/[^/]*%2f/i.test(address.path))
       throw new BadRequestError(`invalid path ${quoted(address.path)}: its root contains an escaped slash`)
     const rest = (): string => address.path.split('/').slice(3).join('/') + address.search
-    // Do not redirect to subdomains of `localhost` behind a proxy. A proxy on this machine may use that host name while
-    // the browser is on another machine.
+    // Behind a proxy, do not redirect to a subdomain of `localhost`. A proxy on this machine may call the gateway as
+    // `localhost` while the browser runs on another machine, where that name does not lead to the gateway.
     const hasSubdomains = host.kind === 'parent' || (host.kind === 'local' && !mayBeForwarded(request.raw))
     if (address.form === 'file' && hasSubdomains) {
       const label = namespace === 'ipfs' ? labelOfCid(parseRoot(id)) : labelOfName(id)
@@ -106,7 +106,10 @@ export class AddressResolver {
     return { recordOf: name }
   }
 
-  /** Resolves a name, and checks each name on the way against the deny list before it is looked up. */
+  /**
+   * Resolves an IPNS name or a domain. A name can point to another name, and each name in that chain is checked against
+   * the deny list before it is looked up.
+   */
   async #resolve(name: string, below: readonly string[], signal: AbortSignal): Promise<Resolved> {
     const via: NamedPath[] = []
     const onName = (step: NamedPath): void => {
@@ -118,12 +121,14 @@ export class AddressResolver {
   }
 
   /**
-   * Whether a request to this host should be served as on a path gateway, without waiting for a DNSLink lookup.
+   * Whether a request for `/ipfs/…` or `/ipns/…` can be served by its path at once, without first looking up the
+   * DNSLink record of its host.
    *
-   * A site must not serve other content under `/ipfs/…` as web pages, because such pages would share the site's origin
-   * and could read its data. Raw blocks, CAR files and IPNS records are harmless downloads, so every host serves them.
+   * A host with a DNSLink record is a web site of its own. It must not serve other content under `/ipfs/…` as web
+   * pages, because those pages would share the site's origin and could read its data. Raw blocks, CAR files and IPNS
+   * records are harmless downloads, so every host serves them.
    *
-   * For a host that is not a site, only the first request waits for DNS. Later checks run in the background.
+   * For a host without a DNSLink record, only the first request waits for DNS. Later lookups run in the background.
    */
   #isForPaths(name: string, address: Address): boolean {
     if (!isContentPath(address)) return false
@@ -154,12 +159,13 @@ export class AddressResolver {
       const code = codeOf(error)
       if (code === 'content-denied') throw error
       const isAbsent = code === 'content-not-found' || code === 'bad-request'
-      // If DNS fails, a host keeps working as a path gateway. A host that is known to be a site must not turn into one,
-      // however.
+      // If DNS fails, a host normally goes on serving `/ipfs/…` and `/ipns/…` paths. A host that is known to have a
+      // DNSLink record must not do so, because that content would share the origin of the host's web site.
       const mayBeSite = code === 'rate-limited' || (!isAbsent && this.#known.get(host.name) === 'site')
       if (mayBeSite || !isContentPath(address)) {
-        // If an untrusted proxy's `X-Forwarded-Host` was ignored, the name that was looked up is the gateway's own.
-        // Report that, because adding a DNS record for this name would not help.
+        // The request may have come through an untrusted proxy, whose `X-Forwarded-Host` was ignored. The name that was
+        // looked up is then the gateway's own, and not the one that the browser used. Say so in the error, because
+        // adding a DNS record for the gateway's name would not help.
         const ignored = isAbsent ? ignoredHost(request.raw, SECTION) : undefined
         throw ignored === undefined ? error : new ApiError('content-not-found', ignored, { cause: error })
       }
@@ -175,8 +181,8 @@ export class AddressResolver {
 const isContentPath = ({ parts }: Address): boolean => parts[0] === 'ipfs' || parts[0] === 'ipns'
 
 /**
- * Explains why a request did not reach a site. It distinguishes the common mistakes in configuring a site and its
- * reverse proxy.
+ * Explains why the host of a request is not served as a web site with a DNSLink record. The message distinguishes the
+ * common mistakes in configuring such a site and its reverse proxy.
  */
 function whyNoSite({ raw, headers }: FastifyRequest, host: Host, address: Address): string {
   const paths = 'content is at /ipfs/<CID> and /ipns/<name>'

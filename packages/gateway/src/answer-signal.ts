@@ -1,6 +1,7 @@
 /**
- * Creates the abort signal for one gateway response. It avoids `AbortSignal.any` and reuses one exception object,
- * because creating those for each request would cost as much as sending a small file.
+ * Creates the abort signal for one gateway response. This file does not use `AbortSignal.any`, and all responses share
+ * one exception object. Creating a combined signal and a new exception for each request would cost as much as sending a
+ * small file.
  */
 
 import type { ServerResponse } from 'node:http'
@@ -8,8 +9,8 @@ import type { ServerResponse } from 'node:http'
 const CLIENT_GONE = new DOMException('the client went away', 'AbortError')
 
 /**
- * Returns the signal of `controller`, and aborts it when one of the `outer` signals aborts, or when the response closes
- * without having been sent successfully.
+ * Returns the signal of `controller`. The controller is aborted when one of the `outer` signals aborts, or when the
+ * response closes without having been sent successfully.
  */
 export function answerSignal(
   response: ServerResponse,
@@ -23,8 +24,8 @@ export function answerSignal(
   }
   const close = (): void => {
     for (const signal of outer) signal.removeEventListener('abort', follow)
-    // Also abort after an error status. The listener may have ended the response itself, for example on a timeout,
-    // while the handler is still working.
+    // Also abort if the response has ended with an error status. The HTTP listener may have sent that error itself, for
+    // example on a timeout, while the handler is still working.
     if (!response.writableEnded || response.statusCode >= 400) controller.abort(CLIENT_GONE)
   }
   if (response.closed) close()

@@ -1,9 +1,10 @@
 /**
  * Reads single blocks from the members of the cluster, for downloads that must not fetch anything from the IPFS
- * network. These are downloads by owners, and downloads whose root is not pinned, such as an inner block of a file.
+ * network. There are two kinds of such downloads: those by owners, and those of a CID that has no pin of its own, such
+ * as an inner block of a file.
  *
- * Anybody can request any CID, so the load on the members must be limited. The CIDs of concurrent requests are batched
- * into *rounds*, and the rate of rounds is limited.
+ * Anybody can request any CID, so the load on the members must be limited. The CIDs of concurrent requests are
+ * collected into batches, called *rounds*, and the rate of rounds is limited.
  *
  * The gateway, the REST API and Kubo's API each have their own locator, so that a flood of unknown CIDs on the public
  * gateway does not fill the queues of the other two.
@@ -17,15 +18,15 @@ import type { BlockReader } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 
 /**
- * Maximum number of concurrent rounds for one locator. All locators share the block reader's limit of 16 concurrent
- * reads for downloads.
+ * Maximum number of batches of CIDs (*rounds*) for which one locator asks the members at a time. All locators together
+ * are also bound by the block reader's limit of 16 concurrent reads for downloads.
  */
 const MAX_ROUNDS = 4
 const CIDS_PER_ROUND = 32
 const MAX_WAITING = 1024
 /**
- * Pause after a round in which some block was not found. With `MAX_ROUNDS` rounds at a time, one locator sends a member
- * at most 40 such rounds per second.
+ * The pause after a batch of CIDs in which some block was not found. It limits the load that requests for unknown CIDs
+ * cause. With `MAX_ROUNDS` batches at a time, one locator sends a member at most 40 such batches per second.
  */
 const PAUSE_MS = 100
 
@@ -45,7 +46,7 @@ const timedOut = (cid: CID, cause: unknown): ApiError =>
 export class BlockLocator {
   readonly #blocks: BlockReader
   readonly #stopping: AbortSignal
-  /** The blocks that are waiting for a round, by CID, oldest first. */
+  /** The blocks for which the members have not been asked yet, by CID, oldest first. */
   readonly #waiting = new Map<string, PendingBlock>()
   #roundCount = 0
 
@@ -87,8 +88,8 @@ export class BlockLocator {
   }
 
   /**
-   * Asks the members for the blocks of a round and settles all their promises. Afterwards, `round` contains only the
-   * blocks that were not found.
+   * Asks the members for one batch of blocks, and resolves or rejects the promise of each block. Afterwards, `round`
+   * contains only the blocks that were not found.
    */
   async #ask(round: Map<string, PendingBlock>): Promise<void> {
     try {

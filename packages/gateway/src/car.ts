@@ -20,8 +20,8 @@ import type { CID } from 'multiformats/cid'
 import { loadUnixfs } from './walk.ts'
 
 /**
- * Used to charge the read budget for duplicate links. Skipping this many links to blocks that were already written
- * takes about as long as reading one block.
+ * Skipping this many links to blocks that were already written takes about as long as reading one block. The read
+ * budget is charged for skipped links at this rate.
  */
 const SKIPS_PER_BLOCK = 16
 const SKIPS_PER_TURN = 1024
@@ -40,8 +40,8 @@ export interface CarContent {
    */
   readonly above: readonly CID[]
   /**
-   * Which links to follow from the root. `shards` follows only the links between the blocks of a sharded directory, and
-   * not the links to its entries.
+   * Which links to follow from the root. `shards` is for a large directory that is spread over several blocks (a
+   * sharded directory). It follows the links between those blocks, but not the links to the directory's entries.
    */
   readonly links: 'all' | 'shards' | 'none'
   /** If set, only the blocks that contain this byte range of the file are written. */
@@ -89,8 +89,8 @@ async function* blocksBelow(
       continue
     }
     const bytes = await read(cid)
-    // Decode the links before yielding, so that the work happens in the same event loop turn as the read. A malformed
-    // block is still written, and the error is thrown afterwards.
+    // Decode the links before yielding the block, so that decoding happens in the same event loop turn as the read. If
+    // the block is malformed, it is still yielded, and the error is thrown afterwards.
     let failure: { readonly error: unknown } | undefined
     try {
       if (links !== 'none') next.pushPacked(links === 'all' ? packedLinksOf(cid, bytes) : await shardsOf(bytes))
@@ -103,8 +103,9 @@ async function* blocksBelow(
 }
 
 /**
- * Returns the links from one shard of a sharded directory to its child shards. Such a link is named with just a branch
- * number, whereas a link to a directory entry has the entry's name after that number.
+ * A large directory is spread over a tree of blocks, called its shards. This function returns the links from one such
+ * block to its child shards. The name of such a link is just a branch number. In a link to a directory entry, the
+ * entry's name follows that number.
  */
 async function shardsOf(shard: Uint8Array): Promise<string[]> {
   const { UnixFS } = await import('ipfs-unixfs')

@@ -8,8 +8,8 @@ import { isCached } from './answer.ts'
 
 const [EARLIEST_SECONDS, LATEST_SECONDS] = [Date.UTC(1000, 0) / 1000, Date.UTC(10_000, 0) / 1000 - 1]
 /**
- * The three date formats that HTTP allows. They are checked first, because `Date.parse` finds a date in almost any
- * text.
+ * The three date formats that HTTP allows. A text must match one of them before it is parsed, because `Date.parse`
+ * finds a date in almost any text.
  */
 const DATE_FORMATS = [
   /^\w{3}, (\d\d) \w{3} [1-9]\d{3} \d\d:\d\d:\d\d GMT$/,

@@ -34,8 +34,8 @@ import { type SmallAnswer, SmallAnswers } from './small-answers.ts'
 import { loadUnixfs, type Walked, walk } from './walk.ts'
 
 /**
- * Caches that all requests share. Content is immutable, so their entries stay correct. They may be used only after
- * checking that the cluster has the requested root.
+ * Caches that all requests share. Content is immutable, so the cached entries stay correct. A request may use the
+ * caches only after checking that the cluster has the requested root.
  */
 export interface Caches {
   readonly nodes: NodeCache
@@ -68,24 +68,26 @@ export class ContentAnswer extends Responder {
   ) {
     super(reply, wanted, blocks, signal)
     this.#caches = caches
-    // Do not cache the response for content that is inlined in its CID. That response changes when the CID is pinned or
-    // unpinned.
+    // Do not cache the response for content that is inlined in its CID. Browsers may run scripts in such content only
+    // while the CID is pinned, so the response headers can change.
     this.#key = inlineBytes(wanted.root) === undefined ? SmallAnswers.keyOf(reply.request.raw, wanted) : undefined
   }
 
   /**
    * Sends the response.
    *
-   * @param isStored - tells whether the root was added by somebody with the right to pin. See `isStored` in
-   *   `held-content.ts`
+   * @param isStored - resolves to whether the root was added to the cluster by somebody with the right to pin. See
+   *   `isStored` in `held-content.ts`
    */
   async send(isStored: () => Promise<boolean>): Promise<FastifyReply> {
     const known = this.#key === undefined ? undefined : this.#caches.answers.get(this.#key)
     if (known !== undefined) return this.#sendAtOnce(200, known)
     const { root, base, names, start, hasOwnHost, address } = this.wanted
     const { form } = address
-    // Check the deny list again. It may have changed while the request was waiting, and this response may be cached.
+    // Check the deny list again, because it may have changed while the request was waiting. A response that was built
+    // without this check could end up in the cache and be sent to other callers.
     this.#refuse(names)
+    // Anybody can create content that is inlined in a CID, so browsers must not run scripts in it unless it is pinned.
     // Only the `file` format needs this protection. The other formats have fixed media types, which browsers do not
     // execute.
     this.#isInert = form === 'file' && !(await isStored())
@@ -110,8 +112,8 @@ export class ContentAnswer extends Responder {
     }
     this.reply.headers(this.#pathHeaders)
     if (form !== 'file' && !address.query.has('format')) {
-      // The format was chosen by `Accept`, so all formats share this URL. `Content-Location` gives caches a distinct
-      // URL for this one.
+      // The format was chosen by the `Accept` header, so the same URL can return other formats too. `Content-Location`
+      // gives caches a URL that returns only this format.
       const others = address.search
         .slice(1)
         .split('&')
@@ -128,7 +130,7 @@ export class ContentAnswer extends Responder {
       )
     if (form === 'tar') return sendTar(this, cid, names.at(-1) ?? cid.toString())
     if (formatOfCodec(cid.code) !== undefined) return sendDocument(this, cid)
-    // `json` and `cbor` are not refused here, because an ordinary file may contain plain JSON or CBOR.
+    // The formats `json` and `cbor` are not refused here, because an ordinary file may contain plain JSON or CBOR.
     if (form === 'dag-json' || form === 'dag-cbor') throw notConvertible(cid, form)
     const { openEntry } = await loadUnixfs()
     const entry = await openEntry(cid, this.blocks)
@@ -215,8 +217,9 @@ export class ContentAnswer extends Responder {
     }
     const etag = `"${cidText(tagged.cid)}"`
     const isError = rewritten !== undefined && rewritten !== 200
-    // Omit `Last-Modified` for content behind a name. The name may later point to another file with the same or an
-    // earlier time, and caches would then keep the old file.
+    // Omit `Last-Modified` if the content was requested by an IPNS name or a domain. The name may later point to
+    // another file with the same or an earlier modification time. Caches would then conclude that nothing has changed,
+    // and keep the old file.
     const modified = isError || this.wanted.ttlMs !== undefined ? undefined : lastModified(tagged.mtimeSeconds)
     const instead = isError ? undefined : conditionalStatus(this.request.raw, etag, modified)
     if (instead !== undefined) return instead === 304 ? this.notModified(etag) : this.reply.code(instead).send()
@@ -251,8 +254,8 @@ export class ContentAnswer extends Responder {
       'content-type': sentType,
       'content-length': String(length),
       'accept-ranges': 'bytes',
-      // If the media type was replaced by a harmless one, forbid caching. The file gets its real type once it is
-      // pinned.
+      // An unpinned file that is inlined in its CID may be sent with a harmless media type instead of its real one.
+      // Forbid caching in that case, because the file gets its real type once it is pinned.
       'cache-control': sentType === type ? this.cacheControl() : 'no-store',
       etag
     }
@@ -265,7 +268,8 @@ export class ContentAnswer extends Responder {
     if (chunks !== undefined && first.length < length)
       return await this.stream(status, headers, piecesFor(this.reply.raw, first, chunks))
     const answer = { headers: Object.assign(headers, this.#pathHeaders), body: first }
-    // Cache only a file that was read as a single block. The buffers of streamed chunks are reused.
+    // Cache the response only if the file was read as a single block. A streamed chunk cannot be cached, because its
+    // buffer is reused for other data.
     if (this.#key !== undefined && rewritten === undefined && entry.bytes !== undefined)
       this.#caches.answers.add(this.#key, answer)
     return this.#sendAtOnce(status, answer)
@@ -297,8 +301,8 @@ export class ContentAnswer extends Responder {
     const directory = (await exporter(cid, this.blocks, { signal: this.signal })) as UnixFSDirectory
     const listing = {
       path: [start, ...names].join('/'),
-      // On a path gateway, use relative links, because a proxy may have removed a path prefix. That does not happen
-      // when the content has its own host.
+      // Under `/ipfs/…` or `/ipns/…`, use relative links. A proxy may have removed a prefix from the path, and absolute
+      // links would lack that prefix. Content that has its own host name has no such prefix, so it gets absolute links.
       linkBase: hasOwnHost
         ? `/${names
             .filter((name) => name !== '')
@@ -332,8 +336,9 @@ export class ContentAnswer extends Responder {
 }
 
 /**
- * Wraps a block source so that the CID of every block read is appended to `needed`, including the shards of large
- * directories. The node cache is bypassed, because cache hits would not be recorded.
+ * Wraps `blocks` so that the CID of every block that is read is appended to `needed`. This includes the inner blocks of
+ * large directories. The wrapper does not use the cache of decoded nodes, because a block that is found in that cache
+ * would not be recorded.
  */
 function noting(blocks: ReadableBlocks, needed: CID[]): ReadableBlocks {
   const read = (cid: CID): Promise<Uint8Array> => {
@@ -357,8 +362,8 @@ const ifMissing =
   }
 
 /**
- * Returns the first chunk of a file. The media type is detected from this chunk alone, so that a range request does not
- * depend on further blocks outside its range.
+ * Returns the first chunk of a file. The media type is detected from this chunk alone. Apart from the chunk's block, a
+ * range request then needs no content from outside its range.
  */
 async function firstOf(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   for await (const chunk of chunks) return chunk

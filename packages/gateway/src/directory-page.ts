@@ -9,8 +9,9 @@ export const PAGE_VERSION = 2
 
 const MAX_ENTRIES = 10_000
 /**
- * Limits on the total length of all entry names, and of all HTML rows, in one listing. They are needed because a few
- * blocks can describe a directory with any number of names that are a megabyte long.
+ * Limits for one listing: the total length of all entry names, and the total length of all HTML rows. They are needed
+ * because a malicious directory of only a few blocks can have any number of entries, each with a name that is a
+ * megabyte long.
  */
 const MAX_NAME_CHARACTERS = 2_000_000
 const MAX_ROW_CHARACTERS = 8_000_000
@@ -46,15 +47,16 @@ export async function directoryPage(
   for await (const { name, size } of entries) {
     isCut = rows.length === MAX_ENTRIES || nameCharacters > MAX_NAME_CHARACTERS || rowCharacters > MAX_ROW_CHARACTERS
     if (isCut) break
-    // Charge for a very long name before escaping it. Escaping is slow, and can turn one character into nine.
+    // For a very long name, charge the read budget for the work before escaping the name. Escaping is slow, and can
+    // turn one character into nine.
     if (name.length > CHARACTERS_PER_TURN) await allowance.turn(16 * name.length)
     const row = `<tr><td><a href="${linkBase}${escapeName(name)}">${escapeHtml(name)}</a><td>${formatBytes(Number(size), 'binary')}`
     rows.push(row)
     nameCharacters += name.length
     rowCharacters += row.length
     if (rowCharacters - counted < CHARACTERS_PER_TURN) continue
-    // Charge for the copies in memory: the rows, the assembled page and its encoded bytes. The charge lasts until the
-    // response ends.
+    // Charge the read budget for all copies of this text in memory: the rows, the assembled page and its encoded bytes.
+    // The charge lasts until the response ends.
     allowance.hold(4 * (rowCharacters - counted))
     await allowance.turn(rowCharacters - counted)
     counted = rowCharacters

@@ -1,7 +1,7 @@
 /**
  * Sends *documents*, which are blocks with the codec JSON, CBOR, DAG-JSON or DAG-CBOR. A block is sent unchanged and
- * never converted (IPIP-524), so a request can choose only the media type that it is labelled with. Called by
- * `content-answer.ts`.
+ * never converted (IPIP-524). By asking for a format, a request can therefore change only the `Content-Type` of the
+ * response. Called by `content-answer.ts`.
  */
 
 import { BadRequestError } from '@quorate/client/api'

@@ -39,8 +39,8 @@ export async function sendCar(to: Responder, root: CID, above: readonly CID[]): 
     throw new ApiError('bad-request', `dag-scope ${JSON.stringify(scope.slice(0, 40))} is none of block, entity, all`)
   const hasDuplicates = wantsDuplicates(to)
   const range = to.wanted.address.query.get('entity-bytes')
-  // `car2` is a version number. Increase it whenever the selection of blocks changes, so that caches do not keep
-  // outdated files.
+  // The `2` in `car2` is a version number. Increase it whenever the gateway starts to put different blocks into a CAR
+  // file. The ETag then changes, and caches do not keep outdated files.
   const etag = `W/"${root}.car2.${range === null ? scope : `bytes.${encodeURIComponent(range)}`}${hasDuplicates ? '.dups' : ''}"`
   to.reply.header('Vary', 'Origin, Accept')
   if (to.isCached(etag)) return to.notModified(etag)

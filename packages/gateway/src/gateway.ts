@@ -33,13 +33,14 @@ import { type RoutingComponents, registerRouting } from './routing/routing-api.t
 import { SmallAnswers } from './small-answers.ts'
 
 /**
- * Number of responses that may start in one turn of the event loop. It is low to keep pinning fast: a pin needs several
- * turns, and in each turn it waits behind these responses.
+ * Number of responses that may start in one turn of the event loop. The number is low so that a busy gateway does not
+ * slow down pinning. A request to pin takes several turns of the event loop, and in each turn it must wait for the
+ * responses that start.
  */
 const ANSWERS_PER_TURN = 2
 /**
- * Maximum number of requests that may wait for their turn. The connection limit does not bound this number, because an
- * HTTP/2 caller can reset waiting requests and send new ones.
+ * Maximum number of requests that may be waiting to start. The connection limit does not bound this number, because an
+ * HTTP/2 caller can cancel its waiting requests and send new ones on the same connection.
  */
 const MAX_WAITING = 2048
 const NODE_CACHE_BYTES = 32 * 1024 * 1024
@@ -71,8 +72,9 @@ export function createGateway(parts: GatewayComponents, section: GatewaySection)
 }
 
 /**
- * Returns the CORS headers to add to every response if all origins are allowed. A cache can then serve the response to
- * a web page even if the original request had no `Origin` header.
+ * Returns the CORS headers to add to every response, or undefined unless all origins are allowed. The headers are added
+ * even if a request has no `Origin` header, because a cache may later serve the same response to a web page that needs
+ * them.
  */
 function publicHeaders(section: GatewaySection): Record<string, string> | undefined {
   if (!section.corsAllowedOrigins.includes('*')) return undefined
@@ -99,9 +101,10 @@ function register(
   }
   let answersList = parts.denyList?.get()
   /**
-   * Returns the caches, after replacing the response cache if the deny list has changed. This is necessary because
-   * cached responses are sent without checking their blocks. A request that is already running keeps the old cache, so
-   * it cannot add an outdated response to the new one.
+   * Returns the caches. If the deny list has changed, the cache of whole responses is first replaced by an empty one,
+   * because cached responses are sent without checking their blocks against the list.
+   *
+   * A request that is already running keeps the old cache, so it cannot add an outdated response to the new one.
    */
   function currentCaches(): Caches {
     const list = parts.denyList?.get()
@@ -136,11 +139,12 @@ function register(
     share.root = blockKey(wanted.root)
     const path = { namespace: 'ipfs', root: wanted.root, segments: [...wanted.base, ...wanted.names] } as const
     const plain = new ReadGuard(parts.denyList)
-    // A denylist rule that allows a path does not apply to a CAR file, because a CAR file also contains the blocks
-    // along the path.
+    // A rule in a denylist file can allow one path below a denied root. That exception does not apply to a CAR file,
+    // because a CAR file also contains the blocks that lead to the path.
     const guard = address.form === 'car' ? plain : plain.along(path)
     const source = guard === plain ? parts : { ...parts, connector: readingAlong(parts.connector, path) }
-    // A cached response needs neither check: it has passed the current deny list, and it uses none of the read budget.
+    // A response from the cache skips both the deny list check and the wait for the read budget below. It has already
+    // passed the current deny list, and it uses none of the budget.
     const mustLook = readBudget.isShort || !guard.list().isEmpty
     const isNew = mustLook && currentCaches().answers.get(SmallAnswers.keyOf(request.raw, wanted) ?? '') === undefined
     if (isNew) {

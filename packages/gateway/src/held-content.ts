@@ -14,8 +14,8 @@ import { CID } from 'multiformats/cid'
 import type { BlockLocator } from './block-locator.ts'
 
 /**
- * How long `isStored` waits to learn whether an inlined CID is pinned. The timeout is short, because such content can
- * be served without any server.
+ * How long `isStored` waits to learn whether a CID with inlined content is pinned. The timeout is short, because the
+ * content is in the CID itself and can be served even while all servers are down.
  */
 const PINSET_TIMEOUT_MS = 2000
 
@@ -31,8 +31,9 @@ type Connector = HeldContentComponents['connector']
 /**
  * Checks that the cluster has a root, and returns the connector with which to read the blocks below it.
  *
- * If the root is pinned, the IPFS node may fetch those blocks from anywhere. Otherwise they may come only from members,
- * because a single stray block must not make a peer fetch everything that it links to.
+ * If the root is pinned, the IPFS node may fetch those blocks from anywhere. If the root is not pinned, they may come
+ * only from members. Otherwise a caller could request any stray block that a member happens to have, and make this peer
+ * fetch everything that the block links to.
  *
  * @param locator - reads the blocks that only other members have
  * @throws {ApiError} if the root is not pinned and no member has its block
@@ -45,7 +46,8 @@ export async function heldBlocks(
 ): Promise<Connector> {
   const { connector } = parts
   const isInline = inlineBytes(root) !== undefined
-  // Try the cheapest check first. The embedded node can usually answer it from memory.
+  // Try the cheapest check first: whether the embedded node stores the root block. The node usually knows this without
+  // reading its disk.
   if (!isInline && (await connector.embedded?.hasStored?.(root, { signal })))
     return fromMembers(parts, locator, root, signal)
   const asksServer = parts.asksServer?.() === true
@@ -68,7 +70,7 @@ export async function heldBlocks(
 export async function isStored(parts: HeldContentComponents, root: CID, signal: AbortSignal): Promise<boolean> {
   const bytes = inlineBytes(root)
   if (bytes === undefined) return true
-  // Health checks request the CID of empty content, and must not wait for a leader.
+  // Health checks request the CID of empty content. Skip the pinset for that CID, so that they never wait for a leader.
   if (bytes.length === 0) return false
   using deadline = new Deadline(PINSET_TIMEOUT_MS, signal)
   const ask = async (): Promise<boolean> => {
@@ -120,7 +122,8 @@ function fromMembers(
     }
     if (isRootPinned) return await connector.getBlock(text, { signal })
     let bytes = sent ?? (await locate(locator, cid, signal))
-    // A download that is under way should survive a short stall of the member that has sent its blocks.
+    // If members have already sent blocks for this download, retry after a timeout. A short stall of one member should
+    // not break a download that is under way.
     for (let count = 1; prefersMembers && count < LOCATE_ATTEMPTS && codeOf(bytes) === 'ipfs-timeout'; count++)
       bytes = await locate(locator, cid, signal)
     if (bytes instanceof Error) throw bytes
@@ -151,8 +154,10 @@ const notHeld = (cid: CID): ApiError =>
   )
 
 /**
- * Whether the local IPFS node has the root block. Anybody can create a root that is inlined in its CID, so for such a
- * root the result is true only if all blocks below it are inlined too.
+ * Whether the local IPFS node has the root block.
+ *
+ * A root that is inlined in its CID is a special case, because anybody can create one that links to any content. For
+ * such a root, the result is true only if all blocks below it are inlined too.
  */
 export async function isOnThisNode(
   { connector }: HeldContentComponents,

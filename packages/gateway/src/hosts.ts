@@ -25,12 +25,13 @@ export type Namespace = 'ipfs' | 'ipns'
  */
 export type Host =
   /**
-   * A host of the form `<id>.<namespace>.<parent>`, which identifies the content itself. `parent` includes the port.
+   * A host of the form `<id>.<namespace>.<parent>`, such as `<CID>.ipfs.example.org`. The host name says which content
+   * to serve. `parent` includes the port.
    */
   | { readonly kind: 'subdomain'; readonly namespace: Namespace; readonly id: string; readonly parent: string }
   /**
-   * A host that redirects browsers from `/ipfs/<CID>` to the subdomain for that CID. `parent` is a host in
-   * `subdomain_hosts`. `local` is `localhost`, which redirects only if no proxy is involved.
+   * A host that redirects browsers from `/ipfs/<CID>` to the subdomain for that CID. The kind is `parent` for a host in
+   * `subdomain_hosts`. The kind is `local` for `localhost`, which redirects only if no proxy is involved.
    */
   | { readonly kind: 'parent' | 'local' }
   /** A domain in `allowed_hosts`. If it has a DNSLink record, the gateway serves that content as a web site. */
@@ -65,8 +66,8 @@ export class Hosts {
     const [, label, namespace, parent] = /^([a-z\d]+)\.(ipfs|ipns)\.(.+)$/.exec(name) ?? []
     if (label !== undefined && isCid(idOf(label.length)))
       return { kind: 'subdomain', namespace: namespace as Namespace, id: idOf(label.length), parent: parent + port }
-    // The first label is not a CID. A host such as `files.ipfs.example.org` is then an ordinary domain, unless its
-    // parent is `localhost` or is in `subdomain_hosts`.
+    // The first label is not a CID, as in `files.ipfs.example.org`. Such a host names content only if the part after
+    // `.ipfs.` or `.ipns.` is `localhost` or is in `subdomain_hosts`. Otherwise it is an ordinary domain.
     for (const parent of this.#allowed.includes(name) ? [] : [...this.#parents, 'localhost'])
       for (const namespace of ['ipfs', 'ipns'] as const) {
         const ending = `.${namespace}.${parent}`

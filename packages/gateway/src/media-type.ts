@@ -33,8 +33,9 @@ export const SNIFFED_BYTES = 64 * 1024
 export const extensionOf = (name: string): string => /\.([a-z\d]{1,32})$/i.exec(name)?.[1]?.toLowerCase() ?? ''
 
 /**
- * Returns the media type for a file extension, or undefined if the type must be detected from the content. Non-standard
- * types are used only for audio, video and images, so that source code is still displayed as text.
+ * Returns the media type for a file extension, or undefined if the type must be detected from the content. Of the
+ * non-standard types that the `mime` package knows, only those for audio, video and images are used. With the others,
+ * browsers would not display source code as text.
  */
 function namedType(extension: string): string | undefined {
   if (AMBIGUOUS.has(extension)) return undefined
@@ -48,8 +49,8 @@ function namedType(extension: string): string | undefined {
 export const hasType = (name: string): boolean => namedType(extensionOf(name)) !== undefined
 
 /**
- * Returns the media type if the file name alone determines it. Returns undefined if the content must be examined, which
- * includes HTML because of its character set.
+ * Returns the media type if the file name alone determines it. Returns undefined if the content must be examined. That
+ * is also the case for an HTML file, because its character set depends on its content.
  */
 export function mediaTypeOfName(name: string): string | undefined {
   const named = namedType(extensionOf(name))

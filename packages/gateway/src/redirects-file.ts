@@ -10,8 +10,8 @@ import { escapeName, unescapeName } from '@quorate/base/byte-names'
 
 export const MAX_REDIRECTS_BYTES = 64 * 1024
 /**
- * Maximum length of a rule's target after the placeholders are filled in. A rule could repeat a long placeholder
- * thousands of times, and no HTTP client accepts a longer URL than this.
+ * Maximum length of a rule's target after the placeholders are filled in. A limit is needed because a rule could repeat
+ * a long placeholder thousands of times. No HTTP client would accept a longer URL anyway.
  */
 const MAX_TARGET_CHARACTERS = 256 * 1024
 
@@ -31,8 +31,8 @@ export interface Rule {
 const STATUSES = [200, 301, 302, 303, 307, 308, 404, 410, 451]
 
 /**
- * Returns the first rule that matches a path. As in Kubo, a pattern such as `/app/*` requires at least one segment
- * after `/app`. It matches `/app` itself only if no other rule does.
+ * Returns the first rule that matches a path. As in Kubo, a pattern such as `/app/*` matches the paths below `/app`.
+ * For the path `/app` itself, that rule is used only if no other rule matches.
  *
  * @param text - the content of the `_redirects` file
  * @param names - the segments of the path, decoded and without empty segments
@@ -79,8 +79,8 @@ function match(pattern: string, names: readonly string[]): Rule['values'] | unde
 }
 
 /**
- * Replaces the `:name` placeholders in one part of a rule's target. A placeholder can be followed directly by other
- * text, so the longest matching placeholder name is used.
+ * Replaces the `:name` placeholders in one part of a rule's target. Other text may follow a placeholder directly, so
+ * several names can match at one place, such as `:id` and `:idx`. The longest matching name is used.
  */
 function fill(text: string, { values }: Rule, escaped: (value: string) => string): string {
   const lengths = [...new Set(values.keys().map((name) => name.length))].sort((a, b) => b - a)
@@ -114,8 +114,8 @@ export function locationOf(rule: Rule, search: string): string {
   const filledPath = fill(path, rule, escapeInPath)
   const ownQuery = fill(query, rule, escapeValue)
   const location =
-    // Normalize a target that has no origin. An empty placeholder could leave `//` at the start, and the next segment
-    // would then be taken for a host name.
+    // If the target is only a path, normalize it. An empty placeholder could leave `//` at the start of the path, and
+    // the browser would then take the next segment for a host name.
     (origin === '' ? posix.normalize(filledPath) : fill(origin, rule, escapeValue) + filledPath) +
     (search.length > 1 ? mergedQuery(`${ownQuery.slice(1)}&${search.slice(1)}`) : ownQuery) +
     fill(fragment, rule, escapeValue)
@@ -134,8 +134,9 @@ function mergedQuery(query: string): string {
 }
 
 /**
- * Returns the two paths at which to look for the page that a rule serves. The first takes the target literally, as Kubo
- * does. The second treats it as a URL: it is unescaped, and its query and fragment are removed.
+ * For a rule that serves another page instead of redirecting, returns the two paths at which to look for that page. The
+ * first path is the rule's target taken literally, as in Kubo. The second path is the target read as a URL: unescaped,
+ * and without query and fragment.
  */
 export function pagesOf(rule: Rule): [string, string] {
   if (!rule.to.startsWith('/'))

@@ -47,7 +47,8 @@ export interface ContentRequest {
   readonly address: Address
   readonly root: CID
   /**
-   * If an IPNS name or a domain resolved to `/ipfs/<root>/a/b`, the segments `a` and `b`. Empty for a request by CID.
+   * The path below `root` to which the IPNS name or domain points. For example, it is `['a', 'b']` if the name resolved
+   * to `/ipfs/<root>/a/b`. Empty for a request by CID.
    */
   readonly base: readonly string[]
   /**
@@ -69,8 +70,8 @@ export interface ContentRequest {
 }
 
 /**
- * Checks a path against the denylist files. The path is checked below the request's root CID, and below each IPNS name
- * or domain that led to that root.
+ * Throws if a denylist file denies the path `names`. A rule may name the path by its root CID, or by any IPNS name or
+ * domain that led to that root, so all of these forms are checked.
  *
  * @throws {ApiError} `content-denied`
  */
@@ -178,8 +179,8 @@ function formOf(request: IncomingMessage, query: URLSearchParams): Form {
   if (!request.headers.accept?.toLowerCase().includes('application/')) return 'file'
   const accepted = acceptedTypes(request)
   const forms = accepted.flatMap((type) => FORMS.get(type) ?? [])
-  // Prefer the formats that all content supports, such as raw and CAR. Only some content is DAG-JSON or DAG-CBOR, so
-  // those formats are chosen only if the request accepts nothing but JSON and CBOR types.
+  // Prefer the formats in which any content can be sent, such as raw and CAR. DAG-JSON and DAG-CBOR work only for
+  // content with that codec. So these two are chosen only if the request accepts nothing but JSON and CBOR types.
   const form = forms.find((name) => !/json|cbor/.test(name))
   return (
     form ?? (forms.length === accepted.length ? forms.find((name) => name.startsWith('dag-')) : undefined) ?? 'file'

@@ -47,7 +47,7 @@ export class SmallAnswers {
     let bytes = ANSWER_BYTES
     for (const value of Object.values(headers)) bytes += 2 * value.length
     // Copy the body if it is a view into a much larger buffer, because the view would keep that whole buffer in memory.
-    // A small excess is normal, since a block is slightly larger than the file in it.
+    // A slightly larger buffer is normal and needs no copy, since a block is a little larger than the file in it.
     const own = body.buffer.byteLength > body.length + ANSWER_BYTES ? new Uint8Array(body) : body
     this.#cache.add(key, { headers, body: own }, bytes + own.buffer.byteLength)
   }

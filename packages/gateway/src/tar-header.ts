@@ -41,7 +41,8 @@ export function* tarHeader({
   if (hasBytes && target !== undefined) yield* longName('NextFileHasLongLinkpath', target)
   const named = (name: string): string => (hasBytes ? name.slice(-90).replace(/[^\w-]/g, '_') : name)
   const extensible = { path: named(path), size, ...(target === undefined ? {} : { linkpath: named(target) }) }
-  // Leave the placeholder names out of the pax header, because some programs would prefer them to the GNU long names.
+  // If the real names are in GNU long-name headers, `extensible` has only placeholder names. Leave those out of the pax
+  // header, because some programs would prefer them to the real names.
   const extended = hasBytes ? { size } : extensible
   const mtime = new Date(Math.min(Math.max(0, mtimeSeconds), MAX_MTIME_SECONDS) * 1000)
   const block = new Uint8Array(512)

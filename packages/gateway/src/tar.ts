@@ -96,7 +96,8 @@ function pathOf(directory: string, name: string): string {
 
 /**
  * Whether a name is safe, meaning that it cannot make the unpacker write outside the target folder. A backslash is a
- * path separator on Windows and an ordinary character elsewhere, so it is refused only if it would form a `..` segment.
+ * path separator on Windows, but an ordinary character elsewhere. So a name with backslashes is refused only if Windows
+ * would find a `..` segment in it, as in `a\..\b`.
  */
 function isSafe(name: string): boolean {
   return name !== '' && name !== '.' && !/[/\0]/.test(name) && !name.split('\\').includes('..')

@@ -8,8 +8,8 @@ import { DAG_PB, followIpldPath, hasIpldPaths, type ReadableBlocks, unlimited } 
 import type { CID } from 'multiformats/cid'
 
 /**
- * Resolution lets other requests run after this many path segments. This is needed because a directory that is in the
- * cache is read without waiting for a turn.
+ * `walk` lets other requests run after this many path segments. Reading a block normally lets them run, but reading a
+ * cached directory does not. A very long path could otherwise block the event loop.
  */
 const NAMES_PER_TURN = 32
 /** Estimated memory of a `CID` object. */

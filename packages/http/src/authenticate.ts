@@ -74,8 +74,8 @@ export interface AuthChallenge {
 }
 
 /**
- * The property under which the sender is stored on the request object. A `WeakMap` would slow down every request and
- * every garbage collection.
+ * The property under which the sender is stored on the request object. Storing senders in a `WeakMap` instead would
+ * slow down every request, and also V8's garbage collection.
  */
 const SENDER = Symbol('sender')
 
@@ -92,8 +92,8 @@ export function rememberSender(request: IncomingMessage, sender: Sender): void {
 export const senderOf = (request: IncomingMessage): Sender | undefined => (request as Admitted)[SENDER]
 
 /**
- * Returns the name that is recorded for a change, for example in the trash for a removed pin. It is the user, token or
- * datacenter that sent the request, or the address of an anonymous sender.
+ * Returns the name to record as the author of a change, for example in the trash entry of a removed pin. This is the
+ * name of the user, token or datacenter that sent the request. For an anonymous request, it is the caller's address.
  */
 export const nameOfSender = (request: IncomingMessage): string =>
   senderOf(request)?.name || callerOf(request).address || 'local socket'
@@ -106,8 +106,8 @@ export function checkRole({ name, role }: Sender, needed: AccessRole): void {
 }
 
 /**
- * What a route allows to limited tokens, which are the tokens of owners and the tokens restricted to certain IPNS
- * names. A route without a rule refuses such tokens.
+ * A route's rule for *limited tokens*: the tokens of owners, and the tokens that are restricted to certain IPNS names.
+ * The rule says which of these tokens may use the route. A route without a rule refuses all of them.
  */
 export type LimitRule = Pick<Route<never, never, never, never>, 'ownerRole' | 'forNames'>
 
@@ -128,14 +128,15 @@ export function checkRights(sender: Sender, needed: AccessRole, rule: () => Limi
       'forbidden',
       `this request is for the operators of the cluster, not for the owner ${sender.owner}`
     )
-  // The route's `ownerRole` takes precedence over `needed`. `needed` may be the role for forwarding the command to
-  // Kubo, and the requests of a limited token are never forwarded.
+  // If the route has an `ownerRole`, that role is required instead of `needed`. `needed` may be stricter, because it
+  // can be the role for forwarding the command to Kubo. That does not matter here, because a request with an owner's
+  // token or a token for certain names is never forwarded.
   checkRole(sender, ownerRole ?? needed)
 }
 
 /**
  * Returns the sender whose permissions apply to the request. An admin can act as an owner by naming that owner in a
- * request header. Any other sender who names a different owner is refused.
+ * request header. A sender that is not an admin is refused if the header names anybody but the sender's own owner.
  */
 export function actingAs(sender: Sender, { headers }: IncomingMessage): Sender {
   const named = headers[OWNER_HEADER]
@@ -144,7 +145,10 @@ export function actingAs(sender: Sender, { headers }: IncomingMessage): Sender {
   return { ...sender, role: 'pin', owner: parseOwnerName(String(named)) }
 }
 
-/** Returns the sender's view of the peer: the restricted view for an owner, and the full peer for everybody else. */
+/**
+ * Returns the peer's API as the sender may use it. An owner gets a view that is restricted to that owner's content.
+ * Everybody else gets the whole API.
+ */
 export const peerFor = (peer: ClusterPeer, sender: Sender | undefined): ClusterPeer =>
   sender?.owner === undefined ? peer : peer.ofOwner(sender.owner)
 
@@ -172,15 +176,18 @@ export function checkStillAdmitted(sender: Sender | undefined): void {
 const LONGEST_TIMER_MS = 2 ** 31 - 1
 
 /**
- * Aborts a request other than GET or HEAD as soon as its access token is revoked or expires. A write is never proposed
- * to the cluster after its signal has aborted, so the permission is in effect checked again before each commit.
+ * Aborts a running request as soon as its access token is revoked or expires. GET and HEAD requests are not aborted.
+ *
+ * An aborted request proposes no more writes to the cluster. So a long request cannot go on making changes with a token
+ * that has become invalid.
  */
 export function abortWithToken(request: IncomingMessage, response: ServerResponse, running: AbortController): void {
   const sender = senderOf(request)
   if (sender?.token === undefined || request.method === 'GET' || request.method === 'HEAD') return
   const abort = (): void => running.abort(new UnauthorizedError(invalidToken.message))
-  // The token may have become invalid while the body was arriving. If the response is already closed, the `close`
-  // listener below would never run to remove the watch.
+  // Abort at once in two cases. First, the token may have become invalid while the body was arriving. Second, the
+  // response may already be closed. The `close` listener below would then never run, and the token would be watched
+  // forever.
   if (response.destroyed || sender.hasValidToken?.() === false) {
     abort()
     return
@@ -208,7 +215,9 @@ export async function confirmAdmitted(sender: Sender | undefined, signal: AbortS
 
 /**
  * Chooses the error to send for a failed request. If the request was aborted because its access token became invalid,
- * this is the `UnauthorizedError`. Many operations report an abort with an error of their own, which would hide that
+ * the result is the `UnauthorizedError` from the signal. Otherwise the result is `error`.
+ *
+ * This is needed because many operations throw an error of their own when they are aborted, which would hide the real
  * cause.
  */
 export const refusalOr = (error: unknown, signal: AbortSignal): unknown =>

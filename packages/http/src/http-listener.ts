@@ -83,8 +83,8 @@ export interface HttpEndpoint {
    */
   readonly takesBytePaths?: boolean
   /**
-   * Whether to disconnect a caller that reads nothing of the response for `idle_timeout`. This is optional because an
-   * operator may leave a long list open in a pager.
+   * Whether to disconnect a caller that has read nothing of its response for `idle_timeout`. Not every API wants this,
+   * because an operator may leave a long list open in a pager such as `less`.
    */
   readonly closesStalled?: boolean
   /** Whether callers may use HTTP/2 on the addresses that have TLS. */
@@ -92,8 +92,8 @@ export interface HttpEndpoint {
   /** Returns the access role that a request requires, or `none` if it needs no credentials. */
   readonly roleFor: (request: FastifyRequest) => AccessRole | 'none'
   /**
-   * Returns what the request's route allows to the tokens of owners and to tokens that are restricted to certain IPNS
-   * names. Without a rule, such tokens are refused.
+   * Returns the route's rule for limited tokens, which are the tokens of owners and the tokens that are restricted to
+   * certain IPNS names. If the route has no such rule, it refuses limited tokens.
    */
   readonly ruleFor?: (request: FastifyRequest) => LimitRule | undefined
   /** Whether web pages of any origin may send this request. Such a request needs no credentials. */
@@ -121,8 +121,8 @@ export class HttpListener implements Startable {
   readonly #proxies: TrustedProxies
   readonly #rateLimit: RateLimit
   /**
-   * The IP address behind each socket that came in over libp2p. The rate limit applies to this address instead of the
-   * peer ID, because a caller can create any number of peer IDs.
+   * The IP address behind each socket that came in over libp2p. The rate limit applies to this address, and not to the
+   * caller's peer ID. A caller could otherwise evade the limit by creating new peer IDs.
    */
   readonly #ipOf = new WeakMap<Duplex, string>()
   readonly #stopping = new AbortController()
@@ -234,9 +234,10 @@ export class HttpListener implements Startable {
   }
 
   /**
-   * Handles a request that did not arrive on a listen address, such as a request from another datacenter. The sender
-   * must already be set with `rememberSender`. `stop` must be called at the end, even if the listener was never
-   * started.
+   * Handles a request that did not arrive on a listen address, such as a request from another datacenter. The identity
+   * of whoever sent it must already be stored on the request with `rememberSender`.
+   *
+   * Code that uses this function must call `stop` when it is done, even if it never called `start`.
    */
   readonly answer = (request: IncomingMessage, response: ServerResponse): void => {
     this.#detached ??= this.#createApp().then((app) => {
@@ -308,8 +309,8 @@ export class HttpListener implements Startable {
       // Fastify's built-in 503 response lacks the API's error code.
       return503OnClosing: false,
       routerOptions: { maxParamLength: 1024 },
-      // The router rejects a path that is not valid UTF-8, so non-ASCII bytes are escaped a second time for routing.
-      // The first hook restores the original URL.
+      // Fastify's router rejects a path whose percent-encoded bytes are not valid UTF-8. So each escape of a non-ASCII
+      // byte is escaped again before routing: `%ff` becomes `%25ff`. The first hook restores the original URL.
       ...(endpoint.takesBytePaths && { rewriteUrl: ({ url = '/' }: IncomingMessage) => routable(url) }),
       // No route has a JSON schema. This option keeps Fastify from loading its schema compilers.
       schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
@@ -338,7 +339,8 @@ export class HttpListener implements Startable {
       })
 
     const policy: WebAccessPolicy = { ...config, section: endpoint.section, hostname: hostname() }
-    // `hostRefusal` explains why the host check is unnecessary with TLS, or when credentials are required.
+    // The host check prevents DNS rebinding. That attack fails anyway with TLS, or if every request needs credentials
+    // (see `hostRefusal`).
     const checksHost = !isSecure && allowsAnybody(config)
     let acceptedHost: string | undefined
     /**
@@ -424,8 +426,8 @@ export class HttpListener implements Startable {
 
     const role = this.#endpoint.roleFor(request)
     const { tokens, tokenHeader } = this.#endpoint
-    // At this point a sender is set only for a request from another datacenter. The connection of such a request has
-    // already proved that it comes from a peer.
+    // Credentials have not been checked yet, so the request has a sender only if it comes from another datacenter. Such
+    // a request needs no credentials, because its connection has already proved that it comes from a peer.
     const peer = senderOf(raw)
     const isPublic = role === 'none' || method === 'OPTIONS'
     const admitSender = (sender: Sender | AuthChallenge | undefined): undefined => {
@@ -455,8 +457,8 @@ export class HttpListener implements Startable {
     const sender = isPublic ? undefined : (peer ?? authenticate(this.#config, tokens, raw, tokenHeader))
     if (!(sender instanceof Promise)) return admitSender(sender)
     return sender.then((checked) => {
-      // The connection may have closed while the token was verified. The route would then wait forever for its `close`
-      // event.
+      // The connection may have closed while the token was being verified. The route must not run then, because it
+      // would wait forever for a `close` event that has already fired.
       if (raw.socket.destroyed) throw new ApiError('bad-request', 'the connection has closed')
       return admitSender(checked)
     })
@@ -502,8 +504,8 @@ export class HttpListener implements Startable {
 }
 
 /**
- * Prepends the path prefix that a proxy removed from the request to the `Location` and `Content-Location` headers of
- * the response.
+ * A reverse proxy may remove a prefix from the path of a request before passing it on. This hook adds that prefix to
+ * the `Location` and `Content-Location` headers of the response, so that they are correct for the caller.
  */
 function addPrefix({ raw }: FastifyRequest, reply: FastifyReply, _payload: unknown, done: () => void): void {
   const { prefix } = callerOf(raw)

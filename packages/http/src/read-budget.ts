@@ -1,12 +1,13 @@
 /**
- * Limits the memory and the processor time that requests for content use, across all listeners. Anybody with read
- * access can request a maliciously constructed DAG, or never read the response.
+ * Limits the memory and the processor time that requests for content use, across all listeners. The limits are needed
+ * because anybody with read access can request a maliciously constructed DAG, or never read the response.
  *
- * Each request reports its memory and its work to its own `ReadShare`. When memory exceeds the budget, the requests
- * that waste the most are *dropped*, which means aborted.
+ * Each request reports its memory and its work to its own `ReadShare`. When memory exceeds the budget, some requests
+ * are *dropped*, which means aborted. The first to be dropped are those that use much memory while their callers do not
+ * read.
  *
  * Work is measured in bytes, and adds to a request's *debt*. Each byte of the response that is sent pays off one byte
- * of debt. A request with a large debt is *costly*, and its work runs at a lower priority in the `SlowLane`.
+ * of debt. A request with a large debt is *costly*. Its work waits in a low-priority queue, the *slow lane*.
  *
  * @see docs/decisions/0065-one-budget-for-readers.md
  */
@@ -21,57 +22,74 @@ import { SlowLane } from './slow-lane.ts'
 const MIB = 1024 * 1024
 const DEFAULT_BYTES = 80 * MIB
 /**
- * When the budget is exceeded, requests are dropped until only this fraction of it is in use. The headroom avoids
- * having to rank all requests again for every block.
+ * When the memory budget is exceeded, requests are aborted until only this fraction of the budget is in use. Without
+ * this headroom, the very next block would exceed the budget again, and all requests would have to be ranked again.
  */
 const KEPT_PART = 7 / 8
 /**
- * A request that uses at most this much memory is among the last to be dropped, unless it has stalled. One block of the
- * usual size fits in this amount.
+ * When requests must be aborted to free memory, a request that uses at most this much is among the last to be chosen.
+ * It loses this protection if its caller has read nothing for `STALLED_MS`. One block of the usual size fits in this
+ * amount.
  */
 const SMALL_BYTES = 300 * 1024
 /**
- * A request that has sent more than this is also among the last to be dropped, unless it has stalled. The kernel's
- * buffers cannot absorb this much, so the caller must really be reading.
+ * When requests must be aborted to free memory, a request that has already sent more than this is among the last to be
+ * chosen. The kernel's buffers cannot absorb this much, so its caller must really be reading. The request loses this
+ * protection if its caller has read nothing for `STALLED_MS`.
  */
 const PROVEN_BYTES = 8 * MIB
 const STALLED_MS = 2000
 /**
- * A response that has waited less than this for its caller is considered to be keeping up. Rather than drop such a
- * response, the budget refuses a large request whose response has not begun.
+ * A response is *keeping up* if it has waited less than this for its caller to read. When memory runs out, the budget
+ * avoids aborting such a response. If the request that asks for more memory is large and has sent nothing yet, that
+ * request is refused instead.
  */
 const GRACE_MS = 50
 /**
- * The requests for one root form a *crowd* if together they use more than this fraction of the budget. When requests
- * are ranked for dropping, their waste is multiplied by `CROWD_FACTOR`, so that other content is still served.
+ * The requests for one root CID form a *crowd* if together they use more than this fraction of the budget. When memory
+ * runs out, the requests that waste the most memory are aborted first. The waste of each request in a crowd is
+ * multiplied by `CROWD_FACTOR`, so that a flood of requests for one root does not push out the requests for other
+ * content.
  */
 const CROWD_PART = 1 / 4
 const CROWD_FACTOR = 10
 const SWEEP_INTERVAL_MS = 1000
 
 /**
- * A request with more debt than this is costly. While the budget is short (see `isShort`), the threshold is a quarter
- * of this value.
+ * A request is *costly*, and runs at a low priority, if its work exceeds the bytes that it has sent by more than this.
+ * While memory or processor time is scarce (`isShort`), the threshold is a quarter of this value.
  */
 const COSTLY_DEBT = 256 * 1024
 /**
- * Maximum work that a request may do without sending any byte of its response. This corresponds to 65,536 small blocks,
- * or 64 MiB of links.
+ * Maximum work that a request may do without sending any byte of its response. Work is measured in bytes. This amount
+ * corresponds to reading 65,536 small blocks, or to decoding 64 MiB of links.
  */
 const MAX_SILENT_WORK = 256 * MIB
 const MAX_COSTLY_REQUESTS = 256
-/** The processor is considered overloaded if more than this many pieces of work are waiting in the slow lane. */
+/**
+ * The processor is considered overloaded if more than this many pieces of work are waiting in the low-priority queue.
+ */
 const BUSY_PIECES = 64
-/** While the slow lane is busy, a costly request is refused if its response has not begun within this time. */
+/**
+ * While the low-priority queue is congested, a request with work in that queue is refused if its response has not begun
+ * within this time.
+ */
 const MAX_COSTLY_WAIT_MS = 3000
 /**
- * Upper limit of a request's priority penalty in the slow lane. The penalty is 1 ms for each KiB of debt. For example,
- * with 1 MiB of debt, work that arrives up to about a second later may run first.
+ * Upper limit of the penalty by which a request's work is moved back in the low-priority queue. The penalty is 1 ms for
+ * each KiB of the request's `debt`, which is its work minus the bytes that it has sent. For example, with 1 MiB of
+ * debt, other work may run first even if it arrives up to about a second later.
  */
 const MAX_DELAY_MS = 4000
-/** While the budget is short, this many new requests may start each time the running requests have all had a turn. */
+/**
+ * While memory or processor time is scarce (`isShort`), new requests start slowly. This many may start each time that
+ * all running requests have had a turn on the event loop.
+ */
 const NEW_PER_ROUND = 4
-/** If more than this many requests are using memory, garbage is collected early even if the budget is not short. */
+/**
+ * If more than this many requests are using memory, V8's garbage collector is triggered early, even if the budget still
+ * has plenty of room.
+ */
 const MANY_SHARES = 128
 
 /** The channel on which a response is sent: a socket, or an HTTP/2 stream. */
@@ -83,17 +101,20 @@ export interface AnswerChannel {
 }
 
 export class ReadBudget {
-  /** Memory limit for all shares together. */
+  /** Memory limit for all requests together. */
   maxBytes: number
-  /** The shares that currently use memory. `usedBytes` is the sum of their `heldBytes`. */
+  /**
+   * The shares (one for each request or connection) that currently use memory. `usedBytes` is the sum of their
+   * `heldBytes`.
+   */
   readonly #shares = new Set<ReadShare>()
-  /** For each share with work waiting in `#lane`, the number of waiting pieces of work. */
+  /** For each request that has work waiting in the low-priority queue `#lane`, the number of waiting pieces of work. */
   readonly #costly = new Map<ReadShare, number>()
   readonly #lane = new SlowLane<ReadShare>()
   readonly #entrance = new Semaphore(NEW_PER_ROUND)
   /**
-   * The queues of `enter`. For each root, the promise resolves when the last queued request for that root has been let
-   * in.
+   * The queues in which `enter` makes new requests wait, one for each root CID. A queue is stored as a promise that
+   * resolves when its last request may start.
    */
   readonly #lines = new Map<string, Promise<void>>()
   #usedBytes = 0
@@ -111,18 +132,21 @@ export class ReadBudget {
     return this.#usedBytes > this.maxBytes / 2 || this.#lane.length > BUSY_PIECES
   }
 
-  /** Creates the share for one request. The share is closed when the response closes. */
+  /**
+   * Creates the `ReadShare` that tracks the memory and work of one request. The share is closed when the response
+   * closes.
+   */
   open(response: ServerResponse): ReadShare {
     const isStream = response.req.httpVersionMajor === 2
     return new ReadShare(this, isStream ? (response as ServerResponse & AnswerChannel) : response.req.socket, response)
   }
 
   /**
-   * Makes a new request wait before its first read. Await this if the budget is short. The request uses no memory for
-   * blocks yet, and the delay gives the running requests time to send their blocks.
+   * Makes a new request wait before it reads its first block. Await this while `isShort` is true. The waiting request
+   * uses no memory for blocks yet, and the running requests get time to send their blocks and free that memory.
    *
-   * Requests for the same root are let in one after another, so a flood of requests for one root does not delay other
-   * roots.
+   * Requests for the same root CID start one after another, so a flood of requests for one root does not delay the
+   * requests for other roots.
    */
   async enter({ root }: ReadShare, signal: AbortSignal): Promise<void> {
     const pass = async (): Promise<void> => {
@@ -139,8 +163,8 @@ export class ReadBudget {
   }
 
   /**
-   * Records that the `heldBytes` of a share have changed by `bytes`, and drops requests if the budget is exceeded.
-   * Called by the share.
+   * Records that the memory of one request (`share.heldBytes`) has changed by `bytes`. If the budget is then exceeded,
+   * it aborts requests to free memory. Called by `ReadShare`.
    */
   change(share: ReadShare, bytes: number): void {
     this.#usedBytes += bytes
@@ -152,7 +176,10 @@ export class ReadBudget {
     if (bytes > 0 && (this.isShort || this.#shares.size > MANY_SHARES)) limitGarbage()
   }
 
-  /** Queues a piece of costly work in the slow lane. Resolves when the work may run, or when the share is closed. */
+  /**
+   * Adds a piece of a request's work to the low-priority queue. Resolves when the work may run, or when the request has
+   * ended.
+   */
   async waitInLane(share: ReadShare): Promise<void> {
     const turn = this.#lane.next(share, delayOf(share))
     this.#costly.set(share, (this.#costly.get(share) ?? 0) + 1)
@@ -167,7 +194,7 @@ export class ReadBudget {
     else this.#costly.delete(share)
   }
 
-  /** Removes the waiting work of a closed share from the slow lane. */
+  /** Removes the waiting work of a request that has ended from the low-priority queue. */
   leaveLane(share: ReadShare): void {
     if (this.#costly.delete(share)) this.#lane.release(share)
   }
@@ -179,8 +206,8 @@ export class ReadBudget {
     const isCrowd = ({ root, heldBytes }: ReadShare): boolean =>
       byRoot.get(root)! - heldBytes > this.maxBytes * CROWD_PART
     const ranked = Array.from(this.#shares, (share) => {
-      // Treat the slow lane's penalty as waiting time. A costly request keeps its memory for a long time even if its
-      // caller reads promptly.
+      // A request with much debt waits in the low-priority queue, and so keeps its memory for a long time even if its
+      // caller reads promptly. Count that delay as if the request had waited for its caller.
       const waitedMs = share.waitedMs(nowMs) + (share.debt > COSTLY_DEBT ? delayOf(share) : 0)
       const isSpared =
         share.isRequest && waitedMs < STALLED_MS && (share.heldBytes <= SMALL_BYTES || share.sentBytes > PROVEN_BYTES)
@@ -188,8 +215,8 @@ export class ReadBudget {
       return { share, waitedMs, isSpared, waste }
     }).sort((a, b) => Number(a.isSpared) - Number(b.isSpared) || b.waste - a.waste)
     const reason = `its memory for readers is in use (cluster.read_memory is ${this.maxBytes} bytes)`
-    // Drop a request that exceeds the whole budget by itself first, so that it does not cause other requests to be
-    // dropped.
+    // If the request that asks for memory exceeds the whole budget by itself, abort it first. Otherwise other requests
+    // would be aborted for it in vain.
     if (asking.heldBytes > this.maxBytes) asking.drop(reason)
     const mayRefuse = !asking.hasBegun && asking.heldBytes > SMALL_BYTES
     for (const { share, waitedMs, isSpared } of ranked) {
@@ -220,8 +247,8 @@ const TOO_MUCH_WORK = 'it has too many requests that need much work'
  */
 export class ReadShare implements Allowance {
   /**
-   * Aborts with the error `rate-limited` when the share is dropped. The code that opened the share may also abort it
-   * for other reasons.
+   * Aborts with the error `rate-limited` when the budget ends this request (`drop`). The code that opened the share may
+   * also abort the controller for other reasons.
    */
   readonly controller = new AbortController()
   readonly #budget: ReadBudget
@@ -242,13 +269,17 @@ export class ReadShare implements Allowance {
   /** The root of the content that the request reads. The code that opened the share sets it. */
   root = ''
   /**
-   * The memory that is charged to the budget. It is the larger of `keptBytes` (reported through `hold`) and
-   * `blockBytes` (the last block read). They are not added, because the last block is usually included in `keptBytes`.
+   * The memory that is charged to the budget. It is the larger of two amounts: the memory that the request has reported
+   * through `hold` (`#keptBytes`), and the size of the last block that it has read (`#blockBytes`). The two are not
+   * added, because the reported memory usually includes that block.
    */
   heldBytes = 0
   /** Number of response bytes that have been handed to the operating system. */
   sentBytes = 0
-  /** Work, in bytes, that has not been paid off by sending response bytes. */
+  /**
+   * The work that this request has done, measured in bytes, minus the response bytes that it has sent since. It is
+   * never negative.
+   */
   debt = 0
   workBeganMs: number | undefined
 
@@ -326,8 +357,8 @@ export class ReadShare implements Allowance {
   /**
    * Updates `sentBytes` and `debt` from the state of the connection.
    *
-   * @returns how long the response has been waiting for the caller to read it. Time spent in this peer's own queues is
-   *   not included
+   * @returns how long the response has been waiting for the caller to read it. Time that the request has spent in this
+   *   peer's own queues is not included
    */
   waitedMs(nowMs: number): number {
     const { bytesWritten, writableLength } = this.#socket
@@ -336,8 +367,8 @@ export class ReadShare implements Allowance {
       this.sentBytes += newBytes
       this.debt = Math.max(0, this.debt - newBytes)
       this.#silentWork = 0
-      // The exact time of the progress is unknown. Assume that it happened right after the previous check, because the
-      // connection may have been blocked ever since.
+      // The bytes were sent at some unknown time since the previous check. Assume the earliest possible time, because
+      // the connection may have been blocked ever since.
       this.#progressMs = this.#observedMs
     }
     if (writableLength === 0) this.#progressMs = nowMs

@@ -2,8 +2,9 @@
  * Limits the memory that uploads and API responses use, across all listeners. Requests for content have a separate
  * budget (`read-budget.ts`).
  *
- * Each owner has an account, and all operators share one account. An owner's account may use as much memory as would
- * then still be free. A single owner can therefore use half of the budget, and memory always remains for other owners.
+ * Each owner has an account, and all operators share one account. An owner's account may use at most half of the memory
+ * that the other accounts leave free. For example, with a budget of 256 MiB, one owner alone can use 128 MiB, and a
+ * second owner can then use 64 MiB. So some memory always remains for further owners.
  *
  * @see docs/decisions/0074-bound-what-an-owner-can-cause.md
  */
@@ -22,18 +23,21 @@ const MIB = 1024 * 1024
  */
 const REQUEST_BYTES = MIB / 2
 /**
- * An account may use this much even if less than that is free. This lets an owner upload and list pins while many other
- * owners are at their limits.
+ * An owner may use this much memory even if the budget is nearly used up. The owner can then still upload and list pins
+ * while many other owners are at their limits.
  */
 const SMALL_BYTES = 12 * MIB
 /**
- * The fraction by which accounts within `SMALL_BYTES` may push the total over the budget. An account's first
- * reservation of each kind may exceed the budget by twice this fraction.
+ * The fraction by which the total may exceed the budget, for the sake of owners that use at most `SMALL_BYTES`.
+ *
+ * The total may exceed the budget by twice this fraction for an owner's first reservation of each kind. A reservation
+ * is a fixed amount of memory for an upload or a list.
  */
 const SMALL_PART = 1 / 8
 /**
- * The fraction of an account's limit that reservations may not use. Reservations can wait, so this memory is kept for
- * allocations that would have to fail instead.
+ * The fraction of an owner's memory limit that reservations (the fixed amounts for uploads and lists) may not use. A
+ * request can wait for a reservation, but it fails if any other memory that it needs is unavailable. This fraction is
+ * kept free for those other needs.
  */
 const WAITERS_LEAVE = 1 / 4
 /**
@@ -46,17 +50,17 @@ const UNSENT_FACTOR = 4
 const MAX_REQUESTS = 128
 const LOOK_MS = 50
 /**
- * While timers fire at least this late, the peer is overloaded and the large requests of owners are paused. With much
- * longer delays, a leader would step down.
+ * If timers fire at least this late, the peer is considered overloaded, and the large requests of owners are paused. If
+ * the delays were allowed to grow much longer, a peer that is the leader would step down.
  */
 const LATE_MS = 50
 const PAUSE_MS = { pausing: 300, working: 30 } as const
-/** A request's memory is charged to the budget only after this much has accumulated. */
+/** A request's memory is charged to the budget in steps, each time at least this much has accumulated. */
 const STEP_BYTES = 64 * 1024
 
 /**
- * The amount of memory for each kind of reservation. Most of the amount for a list covers garbage that V8 has not
- * collected yet.
+ * The fixed amount of memory that a request reserves for each kind of activity. Most of the amount for a list covers
+ * garbage that V8 has not collected yet.
  */
 const RESERVED_BYTES: Readonly<Record<Reservation, number>> = {
   upload: MIB,
@@ -130,17 +134,17 @@ export class RequestBudget {
   }
 
   /**
-   * Whether a request may use `bytes` more memory. The largest request of the operators may always grow, so that a
-   * folder with a million files can be uploaded without changing a setting. Public only for `RequestShare`.
+   * Whether a request may use `bytes` more memory. Among the requests of the operators, the largest may always grow, so
+   * that a folder with a million files can be uploaded without changing a setting. Public only for `RequestShare`.
    *
-   * @param waitsFor - the kind of reservation, if the memory is for a reservation
+   * @param waitsFor - the kind of reservation, if the request wants to reserve one of the amounts in `RESERVED_BYTES`
    */
   allows(share: RequestShare, bytes: number, waitsFor?: Reservation): boolean {
     const { account } = share
     if (account !== this.#operators) {
       if (waitsFor === undefined) return this.#fits(account, bytes)
-      // An account's first reservation of each kind may exceed the account's limit. Otherwise its requests could all
-      // wait for each other forever.
+      // If no request of this owner has a reservation of this kind yet, grant it even beyond the owner's limit.
+      // Otherwise all requests of the owner could wait forever for each other to free memory.
       const isFirst = account.shares.values().every((other) => !other.reserved.has(waitsFor))
       const hasRoom = this.#bytes + bytes <= (1 + 2 * SMALL_PART) * this.maxBytes
       return (isFirst && hasRoom) || this.#fits(account, bytes, 1 - WAITERS_LEAVE)
@@ -165,8 +169,9 @@ export class RequestBudget {
   }
 
   /**
-   * Charges for unsent response data, and aborts the largest unread responses of any account that is over its limit.
-   * This cannot be checked in advance, because the size of a response is known only after it has been built.
+   * Charges each owner for the response data that its callers have not read yet. If an owner is then over its limit,
+   * its largest unread responses are aborted. The limit cannot be enforced in advance, because the size of a response
+   * is known only after it has been built.
    */
   #dropUnread(): void {
     const accounts = [...this.#accounts.values()]
@@ -274,10 +279,10 @@ export class RequestShare implements RequestMemory {
 export const requestBudget: RequestBudget = new RequestBudget()
 
 /**
- * Associates a request's share with its abort signal in `memoryBySignal`. Operations that receive only the signal can
- * then charge their memory to the request.
+ * Registers a request's memory tracker (its `RequestShare`) in `memoryBySignal`, under the request's abort signal.
+ * Operations that receive only the signal can then charge their memory to the request.
  *
- * @returns the share, or undefined if the budget does not track this request
+ * @returns the tracker, or undefined if the budget does not track this request
  */
 export function linkShare(request: IncomingMessage, signal: AbortSignal): RequestShare | undefined {
   const share = shares.get(request)

@@ -39,13 +39,17 @@ export interface PartHead {
 export class MultipartParser {
   readonly #delimiter: Buffer
   /**
-   * Bytes that have not been parsed yet. A delimiter starts with a line break, except for the first one in a body. The
-   * initial value supplies that line break, so that the first delimiter is no special case.
+   * Bytes that have not been parsed yet. Every delimiter between parts starts with a line break, except for the first
+   * delimiter of the body. This buffer therefore starts out with a line break, so that the first delimiter looks like
+   * all the others.
    */
   #bytes: Buffer = Buffer.from('\r\n')
   /**
-   * What the parser is reading: the `content` of a part (or the text before the first part), or the headers that follow
-   * a delimiter (`head`). The state is `end` after the final delimiter.
+   * What the parser is reading:
+   *
+   * - `content`: the content of a part, or the text before the first part.
+   * - `head`: the headers that follow a delimiter.
+   * - `end`: nothing, because the final delimiter has been read.
    */
   #state: 'content' | 'head' | 'end' = 'content'
 
@@ -153,7 +157,8 @@ function parameterOf(header: string, name: string): string | undefined {
   for (let match = PARAMETER.exec(header); match !== null; match = PARAMETER.exec(header)) {
     const key = match[1]!.toLowerCase()
     if (!key.startsWith(name)) continue
-    // Unescape only quotes and double backslashes, because some clients send Windows paths without escaping them.
+    // Unescape only `\"` and `\\`, and keep every other backslash. Some callers send Windows paths without escaping
+    // their backslashes.
     const text = match[2]?.replace(/\\(["\\])/g, '$1') ?? match[3]!.trim()
     if (key === `${name}*`) return decodeExtended(text)
     if (key === name) value = text

@@ -66,14 +66,14 @@ export class RouteServer {
   readonly app: FastifyInstance
   readonly #stopping: AbortSignal
   /**
-   * The abort controllers of the running requests. A single abort listener aborts all of them, because adding a
-   * listener for each request would be slower.
+   * The abort controllers of the running requests. When the server stops, one shared abort listener aborts all of them.
+   * Adding a listener for each request would be slower.
    */
   readonly #running = new Set<AbortController>()
   readonly #start: StartGate | undefined
   /**
-   * The signal that aborts when the node's current role (server or client) ends. It is remembered so that each such
-   * signal gets only one listener.
+   * The signal that aborts when the node stops being a server or stops being a client. Each request compares the
+   * current signal with this field, so that a listener is added to each signal only once.
    */
   #role: AbortSignal | undefined
   readonly #emptyQueries = new Map<unknown, unknown>()

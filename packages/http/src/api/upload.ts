@@ -23,8 +23,8 @@ const MAX_PATH_BYTES = 4096
 const BUFFER_BYTES = 128 * 1024
 const BUFFER_CHUNKS = 256
 /**
- * An upload up to this size needs no extra memory reservation. It fits in the fixed amount that `request-budget.ts`
- * charges for a request.
+ * An upload up to this size does not have to reserve memory. It fits in the fixed amount that `request-budget.ts`
+ * charges for every request of an owner.
  */
 const SMALL_BYTES = 256 * 1024
 /** An upload is considered fast, and must reserve more memory, if more than this arrives within one second. */
@@ -91,8 +91,9 @@ function entryType(contentType: string): AddEntry['type'] {
 }
 
 /**
- * Yields the entries of the upload in the order in which they were sent. Content of an entry that is left unread is
- * skipped. Code that stops the iteration early must resume the request stream, to discard the rest of the body.
+ * Yields the entries of the upload in the order in which they were sent. If the consumer does not read all content of
+ * an entry, the rest is skipped. A consumer that stops the iteration early must call `request.resume()`, to discard the
+ * rest of the body.
  *
  * @param signal - aborts the iteration and any read of an entry's content
  * @throws {BadRequestError} immediately if the content type has no boundary, or during the iteration if the body is
@@ -103,8 +104,8 @@ export function readUpload(request: IncomingMessage, signal: AbortSignal): Async
   const upload = new Upload(request, createParser(request), signal, pacerOf(share, signal))
   let previous: readonly string[] = []
   /**
-   * Charges the request's memory budget for an entry, and for each parent directory that the previous entry did not
-   * have.
+   * Charges the request's memory budget for an entry and for its new parent directories. A directory counts as new if
+   * it was not on the path of the previous entry.
    */
   const hold = ({ path, type }: AddEntry): Promise<unknown> | undefined => {
     const names = path.split('/')
@@ -115,7 +116,8 @@ export function readUpload(request: IncomingMessage, signal: AbortSignal): Async
         bytes += ENTRY_BYTES[isLast && type !== 'directory' ? 'file' : 'directory']
     }
     previous = names
-    // Charge for the whole path, because a name is a substring of the path and keeps all of it in memory.
+    // Charge for the whole path, and not only for the file name. The name is a substring of the path, so V8 keeps the
+    // whole path in memory with it.
     return share?.hold(bytes + 2 * path.length, signal)
   }
   return entriesOf(upload, hold, () => confirmAdmitted(senderOf(request), signal))
@@ -123,8 +125,10 @@ export function readUpload(request: IncomingMessage, signal: AbortSignal): Async
 
 /**
  * Creates the function that throttles an upload. Call that function with the length of each chunk. It returns a promise
- * if the upload must wait: either for a memory reservation, because the upload has turned out to be large or fast, or
- * because the peer is overloaded.
+ * if the upload must wait, which happens in two cases:
+ *
+ * - The upload has turned out to be large or fast, and the extra memory that it must reserve is not available yet.
+ * - The peer is overloaded.
  */
 export function pacerOf(
   share: RequestShare | undefined,
@@ -221,8 +225,8 @@ class Upload {
   }
 
   /**
-   * Returns the next entry, or undefined if its headers have not arrived yet. As in Kubo, a part without a file name is
-   * still an entry. `curl -F file=text` sends such a part.
+   * Returns the next entry, or undefined if its headers have not arrived yet. As in Kubo, a part of the form counts as
+   * an entry even if it has no file name. `curl -F file=text` sends such a part.
    */
   nextEntry(): AddEntry | undefined {
     const part = ++this.#part

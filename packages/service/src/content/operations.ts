@@ -34,8 +34,8 @@ const IPFS_TRUST_MS = 1_000
 /** Maximum number of pins of one upload whose copies are awaited concurrently. */
 const CONCURRENT_WAITS = 32
 /**
- * An upload yields to other requests after this many bytes, through the scheduler `threadTurns`. A smaller value would
- * be costly, because each turn causes a write to the caller and a message to the IPFS node.
+ * An upload lets other requests run after this many bytes, through the scheduler `threadTurns`. A smaller value would
+ * be costly, because each such interruption causes a write to the caller and a message to the IPFS node.
  */
 const TURN_BYTES = 256 * 1024
 
@@ -52,7 +52,10 @@ export interface ContentOperationsComponents {
   readonly sharded: ShardedUploads
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
   readonly refuseIfReadOnly: () => void
-  /** Returns the error, with advice on how to fix the problem appended to its message if there is any. */
+  /**
+   * Returns the given error. If there is known advice on how to fix the problem, the advice is first appended to the
+   * error's message.
+   */
   readonly advised: (error: unknown) => unknown
 }
 
@@ -109,9 +112,11 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
    * Imports files into this peer's IPFS node, and then pins the root. The node sends the blocks to other peers during
    * the import.
    *
-   * The last item that is yielded is the root. Callers treat it as the end of a successful upload, so it is held back
-   * until the minimum number of copies is on disk. If the minimum cannot be reached, the item has a `shortfall`. If the
-   * IPFS node or the leader is unavailable, the call fails before the first item.
+   * The last item that is yielded is the root. Callers take that item as the sign that the upload has succeeded, so it
+   * is delayed until the minimum number of copies is on disk. If the minimum cannot be reached, the item has a
+   * `shortfall`, which says why copies are missing.
+   *
+   * If the IPFS node or the leader is unavailable, the call fails before it yields the first item.
    */
   async *add(entries: AsyncIterable<AddEntry>, asked: AddOptions, call: AddCall = {}): AsyncIterable<AddedOutput> {
     try {
@@ -197,8 +202,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     } else if (car !== undefined) shortfall = await this.#pinCar(roots, car, plan, call, warn)
     else shortfall = await this.#pinAdded(root, others, plan.pinOptions, call, warn)
     const damage = await repair?.()
-    // Do not report damaged copies to an owner. Their numbers describe the cluster's pin, and would reveal that others
-    // have pinned the same content.
+    // `handler` is set if the upload is an owner's. Do not report damaged copies to an owner. Such a report counts all
+    // copies in the cluster, and so would reveal that somebody else has pinned the same content.
     return handler === undefined ? worse(shortfall, damage) : shortfall
   }
 
@@ -213,8 +218,11 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   }
 
   /**
-   * Pins the roots of an uploaded CAR file. If blocks are missing, the file is only one part of a DAG. Its blocks are
-   * then pinned and replicated separately, and the pins of the roots stay pending until the other parts arrive.
+   * Pins the roots of an uploaded CAR file.
+   *
+   * If blocks below the roots are missing, the file is taken to be one of several parts of a DAG. The blocks of this
+   * part then get a pin of their own, so that they are replicated and kept. The roots are pinned too, but their pins
+   * cannot complete until the other parts arrive.
    */
   async #pinCar(
     roots: readonly CidString[],
@@ -229,8 +237,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     if (hasParts) {
       const ofPart = await parts.keep(roots, blocks, plan, call)
       await this.#pinAll(roots, awaitingParts(plan.pinOptions), call)
-      // Look for the other parts only after this part is pinned. If several parts are uploaded concurrently, the last
-      // one to be pinned then sees all of them.
+      // Look for the other parts only after this part is pinned. Otherwise two parts that are uploaded concurrently
+      // could each miss the other, and neither upload would notice that the DAG is complete.
       const gap = await parts.findGap(roots, blocks, call, await parts.keptBlocks(roots, call))
       if (gap !== undefined) return { copies: 0, wanted: plan.holders.length, causes: [gap, ...(ofPart?.causes ?? [])] }
     }
@@ -284,8 +292,9 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     const { allowance, signal = new AbortController().signal } = call
     const guard = new ReadGuard(this.#parts.denyList)
     let sentBytes = 0
-    // The IPFS node's own `cat` is used only while the deny list is empty, because Kubo reads the DAG in its own
-    // process and does not know that list. Otherwise the blocks are read and checked one by one below.
+    // Use the IPFS node's own `cat` only while the deny list is empty. Kubo reads the DAG in its own process and does
+    // not know the deny list, so it would also send denied blocks. If the list has entries, the code further down reads
+    // and checks the blocks one by one.
     if (
       elsewhere === undefined &&
       (connector.embedded === undefined || allowance === undefined) &&
@@ -325,10 +334,13 @@ async function* hashOnly(
     if ('output' in event) yield { ...event.output, allocations: [] }
 }
 
-/** Passes the entries through, but yields to other requests after every `TURN_BYTES` of content. */
+/** Passes the entries through, but lets other requests run after every `TURN_BYTES` of content. */
 async function* inTurns(entries: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
   let bytesLeft = 0
-  /** Counts the bytes of a chunk, and returns true if the current turn's budget is used up. */
+  /**
+   * Counts the bytes of a chunk. Returns true if `TURN_BYTES` have passed since other requests last had a chance to
+   * run.
+   */
   const mustWait = ({ length }: Uint8Array): boolean => {
     bytesLeft -= length
     if (bytesLeft >= 0) return false

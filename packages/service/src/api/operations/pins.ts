@@ -21,7 +21,10 @@ import { cidToBytes, idOfCid } from '../../state/pin-codec.ts'
 import { matcherOf, SCAN_RESULT_BYTES } from '../../state/pin-scan.ts'
 import { approximateBytes } from '../../state/recent-list.ts'
 
-/** Time limit for one page of a search by status. The caller's next request continues where the search stopped. */
+/**
+ * Time limit for one page of a pin search that filters by status. When the time is up, the page is returned as it is,
+ * and the caller's next request continues where the search stopped.
+ */
 const SCAN_STATUS_MS = 250
 
 const PINS_PER_TURN = 32
@@ -45,7 +48,10 @@ export interface PinOperationsComponents {
   readonly denyList?: DenyListSource | undefined
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
   readonly refuseIfReadOnly: () => void
-  /** Returns the error, after adding advice on how to fix the problem to its message, if there is any. */
+  /**
+   * Returns the given error. If there is known advice on how to fix the problem, the advice is first appended to the
+   * error's message.
+   */
   readonly advised: (error: unknown) => unknown
 }
 

@@ -1,11 +1,12 @@
 /**
- * Forwards the writes of this peer to the leader in batches. Batching matters because the overhead of an RPC call, and
- * of the log batch that the leader makes from it, is greater than the cost of the writes themselves. Used by
+ * Forwards the writes of this peer to the leader in batches. Each RPC call has an overhead, and makes the leader append
+ * a batch to its log. Those two cost more than the writes themselves, so fewer calls are much cheaper. Used by
  * `raft-consensus.ts`.
  *
- * Writes are queued until there are as many queued writes as writes in flight. For example, with 100 concurrent
- * writers, about 50 wait for a commit while the next 50 collect in the queue. The leader batches its own proposals in
- * the same way (`proposals.ts` of `@quorate/raft`). A write is sent at once if at most one other write is in flight.
+ * New writes are queued until the queue has as many writes as are in flight, which means sent but not answered yet. For
+ * example, with 100 concurrent writers, about 50 wait for a commit while the next 50 collect in the queue. If at most
+ * one write is in flight, a new write is sent at once. The leader batches its own proposals in the same way
+ * (`proposals.ts` of `@quorate/raft`).
  */
 
 import type { PeerIdString } from '@quorate/client/api'

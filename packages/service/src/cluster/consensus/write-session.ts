@@ -12,8 +12,8 @@ export class WriteSession {
   /** True while a write is opening a session. */
   #opening = false
   /**
-   * The waiting writes, in order of arrival. A write waits while the session is being opened, or while it has too many
-   * writes in progress.
+   * The writes that are waiting for a sequence number, in order of arrival. A write waits while the session is being
+   * opened, or while the session has too many writes in progress.
    */
   readonly #waiting = new Set<() => void>()
 
@@ -22,8 +22,10 @@ export class WriteSession {
   }
 
   /**
-   * Reserves a sequence number for a write. Call `end` on the result exactly once, even if the write fails. If there is
-   * no session, one write opens it with `open` while the others wait. If that fails, the next write tries to open it.
+   * Reserves a sequence number for a write. Call `end` on the result exactly once, even if the write fails.
+   *
+   * If there is no session yet, one write opens it by calling `open`, and the other writes wait. If opening fails, the
+   * next waiting write tries again.
    */
   async begin(open: () => Promise<number>, signal: AbortSignal): Promise<SessionCommand> {
     for (;;) {
@@ -60,7 +62,10 @@ export class WriteSession {
     }
   }
 
-  /** Wakes as many waiting writes as the session has room for, or one if a session has to be opened. */
+  /**
+   * Wakes as many waiting writes as the session has room for. If there is no session, it wakes one write, which then
+   * opens a session.
+   */
   #wake(): void {
     let room = this.#client.session === undefined && !this.#opening ? 1 : this.#client.room
     for (const go of this.#waiting) {

@@ -1,8 +1,12 @@
 /**
  * The block reader of a peer. It reads from the peer's own IPFS node first, and then locates the remaining blocks among
- * the other members. Each member sends only what its IPFS node has on disk, so nothing is fetched or stored, and no
- * node outside of the cluster learns a CID. A block is missing when every member has either said that it lacks the
- * block or has been failing for 30 seconds. `read-policies.ts` has the limits for each kind of caller.
+ * the other members. Each member sends only what its IPFS node has on disk. So nothing is fetched from the IPFS network
+ * or stored, and no node outside of the cluster learns which CIDs are read.
+ *
+ * A block is reported as missing when no member is left that could send it. A member is ruled out when it has said that
+ * it lacks the block, or when it has been failing for 30 seconds.
+ *
+ * `read-policies.ts` has the limits for each purpose of a read, such as a download or a backup.
  */
 
 import { Deadline, errorMessage, type Logger, Semaphore } from '@quorate/base'
@@ -25,25 +29,25 @@ import { type ReadPolicy, readPolicies } from './read-policies.ts'
 const ABSENCE_MS = 30_000
 const RETRY_MS = 250
 /**
- * If no block arrives within the widening delay, the number of members that are asked concurrently is multiplied by
- * `WIDENING` (1, 4, 16, …). The delay starts at the minimum, and grows towards the maximum if the member that sends
- * blocks is slow.
+ * A read first asks one member for its blocks. Each time no block arrives within the *widening delay*, the number of
+ * members that are asked concurrently is multiplied by `WIDENING` (1, 4, 16, …). The delay starts at this minimum. It
+ * grows towards the maximum if the member that sends blocks is slow.
  */
 const MIN_WIDENING_DELAY_MS = 400
 const MAX_WIDENING_DELAY_MS = 2000
 const WIDENING = 4
 /**
- * After a direct read from a member's IPFS node has failed, the member is asked through the cluster network for this
- * long.
+ * Blocks are normally read over a direct connection to the other member's IPFS node. After such a read has failed, that
+ * member is instead asked over the cluster's own network (RPC) for this long.
  */
 const INDIRECT_MS = 10_000
 /**
- * Maximum number of concurrent reads over the embedded node's direct connections. Downloads have one such limit, and
- * all other purposes share another. The node allows five reads in total (`remote-reader.ts`), so neither group can take
- * all of them.
+ * Maximum number of concurrent reads over the embedded node's direct connections to other members' IPFS nodes. The
+ * limit applies once to downloads, and once to all other purposes together. The node allows five such reads in total
+ * (`remote-reader.ts`), so at least one always remains for the other group.
  */
 const DIRECT_READS = 4
-/** Maximum number of blocks that are read ahead for the requests of other members, in total. */
+/** Maximum number of blocks that this peer reads ahead from its disk, for all requests of other members together. */
 const MEMBERS_READ_AHEAD = 64
 
 export interface ClusterBlocksComponents {
@@ -63,7 +67,10 @@ interface Absence {
   readonly sinceMs: number
   /** When a read last needed the member. */
   neededAtMs: number
-  /** The kinds of caller (`ReadPolicy.caller`) that have given up on the member. Each kind logs this only once. */
+  /**
+   * The kinds of read, such as "a backup" (`ReadPolicy.caller`), that have given up on the member. The warning about it
+   * is logged only once for each kind.
+   */
   readonly givenUpBy: Set<string>
 }
 
@@ -84,13 +91,13 @@ export class ClusterBlocks implements BlockReader {
   readonly #absenceMs: number
   readonly #lanes = new Map<string, Lane>()
   /**
-   * The members that are failing. All reads share this map, so that a backup with many reads waits only once for each
-   * member.
+   * The members that are failing. All reads share this map. So a backup, which consists of many reads, waits for a
+   * failing member only once instead of in every read.
    */
   readonly #absences = new Map<PeerIdString, Absence>()
   /**
-   * For each member whose IPFS node has failed a direct read, the time until which it is asked through the cluster
-   * network instead.
+   * For each member whose IPFS node could not be read from directly, the time until which the member is asked over the
+   * cluster's own network (RPC) instead.
    */
   readonly #indirectUntilMs = new Map<PeerIdString, number>()
   /** The member that sent the most recent block. It probably has the next blocks too. */
@@ -167,9 +174,9 @@ export class ClusterBlocks implements BlockReader {
   /**
    * Asks the members for the `wanted` blocks. Each block that arrives is yielded and removed from `wanted`.
    *
-   * Members are asked one at a time, and a member that fails is queued again until it is given up on. While no block
-   * arrives, more and more members are asked concurrently, so that a hung member cannot block the read. As soon as one
-   * member sends a block, the other requests are cancelled.
+   * At first, members are asked one at a time. A member that fails goes back into the queue, unless it has been failing
+   * for too long. While no block arrives, more and more members are asked concurrently, so that a hung member cannot
+   * block the read. As soon as one member sends a block, the requests to the other members are cancelled.
    */
   async *#locate(wanted: Set<Wanted>, lane: Lane, signal: AbortSignal): AsyncGenerator<BlockAnswer> {
     const queue = this.#order()
@@ -219,8 +226,8 @@ export class ClusterBlocks implements BlockReader {
             queue.push({ id: other.member.id, notBeforeMs: 0 })
           }
           width = 1
-          // Adapt the delay to the member's speed. Otherwise, on a slow link, the other members would be asked for
-          // every block.
+          // Adapt the delay after which more members are asked to the speed of this member. Otherwise, on a slow link,
+          // the delay would run out before every block, and the other members would be asked each time.
           delayMs = Math.min(MAX_WIDENING_DELAY_MS, Math.max(delayMs, 2 * event.tookMs))
           yield { cid: event.block.cid, bytes: event.bytes }
           dueMs = performance.now() + delayMs
@@ -230,8 +237,9 @@ export class ClusterBlocks implements BlockReader {
     } finally {
       for (const request of running) {
         request.cancel()
-        // Record the failure here. A call to a member that is down may take longer to fail than any read lasts, and the
-        // member would then never be given up on.
+        // The read was aborted while it waited for a member that is down. Count that as a failure of the member. A call
+        // to such a member may take longer to fail than any read lasts. No failure would then ever be recorded, and
+        // reads would never stop waiting for the member.
         if (signal.aborted && request.member.status !== 'alive')
           this.#isAwaited(request.member, new Error(`it has ${request.member.status}`), lane)
       }
@@ -239,9 +247,12 @@ export class ClusterBlocks implements BlockReader {
   }
 
   /**
-   * Returns the members in the order in which they are asked. Members that have failed come last. This peer comes first
-   * if it uses Kubo. With the embedded node it comes after the healthy members, because the quick local read has
-   * already found nearly all of its blocks.
+   * Returns the members in the order in which they are asked for blocks. Members that have failed or are down come
+   * last.
+   *
+   * The place of this peer depends on its IPFS node. With Kubo, this peer comes first. With the embedded node, it comes
+   * after the healthy members, because the quick local read in `#readPage` has already found nearly all blocks that it
+   * has.
    */
   #order(): readonly Member[] {
     const ownRank = this.#parts.connector.embedded === undefined ? 0 : 2.5
@@ -268,7 +279,8 @@ export class ClusterBlocks implements BlockReader {
   #isAwaited({ id, storing, holdsPins }: Member, error: unknown, { caller }: ReadPolicy): boolean {
     const nowMs = performance.now()
     const known = this.#absences.get(id)
-    // Discard an old record of failures, because the member may have recovered since an earlier read gave up on it.
+    // If no read has needed the member for a long time, forget its earlier failures. The member may have recovered in
+    // the meantime, so it gets the full retry period again.
     const isCurrent = known !== undefined && nowMs - known.neededAtMs < 10 * this.#absenceMs
     const absence = isCurrent ? known : { sinceMs: nowMs, neededAtMs: nowMs, givenUpBy: new Set<string>() }
     absence.neededAtMs = nowMs
@@ -290,13 +302,14 @@ export class ClusterBlocks implements BlockReader {
 
   async *#ask(member: Member, cids: readonly CID[], lane: Lane, signal: AbortSignal): AsyncGenerator<Found> {
     if (member.id === this.#self) return yield* lane.local.read(cids, true, signal)
-    // Skip a member that is down and has been given up on, because every attempt would wait for a timeout.
+    // Fail at once if the member is down and an earlier read has given up on it. Every further attempt would only wait
+    // for a timeout.
     if (this.#absences.get(member.id)?.givenUpBy.size && member.status !== 'alive')
       throw new Error(`it has ${member.status}`)
     for await (const [at, bytes] of this.#readThere(member.id, cids, lane, signal)) {
       const cid = cids[at]
-      // Verify the hash of each block from a storing member. It is not trusted, and a wrong block would prevent the
-      // right one from being fetched.
+      // A storing member is not trusted, so verify the hash of each block that it sends. If a wrong block were
+      // accepted, no other member would be asked for the right one.
       if (cid === undefined || bytes.length > MAX_BLOCK_BYTES || (member.storing && !matchesCid(cid, bytes)))
         throw new Error('it has sent a wrong block')
       yield [at, bytes]
@@ -304,9 +317,9 @@ export class ClusterBlocks implements BlockReader {
   }
 
   /**
-   * Reads blocks from another member. A direct connection between two embedded IPFS nodes is much faster than the
-   * cluster network, so it is tried first. The fallback is the cluster network, which also works with Kubo. After a
-   * fallback, a block may be yielded twice.
+   * Reads blocks from another member. It first tries a direct connection between the two embedded IPFS nodes, which is
+   * much faster. If that is not possible or fails, it asks the member over the cluster's own network (RPC), which also
+   * works with Kubo. The second attempt asks for all blocks again, so a block may be yielded twice.
    */
   async *#readThere(peer: PeerIdString, cids: readonly CID[], lane: Lane, signal: AbortSignal): AsyncGenerator<Found> {
     const { connector, ipfsNodeOf, rpc } = this.#parts

@@ -1,5 +1,6 @@
 /**
- * Reads many blocks from the disk of this peer's IPFS node, on behalf of this peer's block reader or another member's.
+ * Reads many blocks from the disk of this peer's IPFS node. It serves this peer's block reader, and the block readers
+ * of other members.
  */
 
 import { threadTurns } from '@quorate/base'
@@ -17,9 +18,9 @@ export type Found = [at: number, bytes: Uint8Array]
 export type LocalNode = Pick<IpfsConnector, 'embedded' | 'getBlock'>
 
 /**
- * Reads local blocks with a limited read-ahead. All requests that use the same instance share that limit. Each request
- * may always load one block, so requests whose callers have stopped reading can slow the other requests down but never
- * block them.
+ * Reads local blocks, and loads a limited number of blocks ahead. All requests that use the same instance share that
+ * limit. A request whose caller has stopped reading may use up the limit. That slows the other requests down but never
+ * blocks them, because each request may always load one block.
  */
 export class LocalBlocks {
   readonly #node: LocalNode
@@ -45,7 +46,8 @@ export class LocalBlocks {
       // These calls also cache the location of each block, which `readStored` then uses.
       const isStored = await Promise.all(page.map((cid) => this.#node.embedded?.hasStored?.(cid)))
       const positions = [...page.keys()].filter((at) => isThorough || isStored[at])
-      // Every load in this list except the first uses one unit of `#spare`.
+      // The blocks that are being loaded. The first one is always allowed. Each further one is read ahead, and is
+      // subtracted from `#spare`.
       const loads: Promise<Uint8Array | undefined>[] = []
       try {
         for (const [done, at] of positions.entries()) {
@@ -72,8 +74,8 @@ export class LocalBlocks {
     try {
       return stored ?? (await this.#node.getBlock(cid.toString(), { signal, isLocal: true }))
     } catch (error) {
-      // These errors mean that the node works, but the block is missing or damaged. Kubo indicates this only in the
-      // text of its error message.
+      // These errors mean that the node works, but the block is missing or damaged. Kubo has no error code for that, so
+      // the text of its error message is checked.
       if (
         error instanceof IpfsRequestError &&
         (error.code === 'corrupt' || error.code === 'not-found' || isKuboRefusal(error, 'missing-or-damaged'))

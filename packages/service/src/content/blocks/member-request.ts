@@ -9,7 +9,8 @@ import type { CID } from 'multiformats/cid'
 import type { Found } from './local-blocks.ts'
 
 /**
- * A block that has not been found yet. The CID is wrapped in an object so that a read can request the same CID twice.
+ * A block that has not been found yet. The CID is wrapped in an object so that a set of wanted blocks can contain the
+ * same CID twice, if a read asks for it twice.
  */
 export interface Wanted {
   readonly cid: CID

@@ -10,7 +10,10 @@
 import type { ReadPurpose } from '@quorate/ports'
 
 export interface ReadPolicy {
-  /** Names the caller in the log, as in "a backup continues without the blocks of a peer that does not send them". */
+  /**
+   * Names this kind of read in the log, such as "a backup" in "a backup continues without the blocks of a peer that
+   * does not send them".
+   */
   readonly caller: string
   /** How many reads for this purpose may run at a time. Further reads are refused with `too-many-streams`. */
   readonly maxReads: number
@@ -24,7 +27,8 @@ export interface ReadPolicy {
   /**
    * A read fails with `ipfs-timeout` if it produces no result for this long.
    *
-   * @default no timeout, because the caller either has a deadline for its whole operation or must not skip any block
+   * @default no timeout. The code that reads then either has a deadline for its whole operation, or must not skip any
+   *   block
    */
   readonly stallTimeoutMs?: number
 }

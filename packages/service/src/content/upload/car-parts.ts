@@ -1,13 +1,14 @@
 /**
- * Protects the parts of a DAG that is uploaded as several CAR files, until the DAG is complete. Called by
- * `content/operations.ts`.
+ * A large DAG can be uploaded as several CAR files, called its *parts*. This file protects the blocks of each part from
+ * garbage collection until the DAG is complete. Called by `content/operations.ts`.
  *
- * The pin of the root protects only the blocks that are reachable from it, and a part may arrive before the blocks that
- * link to it. Each part therefore gets a list of its blocks, which is pinned and replicated like any other content.
- * That pin is removed when an upload completes the DAG, and otherwise it expires.
+ * Pinning the root is not enough. That pin protects only the blocks that are reachable from the root, and a part may
+ * arrive before the blocks that link to it. So a list that links to all blocks of the part is pinned, and is replicated
+ * like any other content. The pin of the list is removed when an upload completes the DAG. If that never happens, the
+ * pin expires.
  *
- * The parts are recorded only in the pinset, through metadata keys (`state/marks.ts`), so each part can be uploaded to
- * a different peer.
+ * The parts are recorded only in the pinset, through metadata keys (`state/marks.ts`). No peer keeps a record of its
+ * own, so each part can be uploaded to a different peer.
  */
 
 import { decode, encode } from '@ipld/dag-cbor'
@@ -42,22 +43,33 @@ import { UPLOAD } from '../../state/claims.ts'
 import { PART_OF, PARTS_UNTIL } from '../../state/marks.ts'
 import type { Copies, CopyPlan } from './copies.ts'
 
-/** How long a part is kept while its DAG is incomplete. Documented in `docs/reference/http-api.md`. */
+/**
+ * How long the blocks of one CAR file are kept while the rest of their DAG is missing. Documented in
+ * `docs/reference/http-api.md`.
+ */
 const KEEP_PART_MS = 7 * 24 * 3_600_000
 /**
- * Maximum number of blocks in one part. It limits the memory for the list of blocks, which takes 41 bytes per block.
+ * Maximum number of blocks in a CAR file that contains only a part of a DAG. It limits the memory for the list of those
+ * blocks, which takes 41 bytes per block.
  */
 const MAX_PART_BLOCKS = 1_000_000
 const LINKS_PER_PAGE = 4096
 /**
- * Maximum number of blocks of other parts that an upload keeps track of. If there are more, the upload may not notice
- * that the DAG is complete. The pins of the parts then stay until they expire.
+ * To find out whether a DAG is complete, an upload lists the blocks that the other CAR files of that DAG have brought.
+ * This is the maximum length of that list. With more blocks, the upload may not notice that the DAG is complete. The
+ * temporary pins of those CAR files then stay until they expire.
  */
 const MAX_LISTED_BLOCKS = 4_000_000
-/** Timeout for reading a block of another part, which may have to be fetched from another peer. */
+/**
+ * Timeout for reading a block that came with another CAR file of the same DAG. The block may have to be fetched from
+ * another peer.
+ */
 const OTHER_PART_MS = 5000
 const UNKNOWN_ROOT = 'unknown'
-/** The placeholder root that tools for splitting a CAR file put into every part after the first. */
+/**
+ * When a tool splits a CAR file into parts, it puts this CID of empty content into every part after the first, in place
+ * of the real root.
+ */
 const EMPTY_ROOT = 'bafkqaaa'
 
 /** Records which blocks one uploaded CAR file contains. */
@@ -77,8 +89,10 @@ export class CarBlocks {
   }
 
   /**
-   * Builds the list of this part's blocks, as a small DAG that links to each block with the `raw` codec. The root of
-   * that DAG is the last block returned.
+   * Builds the list of this CAR file's blocks, as a small DAG that links to each block with the `raw` codec. Pinning
+   * that DAG keeps exactly those blocks.
+   *
+   * @returns the blocks of the list's own DAG. The last one is its root
    */
   list(name: string): IpfsBlock[] {
     if (this.all.size > MAX_PART_BLOCKS) {
@@ -118,8 +132,8 @@ export class CarParts {
   /**
    * Checks whether all blocks below the roots are available.
    *
-   * @param kept - blocks of other parts, from `keptBlocks`. They are treated as available even if this peer does not
-   *   store them
+   * @param kept - the blocks that other CAR files of the same DAG have brought, from `keptBlocks`. They are treated as
+   *   available even if this peer does not store them
    * @returns a message that says why the upload is incomplete, or undefined if it is complete
    */
   async findGap(
@@ -161,7 +175,7 @@ export class CarParts {
     return missing && `the DAG lacks block ${missing}, and is \`pinning\` until the rest arrives`
   }
 
-  /** Pins the blocks of a part, and waits for their copies. */
+  /** Pins the blocks of a CAR file that contains only a part of a DAG, and waits for their copies. */
   async keep(
     roots: readonly CidString[],
     blocks: CarBlocks,
@@ -191,7 +205,10 @@ export class CarParts {
     }
   }
 
-  /** Returns the blocks of all pinned parts that may belong to these roots. A part that cannot be read is skipped. */
+  /**
+   * Returns the blocks of all incomplete CAR files that `keep` has pinned and that may belong to these roots. A file
+   * whose list of blocks cannot be read is skipped.
+   */
   async keptBlocks(roots: readonly CidString[], call: AbortOptions): Promise<MultihashSet> {
     const kept = new MultihashSet()
     if (!hasRoot(roots)) return kept
@@ -212,8 +229,8 @@ export class CarParts {
   }
 
   /**
-   * Removes the claims on the parts of these DAGs. Call it once the complete DAGs have their copies. Errors are
-   * ignored, because the claims expire anyway.
+   * Removes the temporary claims that `keep` has made for the CAR files of these DAGs. Call it once the complete DAGs
+   * have their copies. Errors are ignored, because the claims expire anyway.
    */
   async drop(roots: readonly CidString[], call: AbortOptions): Promise<void> {
     try {
@@ -250,7 +267,8 @@ export class CarParts {
 const hasRoot = (roots: readonly CidString[]): boolean => roots.some((root) => root !== EMPTY_ROOT)
 
 /**
- * Returns the options for pinning a root whose DAG is incomplete. They record until when further parts are expected.
+ * Returns the options for pinning a root whose DAG is incomplete. Their metadata records the time until which further
+ * CAR files are expected.
  */
 export const awaitingParts = (options: PinOptions): PinOptions => ({
   ...options,

@@ -34,18 +34,18 @@ import { repairCopy } from './repair-copies.ts'
  */
 const ABSENCE_MS = 5000
 /**
- * A peer that has not started to pin within this time is treated as unreachable. Its IPFS node may be down, or its
- * queue may be long.
+ * If a holder has not started to pin within this time, the upload stops counting on its copy. The holder's IPFS node
+ * may be down, or its queue may be long.
  */
 const QUEUE_MS = 10_000
 /**
- * A peer that receives no new block for this time is treated as unreachable. The peer itself would retry forever, even
- * if the only node with the content is down.
+ * If a holder receives no new block for this long, the upload stops counting on its copy. The upload cannot wait for
+ * the holder to report a failure, because a holder retries forever, even if the only node with the content is down.
  */
 const STALL_MS = 60_000
 /**
- * If a peer receives no block for this time, the ports between it and this peer are tested. If a port is blocked, the
- * peer is treated as unreachable immediately.
+ * If a holder receives no block for this long, the ports between the holder and this peer are tested. If a port is
+ * blocked, the upload immediately stops counting on that holder's copy.
  */
 const SUSPECT_MS = 2000
 const CHECK_AGAIN_MS = 15_000
@@ -121,9 +121,10 @@ export class Copies {
   /**
    * Waits until the minimum number of copies is on disk, or until that number cannot currently be reached.
    *
-   * @returns a shortfall if there are fewer copies than the minimum or if a holder is down, and otherwise undefined
-   * @throws {NotEnoughAllocationsError} if there is no copy at all. Unless this peer is a holder, it may then delete
-   *   the uploaded blocks
+   * @returns a report of the missing copies, if there are fewer than the minimum or if a holder is down. Otherwise
+   *   undefined
+   * @throws {NotEnoughAllocationsError} if there is no copy at all. The upload must then fail, because this peer may
+   *   delete the uploaded blocks unless it is a holder itself
    */
   async wait(pin: Pin, call: AbortOptions): Promise<Shortfall | undefined> {
     const { members, pins, blockerTo, logger } = this.#components
@@ -138,8 +139,8 @@ export class Copies {
     const missing = new Map(holders.map((peer) => [peer, (): string => 'it has not answered']))
     const statusOf = copyStatusOf(cid, this.#self, this.#components)
     /**
-     * Set if the cluster turns out to store this content in shards. If `pin` is an owner's claim, it does not show
-     * that.
+     * Set if the holders' answers reveal that the cluster stores this content in shards. The check of `pin.type` above
+     * misses that case if `pin` is an owner's claim, because the claim does not say that the content is sharded.
      */
     let isSharded = false
     const asking: Omit<AwaitCopiesInit, 'holders' | 'count'> = {
@@ -156,12 +157,14 @@ export class Copies {
     }
     let copies = await awaitCopies({ ...asking, holders, count })
     if (isSharded) return await this.#waitForShards(cid, call)
-    // Storing members could report copies that they do not have, so at least one full member must confirm a copy too.
+    // A storing member could report a copy that it does not have. So if any holder is an ordinary member, at least one
+    // such holder must confirm its copy too.
     const isOnlyClaimed = copies > 0 && fullMembers.length > 0 && fullMembers.every((peer) => missing.has(peer))
     if (isOnlyClaimed && (await awaitCopies({ ...asking, holders: fullMembers, count: 1 })) === 0) copies = 0
     if (pin.type === 'shard-pin') {
-      // Holders fetch the blocks of a shard themselves, so a holder may have reused damaged blocks that it already had.
-      // Ask each holder to verify its copy. A holder that fetched every block does not have to read anything.
+      // The holders of a shard fetch its blocks themselves, and skip the blocks that they already have. Those older
+      // blocks may be damaged, so ask each holder to verify its copy. This costs nothing for a holder that has just
+      // fetched every block.
       const done = fullMembers.filter((peer) => peer !== this.#self && !missing.has(peer))
       const damaged = await this.#repairAt(done, { cid, mode: pin.mode, reason: 'shard', sinceMs }, call)
       for (const [peer, cause] of damaged) missing.set(peer, () => cause)
@@ -194,17 +197,18 @@ export class Copies {
   }
 
   /**
-   * Prepares to verify and repair the existing copies of content that is uploaded again. Call it before the roots of
-   * the upload are pinned.
+   * Prepares to verify and repair the existing copies, in case the uploaded content is already in the cluster. Call it
+   * before the roots of the upload are pinned, because it checks which of them were there before.
    *
-   * @returns a function that performs the repair. Call it after `wait`, while this peer still has the uploaded blocks.
-   *   It returns immediately if the content is new
+   * @returns a function that performs the repair. Call that function after `wait`, while this peer still has the
+   *   uploaded blocks. It returns immediately if the content is new
    */
   async repairer(roots: readonly CidString[], call: AbortOptions): Promise<() => Promise<Shortfall | undefined>> {
     const sinceMs = performance.now()
     const known = this.#known(roots, call)
-    // A single batch of reads normally finishes before the pins are committed, so the upload does not wait for it. If
-    // it finishes later, new content is mistaken for known content, which only costs the holders an extra verification.
+    // `known` finds the roots that were in the cluster before this upload, so it should finish before the upload pins
+    // them. With few roots it normally does, and the upload need not wait for it. If it does finish late, new content
+    // is mistaken for existing content. That only costs the holders an extra verification.
     if (roots.length > LOOKUPS_AT_ONCE) await known
     else known.catch(() => undefined)
     return async () => {
@@ -282,8 +286,8 @@ export class Copies {
 }
 
 /**
- * Returns a function that asks a peer, which may be this peer, for the status of its copy. The request makes that peer
- * prioritize the pin, and wait briefly for it to complete.
+ * Returns a function that asks a peer for the status of its copy. The peer that is asked may be this peer. It gives the
+ * pin priority, and waits briefly for the pin to complete before it answers.
  */
 export function copyStatusOf(
   cid: Pin['cid'],
@@ -296,7 +300,10 @@ export function copyStatusOf(
       : rpc.call(peer, rpcMethods.tracker.status, { cid, isAwaited: true }, { signal, timeoutMs: STATUS_TIMEOUT_MS })
 }
 
-/** Returns the shortfall with fewer copies. It is used to pick one shortfall for an upload that has several pins. */
+/**
+ * Of two reports about missing copies, returns the one with fewer copies. An upload that has several pins reports only
+ * the worst case.
+ */
 export const worse = (a: Shortfall | undefined, b: Shortfall | undefined): Shortfall | undefined =>
   a === undefined || (b !== undefined && b.copies < a.copies) ? b : a
 
@@ -337,8 +344,8 @@ function causeOf({ status, error }: Answer, idleMs: number): string {
 /**
  * Waits until `count` holders have the pin on disk, and returns the number of copies.
  *
- * It returns a smaller number if `count` has been out of reach for five seconds, because too many holders are
- * unreachable or failing. A holder that is still receiving blocks is never given up on.
+ * If too many holders are unreachable or failing, `count` cannot be reached. When that has lasted for five seconds, the
+ * function returns the smaller number. It never gives up on a holder that is still receiving blocks.
  *
  * @throws the abort reason of `signal`
  */
@@ -385,7 +392,7 @@ export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
 }
 
 /**
- * Waits until one peer has its copy, or is given up on.
+ * Waits until one peer has its copy, or until the peer has been unreachable or failing for five seconds.
  *
  * @returns why the peer has no copy, or undefined if it has one
  */

@@ -1,7 +1,7 @@
 /**
- * When content is uploaded again, this makes its holders verify their copies and replace damaged blocks with the
- * uploaded blocks (decision 0062). Without it, a holder that already has the pin would not read its copy at all. Called
- * by `copies.ts`.
+ * When content is uploaded again, this file makes its holders verify their copies and replace damaged blocks with the
+ * uploaded blocks (decision 0062). Otherwise a holder that already has the pin would not read its copy at all, and the
+ * damage would remain. Called by `copies.ts`.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -9,13 +9,13 @@ import type { PeerIdString } from '@quorate/client/api'
 import { askCheck, type CheckQuery, type CopyCalls } from '../../pins/placement/checked-copy.ts'
 
 /**
- * Maximum number of times that one peer is asked to verify its copy. The peer may first have to learn of the pin, then
- * pin it again, and then repair it, and it is asked again after each of these steps.
+ * Maximum number of times that one peer is asked to verify its copy. One request may not be enough. The peer may have
+ * to learn of the pin, then pin it again, and then repair it, and it is asked again after each of these steps.
  */
 const MAX_CHECKS = 5
 /**
- * How long to wait for a storing member, which is not trusted and could claim to be verifying forever. After the
- * timeout, the member continues on its own.
+ * How long an upload waits for a storing member to verify its copy. Such a member is not trusted, and could claim to be
+ * verifying forever. After the timeout, the upload goes on and the member finishes on its own.
  */
 const STORING_WAIT_MS = 10_000
 

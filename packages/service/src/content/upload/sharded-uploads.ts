@@ -3,17 +3,22 @@
  * `content/operations.ts`.
  *
  * Blocks are grouped into shards in the order in which the importer produces them. A shard is a list of blocks with its
- * own pin (`shard-pin`), so each shard can be allocated to different peers. The list links to its blocks with the `raw`
- * codec. With their real codecs, pinning the list would also pin all their descendants, which belong to other shards.
- * IPFS nodes store blocks by hash, so a `raw` link still protects a block from garbage collection.
+ * own pin (`shard-pin`), so each shard can be allocated to different peers.
  *
- * The root gets a pin that no peer holds (`meta-pin`), which is committed last. It references the last shard, and each
- * shard references the previous shard. Until the root is committed, the claims on the shards belong to the upload and
- * expire after a day. If the upload is repeated within that day, it reuses those shards. Afterwards the claims belong
- * to the root, and are removed together with it (`pins/shards/shard-claims.ts`).
+ * The list links to its blocks with the `raw` codec. If it used their real codecs, pinning the list would also pin all
+ * their descendants, which belong to other shards. A `raw` link still protects a block from garbage collection, because
+ * IPFS nodes store blocks by hash.
  *
- * An upload never reuses the shards of a pinned root, because a server that runs an earlier release would remove them
- * together with that root. Each list contains a number, which is increased until the list has a different CID.
+ * The root gets a pin that no peer holds (`meta-pin`), which is committed last. The root's pin references the last
+ * shard, and each shard references the previous shard.
+ *
+ * Until the root is committed, the claims on the shards belong to the upload and expire after a day. If an interrupted
+ * upload is repeated within that day, it reuses those shards. Once the root is committed, the claims belong to the
+ * root, and are removed together with it (`pins/shards/shard-claims.ts`).
+ *
+ * An upload never reuses a shard that belongs to a pinned root. A server that runs an earlier release would remove the
+ * shard together with that root, although the upload still needs it. To get a shard with a different CID, the upload
+ * increases a counter that is stored in the list.
  */
 
 import {
@@ -39,7 +44,10 @@ import { UploadedDag } from './uploaded-dag.ts'
 const DEFAULT_SHARD_BYTES = 100 * 1024 * 1024
 /** The minimum shard size. Smaller shards would only bloat the pinset. */
 const MIN_SHARD_BYTES = 1024 * 1024
-/** Maximum number of blocks in a shard. The list then stays below 1 MiB, a block size that every IPFS node accepts. */
+/**
+ * Maximum number of blocks in a shard. The block that lists them then stays below 1 MiB, a size that every IPFS node
+ * accepts.
+ */
 const MAX_SHARD_BLOCKS = 16_384
 /** How long the shards of an unfinished upload stay pinned. */
 const UNFINISHED_MS = 24 * 60 * 60 * 1000
@@ -89,8 +97,8 @@ export class ShardedUploads {
         else {
           const { output } = step.value
           if (isTopEntry(output)) {
-            // Only one top-level entry is allowed. The shards belong to a single root, so removing that root would also
-            // remove the content of the other entries.
+            // Only one top-level file or directory is allowed. All shards of an upload belong to a single root. With
+            // several top-level entries, unpinning that root would also remove the content of the other entries.
             if (hasTop)
               throw new AddError(
                 'invalid-content',
@@ -130,7 +138,7 @@ interface OpenShard {
 }
 
 class Upload {
-  /** The missing copies of the shard that has the fewest copies, if any are missing. */
+  /** The report about missing copies for the shard that has the fewest copies. Undefined if no shard lacks copies. */
   shortfall: Shortfall | undefined
   readonly #parts: ShardedUploadsComponents
   readonly #init: UploadInit
@@ -182,8 +190,8 @@ class Upload {
     const before = await pins.listed(root)
     if (before !== undefined && before.type !== 'meta-pin')
       throw new InvalidPinError(`${root} is pinned already, in one piece. Unpin it to spread it over several peers`)
-    // If the root is already pinned, the holders of its new shards may have reused damaged blocks that they already
-    // had. Repair the new shards first, while the old shards still exist.
+    // If the root is already pinned, this upload gives it new shards. Their holders may have reused damaged blocks that
+    // they already had. Repair the new shards before the root switches to them, while the old shards still exist.
     const repair = await copies.repairer(before === undefined ? [root] : this.#shards.slice(-1), { signal })
     if (before !== undefined) this.shortfall = worse(this.shortfall, await repair())
     const ofRoot = { expireAtMs: undefined, metadata: { [SHARD_OF]: root } }
@@ -227,15 +235,18 @@ class Upload {
   }
 
   /**
-   * Builds the list block of a shard. It uses the lowest `number` for which the block's CID is not in use by a pinned
-   * root or by another upload.
+   * Builds the block that lists the blocks of a shard. Its CID must not be in use as a shard of a pinned root or of
+   * another running upload. The block therefore contains a counter, `number`, which is increased until the CID is free.
    */
   async #list(blocks: readonly CID[]): Promise<IpfsBlock> {
     const { taken, self } = this.#init
     for (let number = 0; ; number++) {
-      // The list includes this peer's ID, because only this peer knows which shards its uploads are using. It also
-      // includes the previous shard, so that all roots that share this shard also share the previous shard. That CID is
-      // stored as text, because a link would pin the previous shard too.
+      // The list includes this peer's ID, so that uploads on different peers never produce the same shard. A peer knows
+      // only which shards its own uploads are using.
+      //
+      // The list also includes the CID of the previous shard. A shard's pin can reference only one previous shard, so
+      // all roots that share this shard must have the same one before it. That CID is stored as text, because a link
+      // would make this shard's holders pin the previous shard too.
       const { cid, bytes } = blockOf({ blocks, number, peer: self, previous: this.#shards.at(-1) ?? '' })
       if (taken.has(cid)) continue
       taken.add(cid)

@@ -1,9 +1,10 @@
 /**
- * Checks that an upload contains all blocks below its root. Only a CAR file or a backup can be incomplete.
+ * Checks that an upload contains all blocks below its root. Only a CAR file or a backup can be incomplete. The check is
+ * used by `sharded-uploads.ts` and by the restore of a backup.
  *
- * If an incomplete CAR file is pinned without sharding, the pin simply waits for the missing blocks (`car-parts.ts`).
- * Shards list only the blocks that were uploaded, so they would hide the gap. `sharded-uploads.ts` therefore uses this
- * check, and so does the restore of a backup.
+ * An upload without shards does not need the check, because its pin simply waits for the missing blocks
+ * (`car-parts.ts`). Shards list only the blocks that were uploaded, so their pins would complete and nobody would
+ * notice that blocks are missing.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -24,8 +25,9 @@ import { AddError } from '@quorate/ipfs/import'
 import type { CID } from 'multiformats/cid'
 
 /**
- * `OpenLinks` gives up if it has more than `MAX_NODES` nodes, which take about 15 MB, or meets a key longer than
- * `MAX_KEY_LENGTH`. Completeness is then checked by walking the DAG.
+ * Limits for the quick check of completeness in `OpenLinks`. It gives up if it has more than `MAX_NODES` nodes, which
+ * take about 15 MB. It also gives up if the key of a node (its codec and hash) is longer than `MAX_KEY_LENGTH`.
+ * Completeness is then checked by walking the DAG.
  */
 const MAX_NODES = 100_000
 const MAX_KEY_LENGTH = 80

@@ -1,10 +1,12 @@
 /**
- * `/add`: imports an upload while it arrives. With `stream-channels`, the response starts before the upload is
- * complete, so a late error is sent in an HTTP trailer. Without it, the response is either one JSON array or an error
- * with the proper HTTP status.
+ * The route `/add`, which imports an upload while it arrives.
  *
- * IPFS Cluster closes the connection after each response. This route keeps it open, because closing it while the caller
- * is still sending would reset the connection, and the caller would not see the error.
+ * With `stream-channels`, the response starts before the upload is complete. An error that occurs after that is sent in
+ * an HTTP trailer. Without `stream-channels`, the response is either one JSON array or an error with the proper HTTP
+ * status.
+ *
+ * Unlike IPFS Cluster, this route keeps the connection open after the response. An error response may be sent while the
+ * caller is still uploading. Closing the connection then would reset it, and the caller would never see the error.
  */
 
 import type { OutgoingHttpHeaders, ServerResponse } from 'node:http'
@@ -37,8 +39,9 @@ import {
 import { type ClusterPeer, holdMemory } from '@quorate/ports'
 
 /**
- * How long a streamed response is delayed, so that an early error can still be sent with its own HTTP status. The delay
- * is limited, because a caller may be waiting for the response to start.
+ * How long a streamed response waits for its first item before the headers are sent. An error within this time can
+ * still be sent with its own HTTP status. The wait is limited, because a caller may be waiting for the response to
+ * start.
  */
 const STATUS_DELAY_MS = 1_000
 /** Maximum total length of the file names in a response that is not streamed. Such a response is built in memory. */

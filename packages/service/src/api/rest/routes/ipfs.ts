@@ -44,8 +44,8 @@ export function ipfsRoutes(
       response.writeHead(200, {
         ...headersOf(reply),
         'Content-Type': 'application/octet-stream',
-        // These headers stop a browser from running the content as a script. The dashboard has the same origin, and its
-        // security policy allows every script from that origin.
+        // These headers stop a browser from running the content as a script. They are needed because this route has the
+        // same origin as the dashboard, whose security policy allows every script from that origin.
         ...INERT_HEADERS,
         // The path is escaped, because file names may contain characters that are invalid in a header.
         'X-Ipfs-Path': params.path.split('/').map(encodeURIComponent).join('/')

@@ -47,8 +47,9 @@ export class BlockList {
     const list = new BlockList(cid)
     let isFirst = true
     for await (const { erasedIndex, isComplete, blocks } of log.listed(cid, call)) {
-      // On a client, the stream may restart at another server. Use the status from the first page, because only for
-      // that status are all blocks certain to follow.
+      // On a client, the stream may restart at another server, which may report a newer `erasedIndex` or `isComplete`.
+      // Keep the values from the first page. With the newer values, the list might count as complete although not all
+      // of its blocks have arrived.
       if (isFirst) Object.assign(list, { erasedIndex, isComplete })
       isFirst = false
       for (const bytes of blocks) list.#blocks.push(Buffer.from(bytes).toString('latin1'))
@@ -66,8 +67,8 @@ export class BlockList {
   }
 
   /**
-   * Reads the listed blocks and adds the blocks that they link to. It reads every listed block instead of walking down
-   * from the root, because their parents may already have been wiped.
+   * Reads the listed blocks, and adds the blocks that they link to. A walk down from the root would not be enough,
+   * because the parent of a listed block may already have been wiped.
    *
    * @throws {BadRequestError} if the list grows beyond `MAX_LISTED_BLOCKS`
    */
@@ -80,7 +81,8 @@ export class BlockList {
       if (!seen.add(cid)) return
       const inline = inlineBytes(cid)
       if (inline !== undefined) for (const link of readableLinks(cid, inline)) add(link)
-      // Skip a longer CID, because it cannot use a hash function that an IPFS node supports.
+      // Skip a CID that is longer than the limit. No hash function that an IPFS node supports produces such a CID, so
+      // no node can have its block.
       else if (cid.bytes.length <= listLimits.cidBytes) this.#blocks.push(packCid(cid))
       if (this.count > MAX_LISTED_BLOCKS)
         throw new BadRequestError(`${this.cid} has more than ${MAX_LISTED_BLOCKS} blocks. Erase its parts first`)
@@ -89,7 +91,8 @@ export class BlockList {
     for (let [at, cids] = [0, [root]]; cids.length > 0; ) {
       for await (const { cid, bytes } of read(cids, signal)) {
         isWhole &&= bytes !== undefined
-        // A block that is named by a raw CID may really be a node with links, so try the codecs that have links.
+        // A CID with the `raw` codec may name a block that really has links. So try to decode such a block as dag-pb
+        // and as dag-cbor.
         const codecs = cid.code === RAW ? [DAG_PB, DAG_CBOR] : [cid.code]
         for (const code of bytes === undefined ? [] : codecs)
           for (const link of readableLinks(CID.createV1(code, cid.multihash), bytes!)) add(link)
@@ -124,7 +127,7 @@ export class BlockList {
 }
 
 /**
- * Returns the links of a block, or none if the block cannot be decoded with its codec. No pin can depend on the
- * children of such a block.
+ * Returns the links of a block, or an empty list if the block cannot be decoded with its codec. Ignoring such a block's
+ * links is safe, because no pin can follow them either.
  */
 const readableLinks = (cid: CID, bytes: Uint8Array): readonly CID[] => orUndefined(() => linksOf(cid, bytes)) ?? []

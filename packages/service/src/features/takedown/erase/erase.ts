@@ -1,7 +1,7 @@
 /**
- * Implements `TakedownApi.erase` on the peer that receives the request. It finds the pins that contain the block, and
- * commits the erasure, which removes their claims. It then polls the members until their workers (`erasing.ts`) have
- * wiped the blocks.
+ * Implements `TakedownApi.erase` on the peer that receives the request. It finds the pins that contain the block. It
+ * then commits the erasure, which removes all claims on those pins. Finally it polls the members until their workers
+ * (`erasing.ts`) have wiped the blocks.
  */
 
 import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
@@ -91,15 +91,16 @@ export async function* erase(
   await confirm?.()
   const found = new Map(targets.flatMap((target) => [...target.found]))
   const roots = [...found.keys()]
-  // `denyGroup` stores the new path afterwards. The existing path must not be replaced yet, because it may be what
-  // links the variants together.
+  // Leave the path of the denial empty here. `denyGroup` stores it below. If the CID is already denied, its existing
+  // path may be what links it to its variants, and `denyGroup` must still see that link.
   await erasures.begin({ ...request, path: '' }, roots.slice(0, MAX_CIDS), call)
-  // Deny the variants before the content is removed. Afterwards, a repeated request could not compute them any more.
+  // Deny the variants before the content is removed. Variants are computed from the content. If this request were
+  // interrupted after the removal, a repeated request could not compute them any more.
   await denyGroup(parts.denials, request, variants, call)
   for (const { list } of targets) await list.store(erasures, call)
   const indexes = new Map<CidString, number>()
-  // Remove the claims of all variants with the first erasure, so that no peer keeps a shared block for a pin that is
-  // about to be removed.
+  // The CID and each variant are erased by separate commands. The first one removes the pins of all of them. Variants
+  // can share blocks, and a peer would otherwise keep such a block for a pin that the next command removes.
   for (const [at, { list }] of targets.entries())
     indexes.set(list.cid, await endClaims(erasures, list, at === 0 ? roots : [], false, call))
   const removed = [...found.values()].filter(({ claims, names }) => claims.length + names.length > 0)
@@ -130,13 +131,15 @@ async function* prepare(
     for (const root of report.found) found.set(root.cid, root)
     if (performance.now() - beganMs > SILENCE_MS) yield NO_NEWS
   }
-  // Also look for pins of the block itself. The search misses them if no reachable peer has the block.
+  // Also look in the pinset for pins whose root is the block itself. The search misses such a pin if no reachable peer
+  // has the block.
   for (const spelling of spellingsOf(cid).filter((other) => !found.has(other)))
     found.set(spelling, await parts.pins.claims(spelling, call))
   const protectedRoot = found.values().find(({ claims }) => claims.some(({ pin }) => pin.protected === true))
   if (protectedRoot !== undefined) throw new ApiError('pin-protected', protectedMessage(protectedRoot.cid))
   const list = await BlockList.read(parts.erasures, cid, call)
-  // Skip this check if the block is already erased, because the command then only shows the progress.
+  // Refuse if a protected pin may contain the block but could not be searched. Skip that check if the block is already
+  // erased, because the request then only reports the progress of the erasure.
   if (!allowUnsearched && list.erasedIndex === 0)
     yield* withHeartbeat((signal) => refuseUnsearched(parts, cid, unasked, { signal }), NO_NEWS, signal)
   if (!list.isComplete) await list.extend(parts.readBlocks, signal)
@@ -146,7 +149,7 @@ async function* prepare(
 /**
  * Commits the erasure of a block, and removes all claims on the given roots.
  *
- * @returns the block's new `erasedIndex`
+ * @returns the log index of the erasure, which is the block's new `erasedIndex`
  */
 export async function endClaims(
   log: Pick<ErasureLog, 'end'>,
@@ -174,14 +177,15 @@ function spellingsOf(text: CidString): CidString[] {
 /**
  * Polls the members and yields their progress, until each has finished or failed.
  *
- * @param committed - the `erasedIndex` of each CID after this request's commit
+ * @param committed - for each CID, the log index at which this request has committed its erasure
  */
 async function* awaitPeers(
   parts: EraseComponents,
   committed: ReadonlyMap<CidString, number>,
   signal: AbortSignal
 ): AsyncGenerator<ErasureReport> {
-  // Use the latest index. A peer that finds further pins commits the erasure again, and all peers must then repeat it.
+  // Wait for the latest erasure of the block, which may be newer than this request's. A peer that finds further pins
+  // with the block commits the erasure again, and all peers must then wipe again.
   const indexOf = (cid: CidString): number => {
     const hash = hashOfCid(cid)
     const listed = parts.denials.blocks().find((block) => hashOfCid(block.cid) === hash)

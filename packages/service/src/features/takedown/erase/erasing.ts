@@ -2,8 +2,11 @@
  * The worker `erasing`, which runs on every peer and wipes erased content from that peer's disks (decision 0069).
  *
  * Each erased block has an `erasedIndex`: the log index of its latest erasure. A file in the data folder records, for
- * each block, the index that this peer has completed. A peer that was down or was killed during an erasure therefore
- * resumes by itself. It may then find pins with the block that no other peer knew about, and has them removed too.
+ * each block, the latest erasure that this peer has completed. So a peer that was down or was killed during an erasure
+ * sees what is left to do, and resumes by itself.
+ *
+ * Such a peer may find that more pins contain the block than the other peers knew about. It then commits the removal of
+ * those pins too.
  */
 
 import { join } from 'node:path'
@@ -48,17 +51,22 @@ const noteSchema = z.object({ clusterId: z.string(), completed: z.record(z.strin
 const RETRY_FIRST_MS = 1000
 const RETRY_LONGEST_MS = 5 * 60_000
 /**
- * How long an attempt waits for the tracker to unpin, or for uploads and reads to release a block that must be wiped.
+ * How long an attempt to wipe waits for the tracker to unpin the removed pins. The attempt waits equally long for
+ * uploads and reads to release a block that must be wiped.
  */
 const WAIT_MS = 30_000
 const ANSWER_MS = 1000
 const POLL_MS = 25
 /**
- * The pause before the blocks of a refused upload are wiped, because some may still be arriving. It also limits how
- * often an uploader can make all peers wipe.
+ * When an upload is refused because it contains an erased block, the blocks that it has brought are wiped after this
+ * pause. Some of them may still be arriving until then. The pause also limits how often an uploader can make all peers
+ * wipe their disks.
  */
 const REFUSAL_PAUSE_MS = 2000
-/** Maximum number of refused uploads for which the bytes of the denied block are kept in memory. */
+/**
+ * For an upload that was refused because of an erased block, that block's bytes are kept in memory so that its links
+ * can be followed. This is the maximum number of such blocks.
+ */
 const MAX_REFUSALS = 64
 const ALLOWED = 'it was allowed again meanwhile'
 const KUBO = 'its IPFS node is Kubo, which keeps the blocks until "ipfs repo gc", and may leave traces of them'
@@ -75,15 +83,15 @@ export interface ErasingComponents {
   readonly tracker: Pick<LocalPinTracker, 'releaseKept' | 'keptPins' | 'compare' | 'retryErased'>
   readonly search: LocalSearch
   /**
-   * Whether this is a storing member. Such a member cannot write to the log, so it only wipes the blocks that other
-   * peers have listed and unpinned.
+   * Whether this peer is a storing member. Such a member cannot write to the log, so it cannot add blocks or pins to an
+   * erasure. It only wipes the blocks that other peers have listed.
    */
   readonly onlyStores: () => boolean
   readonly logger: Logger
 }
 
 interface Failure {
-  /** The block's `erasedIndex` when the failed attempt began. */
+  /** The log index of the erasure that the failed attempt was working on. */
   readonly index: number
   readonly why: string
   readonly count: number
@@ -95,15 +103,16 @@ export class Erasing extends LoopWorker {
   readonly #parts: ErasingComponents
   readonly #init: { readonly folder: string; readonly clusterId: string }
   /**
-   * For each block, the `erasedIndex` that this peer has completed. This map and the next three collections are keyed
-   * by `hashOfCid`.
+   * For each block, the log index of the latest erasure that this peer has completed. This map and the next three
+   * collections are keyed by `hashOfCid`.
    */
   #completed = new Map<string, number>()
   readonly #failures = new Map<string, Failure>()
   readonly #refusals = new Map<string, RefusedUpload>()
   /**
-   * With Kubo, the erased blocks whose pins this peer has already reported. Each is reported only once, because Kubo
-   * would keep pinning the content again for a mirror.
+   * Used only with Kubo: the erased blocks for which this peer has already committed the removal of the pins that
+   * contain them. That is done only once for each block. Kubo cannot wipe the block, so a mirror could pin the content
+   * again after each removal, without end.
    */
   readonly #reported = new Set<string>()
   #erased: { readonly of: readonly DeniedBlock[]; readonly byHash: ReadonlyMap<string, DeniedBlock> } | undefined
@@ -127,11 +136,13 @@ export class Erasing extends LoopWorker {
       const failure = this.#failures.get(hash)
       if (erasedIndex >= index && this.#completed.get(hash) === erasedIndex) return { state: 'erased', why: '' }
       if (failure !== undefined && failure.index >= index) return { state: 'failed', why: failure.why }
-      // Retry at once, because an operator has repeated the erasure and may have fixed the cause of the failure.
+      // The failure belongs to an earlier erasure, so an operator has repeated the request. Retry at once, because the
+      // operator may have fixed the cause.
       if (failure !== undefined && erasedIndex >= index) failure.retryAtMs = 0
       this.#news.wake()
     }
-    // Catch up before reporting that the denial was lifted, because this peer may not have received the erasure yet.
+    // If the block is not in the list of erased blocks, either it was allowed again or this peer has not received the
+    // erasure yet. Catch up with the log to rule out the second case.
     if (!this.#erasedBlocks().has(hash)) await this.#parts.pins.allFollowed({ signal })
     return this.#erasedBlocks().has(hash) ? { state: 'working', why: '' } : { state: 'failed', why: ALLOWED }
   }
@@ -146,7 +157,8 @@ export class Erasing extends LoopWorker {
     const [before, { size }] = [this.#refusals.get(hash), this.#refusals]
     this.#refusals.set(hash, {
       cid,
-      // Even without the bytes, the blocks that are already listed in the replicated state are wiped.
+      // The bytes are kept for a limited number of uploads. Without them, the block's links cannot be followed, but the
+      // blocks that the erasure already lists are still wiped.
       bytes: before?.bytes ?? (size < MAX_REFUSALS ? bytes : undefined),
       shards: [...new Set([...(before?.shards ?? []), ...shards])].slice(0, MAX_CIDS)
     })
@@ -155,7 +167,7 @@ export class Erasing extends LoopWorker {
 
   override status(): WorkerStatus {
     const status = this.activity.status()
-    // Report `off` instead of `failing`, because an operator cannot fix this.
+    // Kubo cannot wipe blocks. Report `off` instead of `failing`, because an operator cannot fix that.
     if (this.#parts.connector.embedded === undefined) return { ...status, state: 'off', detail: 'Kubo cannot erase' }
     return this.#failures.size === 0 ? status : { ...status, state: 'failing' }
   }
@@ -164,8 +176,8 @@ export class Erasing extends LoopWorker {
     // A damaged file can be ignored, because that only makes this peer repeat its erasures.
     const note = await readChecked(join(this.#init.folder, NOTE_FILE), noteSchema).catch(() => undefined)
     if (note?.clusterId === this.#init.clusterId) this.#completed = new Map(Object.entries(note.completed))
-    // Retry the pins that failed because of an erased block, since its denial may have been lifted while this peer was
-    // down.
+    // Retry the pins that failed because they contain an erased block. The block may have been allowed again while this
+    // peer was down.
     this.#retryErasedPins()
     let known = this.#erasedBlocks()
     const unwatch = this.#parts.denials.watch(() => {
@@ -208,7 +220,10 @@ export class Erasing extends LoopWorker {
     return this.#erased.byHash
   }
 
-  /** Makes one attempt at all due erasures. They share a single wipe, because each wipe has to read every pin. */
+  /**
+   * Makes one attempt at all erasures that are due. Their blocks are wiped together in one call, because each wipe has
+   * to read every pin.
+   */
   async #attempt(due: readonly DeniedBlock[], signal: AbortSignal): Promise<void> {
     const lists = new Map<DeniedBlock, BlockList>()
     let affected = due
@@ -272,7 +287,8 @@ export class Erasing extends LoopWorker {
   }
 
   /**
-   * Returns the list of blocks to wipe. Before that, it commits any descendants and pins that only this peer has found.
+   * Returns the list of blocks to wipe for an erased CID. This peer may find descendants of the block, or pins that
+   * contain it, which the erasure does not cover yet. Those are first added to the erasure.
    */
   async #prepare(cid: CidString, signal: AbortSignal): Promise<BlockList> {
     const { connector, erasures, search, tracker, onlyStores } = this.#parts
@@ -283,8 +299,9 @@ export class Erasing extends LoopWorker {
     const wasComplete = list.isComplete
     if (!wasComplete) await list.extend((cids) => this.#readHere(cids, signal), signal)
     const roots = new Set<CidString>()
-    // Search only if this peer has the block. Otherwise no pin here can be complete, and removing a failing pin would
-    // only make its mirror create it again.
+    // Search for pins that contain the block only if this peer has the block. Without the block, any such pin is
+    // failing here anyway. Removing a failing pin would achieve nothing, because a mirror that has made it would only
+    // make it again.
     if (await this.#has(parseCid(cid), signal))
       for await (const { found } of search(cid, call)) for (const root of found) roots.add(root)
     if (roots.size > 0 || list.hasUnstored || list.isComplete !== wasComplete) {
@@ -293,8 +310,9 @@ export class Erasing extends LoopWorker {
     }
     if (connector.embedded === undefined) this.#reported.add(hashOfCid(cid))
     else if (roots.size > 0) {
-      // Unpin directly, because a mirror may claim a root again before the tracker has dropped it. The pin must be
-      // started from scratch, so that it fails on the erased block.
+      // Unpin the roots directly instead of leaving that to the tracker. A mirror may claim a root again before the
+      // tracker has unpinned it, and the IPFS node would then keep its complete copy. After the unpin, the node has to
+      // pin from scratch, which fails on the erased block.
       for (const root of roots) await connector.unpin(root, call)
       tracker.compare()
     }
@@ -318,7 +336,8 @@ export class Erasing extends LoopWorker {
   /**
    * Wipes the blocks of the lists, except those that a pin still needs.
    *
-   * @returns for some of the blocks that were kept, a pin that needs the block, keyed by `hashOfCid`
+   * @returns a map from blocks that were kept (keyed by `hashOfCid`) to a pin that needs the block. It may not list
+   *   every kept block
    */
   async #wipe(lists: readonly BlockList[], signal: AbortSignal): Promise<ReadonlyMap<string, CidString | undefined>> {
     const { embedded } = this.#parts.connector

@@ -17,8 +17,11 @@ import type { PeerParts, ServerParts } from '../../feature.ts'
 import { commitDenial, requireDenials } from '../deny/denial-log.ts'
 
 /**
- * Size limit for the claims in one command, which is half the limit of a log entry. It is large so that a root and its
- * shards are usually removed in the same command, because each shard links to the next.
+ * Maximum size of the claim removals in one command, which is half the size limit of a log entry.
+ *
+ * The limit is large so that a sharded root and all its shards are usually removed by one command. Shards are found by
+ * following a chain of references from the root. If an erasure were interrupted between two commands, that chain could
+ * be broken, and the remaining shards could not be found.
  */
 const COMMAND_CHARACTERS = 512 * 1024
 
@@ -52,7 +55,8 @@ export class LocalErasures implements ErasureLog {
     { shards, ...how }: ErasureEnd,
     call: AbortOptions
   ): Promise<number> {
-    // Settle the shards first. Until then, imported shards are claimed by the operators instead of by their roots.
+    // Shards that were imported are at first claimed by the operators instead of by their roots. Transfer those claims
+    // to the roots now. Otherwise removing a root's claims would leave its shards pinned.
     if (roots.length > 0) await this.#parts.shards.settle(call)
     for (const endings of await this.#endingsOf(roots, shards, call))
       await commitDenial(this.#parts, { kind: 'erase', erased, endings, ...how }, call)
@@ -72,7 +76,7 @@ export class LocalErasures implements ErasureLog {
   }
 
   /**
-   * Lists the claims that must be removed for the roots that were found.
+   * Lists the claims that an erasure must remove for the roots in `found`.
    *
    * @returns the removals, split into one list for each command. There is always at least one list
    * @throws {ApiError} `pin-protected`
@@ -93,8 +97,9 @@ export class LocalErasures implements ErasureLog {
         endings.push({ cid, claimant: ownerClaimant(owner) })
       endings.push({ cid })
     }
-    // Scan for owners that have only a pending pin, a trash entry or leftover content, because the cluster's pin does
-    // not name them.
+    // The claims above do not reveal every owner of a root. An owner may have only a pending request for it, an entry
+    // in the trash, or unpinned content that the members have not deleted yet. Scan the owners' records for these three
+    // cases.
     for (const part of roots.size === 0 ? [] : (['request', 'removed', 'left'] as const))
       for await (const page of state.owners.having(part, call))
         for (const { cid, owner } of page) if (roots.has(cid)) endings.push({ cid, claimant: ownerClaimant(owner) })
@@ -105,10 +110,12 @@ export class LocalErasures implements ErasureLog {
   }
 
   /**
-   * Handles sharded content. If one of `roots` is a shard, the sharded root that it belongs to is added to `roots`.
+   * Extends an erasure to whole sharded content. If one of `roots` is a shard, the sharded root that it belongs to is
+   * added to `roots`.
    *
    * @param uploaded - the shards of an upload that was refused
-   * @returns the removals for the remaining shards of those roots, which may contain descendants of the erased block
+   * @returns the removals for the other shards of the sharded roots. Those shards must be removed too, because they may
+   *   contain descendants of the erased block
    */
   async #withSharded(
     roots: Set<CidString>,
@@ -134,8 +141,8 @@ export class LocalErasures implements ErasureLog {
     for await (const page of state.trashPages(call))
       for (const { pin, removedAtMs } of page) {
         if (pin.type === 'meta-pin') lists.push([pin.cid, await this.#shardsOf(pin, { ...call, removedAtMs })])
-        // Find shards by their `SHARD_OF` mark, because no root lists a shard that a later upload of the same content
-        // has replaced.
+        // Uploading the same content again gives a root new shards, and the old shards move to the trash. No root
+        // references the old shards any more, so find them by the metadata key `SHARD_OF`, which names their root.
         const mark = isPart(pin) ? pin.metadata[SHARD_OF] : undefined
         if (mark !== undefined && marks.has(mark)) endings.push({ cid: pin.cid, claimant: UPLOAD })
       }
@@ -145,14 +152,15 @@ export class LocalErasures implements ErasureLog {
       if (pin?.type === 'meta-pin') lists.push([root, await this.#shardsOf(pin, call)])
     }
     const others = lists.filter(([root]) => !roots.has(root))
-    // If the shard list of another root is unreadable, that root might need any shard without a mark, so those shards
-    // stay. Only lists made by IPFS Cluster can be unreadable, and their shards have no mark.
+    // `others` are the sharded roots in the trash that are not being erased. If the shard list of one of them cannot be
+    // read, it is unknown which shards that root needs. Only a list that IPFS Cluster has made can be unreadable, and
+    // such shards lack the metadata key `SHARD_OF`. So in that case, every shard without this key is kept.
     const isInDoubt = others.some(([, list]) => list === undefined)
     for (const [root, list = []] of lists.filter(([root]) => roots.has(root)))
       for (const { cid, metadata } of list)
         if (!isInDoubt || SHARD_OF in metadata) endings.push({ cid, claimant: rootClaimant(root) })
-    // Leave out a shard that another root in the trash also lists. The leader moves it to the trash, as after any other
-    // removal.
+    // Do not erase a shard that is also needed by a root in the trash that is not being erased. The leader later moves
+    // such a shard to the trash, as it does after an ordinary unpin.
     const needed = new Set(others.flatMap(([, list = []]) => list.map(({ cid }) => cid)))
     return endings.filter(({ cid }) => !needed.has(cid))
   }

@@ -1,9 +1,9 @@
 /**
- * Refuses an erasure if a protected pin might contain the block but none of its copies was searched.
+ * Refuses an erasure if a protected pin might contain the block but none of the pin's copies was searched.
  *
- * A pin's allocations do not prove who has its content: the pin may have been moved from a peer that is down to a peer
- * that cannot fetch it. So a pin counts as searched only if a member that completed the search confirms that it has a
- * complete copy.
+ * It is not enough that a peer in the pin's allocations was searched, because that peer may not have the content. For
+ * example, the pin may have been moved to it from a peer that is down, so that it cannot fetch the blocks. A pin
+ * therefore counts as searched only if a member has completed the search and confirms that it has a complete copy.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -33,8 +33,9 @@ export async function refuseUnsearched(
   const isUnasked = (id: PeerIdString): boolean => unasked.some(({ peer }) => peer === id)
   const holders = parts.members.list().filter(({ holdsPins }) => holdsPins)
   const searched = new Set(holders.map(({ id }) => id).filter((id) => !isUnasked(id)))
-  // Storing members are never searched. So an unsearched storing member puts only the pins that it holds in doubt,
-  // while any other unsearched member puts all pins in doubt.
+  // Decide which pins the incomplete search may have missed. If an ordinary member was not searched, that can be any
+  // pin. Storing members are never searched, so under the same rule every pin would always be in doubt. For a storing
+  // member, only the pins that it holds are therefore checked.
   const isStoring = (id: PeerIdString): boolean => holders.some((one) => one.id === id && one.storing !== undefined)
   const mayBeThere = (pin: Pin): boolean => unasked.some(({ peer }) => !isStoring(peer) || concerns(pin, peer))
   // A direct pin contains only its root block.
