@@ -1,12 +1,14 @@
 /**
  * Commits changes of the state through `@quorate/raft` (step 5 of "The life of a pin" in
- * `docs/design/architecture.md`). It works on any server: it finds the leader, proposes the operation there, and
- * returns once the entry is committed and applied on this peer. A caller that writes and then reads at the same peer
- * therefore sees its own write.
+ * `docs/design/architecture.md`). The main user is `pins/requests/local-pins.ts`.
  *
- * A write is retried until its deadline, even if the leader changes. All attempts carry the same sequence number of a
- * session (`write-session.ts`). So the write is applied only once, and a later attempt returns the result of the first.
- * The main user is `pins/requests/local-pins.ts`.
+ * A write can be made on any server. The server finds the leader, proposes the operation there, and returns once the
+ * entry is committed and applied on the server itself. A caller that writes and then reads at the same peer therefore
+ * sees its own write.
+ *
+ * A write is retried until its deadline, even if the leader changes. To keep it from being applied twice, each write
+ * has a sequence number within a *session* (`write-session.ts`), and all its attempts carry that same number. If an
+ * earlier attempt was applied, a later one only returns its result.
  */
 
 import { type AbortOptions, Backoff, CallGroups, Deadline, errorMessage, type Logger, pause } from '@quorate/base'
@@ -93,22 +95,22 @@ export interface WriteOptions extends AbortOptions {
 }
 
 /**
- * The options of an unpin. Below feature level 8 there are no claims, so the fields of the scope are ignored and the
- * write affects the whole pin.
+ * The options of an unpin. Below feature level 8 the cluster has no claims. The fields of `ClaimScope`, which select a
+ * claim, are then ignored, and the whole pin is removed.
  */
 export type UnpinOptions = WriteOptions & RemovalOptions & Partial<ClaimScope>
 
 export interface PinsWriteOptions extends WriteOptions, Partial<ClaimScope> {
   /**
-   * Pin only the CIDs that are not pinned yet. If another caller has pinned one of them since they were checked, its
-   * pin is not overwritten.
+   * Pin only the CIDs that are not pinned at the moment when the command is applied. Another caller may have pinned a
+   * CID after this peer checked it, and that pin is then not overwritten.
    */
   readonly onlyNew?: boolean
 }
 
 /**
- * The session of a client has expired, so this attempt of its write was not applied. An earlier attempt at another
- * server may have been applied.
+ * Thrown if the session that numbers a client's writes has expired. This attempt of the write was not applied. An
+ * earlier attempt at another server may have been applied.
  */
 export class ClientSessionExpiredError extends Error {
   static override readonly name = 'ClientSessionExpiredError'
@@ -126,7 +128,7 @@ export class RaftConsensus {
   #hasWarnedOfTrash = false
   /**
    * Groups concurrent pins into one command. Each command needs a timeout, a sequence number, a log entry and a stored
-   * result, which together cost more than a pin does.
+   * result. That overhead costs more than the pin itself.
    */
   readonly #pinGroups = new CallGroups<Uint8Array>((records, signal) => this.#commitPins(records, { signal }), {
     maxItems: batchLimits.changes,
@@ -165,8 +167,9 @@ export class RaftConsensus {
   }
 
   async #commitPins(records: () => readonly Uint8Array[], options: PinsWriteOptions): Promise<void> {
-    // `untilMs: 0` skips every existing pin, because all pins are newer than 1970. The condition is used only if all
-    // servers support it, because an older release would apply it differently.
+    // A batch with `untilMs` does not overwrite the pins that were added or changed after that time. Every pin is newer
+    // than time 0, so `untilMs: 0` leaves all existing pins alone, which is what `onlyNew` asks for. The field is sent
+    // only if all servers support it, because a server of an older release would apply the command differently.
     const isConditional = options.onlyNew === true && this.#knows('conditionalBatches')
     const condition = isConditional ? { untilMs: 0 } : {}
     const { result } = await this.#commit(
@@ -218,8 +221,8 @@ export class RaftConsensus {
   }
 
   /**
-   * Removes a claim that is not needed any more, but only if it still equals `pin`. Without this condition, the removal
-   * could undo a caller's request to keep the pin that was committed just before.
+   * Removes a claim that is not needed any more, but only if its pin still equals `pin`. A caller may have changed the
+   * pin just before, in order to keep it. An unconditional removal would undo that request.
    *
    * @returns whether the claim was removed
    */
@@ -236,9 +239,10 @@ export class RaftConsensus {
   }
 
   /**
-   * Commits one batch of an import. Pins that callers have changed since the import was read are not touched. A pin of
-   * erased content is skipped while the rest of the batch is applied, so that refusal is not an error here.
-   * `agent/server/finish-import.ts` logs such pins and leaves them out of its count.
+   * Commits one batch of an import. Pins that callers have changed since the import was read are not touched.
+   *
+   * If the batch contains a pin of erased content, the state skips that pin and applies the rest. This method does not
+   * treat that as an error. `agent/server/finish-import.ts` logs such pins and leaves them out of its count.
    */
   async logImport(batch: Extract<Operation, { kind: 'batch' }>, options: RemovalOptions = {}): Promise<void> {
     const removal = batch.unpins.length === 0 ? undefined : this.removal(options)
@@ -251,7 +255,8 @@ export class RaftConsensus {
   }
 
   /**
-   * Commits a change of a series (`state/series.ts`). Pins that the change removes are moved to the trash.
+   * Commits a change to the versions of a name or a follow (a series, see `state/series.ts`). Pins that the change
+   * removes are moved to the trash.
    *
    * @throws {ApiError} `not-ready` while a server does not support series, and `over-quota` if the change exceeds an
    *   owner's limits
@@ -271,14 +276,17 @@ export class RaftConsensus {
   }
 
   /**
-   * Whether all servers support a feature. Until then its commands must not be proposed, because a server of an older
-   * release would apply them differently.
+   * Whether all servers support a feature. Until they do, the feature's commands must not be proposed, because a server
+   * of an older release would apply them differently.
    */
   #knows(feature: keyof typeof FEATURE_LEVELS): boolean {
     return this.#components.raft.status().level >= FEATURE_LEVELS[feature]
   }
 
-  /** Whether all servers support claims. A server without that support would apply their commands differently. */
+  /**
+   * Whether all servers support claims. Until they do, commands about claims must not be proposed, because an older
+   * server would apply them differently.
+   */
   hasClaims(): boolean {
     return this.#knows('claims')
   }
@@ -289,8 +297,9 @@ export class RaftConsensus {
   }
 
   /**
-   * @throws {ApiError} `not-ready` while a server does not support owners, because it would apply their commands
-   *   differently
+   * Checks that all servers support owners. An older server would apply commands about owners differently.
+   *
+   * @throws {ApiError} `not-ready` if a server lacks that support
    */
   requireOwners(): void {
     if (!this.#knows('owners')) throw new FeatureOffError(OWNERS_ARE_OFF)
@@ -314,7 +323,10 @@ export class RaftConsensus {
     return { scope: this.#scope(options), removal: this.removal(options) }
   }
 
-  /** Whether all servers support the trash. A server without that support would apply its commands differently. */
+  /**
+   * Whether all servers support the trash. Until they do, commands about the trash must not be proposed, because an
+   * older server would apply them differently.
+   */
   hasTrash(): boolean {
     return this.#knows('trash')
   }
@@ -344,8 +356,9 @@ export class RaftConsensus {
   }
 
   /**
-   * @throws {ApiError} `not-ready` while a server does not support protected pins, because it would apply their
-   *   commands differently
+   * Checks that all servers support protected pins. An older server would apply commands about protection differently.
+   *
+   * @throws {ApiError} `not-ready` if a server lacks that support
    */
   #requireProtection(): void {
     if (this.#knows('protectedPins')) return
@@ -473,8 +486,8 @@ export class RaftConsensus {
     const { leader } = raft.status()
     if (leader === undefined) return undefined
     const peer = peerOf(leader)
-    // The recorded leader may be this peer under an old node name. In that case there is no leader to ask until the
-    // next election.
+    // A server gets a new name in Raft when it loses its consensus data. The recorded leader may be this peer under its
+    // old name. That leader does not exist any more, so there is no leader to ask until the next election.
     return peer === this.#init.id && leader !== raft.id ? undefined : peer
   }
 
@@ -498,19 +511,21 @@ export class RaftConsensus {
   }
 
   /**
-   * Proposes an operation to the leader and waits until it is applied on this peer. It is applied only once, even after
-   * several attempts.
+   * Proposes an operation to the leader, and waits until the operation is applied on this peer. It is applied only
+   * once, even after several attempts.
    *
-   * @throws {ConsensusUnavailableError} if the outcome of an attempt is unknown and the session expired before the next
-   *   attempt
+   * @throws {ConsensusUnavailableError} if an attempt got no answer and the session that numbers the writes expired
+   *   before the next attempt. It is then unknown whether the operation was applied
    */
   commit(operation: Operation, options: WriteOptions = {}): Promise<{ index: number; result: OpResult }> {
     return this.#commit(() => operation, options)
   }
 
   /**
-   * @param operation - builds the operation, and is called for each attempt. It may omit changes that an earlier
-   *   attempt had, but must not add any
+   * Like `commit`, but builds the operation again for each attempt.
+   *
+   * @param operation - builds the operation. It may omit changes that an earlier attempt had. It must not add changes,
+   *   because they would be lost if the earlier attempt turns out to have been applied
    */
   async #commit(operation: () => Operation, options: WriteOptions): Promise<{ index: number; result: OpResult }> {
     const { stamp: given } = options
@@ -618,8 +633,8 @@ export class RaftConsensus {
         } catch (error) {
           const failureClass = classifyFailure(error)
           if (failureClass === 'final' && !signal.aborted) throw error
-          // An attempt that the deadline aborted also gets here. The loop then ends, and the timeout error below is
-          // thrown instead of this error.
+          // If the deadline has aborted this attempt, its error is not thrown above. The loop ends instead, and the
+          // timeout error below is thrown.
           if (failureClass !== 'try-again') unknown = true
           cause = error
         }
@@ -637,7 +652,7 @@ export class RaftConsensus {
 
   /**
    * Calls the leader, and aborts the call if another leader is elected. Otherwise a leader that hangs would block the
-   * call until the deadline. After such an abort, the new leader may or may not have the operation in its log.
+   * call until the deadline. After such an abort, it is unknown whether the new leader has the operation in its log.
    */
   async #askWhileItLeads<T>(
     leader: PeerIdString,
@@ -645,8 +660,8 @@ export class RaftConsensus {
     ask: (signal: AbortSignal) => Promise<T>
   ): Promise<T> {
     const current = this.leader()
-    // The leader changed while the operation was queued, so the `role` event below would never fire. Nothing has been
-    // sent yet, so a retry is safe.
+    // The leader may have changed while the operation was queued. The `role` listener below would miss that change,
+    // because its event has already fired. So fail here. Nothing has been sent yet, so a retry is safe.
     if (current !== undefined && current !== leader) throw new NotLeaderError(current)
     const replaced = new AbortController()
     const off = this.#components.raft.on('role', ({ leader: now }) => {

@@ -20,8 +20,8 @@ import { commitDenial, requireDenials } from '../deny/denial-log.ts'
  * Maximum size of the claim removals in one command, which is half the size limit of a log entry.
  *
  * The limit is large so that a sharded root and all its shards are usually removed by one command. Shards are found by
- * following a chain of references from the root. If an erasure were interrupted between two commands, that chain could
- * be broken, and the remaining shards could not be found.
+ * following a chain of references from the root. An interruption between two commands would leave that chain broken,
+ * and a repeated erasure might then not find the remaining shards.
  */
 const COMMAND_CHARACTERS = 512 * 1024
 
