@@ -206,8 +206,9 @@ export class ReadBudget {
     const isCrowd = ({ root, heldBytes }: ReadShare): boolean =>
       byRoot.get(root)! - heldBytes > this.maxBytes * CROWD_PART
     const ranked = Array.from(this.#shares, (share) => {
-      // A request with much debt waits in the low-priority queue, and so keeps its memory for a long time even if its
-      // caller reads promptly. Count that delay as if the request had waited for its caller.
+      // A request that has done much more work than it has sent bytes (its `debt`) waits in the low-priority queue. It
+      // therefore keeps its memory for a long time, even if its caller reads promptly. Add that delay to the time for
+      // which the request has waited for its caller, so that it is dropped sooner.
       const waitedMs = share.waitedMs(nowMs) + (share.debt > COSTLY_DEBT ? delayOf(share) : 0)
       const isSpared =
         share.isRequest && waitedMs < STALLED_MS && (share.heldBytes <= SMALL_BYTES || share.sentBytes > PROVEN_BYTES)

@@ -1,6 +1,6 @@
 /**
- * Computes the CIDs that a stored file or folder would get if it were uploaded with other options. It reads each block
- * once, and stores nothing.
+ * Computes the CIDs that a stored file or folder would get if it were uploaded with other options. One pass over the
+ * content serves all sets of options, and nothing is stored.
  */
 
 import { PassThrough, Readable } from 'node:stream'

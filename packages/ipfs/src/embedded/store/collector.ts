@@ -45,7 +45,7 @@ export class Collector implements BackgroundWorker {
    * True if pins or uploads were removed since the last collection began, so that another collection may free space.
    */
   #mayHaveGarbage = true
-  /** The size of the repository at the end of the last collection. */
+  /** The size of the repository at the end of the last successful collection. */
   #bytesAfterCollection = 0
   /**
    * Resolves when it is time to check for free space again. All writes that are waiting for space share this one timer.

@@ -48,8 +48,8 @@ export async function askCheck(
     const answer = await ask()
     if (answer !== undefined) return answer
     // The peer has rejected the call, either because it is still starting or because it runs an older release. To find
-    // out which, ask for the status of its copy, and then repeat the call. A peer that can report a status has started,
-    // so a second rejection means an older release.
+    // out which, ask for the status of its copy. If there is a copy to check, repeat the call. A peer that can report a
+    // status has started, so a second rejection means an older release.
     const { status } = await statusAt(peer, cid, options)
     if (status === 'pinned' || reason === 'removed') return (await ask()) ?? { state: 'old', detail: OLD }
     return { state: status === 'pinning' || status === 'pin_queued' ? 'fetching' : 'failed', detail: status }

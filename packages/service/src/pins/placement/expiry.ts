@@ -177,8 +177,8 @@ export class Expiry extends LoopWorker {
   }
 
   /**
-   * Removes the expired claims on a CID. If the CID is a shard, also removes the claims of sharded roots that are no
-   * longer pinned.
+   * Removes the expired claims on a CID. A claim on a shard stays for as long as its sharded root is pinned. Without a
+   * pinned root, the claim is also removed once it is older than `ROOT_MS`.
    *
    * @returns the number of removed claims
    */

@@ -17,8 +17,8 @@ import type { OperationStore, Update } from './operation-store.ts'
 import type { Runner } from './runner.ts'
 
 /**
- * Number of CIDs that the probe asks about in one request while it works through the queue. A request may contain a few
- * more, because the queue is read in whole pages.
+ * The probe sends a request as soon as it has collected this many CIDs from the queue. The request may contain several
+ * hundred more, because the queue is read in whole pages.
  */
 const GROUP = 256
 /**

@@ -29,7 +29,8 @@ export interface TrackerConfig {
   /** Timeout of an unpin attempt. 0 means no timeout. @default 3 h */
   readonly unpinTimeoutMs: number
   /**
-   * Interval between comparisons of the pinset with the IPFS node. It also caps the delay between retries.
+   * Interval between comparisons of the pinset with the IPFS node. It also caps the delay between retries, before a
+   * random part of up to a quarter is added.
    *
    * @default 12 min
    */
