@@ -93,7 +93,17 @@ describe('the libraries, packed and installed into an empty folder', () => {
 
   it('contain the private packages, with one copy of base for service and ipfs', async () => {
     const inService = join(folder, 'node_modules/@quorate/service/node_modules/@quorate')
-    assert.deepEqual(await readdir(inService), ['backup', 'base', 'ipfs'])
+    assert.deepEqual(await readdir(inService), [
+      'backup',
+      'base',
+      'config',
+      'discovery',
+      'gateway',
+      'http',
+      'ipfs',
+      'kubo-api',
+      'ports'
+    ])
     assert.deepEqual(await readdir(join(inService, 'ipfs')), ['README.md', 'dist', 'package.json'])
   })
 
@@ -156,7 +166,7 @@ describe('the libraries, packed and installed into an empty folder', () => {
       assert.equal(stdout, `${name} version ${version}\n`, stderr)
     }
     assert.ok(
-      (await readdir(join(folder, 'node_modules/@quorate/service/dist/endpoints/dashboard/ui'))).includes('index.html')
+      (await readdir(join(folder, 'node_modules/@quorate/service/dist/api/dashboard/ui'))).includes('index.html')
     )
   })
 })

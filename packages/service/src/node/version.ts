@@ -1,14 +1,12 @@
 /** Provides the version of this package, which `version`, `--version` and `GET /version` report. */
 
-import { readFileSync } from 'node:fs'
-import { findPackageJSON } from 'node:module'
+import { existsSync, readFileSync } from 'node:fs'
 
-/**
- * Reads the version from the nearest `package.json` above this file. That works in a checkout, in the library and in
- * the bundle.
- */
+/** Reads `package.json`. It is one folder above this file in the bundle, and two in a checkout and in the library. */
 export function packageVersion(): string {
-  const json: unknown = JSON.parse(readFileSync(findPackageJSON(import.meta.url)!, 'utf8'))
+  const besideBundle = new URL('../package.json', import.meta.url)
+  const file = existsSync(besideBundle) ? besideBundle : new URL('../../package.json', import.meta.url)
+  const json: unknown = JSON.parse(readFileSync(file, 'utf8'))
   if (typeof json === 'object' && json !== null && 'version' in json && typeof json.version === 'string')
     return json.version
   throw new Error('package.json of this program has no version')
