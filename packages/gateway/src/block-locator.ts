@@ -1,7 +1,7 @@
 /**
  * Reads single blocks from the members of the cluster, for downloads that must not fetch anything from the IPFS
- * network. There are two kinds of such downloads: those by owners, and those of a CID that has no pin of its own, such
- * as an inner block of a file.
+ * network. That applies to every download by an owner, and to the download of a CID that has no pin of its own, such as
+ * an inner block of a file.
  *
  * Anybody can request any CID, so the load on the members must be limited. The CIDs of concurrent requests are
  * collected into batches, called *rounds*, and the rate of rounds is limited.

@@ -10,9 +10,9 @@
  *     export interface StalledPin extends s.Shape<typeof stalledPin> {}
  *     export const stalledPinCodec: Codec<StalledPin> = s.object('stalled pin', stalledPin)
  *
- * A comment on a field becomes that of the property. Members are written in the order of the declaration. Like Go, the
- * readers accept null and missing members as the zero value, ignore unknown members, and refuse a member of the wrong
- * type.
+ * A comment on a field also documents the property of the derived type. Members are written in the order of the
+ * declaration. Like Go, the readers accept null and missing members as the zero value, ignore unknown members, and
+ * refuse a member of the wrong type.
  */
 
 import { errorMessage } from './error-message.ts'
