@@ -34,7 +34,9 @@ class World implements AsyncDisposable {
 
   private constructor(root: string, options: Partial<CoreOptions>) {
     this.#root = root
-    this.#options = options
+    // These tests write to the node that they saw as the leader. On a busy machine, the default timeout lets another
+    // node take over meanwhile, above all while the heartbeats wait behind a large entry.
+    this.#options = { electionTimeoutMs: 3000, ...options }
   }
 
   static async start(count: number, options: Partial<CoreOptions> = {}): Promise<World> {
