@@ -17,6 +17,7 @@ import type { Answer, NoAnswer, ObjectAnswer, Route, StreamAnswer } from './api/
 import { routes } from './api/routes.ts'
 import { accessTokenId } from './api/token-text.ts'
 import { BackupCalls } from './backup-calls.ts'
+import { ContentCalls } from './content-calls.ts'
 import { createToken } from './create-token.ts'
 import { DenialCalls } from './denial-calls.ts'
 import type { AddSource } from './multipart.ts'
@@ -73,6 +74,8 @@ const maxEventsPauseMs = 5_000
 export class QuorateClient {
   /** Reads and restores the cluster's data for backups, as `quorate-ctl backup` does. */
   readonly backup: BackupCalls
+  /** Lists folders, and downloads files and folders. */
+  readonly content: ContentCalls
   /** Manages the cluster's own IPNS names. */
   readonly names: NameCalls
   /** Publishes and rolls back the versions of a name, as `quorate-ctl publish` does. */
@@ -87,6 +90,7 @@ export class QuorateClient {
 
   constructor(init: QuorateClientInit) {
     this.#send = new Requester(init)
+    this.content = new ContentCalls(this.#send)
     this.denials = new DenialCalls(this.#send)
     this.sizes = new SizeCalls(this.#send)
     this.versions = new VersionCalls(this.#send)

@@ -14,6 +14,7 @@ export {
   type RouteRequest,
   type StatusAllOptions
 } from './client.ts'
+export type { ContentCalls, ListOptions, ReadOptions } from './content-calls.ts'
 export { type ClientOptions, createClient } from './create-client.ts'
 export type { DenialCalls } from './denial-calls.ts'
 export { ClientConfigError } from './endpoint.ts'

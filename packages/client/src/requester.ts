@@ -126,12 +126,13 @@ export class Requester {
     params: Params,
     query: Query,
     options: AbortOptions,
-    payload?: Payload
+    payload?: Payload,
+    extraHeaders?: Readonly<Record<string, string>>
   ): Promise<Exchange> {
     const { endpoints, transport, timeoutMs, rateLimitWaitMs = 0, startWaitMs = 0, datacenter } = this.#init
     const log = this.#init.log && ((line: string): void => this.#init.log?.(hideTokenSecrets(line)))
     const path = withDatacenter(routeTarget(route, params, query), datacenter)
-    const headers: Record<string, string> = { ...this.#init.headers }
+    const headers: Record<string, string> = { ...this.#init.headers, ...extraHeaders }
     if (payload !== undefined) headers['Content-Type'] = payload.contentType
     const deadline = startDeadline(timeoutMs, `${route.method} ${hideTokenSecrets(path)}`, options.signal)
     let bodyTouched = false

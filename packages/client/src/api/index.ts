@@ -23,6 +23,7 @@ export * from './block-frames.ts'
 export * from './check-codec.ts'
 export * from './claims-codec.ts'
 export * from './classify-error.ts'
+export * from './content-codec.ts'
 export * from './content-url.ts'
 export * from './denial-codec.ts'
 export * from './denial-groups.ts'
@@ -62,6 +63,7 @@ export {
   type MembersQuery,
   type PruneQuery
 } from './routes/agent.ts'
+export type { ContentQuery, ListingQuery } from './routes/content.ts'
 export type {
   AllocationsQuery,
   CidParams,

@@ -1,14 +1,98 @@
-/** The route that downloads content from the peer's IPFS node. */
+/** The routes that list and download content. IPFS Cluster's API has none of these routes. */
 
-import { bytes, route } from './declare.ts'
-import { pathParams } from './parameters.ts'
+import {
+  type ContentFormat,
+  contentFormats,
+  contentListingCodec,
+  downloadUrlCodec,
+  downloadUrlRequestCodec,
+  listingLimits
+} from '../content-codec.ts'
+import { formatContentPath, parseContentPath } from '../identifiers.ts'
+import { bytes, objectOf, route } from './declare.ts'
+import { nameParams, pathParams } from './parameters.ts'
+import { type Parameter, queryInteger, queryOf, queryText, wordOf } from './query-of.ts'
+
+export interface ContentQuery {
+  /** @default 'file' */
+  readonly format?: ContentFormat | undefined
+  /** Which blocks a CAR file has: the first one, those of one file or one directory listing, or all. @default 'all' */
+  readonly dagScope?: 'block' | 'entity' | 'all' | undefined
+  /** Limits a CAR file to the blocks for the bytes `from:to` of a file. Both are inclusive, and `to` may be `*`. */
+  readonly entityBytes?: string | undefined
+  /** Whether a CAR file repeats a block for every link to it. @default false */
+  readonly dups?: boolean | undefined
+}
+
+export interface ListingQuery {
+  readonly path: string
+  /** The `next` of the previous page. */
+  readonly after?: string | undefined
+  /** With 0, the path is only described. */
+  readonly limit: number
+}
+
+/** Declares a text parameter that is undefined if it is absent or empty. */
+const optional = <T>(name: string, parse: (text: string) => T, write: (value: T) => string = String) =>
+  queryText<T | undefined>(
+    name,
+    `parameter ${name} invalid`,
+    (text) => (text === '' ? undefined : parse(text)),
+    (value) => (value === undefined ? undefined : write(value))
+  ) satisfies Parameter<T | undefined>
+
+const contentQuery = queryOf<ContentQuery>({
+  format: optional('format', (text) => wordOf(contentFormats, text)),
+  dagScope: optional('dag-scope', (text) => wordOf(['block', 'entity', 'all'] as const, text)),
+  entityBytes: optional('entity-bytes', String),
+  dups: optional(
+    'dups',
+    (text) => ['y', 'true'].includes(wordOf(['y', 'n', 'true', 'false'], text)),
+    (dups) => (dups ? 'y' : 'n')
+  )
+})
+
+const listingQuery = queryOf<ListingQuery>({
+  path: queryText('path', 'error parsing path', (text) => formatContentPath(parseContentPath(text)), String),
+  after: optional('after', String),
+  limit: queryInteger('limit', listingLimits.default, 0, listingLimits.max)
+})
+
+const forReaders = { role: 'read', ownerRole: 'read' } as const
 
 export const contentRoutes = {
   content: route('GET', '/ipfs/*', {
-    role: 'read',
-    ownerRole: 'read',
+    ...forReaders,
     params: pathParams('ipfs'),
+    query: contentQuery,
     answer: bytes,
-    meaning: 'The content of a file, from the IPFS node of this peer. Not part of IPFS Cluster’s API.'
+    meaning:
+      'The [content](#reading-content) of a file, or a file or folder as a TAR or CAR file. Not part of IPFS Cluster’s API.'
+  }),
+  contentIpns: route('GET', '/ipns/*', {
+    ...forReaders,
+    params: pathParams('ipns'),
+    query: contentQuery,
+    answer: bytes,
+    meaning: 'The same for the content that an IPNS name points to. Not part of IPFS Cluster’s API.'
+  }),
+  listing: route('GET', '/ls', {
+    ...forReaders,
+    query: listingQuery,
+    answer: objectOf(contentListingCodec),
+    meaning: 'Describes a path, and [lists a folder](#reading-content) in pages. Not part of IPFS Cluster’s API.'
+  }),
+  downloadUrl: route('POST', '/download-urls', {
+    ...forReaders,
+    body: downloadUrlRequestCodec,
+    answer: objectOf(downloadUrlCodec),
+    meaning:
+      'Creates a short-lived [download URL](#download-urls). The body has `path`, and may have `format`, `filename` and `inline`.'
+  }),
+  download: route('GET', '/download/:name', {
+    role: 'none',
+    params: nameParams,
+    answer: bytes,
+    meaning: 'A download URL: answers with the content of one path, without a token.'
   })
 }
