@@ -160,6 +160,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
       metrics: [{ name: 'ping', value: '{}', weight: 0, partitionable: false, valid: true, ttlMs: 1_000 }]
     },
     'Health.links': null,
+    'Health.activity': null,
     'Health.check': { peers: [id], withDatacenters: true },
     'Health.report': { metric: 'ping' },
     'Ipfs.repoGc': null,

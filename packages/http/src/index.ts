@@ -29,6 +29,7 @@ export { isMultipart, pacerOf, readUpload } from './api/upload.ts'
 export { AuditLog } from './audit-log.ts'
 export {
   abortWithToken,
+  allowsAnybody,
   checkRole,
   checkStillAdmitted,
   confirmAdmitted,

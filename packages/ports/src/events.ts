@@ -1,5 +1,6 @@
 /** Interfaces for the stream of cluster events that callers can subscribe to. */
 
+import type { AbortOptions } from '@quorate/base'
 import type { EventsQuery, EventType } from '@quorate/client/api'
 
 /** An event as it is sent to a caller. */
@@ -19,6 +20,16 @@ export interface FollowedEvents extends EventsQuery {
   readonly withHidden?: boolean | undefined
 }
 
+/** What the cluster did since the previous sample. The charts of the dashboard show these numbers. */
+export interface ActivitySample {
+  readonly timeMs: number
+  readonly pinsPerSecond: number
+  /** The average time to commit a change, or null if nothing was committed. */
+  readonly commitLatencyMs: number | null
+  /** The disk space that the members use together, or null if none has reported it. */
+  readonly usedBytes: number | null
+}
+
 /** Streams the events of the cluster. Implemented in `service/src/api/events/`. */
 export interface ClusterEvents {
   /**
@@ -29,4 +40,6 @@ export interface ClusterEvents {
    * @throws {ApiError} `too-many-streams` if too many streams are open
    */
   follow(query: FollowedEvents, signal: AbortSignal, owner?: string): AsyncIterable<readonly SentEvent[]>
+  /** Returns the samples of the last hour, oldest first. Only operators may see them. */
+  activity?(options: AbortOptions): Promise<readonly ActivitySample[]>
 }

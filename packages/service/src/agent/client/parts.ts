@@ -115,6 +115,8 @@ export async function openClientParts(
       missingCopiesCount: () => undefined,
       leader,
       followPins: createFollowPins(link),
+      activity: async (options) =>
+        (await link.call('read the activity of the cluster', rpcMethods.health.activity, null, options)).samples,
       mover: managed.rebalance
     },
     api: {

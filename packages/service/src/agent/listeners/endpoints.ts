@@ -163,7 +163,11 @@ export class Endpoints implements AsyncDisposable {
     let gatewayAddresses: readonly string[] = []
     if (restapi !== undefined) {
       const rest = { ...parts, logger: logger('restapi'), healthProblem: () => this.healthProblem() }
-      const links = { gateway: () => gatewayUrl(config, gatewayAddresses[0]), publicGateway: publicGateway(config.api) }
+      const links = {
+        gateway: () => gatewayUrl(config, gatewayAddresses[0]),
+        publicGateway: publicGateway(config.api),
+        gatewaySection: config.api.gateway
+      }
       const api = createRestApi({ ...rest, ...links }, restapi)
       await api.start()
       this.#listeners.defer(() => api.stop())

@@ -3,7 +3,15 @@
 import type { Logger } from '@quorate/base'
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
-import type { Agent, ClusterHealth, ClusterPeer, Informer, ReplicatedPinset, Servers } from '@quorate/ports'
+import type {
+  Agent,
+  ClusterEvents,
+  ClusterHealth,
+  ClusterPeer,
+  Informer,
+  ReplicatedPinset,
+  Servers
+} from '@quorate/ports'
 import type { EventHubComponents } from '../../api/events/event-hub.ts'
 import type { PinMover } from '../../api/operations/peers.ts'
 import type { MetricStore } from '../../cluster/monitor/metric-store.ts'
@@ -58,6 +66,8 @@ export interface RoleComponents
    * the changes.
    */
   readonly followPins?: EventHubComponents['followPins']
+  /** Reads the history of the cluster's activity from a server. Provided only by a client, which records none. */
+  readonly activity?: ClusterEvents['activity']
   /**
    * On a server, the operations with which `rebalance` moves pins. On a client, a function that has a server do the
    * whole rebalance.

@@ -6,10 +6,12 @@
 import { errorMessage } from '@quorate/base'
 import { noteCluster } from '@quorate/ipfs'
 import type { ClusterEvents, ClusterPeer } from '@quorate/ports'
+import { ActivityHistory } from '../../api/events/activity-history.ts'
 import { EventHub } from '../../api/events/event-hub.ts'
 import { Workers } from '../../api/operations/workers.ts'
 import type { MetricsExchange } from '../../cluster/monitor/exchange.ts'
 import { knowNames } from '../../cluster/peer-names.ts'
+import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { Feature, FeatureParts, OpenFeatures, PeerParts } from '../../features/feature.ts'
 import { features as allFeatures } from '../../features/index.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
@@ -86,10 +88,14 @@ export async function createPeer(
   // Following from index 0 first replays the recent changes that are still in memory.
   const { leader, foundingId, followPins = async (listener) => pins.follow(listener, 0) } = sources
   const ownerEvents = features.hooks.ownerEvents!
-  const events = new EventHub(
+  const hub = new EventHub(
     { peer: api, members, pins, leader, foundingId, tracker, followPins, ownerEvents, logger: logger('events') },
     id
   )
+  const history = sources.activity === undefined ? new ActivityHistory(api) : undefined
+  if (history !== undefined)
+    node.network.rpc.handle(rpcMethods.health.activity, async () => ({ samples: [...history.samples()] }))
+  const events = { follow: hub.follow.bind(hub), activity: sources.activity ?? (async () => history!.samples()) }
   return {
     api,
     events,
@@ -114,6 +120,10 @@ export async function createPeer(
       await swarm.start(() => refreshMetric('ping'))
       await metrics.start()
       parts.defer(() => metrics.stop())
+      if (history !== undefined) {
+        parts.defer(pins.follow((change) => history.count(change)))
+        void history.run(parts.adopt(new AbortController(), (recording) => recording.abort()).signal)
+      }
       node.endpoints.registry.follow(() => refreshMetric('services'))
       for (const feature of opened) {
         feature.start?.()

@@ -5,8 +5,8 @@
 
 import type { IncomingMessage } from 'node:http'
 import { RouteNotFoundError, UnauthorizedError } from '@quorate/client/api'
-import type { PublicGateway } from '@quorate/config'
-import { type LimitRule, mayBeForwarded, senderOf } from '@quorate/http'
+import type { HttpApiSection, PublicGateway } from '@quorate/config'
+import { allowsAnybody, type LimitRule, mayBeForwarded, senderOf } from '@quorate/http'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { type DashboardFile, dashboardFiles } from './files.ts'
 
@@ -16,7 +16,7 @@ import { type DashboardFile, dashboardFiles } from './files.ts'
  */
 const HEADERS = {
   'Content-Security-Policy':
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'",
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; media-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'",
   'Referrer-Policy': 'no-referrer',
   'X-Content-Type-Options': 'nosniff',
   'X-Frame-Options': 'DENY',
@@ -33,19 +33,27 @@ export const isDashboardPath = (path: string): boolean => path === '/ui' || path
  */
 const gatewayFor = (request: IncomingMessage, url = ''): string => (mayBeForwarded(request) ? '' : url)
 
+/** What the dashboard needs to know about the gateway in order to link to content. */
+export interface DashboardLinks {
+  /** Returns the URL of this peer's gateway, or undefined if there is no gateway. */
+  readonly gateway?: () => string | undefined
+  /** The public gateway that the operator has configured. If it is set, the page links to it instead of `gateway`. */
+  readonly publicGateway?: PublicGateway | undefined
+  /** The gateway's configuration, which says whether a link works without credentials. */
+  readonly gatewaySection?: HttpApiSection | undefined
+}
+
 const forEverySender: LimitRule = { ownerRole: 'read', forNames: true }
 
 /**
  * Registers the routes of the dashboard. Its static files contain no data of the cluster, so anybody may load them. The
  * page `/ui/` itself requires credentials, which makes a browser ask for a password.
- *
- * @param gateway - returns the URL of this peer's gateway, or undefined if it has none
  */
 export function dashboardRoutes(
   app: FastifyInstance,
-  gateway: () => string | undefined,
-  publicGateway?: PublicGateway
+  { gateway, publicGateway, gatewaySection }: DashboardLinks
 ): void {
+  const isGatewayClosed = gatewaySection !== undefined && !allowsAnybody(gatewaySection)
   const open = { config: { role: 'none' } }
   const guarded = { config: { role: 'read', rule: forEverySender } }
   // The redirect is relative, like every URL in the page, so that it works when a proxy serves the page under another
@@ -62,9 +70,16 @@ export function dashboardRoutes(
   // This route exists only for the dashboard, which uses it to show what the current user may do.
   app.get('/ui/session', guarded, ({ raw }, reply) => {
     const { name, role, tokenId, owner, names } = senderOf(raw)!
-    return reply
-      .header('Cache-Control', 'no-store')
-      .send({ name, role, tokenId, owner, names, gateway: gatewayFor(raw, gateway()), publicGateway })
+    return reply.header('Cache-Control', 'no-store').send({
+      name,
+      role,
+      tokenId,
+      owner,
+      names,
+      gateway: gatewayFor(raw, gateway?.()),
+      publicGateway,
+      isGatewayClosed
+    })
   })
   app.get<{ Params: { '*': string } }>('/ui/*', open, async (request, reply) => {
     const file = await fileFor(reply, request.params['*'])

@@ -132,7 +132,7 @@ export class ClusterWatch {
       const [{ pins, copies, peerMap }, raft, disks] = await Promise.all([
         peer.pins.statusCount({ local: false }, { signal }),
         Array.fromAsync(peer.peers.raft({ signal })),
-        this.#disks(signal)
+        readDisks(peer.health, signal)
       ])
       const now = { atMs: performance.now(), ...this.#changes }
       const seconds = Math.max(0.001, (now.atMs - before.atMs) / 1000)
@@ -169,20 +169,23 @@ export class ClusterWatch {
       return event
     }
   }
+}
 
-  async #disks(signal: AbortSignal): Promise<Map<PeerIdString, Omit<DiskUse, 'peer'>>> {
-    const { health } = this.#parts.peer
-    const [free, used] = await Promise.all(
-      ['freespace', 'reposize'].map(async (name) => (await health.report(name, { signal })).metrics)
-    )
-    const usedBy = new Map(used!.map(({ peer, value }) => [peer, Number(value)]))
-    return new Map(
-      free!.flatMap(({ peer, value }) => {
-        const usedBytes = usedBy.get(peer)
-        return usedBytes === undefined ? [] : [[peer, { usedBytes, totalBytes: usedBytes + Number(value) }] as const]
-      })
-    )
-  }
+/** Returns the disk usage of each member that has reported it. */
+export async function readDisks(
+  health: ClusterPeer['health'],
+  signal: AbortSignal
+): Promise<Map<PeerIdString, Omit<DiskUse, 'peer'>>> {
+  const [free, used] = await Promise.all(
+    ['freespace', 'reposize'].map(async (name) => (await health.report(name, { signal })).metrics)
+  )
+  const usedBy = new Map(used!.map(({ peer, value }) => [peer, Number(value)]))
+  return new Map(
+    free!.flatMap(({ peer, value }) => {
+      const usedBytes = usedBy.get(peer)
+      return usedBytes === undefined ? [] : [[peer, { usedBytes, totalBytes: usedBytes + Number(value) }] as const]
+    })
+  )
 }
 
 function membersNow(members: Members): Map<PeerIdString, EventMember> {
@@ -202,7 +205,7 @@ function membersNow(members: Members): Map<PeerIdString, EventMember> {
  * Returns the average commit latency of all servers since the counters in `before` were read, or undefined if nothing
  * was committed.
  */
-function averageCommitMs(
+export function averageCommitMs(
   raft: readonly RaftPeer[],
   before: ReadonlyMap<PeerIdString, RaftPeer['commits']>
 ): number | undefined {

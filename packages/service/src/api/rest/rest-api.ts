@@ -6,7 +6,7 @@
 
 import type { Logger } from '@quorate/base'
 import { ApiError, blockFramesType, ndjsonType, staleHeader } from '@quorate/client/api'
-import type { PublicGateway, RestApiSection } from '@quorate/config'
+import type { RestApiSection } from '@quorate/config'
 import {
   askDatacenter,
   checkHook,
@@ -32,7 +32,8 @@ import {
 import type { DenyListSource } from '@quorate/ipfs/dag'
 import type { AccessTokens, ClusterEvents, ClusterPeer, HttpAgent, HttpDatacenters } from '@quorate/ports'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { dashboardRoutes, isDashboardPath } from '../dashboard/dashboard.ts'
+import { type DashboardLinks, dashboardRoutes, isDashboardPath } from '../dashboard/dashboard.ts'
+import { DASHBOARD_DATA_PATHS, dashboardDataRoutes } from '../dashboard/data-routes.ts'
 import { addRoute } from './routes/add.ts'
 import { agentRoutes } from './routes/agent.ts'
 import { eventRoutes } from './routes/events.ts'
@@ -65,7 +66,8 @@ const NEEDS = new Map<string, StartPhase | undefined>([
   ['/health/bandwidth', 'role'],
   ['/health/checks', 'role'],
   ['/health/graph', 'role'],
-  ['/workers', 'role']
+  ['/workers', 'role'],
+  ...DASHBOARD_DATA_PATHS.map((path) => [path, 'pinset'] as const)
 ])
 
 function needOf(path: string): StartPhase | undefined {
@@ -77,7 +79,7 @@ function needOf(path: string): StartPhase | undefined {
 
 export type AddRoutes = (server: RouteServer, parts: RestApiComponents) => void
 
-export interface RestApiComponents extends Gated, DeniedPathsComponents {
+export interface RestApiComponents extends Gated, DeniedPathsComponents, DashboardLinks {
   readonly peer: ClusterPeer
   /** Provides information about this node and the other nodes. If it is omitted, the `/agent` routes are not served. */
   readonly agent?: HttpAgent | undefined
@@ -100,12 +102,6 @@ export interface RestApiComponents extends Gated, DeniedPathsComponents {
    * @default `notReady`
    */
   readonly healthProblem?: () => string | undefined
-  /** Returns the URL of the gateway for links in the dashboard, or undefined if there is no gateway. */
-  readonly gateway?: () => string | undefined
-  /**
-   * The public gateway that the operator has configured. If it is set, the dashboard links to it instead of `gateway`.
-   */
-  readonly publicGateway?: PublicGateway | undefined
 }
 
 /** @param maxConnections - the maximum number of connections on each listening address */
@@ -173,7 +169,7 @@ function register(
       else askOther(datacenters, request, reply).then((answered) => answered === undefined && done(), done)
     })
 
-  if (config.ui) dashboardRoutes(app, parts.gateway ?? (() => undefined), parts.publicGateway)
+  if (config.ui) dashboardRoutes(app, parts)
   // Requests about the node itself, such as the stream of its log, use a separate `RouteServer`, so that they continue
   // when the node's role as a server or client ends.
   const nodeServer = new RouteServer(app, stopping, report)
@@ -192,6 +188,7 @@ function register(
   if (parts.tokens !== undefined) tokenRoutes(server, parts.tokens)
   if (parts.tokens !== undefined) uploadUrlRoutes(server, parts.peer, parts.tokens, config.publicUrl)
   if (parts.events !== undefined) eventRoutes(server, parts.events)
+  if (config.ui) dashboardDataRoutes(server, parts.peer, parts.events)
   for (const addRoutes of parts.featureRoutes ?? []) addRoutes(server, parts)
   server.refuseOtherMethods()
 }

@@ -287,6 +287,19 @@ export const rpcMethods = {
         hasFaultyDenylist: z.boolean().optional()
       }
     ),
+    /** Gives a client the last hour of the cluster's activity. Servers up to release 0.13.0 lack this method. */
+    activity: unary('Health.activity', 'member', nothing, {
+      samples: z
+        .array(
+          z.object({
+            timeMs: z.number(),
+            pinsPerSecond: z.number(),
+            commitLatencyMs: z.number().nullable(),
+            usedBytes: z.number().nullable()
+          })
+        )
+        .max(1024)
+    }),
     /** Gives a client the alerts, the names of all metrics, and the latest values of the requested metric. */
     report: unary(
       'Health.report',
