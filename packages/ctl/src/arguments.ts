@@ -5,6 +5,7 @@
 
 import { formatContentPath, parseContentPath, parseDuration } from '@quorate/client'
 import yargs, { type Argv, type Options } from 'yargs'
+import { suggestOption } from './global-options.ts'
 import { CtlError, errorMessage, type Io } from './io.ts'
 
 export interface ParseInit {
@@ -12,8 +13,6 @@ export interface ParseInit {
   /** The usage text at the top of the help. */
   readonly usage: string
   readonly io: Io
-  /** Names and descriptions of commands, listed in the help. */
-  readonly commands?: readonly (readonly [string, string])[]
 }
 
 export class Arguments {
@@ -52,14 +51,12 @@ export class Arguments {
       .strictOptions()
       .exitProcess(false)
       .fail(false)
-    for (const [name, describe] of init.commands ?? []) parser.command(name, describe)
     let values: Record<string, unknown>
     try {
-      // The commands above are registered only so that the help lists them. The command's own name has already been
-      // removed from `words`.
       values = await parser.parseAsync(withTwoDashes(words, init.options))
     } catch (error) {
-      throw new CtlError(`${errorMessage(error)}. --help lists the options`, { cause: error })
+      const question = suggestOption(words, init.options)
+      throw new CtlError(`${errorMessage(error)}. --help lists the options${question}`, { cause: error })
     }
     return new Arguments(values, parser)
   }

@@ -18,7 +18,7 @@ interface Subject {
 /** The single-word commands in `commands/node.ts`, which have no group prefix. */
 const node: Subject = { group: '', describe: '', file: () => import('./commands/node.ts') }
 
-/** All groups and standalone commands, in the order in which the help lists them. */
+/** All groups and standalone commands, in the order in which `commands` prints them. `help.ts` sorts them by task. */
 const table: readonly (Subject | CommandEntry)[] = [
   node,
   { group: 'peers', describe: 'The members of the cluster.', file: () => import('./commands/peers.ts') },

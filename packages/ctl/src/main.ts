@@ -8,7 +8,7 @@
 import { escapeBidi } from '@quorate/base/escape-bidi'
 import { Arguments } from './arguments.ts'
 import type { Command, FoundCommand } from './command.ts'
-import { findCommand, visibleCommands } from './command-table.ts'
+import { findCommand } from './command-table.ts'
 import { createContext } from './context.ts'
 import { expandLeadingFlags, globalOptions, programName } from './global-options.ts'
 import { CtlError, type ExitCode, exitCodes, type Io } from './io.ts'
@@ -58,7 +58,7 @@ async function run(words: readonly string[], io: Io, format: { json: boolean }):
       : await printHelp('', 'Command line client of a Quorate peer.', io)
   }
   const found = await findCommand([first, ...after])
-  if (found === undefined) throw unknownCommand(first)
+  if (found === undefined) throw await (await import('./help.ts')).unknownCommand([first, ...after], first)
   if (found.type === 'group') return await printGroupHelp(found, io)
   const { name, describe, command } = found
   const operands = command.operands ?? { usage: '', min: 0, max: 0 }
@@ -70,7 +70,8 @@ async function run(words: readonly string[], io: Io, format: { json: boolean }):
   // Read the output format first, so that errors in other options are printed in that format too.
   format.json = args.text('encoding') === 'json'
   if (asksHelp || args.flag('help')) {
-    await io.writeOut(`${await args.help()}\n`)
+    const examples = (command.examples ?? []).map((example) => `  ${programName} ${example}\n`).join('')
+    await io.writeOut(`${await args.help()}\n${examples && `\nExamples:\n${examples}`}`)
     return exitCodes.ok
   }
   if (args.flag('version')) return await printVersion(io)
@@ -87,12 +88,6 @@ function inGroup(group: string, options: Command['options'] = {}): Command['opti
   return Object.fromEntries(Object.entries(options).map(([name, option]) => [name, { ...option, group }]))
 }
 
-function unknownCommand(word: string): CtlError {
-  return new CtlError(`No help topic for '${word}'. ${programName} --help lists the commands`, {
-    exitCode: exitCodes.unknownCommand
-  })
-}
-
 function checkOperands(
   name: string,
   { min, max, usage }: NonNullable<Command['operands']>,
@@ -105,7 +100,8 @@ function checkOperands(
 }
 
 async function printGroupHelp({ name, describe, rest: [next] }: FoundCommand, io: Io): Promise<ExitCode> {
-  if (next !== undefined && !next.startsWith('-')) throw unknownCommand(next)
+  if (next !== undefined && !next.startsWith('-'))
+    throw await (await import('./help.ts')).unknownCommand([name, next], next)
   if (next !== undefined && next !== '--help' && next !== '-h')
     throw new CtlError(`"${name}" takes no option ${next}; it needs a command: ${programName} ${name} --help`)
   return await printHelp(`${name} `, describe, io)
@@ -113,15 +109,16 @@ async function printGroupHelp({ name, describe, rest: [next] }: FoundCommand, io
 
 /** Prints the help for the commands whose names begin with `prefix`. */
 async function printHelp(prefix: string, describe: string, io: Io): Promise<ExitCode> {
-  const args = await Arguments.parse([], {
-    options: globalOptions({ short: true }),
-    usage: `${programName} [global options] ${prefix}<command> [options] [arguments]\n\n${describe}`,
-    io,
-    commands: (await visibleCommands())
-      .filter(({ name }) => name.startsWith(prefix))
-      .map(({ name, describe }) => [name, describe])
-  })
-  await io.writeOut(`${await args.help()}\n`)
+  const { layoutCommands } = await import('./help.ts')
+  const options = await Arguments.parse([], { options: globalOptions({ short: true }), usage: '', io })
+  const parts = [
+    `${programName} [global options] ${prefix}<command> [options] [arguments]`,
+    describe,
+    await layoutCommands(prefix, Math.min(io.columns || 100, 120)),
+    (await options.help()).trim(),
+    `${programName} ${prefix}<command> --help shows the options of a command, and examples.`
+  ]
+  await io.writeOut(`${parts.join('\n\n')}\n`)
   return exitCodes.ok
 }
 

@@ -153,7 +153,7 @@ describe('exit codes', () => {
 describe('help', () => {
   it('is shown for nothing, for --help, for a group and for a command', async () => {
     for (const [words, text] of [
-      [[], /Commands:\n {2}id /],
+      [[], /Everyday commands:\n {2}add /],
       [['--help'], /-l, --host/],
       [['help'], /peers ls/],
       [['pin'], /pin update/],

@@ -61,7 +61,7 @@ async function commandFacts(
   const text = await help(command)
   const flags = [...text.matchAll(/^ {2,6}(-[\w-]+(?:, -[\w-]+)*)/gm)].flatMap(([, all = '']) => all.split(', '))
   const facts: Fact[] = [[command || '(all commands)', flags.filter((flag) => !inherited.includes(flag))]]
-  const list = /^Commands:\n(.*?)\n\n/ms.exec(text)?.[1] ?? ''
+  const list = text.match(/^(?:\w+ commands|Commands[\w ]*):\n.*?\n\n/gms)?.join('') ?? ''
   for (const [, below = ''] of list.matchAll(/^ {2}(?:quorate-service )?([a-z-]+(?: [a-z-]+)*)/gm)) {
     if (below.length > command.length) facts.push(...(await commandFacts(help, below, [...inherited, ...flags])))
   }

@@ -100,6 +100,7 @@ function readNewerFlags(args: Arguments): Partial<AddOptions> {
 }
 
 export const command: Command = {
+  examples: ['add photo.jpg', 'add -r --name holiday ./photos', 'add --expire-in 7d draft.pdf'],
   options: {
     recursive: { alias: 'r', type: 'boolean', describe: 'Add directories with their contents' },
     quiet: { alias: 'q', type: 'boolean', describe: 'Print only CIDs' },

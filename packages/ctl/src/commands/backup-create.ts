@@ -11,6 +11,7 @@ import { counted, printable } from '../layout.ts'
 const doing = 'backing up'
 
 export const command: Command = {
+  examples: ['backup create /mnt/backup'],
   options: {
     include: {
       type: 'string',

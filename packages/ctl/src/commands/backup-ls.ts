@@ -13,6 +13,7 @@ import { counted, printable } from '../layout.ts'
 const doing = 'listing backups'
 
 export const command: Command = {
+  examples: ['backup ls /mnt/backup'],
   options: targetFlags,
   operands: targetOperand,
   run: async (args, context) => {

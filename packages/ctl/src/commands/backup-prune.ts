@@ -9,6 +9,7 @@ import { CtlError } from '../io.ts'
 import { counted, printable } from '../layout.ts'
 
 export const command: Command = {
+  examples: ['backup prune --keep-daily 7 --keep-monthly 12 --dry-run /mnt/backup'],
   options: {
     'keep-last': { type: 'string', describe: 'Keep the newest so many backups' },
     'keep-daily': { type: 'string', describe: 'Keep the newest backup of each of so many days' },

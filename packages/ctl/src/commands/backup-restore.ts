@@ -11,6 +11,7 @@ import { counted } from '../layout.ts'
 const doing = 'restoring'
 
 export const command: Command = {
+  examples: ['backup restore /mnt/backup'],
   options: {
     backup: {
       type: 'string',

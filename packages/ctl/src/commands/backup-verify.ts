@@ -17,6 +17,7 @@ function parsePart(text: string): { from: number; share: number } {
 }
 
 export const command: Command = {
+  examples: ['backup verify --quick /mnt/backup'],
   options: {
     backup: { type: 'string', defaultDescription: 'all', describe: 'ID of a backup, its beginning, or latest' },
     quick: { type: 'boolean', describe: 'Check that all files are there, without reading the content' },

@@ -31,6 +31,7 @@ complete -c ${programName} -f -a '(set -l found (${programName} complete -- (com
 }
 
 export const command: Command = {
+  examples: ['completion bash'],
   operands: { usage: '<bash|zsh|fish>', min: 1, max: 1 },
   run: async (args, { io }) => {
     const [shell = ''] = args.operands

@@ -71,6 +71,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'deny add',
     describe: 'Make all peers refuse a file or folder. This removes nothing',
+    examples: ['deny add --reason notice-17 $CID'],
     operands,
     options: {
       reason: { type: 'string', describe: 'Why, such as the number of the notice. Only admins see it' },
@@ -93,11 +94,13 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'deny ls',
     describe: 'List the denied and erased content',
+    examples: ['deny ls'],
     run: (_args, { client, signal, printEach }) => printEach(denialCodec, client.denials.list({ signal }), layoutDenial)
   },
   {
     name: 'deny rm',
     describe: 'Allow denied content again',
+    examples: ['deny rm $CID'],
     operands,
     run: async (args, { client, signal, print }) => {
       const removed = await client.denials.remove(contentOf(args.operands[0]), { signal })

@@ -318,6 +318,7 @@ const hostNameIn = (address: string): string[] => {
 }
 
 export const command: Command = {
+  examples: ['doctor'],
   run: async (args, context) => {
     let findings: readonly Finding[]
     try {

@@ -69,6 +69,7 @@ function layoutReport(
 }
 
 export const command: Command = {
+  examples: ['erase --reason notice-17 $CID'],
   operands: { usage: '<CID|path|URL>', min: 1, max: 1 },
   options: {
     reason: { type: 'string', describe: 'Why, such as the number of the notice. Only admins see it' },

@@ -13,6 +13,7 @@ import { CtlError } from '../io.ts'
 import { printable } from '../layout.ts'
 
 export const command: Command = {
+  examples: ['events --types pin,unpin'],
   options: {
     types: {
       type: 'string',

@@ -27,6 +27,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'health alerts',
     describe: 'List the current problems of the cluster',
+    examples: ['health alerts'],
     run: async (_args, context) => {
       const alerts = await context.client.healthAlerts({ signal: context.signal })
       if (context.json) return await context.print(alertsCodec, alerts, () => '')
@@ -36,6 +37,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'health metrics',
     describe: 'Show a metric of all members, or list the metrics',
+    examples: ['health metrics freespace'],
     operands: { usage: '[<name>]', min: 0, max: 1 },
     run: async (args, context) => {
       const [name] = args.operands
@@ -55,6 +57,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'health bandwidth',
     describe: 'Show the network traffic of the peer by protocol',
+    examples: ['health bandwidth'],
     run: async (_args, context) => {
       const bandwidth = await context.client.healthBandwidth({ signal: context.signal })
       await context.print(bandwidthCodec, bandwidth, layoutBandwidth)
@@ -64,6 +67,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'health graph',
     describe: 'Print the connections between peers in the DOT language',
+    examples: ['health graph --file cluster.dot'],
     options: {
       file: { alias: 'f', type: 'string', default: '', describe: 'Write the graph to this file' },
       'all-ipfs-peers': { type: 'boolean', describe: 'Include IPFS nodes outside the cluster' }
@@ -79,6 +83,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'health reachability',
     describe: 'Show whether the server reaches the servers of all datacenters',
+    examples: ['health reachability'],
     run: async (_args, context) => {
       const found = await Array.fromAsync(context.client.healthReachability({ signal: context.signal }))
       await printColumns(context, serverReachCodec, found, ['Server', 'Address', 'Reached', 'Result'], reachRow)

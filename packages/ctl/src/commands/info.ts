@@ -21,6 +21,7 @@ export function layoutInfo(sections: InfoSections): string {
 }
 
 export const command: Command = {
+  examples: ['info'],
   run: async (_args, { client, io, json, signal }) => {
     const { id, version } = await client.id({ signal })
     const agent = await client.agent({ signal })

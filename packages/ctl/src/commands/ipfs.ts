@@ -14,6 +14,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'ipfs gc',
     describe: 'Delete unpinned blocks from the IPFS nodes',
+    examples: ['ipfs gc'],
     options: {
       local: { type: 'boolean', describe: 'Only on this peer' },
       'collect-unknown': {

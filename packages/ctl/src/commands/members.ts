@@ -45,6 +45,7 @@ const order = (a: GroupMember, b: GroupMember): number =>
   a.role === b.role ? (a.name < b.name ? -1 : 1) : a.role === 'server' ? -1 : 1
 
 export const command: Command = {
+  examples: ['members', 'members --wan'],
   options: {
     wan: { type: 'boolean', describe: 'List the servers of all datacenters' },
     detailed: { type: 'boolean', describe: 'Show all tags of the nodes' },

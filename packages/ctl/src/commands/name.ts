@@ -57,6 +57,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'name create',
     describe: 'Create an IPNS name, whose key stays on the servers',
+    examples: ['name create blog'],
     options: {
       type: { type: 'string', default: 'ed25519', describe: 'The type of the key: ed25519 or rsa' },
       size: { type: 'string', describe: 'The bits of an RSA key: 2048, 3072 or 4096' }
@@ -71,6 +72,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'name publish',
     describe: 'Point a name to a CID or path, without pinning it',
+    examples: ['name publish --ttl 5m blog $CID'],
     options: {
       ttl: { type: 'string', describe: 'How long others may cache the value [default: as before, or 1m]' },
       lifetime: { type: 'string', describe: 'How long each record is valid [default: as before, or 48h]' }
@@ -87,6 +89,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'name ls',
     describe: 'List the names and their values',
+    examples: ['name ls'],
     run: async (_args, { client, signal, print }) => {
       for (const name of await client.names.list({ signal })) await print(clusterNameCodec, name, layoutName)
     }
@@ -94,6 +97,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'name rename',
     describe: 'Change the label of a name',
+    examples: ['name rename blog journal'],
     operands: { usage: '<label> <new label>', min: 2, max: 2 },
     run: async ({ operands }, { client, signal, print }) =>
       await print(clusterNameCodec, await client.names.rename(operands[0]!, operands[1]!, { signal }), layoutName)
@@ -111,6 +115,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'name rm',
     describe: 'Remove a name, and delete its key',
+    examples: ['name rm blog'],
     options: { yes: { type: 'boolean', describe: 'Confirm that the key is deleted, which cannot be undone' } },
     operands: oneName,
     run: async (args, { client, signal, print }) => {
@@ -127,6 +132,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'name import',
     describe: 'Create a name from a key of Quorate or Kubo',
+    examples: ['name import blog blog.key'],
     operands: { usage: '<label> <key file, or - for standard input>', min: 2, max: 2 },
     run: async ({ operands }, { client, signal, print }) => {
       const key = await readKeyFile(operands[1]!, signal)
@@ -136,6 +142,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'name export',
     describe: 'Save the private key of a name in a file',
+    examples: ['name export --output blog.key blog'],
     options: {
       output: {
         alias: 'o',

@@ -38,6 +38,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'id',
     describe: 'Show the ID, addresses and IPFS node of the peer',
+    examples: ['id'],
     run: async (_args, context) => {
       await context.print(peerInfoCodec, await context.client.id({ signal: context.signal }), layoutPeer)
     }
@@ -47,6 +48,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'join',
     describe: 'Connect the peer with other nodes',
+    examples: ['join 10.0.0.2'],
     options: { wan: { type: 'boolean', describe: 'The addresses are those of servers of other datacenters' } },
     operands: { usage: '<address>...', min: 1, max: 64 },
     run: likeConsul('joining', async (args, { client, io, json, print, signal }) => {
@@ -65,6 +67,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'leave',
     describe: 'Let the peer leave the cluster permanently, and stop it',
+    examples: ['leave'],
     run: likeConsul('leaving', async (_args, { client, io, signal }) => {
       await client.leave({ signal })
       await io.writeOut('Graceful leave complete\n')
@@ -73,6 +76,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'force-leave',
     describe: 'Remove a failed node permanently',
+    examples: ['force-leave machine3'],
     options: { prune: { type: 'boolean', describe: 'Remove the node from the list of members as well' } },
     operands: { usage: '<node name or peer ID>', min: 1, max: 1 },
     run: likeConsul('force leaving', async (args, { client, signal }) => {
@@ -82,6 +86,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'mirrors',
     describe: 'Show how far the pins of other datacenters are copied',
+    examples: ['mirrors'],
     options: {
       keep: {
         type: 'string',
@@ -116,6 +121,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'monitor',
     describe: 'Print new log lines of the peer',
+    examples: ['monitor --log-level debug'],
     options: { 'log-level': { type: 'string', describe: `Lowest level to print: ${logLevels.join(', ')}` } },
     run: likeConsul('monitoring', async (args, { client, io, signal }) => {
       const word = args.text('log-level').toLowerCase() || 'info'
@@ -134,6 +140,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'reload',
     describe: 'Let the peer reload its configuration',
+    examples: ['reload'],
     run: likeConsul('reloading', async (_args, { client, print, signal }) => {
       await print(reloadOutcomeCodec, await client.reload({ signal }), ({ applied, needRestart }) =>
         [

@@ -53,6 +53,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'owner create',
     describe: 'Create an owner, whose tokens see and change only its own content',
+    examples: ['owner create --quota 10GB alice'],
     operands,
     options,
     run: async (args, { client, signal, print, warn }) => {
@@ -67,6 +68,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'owner ls',
     describe: 'List the owners with their usage and limits. An owner sees itself',
+    examples: ['owner ls'],
     run: async (_args, { client, signal, print, printEach }) => {
       const own = await client.ownOwner({ signal }).catch((error: { code?: string }) => {
         if (error.code !== 'owner-not-found') throw error
@@ -78,6 +80,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'owner set',
     describe: 'Change the limits of an owner. This removes no content',
+    examples: ['owner set --quota 50GB alice'],
     operands,
     options,
     run: async (args, { client, signal, print }) => {
@@ -89,6 +92,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'owner rm',
     describe: 'Remove an owner that has no content, and end its tokens',
+    examples: ['owner rm alice'],
     operands,
     options: {
       'purge-trash': {

@@ -81,6 +81,7 @@ export function layoutHealth({ leader, servers, tolerance }: GroupHealth): strin
 }
 
 export const command: Command = {
+  examples: ['peers health'],
   run: async (_args, { client, io, json, signal }) => {
     const peers = await Array.fromAsync(client.peersRaft({ signal }))
     const health = judgeHealth(peers)

@@ -13,6 +13,7 @@ import { counted, printable } from '../layout.ts'
 const MAX_SHOWN = 5
 
 export const command: Command = {
+  examples: ['peers rm machine3'],
   operands: { usage: '<peer ID or name>', min: 1, max: 1 },
   run: async (args, context) => {
     const [name = ''] = args.operands

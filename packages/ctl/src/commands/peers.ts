@@ -43,6 +43,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'peers ls',
     describe: 'List all members and their addresses',
+    examples: ['peers ls'],
     run: async (_args, context) => {
       await context.printEach(peerInfoCodec, context.client.peers({ signal: context.signal }), layoutPeer)
     }
@@ -50,6 +51,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'peers raft',
     describe: 'Show the leader, the voters and the log of each member',
+    examples: ['peers raft'],
     run: async (_args, context) => {
       await context.printEach(raftPeerCodec, context.client.peersRaft({ signal: context.signal }), layoutRaftPeer)
     }
@@ -62,6 +64,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'peers transfer',
     describe: 'Transfer leadership to another member',
+    examples: ['peers transfer machine2'],
     operands: { usage: '[<peer ID or name>]', min: 0, max: 1 },
     run: async (args, context) => {
       const [named] = args.operands
@@ -73,6 +76,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'peers invite',
     describe: 'Let a new machine join the cluster without its secret',
+    examples: ['peers invite --expire-in 1h'],
     options: {
       'expire-in': { type: 'string', default: '15m', describe: 'How long the invitation is valid, at most 24h' },
       'store-only': {
@@ -103,6 +107,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'peers drain',
     describe: 'Move the pins of a member to others',
+    examples: ['peers drain machine3'],
     options: { cancel: { type: 'boolean', describe: 'End the draining, so that the member can hold pins again' } },
     operands: { usage: '<peer ID or name>', min: 1, max: 1 },
     run: async (args, context) => {
@@ -133,6 +138,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'peers rebalance',
     describe: 'Move pins from full disks to emptier ones',
+    examples: ['peers rebalance'],
     run: async (_args, context) => {
       await context.printEach(
         rebalanceProgressCodec,

@@ -5,6 +5,7 @@ import type { Command } from '../command.ts'
 import { finishChange, pinFlags, readPinFlags, waitFlags } from '../pin-flags.ts'
 
 export const command: Command = {
+  examples: ['pin add --name report $CID', 'pin add --replication 3 --wait $CID'],
   options: {
     replication: {
       alias: 'r',

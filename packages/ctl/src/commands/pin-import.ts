@@ -18,6 +18,7 @@ import { type ListEntry, readPinList } from '../pin-list/read-pin-list.ts'
 const MAX_NOTES = 100
 
 export const command: Command = {
+  examples: ['pin import pins.txt'],
   options: pinFlags,
   operands: { usage: '<file|->', min: 1, max: 1 },
   run: async (args, context) => {

@@ -9,6 +9,7 @@ import { listLargest, listSizes } from './pin-sizes.ts'
 import { listRemoved, selectionFlags } from './pin-trash.ts'
 
 export const command: Command = {
+  examples: ['pin ls', 'pin ls --largest 10', 'pin ls --removed --since 3d'],
   options: {
     filter: {
       type: 'string',

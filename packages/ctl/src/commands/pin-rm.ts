@@ -38,6 +38,7 @@ async function warnOfOthers(context: Context, { cid, claims, names }: PinClaims)
 }
 
 export const command: Command = {
+  examples: ['pin rm $CID'],
   options: waitFlags,
   operands: { usage: '<CID|path>', min: 1, max: 1 },
   inSeveralDatacenters: true,

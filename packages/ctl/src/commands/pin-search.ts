@@ -23,6 +23,7 @@ async function searchContaining(args: Arguments, context: Context): Promise<void
 }
 
 export const command: Command = {
+  examples: ['pin search report --metadata year=2026'],
   options: {
     prefix: { type: 'string', default: '', describe: 'Beginning of the name' },
     metadata: { type: 'string', describe: 'The pin has key=value. Can be repeated' },

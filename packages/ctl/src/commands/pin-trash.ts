@@ -114,6 +114,7 @@ export async function listRemoved(args: Arguments, context: Context): Promise<vo
 const operands = { usage: '[CID…]', min: 0, max: Number.POSITIVE_INFINITY }
 
 export const pinRestore: Command = {
+  examples: ['pin restore $CID', 'pin restore --since 2h'],
   options: { ...selectionFlags, all: { type: 'boolean', describe: 'Restore every pin in the trash' } },
   operands,
   run: async (args, context) => {
@@ -142,6 +143,7 @@ export const pinRestore: Command = {
 }
 
 export const pinPurge: Command = {
+  examples: ['pin purge $CID'],
   options: { ...selectionFlags, all: { type: 'boolean', describe: 'Empty the trash' } },
   operands,
   run: async (args, context) => {

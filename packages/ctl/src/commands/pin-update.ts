@@ -6,6 +6,7 @@ import type { Command } from '../command.ts'
 import { expiryFlag, finishChange, pinFlags, waitFlags } from '../pin-flags.ts'
 
 export const command: Command = {
+  examples: ['pin update $OLD_CID $NEW_CID'],
   options: { name: pinFlags.name as object, ...expiryFlag, ...waitFlags },
   operands: { usage: '<existing CID> <new CID|path>', min: 2, max: 2 },
   inSeveralDatacenters: true,

@@ -54,6 +54,7 @@ export function layoutClaims({ cid, claims, names }: PinClaims): string {
 }
 
 export const command: Command = {
+  examples: ['pin why $CID'],
   operands: { usage: '<CID|path|URL>', min: 1, max: 1 },
   run: async (args, context) => {
     const cid = await cidOf(context, args.operands[0])

@@ -6,6 +6,7 @@ import { type Command, type CommandEntry, lazy } from '../command.ts'
 import { layoutPin, printable } from '../layout.ts'
 
 const protection = (method: 'protect' | 'unprotect'): Command => ({
+  examples: [`pin ${method} $CID`],
   operands: { usage: '<CID>', min: 1, max: 1 },
   run: async (args, context) => {
     const cid = parseOption('CID', args.operands[0] ?? '', parseCid)
@@ -62,6 +63,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'pin follows',
     describe: 'List the pins that follow a name',
+    examples: ['pin follows'],
     run: async (_args, context) => {
       await context.printEach(followCodec, context.client.follows.list({ signal: context.signal }), layoutFollow)
     }
@@ -69,6 +71,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'pin unfollow',
     describe: 'Stop following a name, and keep its pin',
+    examples: ['pin unfollow /ipns/example.org'],
     operands: { usage: '</ipns/…>', min: 1, max: 1 },
     run: async ({ operands: [path = ''] }, { client, signal }) => {
       checkFollowed(path)

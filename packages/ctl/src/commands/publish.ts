@@ -15,6 +15,7 @@ import { openBar } from './add.ts'
 const { name: _name, 'expire-in': _expiry, protect: _protect, ...placementFlags } = pinFlags
 
 export const command: Command = {
+  examples: ['publish --name blog ./public', 'publish --name blog --hidden --keep 10 ./public'],
   options: {
     name: { alias: 'n', type: 'string', default: '', describe: 'The name to switch, from `name create`' },
     keep: {
@@ -89,6 +90,7 @@ function siteFolder(path: string, hidden: boolean): string {
 }
 
 export const nameVersions: Command = {
+  examples: ['name versions blog'],
   operands: { usage: '<name>', min: 1, max: 1 },
   run: async (args, context) => {
     const versions = await context.client.versions.list(args.operands[0] ?? '', { signal: context.signal })
@@ -97,6 +99,7 @@ export const nameVersions: Command = {
 }
 
 export const nameRollback: Command = {
+  examples: ['name rollback blog'],
   operands: { usage: '<name> [<version>]', min: 1, max: 2 },
   run: async ({ operands: [name = '', to] }, context) => {
     if (to !== undefined && !/^[1-9]\d{0,14}$/.test(to))

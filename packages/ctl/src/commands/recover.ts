@@ -6,6 +6,7 @@ import type { Command } from '../command.ts'
 import { layoutStatus } from '../layout.ts'
 
 export const command: Command = {
+  examples: ['recover', 'recover $CID'],
   options: { local: { type: 'boolean', describe: 'Only on this peer' } },
   operands: { usage: '[CID]', min: 0, max: 1 },
   inSeveralDatacenters: true,

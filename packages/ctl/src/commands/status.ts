@@ -15,6 +15,7 @@ import { CtlError } from '../io.ts'
 import { layoutCount, layoutStatus } from '../layout.ts'
 
 export const command: Command = {
+  examples: ['status $CID', 'status --filter error', 'status --count'],
   options: {
     local: { type: 'boolean', describe: 'Ask only this peer' },
     filter: {

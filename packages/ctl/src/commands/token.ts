@@ -23,6 +23,7 @@ export const commands: readonly CommandEntry[] = [
     name: 'token create',
     describe:
       'Create an access token for the APIs of the cluster. With --owner it sees and changes only what that owner has',
+    examples: ['token create --role pin --name ci --expire-in 90d'],
     readsOwner: true,
     options: {
       role: {
@@ -53,6 +54,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'token ls',
     describe: 'List the access tokens',
+    examples: ['token ls'],
     run: async (_args, context) => {
       await context.printEach(accessTokenCodec, context.client.tokens({ signal: context.signal }), layoutToken)
     }
@@ -60,6 +62,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'token revoke',
     describe: 'Make an access token invalid on all peers',
+    examples: ['token revoke $TOKEN_ID'],
     operands: { usage: '<id>', min: 1, max: 1 },
     run: async (args, { client, signal }) => {
       await client.tokenRevoke(args.operands[0] ?? '', { signal })

@@ -26,6 +26,7 @@ const HISTORY_LENGTH = 150
 const REDRAW_MS = 1_000
 
 export const command: Command = {
+  examples: ['top'],
   run: async (_args, context) => {
     const { io, signal, json } = context
     if (!io.stdoutIsTty || json) return printOnce(context)

@@ -14,6 +14,7 @@ function readSize(text: string): number {
 }
 
 export const command: Command = {
+  examples: ['upload-url --max-size 20MB --expire-in 1h'],
   readsOwner: true,
   options: {
     'max-size': {

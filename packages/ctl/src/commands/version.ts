@@ -6,6 +6,7 @@ import { versionCodec } from '@quorate/client'
 import type { Command } from '../command.ts'
 
 export const command: Command = {
+  examples: ['version'],
   run: async (_args, context) => {
     const info = { version: await context.client.version({ signal: context.signal }) }
     await context.print(versionCodec, info, () => info.version)

@@ -22,6 +22,7 @@ function row({ name, state, detail, progress, finishedAtMs, lastError }: WorkerS
 }
 
 export const command: Command = {
+  examples: ['workers'],
   run: async (_args, context) => {
     const found = await Array.fromAsync(context.client.workers({ signal: context.signal })).catch((cause: unknown) => {
       if (cause instanceof ApiError && cause.code === 'route-not-found')
