@@ -6,6 +6,7 @@
 
 import { encode as encodeCbor } from '@ipld/dag-cbor'
 import { ByteWriter } from '@quorate/base'
+import { BadRequestError } from '@quorate/client/api'
 import {
   BLOCK_WORK,
   inlineBytes,
@@ -49,6 +50,11 @@ export interface CarContent {
   /** Whether a block is written again for every link that points to it. @default false */
   readonly hasDuplicates?: boolean
   /**
+   * The indexes of the links that lead from `root` to the first block to write. All earlier blocks are left out, also
+   * those of `above`. It is meant for `links: 'all'` with `hasDuplicates`, and lets a client continue a download.
+   */
+  readonly from?: readonly number[] | undefined
+  /**
    * Whether to also write blocks that are inlined in their CID. Kubo's `dag export` writes them, but its gateway does
    * not.
    *
@@ -58,17 +64,27 @@ export interface CarContent {
 }
 
 export async function* carFile(content: CarContent, blocks: ReadableBlocks): AsyncGenerator<Uint8Array> {
-  const { root, above, bytes: range, withInlined = false, hasDuplicates = false } = content
+  const { root, from = [], bytes: range, withInlined = false, hasDuplicates = false } = content
+  const above = from.length > 0 ? [] : content.above
+  const next = new LinkStack(blocks.allowance ?? unlimited)
+  let first = root
+  for (const index of from) {
+    const links = packedLinksOf(first, await blocks.read(first))
+    if (index >= links.length) throw new BadRequestError(`parameter from invalid: ${first} has no link ${index}`)
+    next.pushPacked(links.slice(index))
+    first = next.pop()!
+  }
   // Read the first block before yielding anything. If it is unavailable, the caller then gets a proper error instead of
   // a truncated response.
-  await blocks.read(above[0] ?? root)
+  await blocks.read(above[0] ?? first)
   yield* section(new Uint8Array(), encodeCbor({ version: 1, roots: [root] }))
   const onPath = new NodeSet()
   const isBlock = (cid: CID): boolean => withInlined || inlineBytes(cid) === undefined
   for (const cid of above)
     if (isBlock(cid) && !cid.equals(root) && onPath.add(cid)) yield* section(cid.bytes, await blocks.read(cid))
   const { blocksOfRange } = await loadUnixfs()
-  const below = range === undefined ? blocksBelow(content, blocks) : blocksOfRange(root, range, blocks, hasDuplicates)
+  const below =
+    range === undefined ? blocksBelow(first, next, content, blocks) : blocksOfRange(root, range, blocks, hasDuplicates)
   for await (const [cid, bytes] of below)
     if (isBlock(cid) && (hasDuplicates || onPath.size === 0 || !onPath.has(cid))) yield* section(cid.bytes, bytes)
 }
@@ -76,14 +92,17 @@ export async function* carFile(content: CarContent, blocks: ReadableBlocks): Asy
 /**
  * Yields the blocks of the DAG in depth-first order. Blocks that are inlined in their CID are traversed too, because
  * they can link to ordinary blocks.
+ *
+ * @param next - the links to follow after `first` and the blocks below it
  */
 async function* blocksBelow(
-  { root, links, hasDuplicates }: CarContent,
+  first: CID,
+  next: LinkStack,
+  { links, hasDuplicates }: CarContent,
   { read, allowance = unlimited }: ReadableBlocks
 ): AsyncGenerator<readonly [CID, Uint8Array]> {
-  const next = new LinkStack(allowance)
   let skipCount = 0
-  for (let cid: CID | undefined = root; cid !== undefined; cid = next.pop()) {
+  for (let cid: CID | undefined = first; cid !== undefined; cid = next.pop()) {
     if (!hasDuplicates && !next.see(cid)) {
       if (++skipCount % SKIPS_PER_TURN === 0) await allowance.turn((SKIPS_PER_TURN / SKIPS_PER_BLOCK) * BLOCK_WORK)
       continue

@@ -1,9 +1,10 @@
 /**
- * A small entry point for verifying a single block and extracting its links. Backups need nothing else, so
- * `quorate-ctl` does not have to load the code for DAG walks and UnixFS.
+ * A small entry point for verifying a single block and extracting its links. Backups and downloads need nothing
+ * else, so `quorate-ctl` does not have to load the code for DAG walks and the UnixFS libraries.
  *
  * @packageDocumentation
  */
 
-export { DAG_PB, hashFunctionOf, IDENTITY, inlineBytes, matchesCid } from './cids.ts'
+export { DAG_PB, hashFunctionOf, IDENTITY, inlineBytes, MAX_BLOCK_BYTES, matchesCid, RAW, unpackCid } from './cids.ts'
 export { isLeafCodec, linksOf } from './links.ts'
+export { PbNode } from './pb-node.ts'

@@ -22,6 +22,11 @@ export interface ContentQuery {
   readonly entityBytes?: string | undefined
   /** Whether a CAR file repeats a block for every link to it. @default false */
   readonly dups?: boolean | undefined
+  /**
+   * Continues a complete CAR file with `dups` at one of its blocks, and leaves out all earlier blocks. The block is
+   * named by the indexes of the links that lead to it: `[2, 0]` is the first link in the block behind the third link.
+   */
+  readonly from?: readonly number[] | undefined
 }
 
 export interface ListingQuery {
@@ -49,8 +54,15 @@ const contentQuery = queryOf<ContentQuery>({
     'dups',
     (text) => ['y', 'true'].includes(wordOf(['y', 'n', 'true', 'false'], text)),
     (dups) => (dups ? 'y' : 'n')
-  )
+  ),
+  from: optional<readonly number[]>('from', parseIndexes, (indexes) => indexes.join('.'))
 })
+
+function parseIndexes(text: string): number[] {
+  const parts = text.split('.')
+  if (parts.every((part) => /^\d{1,7}$/.test(part))) return parts.map(Number)
+  throw new SyntaxError(`${JSON.stringify(text.slice(0, 80))} is not a list of numbers with dots, such as 2.0`)
+}
 
 const listingQuery = queryOf<ListingQuery>({
   path: queryText('path', 'error parsing path', (text) => formatContentPath(parseContentPath(text)), String),

@@ -1,0 +1,113 @@
+/** `get`: downloads a file or folder, verifies it, and restores its symbolic links, modes and times. */
+
+import { realpathSync, statSync } from 'node:fs'
+import { join, resolve, sep } from 'node:path'
+import { errorCode } from '@quorate/base'
+import { formatBytes } from '@quorate/base/format-bytes'
+import { ApiError, encodeJson, TransportError } from '@quorate/client'
+import type { Command } from '../command.ts'
+import { contentOperand, readAddress } from '../content/address.ts'
+import { Download } from '../content/download.ts'
+import { quoted } from '../content/files.ts'
+import { ConflictError, Target } from '../content/target.ts'
+import { BadContentError } from '../content/unixfs.ts'
+import { Unpacker } from '../content/unpacker.ts'
+import { walk } from '../content/walk.ts'
+import { type Context, jsonIndentSpaces } from '../context.ts'
+import { CtlError, errorMessage } from '../io.ts'
+import { counted, printable } from '../layout.ts'
+import { showLines, showProgress } from '../progress.ts'
+
+/**
+ * If a file is in the way, a smaller download than this is discarded, which leaves the target exactly as it was. A larger
+ * one is kept for the attempt with `--force`.
+ */
+const WORTH_KEEPING_BYTES = 16 * 1024 * 1024
+
+export const command: Command = {
+  examples: ['get $CID --output photos', 'get blog/images/logo.png', 'get blog --output site --force'],
+  options: {
+    output: {
+      alias: 'o',
+      type: 'string',
+      describe: 'The file or folder to write. By default the last part of the argument, in the current folder'
+    },
+    force: { type: 'boolean', describe: 'Replace files and symbolic links that are in the way' },
+    quiet: { alias: 'q', type: 'boolean', describe: 'Show no progress and no summary' }
+  },
+  operands: contentOperand,
+  run: async (args, context) => {
+    const text = args.operands[0]!
+    if (args.has('output') && args.text('output') === '') throw new CtlError('option --output is empty')
+    const address = await readAddress(text, context)
+    // A bare label names the download, which is easier to read than the key behind it.
+    const name = /^\w[\w.-]*\/*$/.test(text) ? text.replace(/\/+$/, '') : address.slice(address.lastIndexOf('/') + 1)
+    try {
+      await using download = await Download.open(address, context)
+      const path = targetPath(args.text('output'), name, download.root.type === 'folder')
+      const target = new Target(path, download.root, args.flag('force'))
+      const counts = await unpack(download, target, args.flag('quiet'), context)
+      if (context.json || !args.flag('quiet')) await printSummary(String(download.cid), path, counts, context)
+    } catch (cause) {
+      if (cause instanceof ApiError || cause instanceof TransportError || cause instanceof CtlError) throw cause
+      const isFull = errorCode(cause) === 'ENOSPC' || errorCode(cause) === 'EDQUOT'
+      throw new CtlError(isFull ? 'the disk is full' : printable(errorMessage(cause)), {
+        doing: `getting ${printable(text)}`,
+        cause
+      })
+    }
+  }
+}
+
+/**
+ * Returns the absolute path to write. A file is put into `output` if that is a folder, or ends with a slash. As in other
+ * programs, a slash at the end also makes a symbolic link stand for the folder that it points to.
+ */
+function targetPath(output: string, name: string, isFolder: boolean): string {
+  const isBelow = output === '' || !isFolder
+  const exists = output !== '' && statSync(output, { throwIfNoEntry: false })?.isDirectory() === true
+  const hasSlash = output.endsWith('/') || output.endsWith(sep)
+  if (!isBelow || (output !== '' && !exists && !hasSlash))
+    return exists && /(?:^|[/\\])\.{0,2}$/.test(output) ? realpathSync.native(output) : resolve(output)
+  if (name.includes(sep) || name.includes('\0')) throw new CtlError(`${quoted(name)} is not a file name. Use --output`)
+  return resolve(join(output, name))
+}
+
+async function unpack(download: Download, target: Target, quiet: boolean, context: Context): Promise<Counts> {
+  const { io, signal } = context
+  let counts: Counts | undefined
+  try {
+    const total = download.declaredBytes
+    const bar = quiet ? undefined : io.stderrIsTty ? await showProgress(io.stderr, total) : showLines(io, total)
+    try {
+      using unpacker = new Unpacker(target, (bytes) => bar?.update(bytes))
+      counts = unpacker.counts
+      await walk(download, unpacker, signal)
+    } finally {
+      bar?.clear()
+    }
+    target.finish()
+    return counts
+  } catch (error) {
+    const isSmall = !target.isContinued && (counts?.bytes ?? 0) < WORTH_KEEPING_BYTES
+    const keep = !(error instanceof BadContentError || (error instanceof ConflictError && isSmall))
+    try {
+      target.abandon(keep)
+    } catch {
+      // The first error is the one to report. The next attempt takes over whatever is left.
+    }
+    if (keep)
+      await context.warn(`the download is unfinished. It is kept in ${quoted(target.workFolder)} for the next attempt`)
+    throw error
+  }
+}
+
+type Counts = Unpacker['counts']
+
+async function printSummary(cid: string, path: string, counts: Counts, { io, json }: Context): Promise<void> {
+  const { file: files, folder: folders, symlink: symlinks, bytes, reusedBytes } = counts
+  const result = { cid, path, files, folders, symlinks, bytes, reused_bytes: reusedBytes }
+  const reused = reusedBytes > 0 ? `, of which ${formatBytes(reusedBytes)} from an earlier attempt` : ''
+  const line = `saved ${printable(path)}: ${counted(files, 'file')}, ${formatBytes(bytes)}${reused}`
+  await io.writeOut(`${json ? encodeJson(result, jsonIndentSpaces) : line}\n`)
+}

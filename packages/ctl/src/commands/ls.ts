@@ -1,0 +1,41 @@
+/** `ls`: lists a folder, or describes one file. It prints each page as it arrives, so the folder may have any size. */
+
+import { type ContentEntry, contentEntryCodec, formatTime, listingLimits } from '@quorate/client'
+import type { Command } from '../command.ts'
+import { contentOperand, list, readAddress } from '../content/address.ts'
+import { printable } from '../layout.ts'
+
+export const command: Command = {
+  examples: ['ls $CID', 'ls --long blog/images'],
+  options: { long: { type: 'boolean', describe: 'Also show the mode and the modification time, if they were stored' } },
+  operands: contentOperand,
+  run: async (args, context) => {
+    const layout = (entry: ContentEntry): string => layoutEntry(entry, args.flag('long'))
+    let path = await readAddress(args.operands[0]!, context)
+    let after: string | undefined
+    do {
+      const page = await list(path, { after, limit: listingLimits.max }, context)
+      const entries = page.entry.type === 'directory' ? page.entries : [page.entry]
+      if (context.json) for (const entry of entries) await context.print(contentEntryCodec, entry, layout)
+      else if (entries.length > 0) await context.io.writeOut(`${entries.map(layout).join('\n')}\n`)
+      // The answer has the `/ipfs/` path, so all pages are of one version even if a name changes meanwhile.
+      path = page.path
+      after = page.next
+    } while (after !== undefined)
+  }
+}
+
+/** Formats `CID SIZE NAME`, as `ipfs ls` does. The columns have fixed widths, because later pages are not known yet. */
+function layoutEntry({ cid, type, size, name, mode, mtime, target, error }: ContentEntry, isLong: boolean): string {
+  const columns = [cid, (type === 'file' ? String(size) : '-').padStart(12)]
+  if (isLong) {
+    const isDate = mtime !== undefined && mtime > -6e10 && mtime < 2e11
+    columns.push(mode === undefined ? '   -' : (mode & 0o7777).toString(8).padStart(4, '0'))
+    columns.push((isDate ? formatTime(mtime * 1000) : '-').padEnd(20))
+  }
+  const end = type === 'directory' ? '/' : target === undefined ? '' : ` -> ${target}`
+  const text = printable(`${name}${end}${error === undefined ? '' : ` (${error})`}`)
+  // A byte that is not valid UTF-8 arrives as a lone surrogate, and is shown like a control character.
+  columns.push(text.replace(/[\udc80-\udcff]/gu, (byte) => `\\x${(byte.charCodeAt(0) & 0xff).toString(16)}`))
+  return columns.join('  ').trimEnd()
+}
