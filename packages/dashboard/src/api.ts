@@ -1,6 +1,6 @@
 /** The API client for the peer that serves the dashboard, and the functions that build links to content. */
 
-import { cidFromBytes, cidToBytes, createClient, type QuorateClient } from '@quorate/client'
+import { cidFromBytes, cidToBytes, createClient, type DownloadUrl, type QuorateClient } from '@quorate/client'
 import { type Session, session, signOut, token } from './session.ts'
 
 /**
@@ -31,9 +31,30 @@ async function get(path: string): Promise<Response> {
 }
 
 export const readSession = async (): Promise<Session> => (await (await get('/ui/session')).json()) as Session
-export const readContent = async (cid: string): Promise<Blob> => await (await get(`/ipfs/${cid}`)).blob()
+export const readActivity = async (): Promise<Sample[]> => (await (await get('/ui/activity')).json()) as Sample[]
+
+/** The values that the charts show for one point in time. */
+export interface Sample {
+  readonly timeMs: number
+  readonly pinsPerSecond: number
+  /** The time to commit a change, or `null` if nothing was committed in this interval. */
+  readonly commitLatencyMs: number | null
+  readonly usedBytes: number | null
+}
 
 export const client = createClient({ baseUrl, rateLimitWaitMs: 30_000, fetch: send })
+
+/** Creates an API client for the event stream, which otherwise reconnects without saying that the peer is gone. */
+export const eventsClient = (onUnreachable: () => void): QuorateClient =>
+  createClient({
+    baseUrl,
+    rateLimitWaitMs: 30_000,
+    fetch: (url, init) =>
+      send(url, init).catch((error: unknown) => {
+        if (init?.signal?.aborted !== true) onUnreachable()
+        throw error
+      })
+  })
 
 /** Creates an API client for one upload. It uses XMLHttpRequest, because `fetch` cannot report upload progress. */
 export function uploadClient(onProgress: (sentBytes: number, totalBytes: number) => void): QuorateClient {
@@ -84,7 +105,7 @@ const DAG_PB_PREFIX = [1, 0x70]
 const MAX_LABEL_CHARACTERS = 63
 
 /** Returns the gateway URL for a CID or an IPNS name, or undefined if this browser cannot reach a gateway. */
-function gatewayLink(namespace: 'ipfs' | 'ipns', id: string): string | undefined {
+export function gatewayLink(namespace: 'ipfs' | 'ipns', id: string): string | undefined {
   const { url = gatewayOrigin(), hasSubdomains = false } = session.value?.publicGateway ?? {}
   if (url === undefined) return undefined
   const label = id.startsWith('Qm') ? cidFromBytes(Uint8Array.of(...DAG_PB_PREFIX, ...cidToBytes(id))) : id
@@ -92,18 +113,8 @@ function gatewayLink(namespace: 'ipfs' | 'ipns', id: string): string | undefined
   return `${url}/${namespace}/${id}${namespace === 'ipns' ? '/' : ''}`
 }
 
-/**
- * Returns a shareable URL for content. It points to the gateway, which displays files and directories. If no gateway is
- * reachable, it points to the API, which serves files as downloads.
- */
-export const contentUrl = (cid: string): string => gatewayLink('ipfs', cid) ?? `${baseUrl}/ipfs/${cid}`
-
-/**
- * True if content can be fetched only from the API with the user's token. A plain link then does not work, because it
- * cannot carry the token.
- */
-export const linksNeedToken = (): boolean =>
-  token !== undefined && session.value?.publicGateway === undefined && gatewayOrigin() === undefined
+/** Returns the address of a download URL as this browser reaches it, which the peer may not know behind a proxy. */
+export const downloadUrlOf = ({ path }: DownloadUrl): string => baseUrl + path
 
 /**
  * Returns the URL for an IPNS name. Returns undefined if no gateway is reachable, because only the gateway resolves

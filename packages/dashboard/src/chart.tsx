@@ -1,8 +1,9 @@
-/** A line chart of the last few minutes. All charts share one cursor, and each shows its value at the cursor. */
+/** A line chart of the last hour. All charts share one cursor, and each shows its value at the cursor. */
 
 import { useEffect, useRef, useState } from 'preact/hooks'
 import uPlot from 'uplot'
-import { HISTORY_MS, type Sample, samples } from './live.ts'
+import type { Sample } from './api.ts'
+import { HISTORY_MS, samples } from './live.ts'
 
 export interface ChartProps {
   readonly title: string
@@ -12,11 +13,6 @@ export interface ChartProps {
 }
 
 const HEIGHT = 88
-/**
- * The time spans that the chart can show. The span grows with the available history, so that the first minute of data
- * is not squeezed against the edge.
- */
-const WINDOWS_MS = [60_000, 120_000, HISTORY_MS]
 
 export function Chart({ title, series, format }: ChartProps) {
   const timesMs = samples.value.map(({ timeMs }) => timeMs)
@@ -24,12 +20,10 @@ export function Chart({ title, series, format }: ChartProps) {
   const box = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot | undefined>(undefined)
   const [hovered, setHovered] = useState<number | undefined>(undefined)
-  const lastMs = timesMs.at(-1) ?? 0
-  const windowMs = WINDOWS_MS.find((ms) => lastMs - (timesMs[0] ?? 0) <= ms) ?? HISTORY_MS
   const top = roundUp(Math.max(0, ...values.map(Number)))
-  // Keep the axis ranges in a ref, because uPlot reads them through callbacks while it draws.
-  const ranges = useRef({ windowMs, top })
-  ranges.current = { windowMs, top }
+  // Keep the top of the axis in a ref, because uPlot reads it through callbacks while it draws.
+  const ranges = useRef({ top })
+  ranges.current = { top }
   const data: uPlot.AlignedData = [timesMs.map((ms) => ms / 1000), values]
 
   useEffect(() => {
@@ -43,7 +37,7 @@ export function Chart({ title, series, format }: ChartProps) {
         legend: { show: false },
         cursor: { y: false, drag: { x: false, y: false }, sync: { key: 'overview' }, points: { size: 7 } },
         scales: {
-          x: { range: (_, __, max) => [max - ranges.current.windowMs / 1000, max] },
+          x: { range: (_, __, max) => [max - HISTORY_MS / 1000, max] },
           y: { range: () => [0, ranges.current.top] }
         },
         axes: [
@@ -77,7 +71,7 @@ export function Chart({ title, series, format }: ChartProps) {
       created.destroy()
     }
   }, [])
-  useEffect(() => plot.current?.setData(data), [lastMs])
+  useEffect(() => plot.current?.setData(data), [samples.value])
 
   const value = hovered === undefined ? values.findLast((known) => known !== null) : values[hovered]
   const hoveredMs = hovered === undefined ? undefined : timesMs[hovered]
@@ -96,7 +90,7 @@ export function Chart({ title, series, format }: ChartProps) {
         <i class="area" />
       </div>
       <small class="times" aria-hidden="true">
-        <span>{windowMs / 60_000} min ago</span>
+        <span>1 hour ago</span>
         <span>{hoveredMs === undefined ? 'now' : new Date(hoveredMs).toLocaleTimeString()}</span>
       </small>
     </figure>

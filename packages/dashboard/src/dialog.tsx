@@ -63,9 +63,9 @@ export interface DialogProps {
   readonly isDangerous?: boolean
   /**
    * Called when the user submits the dialog. The dialog closes when the promise resolves, unless the result is
-   * `'stay'`. An error is shown inside the dialog.
+   * `'stay'`. An error is shown inside the dialog. The signal aborts when the dialog closes.
    */
-  readonly onSubmit?: (values: FormData) => Promise<unknown>
+  readonly onSubmit?: (values: FormData, signal: AbortSignal) => Promise<unknown>
   readonly onClose: () => void
 }
 
@@ -73,13 +73,17 @@ export function Dialog({ title, children, action, isDangerous = false, onSubmit,
   const dialog = useRef<HTMLDialogElement>(null)
   const [error, setError] = useState('')
   const [isBusy, setBusy] = useState(false)
-  useEffect(() => dialog.current?.showModal(), [])
+  const [closing] = useState(() => new AbortController())
+  useEffect(() => {
+    dialog.current?.showModal()
+    return () => closing.abort()
+  }, [])
   const submit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault()
     setError('')
     setBusy(true)
     try {
-      const result = await onSubmit?.(new FormData(event.currentTarget as HTMLFormElement))
+      const result = await onSubmit?.(new FormData(event.currentTarget as HTMLFormElement), closing.signal)
       refresh()
       if (result !== 'stay') dialog.current?.close()
     } catch (failure) {

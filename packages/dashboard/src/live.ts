@@ -10,7 +10,7 @@ import {
   summarize,
   updateOverview
 } from '@quorate/client'
-import { client, readSession } from './api.ts'
+import { eventsClient, readActivity, readSession, type Sample } from './api.ts'
 import { isOperator, session } from './session.ts'
 
 export const overview = signal<ClusterOverview>(emptyOverview)
@@ -24,20 +24,9 @@ export const connection = signal<'connecting' | 'live' | 'lost'>('connecting')
 /** The error message of the last failed attempt to get updates from the peer. Empty if there was no failure. */
 export const connectionError = signal('')
 
-/** The values from one `stats` event that the charts show. */
-export interface Sample {
-  readonly timeMs: number
-  readonly pinsPerSecond: number
-  /** The time to commit a change, or `null` if nothing was committed in this interval. */
-  readonly commitLatencyMs: number | null
-  readonly usedBytes: number
-}
-
-export const HISTORY_MS = 300_000
-/** The `sessionStorage` key under which the samples are saved, so that they survive a page reload. */
-const STORED_SAMPLES = 'samples'
-/** The samples from the last five minutes, oldest first. */
-export const samples = signal<readonly Sample[]>(readSamples())
+export const HISTORY_MS = 3_600_000
+/** The samples of the last hour, oldest first: those that the peer has recorded, and then one for each `stats` event. */
+export const samples = signal<readonly Sample[]>([])
 
 /** A counter that is incremented whenever the user changes something, so that components can reload their data. */
 export const changes = signal(0)
@@ -70,12 +59,12 @@ let running: AbortController | undefined
 let silence: ReturnType<typeof setTimeout> | undefined
 let hidden: ReturnType<typeof setTimeout> | undefined
 
-function readSamples(): readonly Sample[] {
-  try {
-    return JSON.parse(sessionStorage.getItem(STORED_SAMPLES) ?? '[]') as readonly Sample[]
-  } catch {
-    return []
-  }
+/** Fills in the time during which this page received no events. If that fails, the charts show only the events. */
+async function loadHistory(): Promise<void> {
+  const recorded = await readActivity().catch(() => [])
+  const [firstMs, lastMs] = [recorded[0]?.timeMs ?? 0, recorded.at(-1)?.timeMs ?? 0]
+  const others = samples.value.filter(({ timeMs }) => timeMs < firstMs || timeMs > lastMs)
+  samples.value = [...recorded, ...others].sort((a, b) => a.timeMs - b.timeMs)
 }
 
 /**
@@ -132,7 +121,6 @@ export function refresh(): void {
 }
 
 function startEvents(): void {
-  addEventListener('pagehide', () => sessionStorage.setItem(STORED_SAMPLES, JSON.stringify(samples.value)))
   document.addEventListener('visibilitychange', () => {
     clearTimeout(hidden)
     if (document.hidden) hidden = setTimeout(() => running?.abort(), HIDDEN_MS)
@@ -146,6 +134,7 @@ function startEvents(): void {
 async function follow(): Promise<void> {
   running = new AbortController()
   const { signal } = running
+  const client = eventsClient(() => (connection.value = 'lost'))
   resetSilenceTimer()
   try {
     for await (const { event } of client.events({ types: TYPES, signal })) {
@@ -154,7 +143,10 @@ async function follow(): Promise<void> {
       connectionError.value = ''
       if (event.type === 'stats') onStats(event)
       // `state` is the first event after a reconnection. Reload, because earlier loads may have failed or be stale.
-      if (event.type === 'state') copiesVersion.value++
+      if (event.type === 'state') {
+        copiesVersion.value++
+        void loadHistory()
+      }
       overview.value = updateOverview(overview.value, event)
     }
   } catch (error) {
@@ -174,7 +166,8 @@ function resetSilenceTimer(): void {
 
 function onStats(event: StatsEvent): void {
   const { timeMs, pinsPerSecond, commitLatencyMs = null } = event
-  const usedBytes = event.peers.reduce((sum, { disk }) => sum + (disk?.usedBytes ?? 0), 0)
+  const disks = event.peers.flatMap(({ disk }) => disk ?? [])
+  const usedBytes = disks.length === 0 ? null : disks.reduce((sum, disk) => sum + disk.usedBytes, 0)
   samples.value = [
     ...samples.value.filter((sample) => sample.timeMs > timeMs - HISTORY_MS && sample.timeMs < timeMs),
     { timeMs, pinsPerSecond, commitLatencyMs, usedBytes }

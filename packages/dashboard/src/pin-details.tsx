@@ -1,26 +1,29 @@
 /** The panel with the details of one pin: its copies, its properties, and the actions on it. */
 
-import { type GlobalPinInfo, type Pin, type PinClaim, routes } from '@quorate/client'
+import { type ContentEntry, type GlobalPinInfo, type Pin, type PinClaim, routes } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
-import { client, contentUrl, linksNeedToken, readContent } from './api.ts'
-import { copyText, Dialog, reporting, saveFile, showError, showNotice } from './dialog.tsx'
+import { client, gatewayLink } from './api.ts'
+import { CopyLinkButton, DownloadButton } from './content-actions.tsx'
+import { copyText, Dialog, reporting, showError, showNotice } from './dialog.tsx'
 import { explain, formatDate, shortName } from './format.ts'
 import { followCopies, refresh } from './live.ts'
 import { Failure } from './parts.tsx'
-import { ChangeCopies, copiesWanted } from './pin-copies.tsx'
+import { changePin, removePin } from './pin-changes.ts'
+import { ChangeCopies, ClaimNote, copiesWanted, type Factors, RenamePin } from './pin-dialogs.tsx'
 import { copiesOf, failuresOf } from './pin-pages.ts'
 import { Size, useSizes } from './pin-sizes.tsx'
+import { Preview } from './preview.tsx'
 import { go, linkTo, route } from './route.ts'
 import { isOperator, may } from './session.ts'
 import { CopyState } from './status.tsx'
 
 export function PinDetails({ cid }: { readonly cid: string }) {
-  const { search, filter } = route.value
+  const list = { ...route.value, cid: '' }
   const [pin, setPin] = useState<Pin | undefined>(undefined)
   const [status, setStatus] = useState<GlobalPinInfo | undefined>(undefined)
   const [claims, setClaims] = useState<readonly PinClaim[]>([])
   const [error, setError] = useState('')
-  const [open, setOpen] = useState<'unpin' | 'copies' | undefined>(undefined)
+  const [open, setOpen] = useState<'unpin' | 'copies' | 'name' | undefined>(undefined)
   const read = reporting(setError, async (signal) => {
     const [found, copies] = await Promise.all([client.allocation(cid, { signal }), client.status(cid, { signal })])
     setPin(found.pin)
@@ -29,22 +32,35 @@ export function PinDetails({ cid }: { readonly cid: string }) {
   })
   useEffect(() => followCopies(read), [cid])
 
+  const path = `/ipfs/${cid}`
+  const [entry, setEntry] = useState<ContentEntry | undefined>(undefined)
+  const [contentError, setContentError] = useState('')
+  // Wait for a complete copy, because a request for content that no peer has would only run into a timeout.
+  const isStored = Object.values(status?.peerMap ?? {}).some((copy) => ['pinned', 'sharded'].includes(copy.status))
+  const describe = reporting(setContentError, async (signal) =>
+    setEntry((await client.content.list(path, { limit: 0, signal })).entry)
+  )
+  useEffect(() => (isStored && entry === undefined ? followCopies(describe) : undefined), [isStored, entry])
+  const content = entry && pin && { path, name: pin.name, entry }
+  const atGateway = gatewayLink('ipfs', cid)
+
   const retry = async (): Promise<void> => {
     setStatus(await client.recover(cid))
     showNotice('The peers try again now.')
   }
-  const unpin = async (): Promise<void> => {
-    await client.unpin(cid)
+  const unpin = async (_: FormData, signal: AbortSignal): Promise<void> => {
+    await removePin(cid, signal)
     showNotice('Unpinned')
-    go({ page: 'pins', search, filter })
+    go(list)
   }
+  const changeCopies = async (factors: Factors, signal: AbortSignal): Promise<void> =>
+    showNotice(`Copies wanted: ${copiesWanted(await changePin(cid, factors, signal))}`)
   const isProtected = pin?.protected === true
   const toggleProtection = async (): Promise<void> => {
     setPin(await (isProtected ? client.unprotect(cid) : client.protect(cid)))
     showNotice(isProtected ? 'The pin can be removed again.' : 'The pin is protected against removal.')
     refresh()
   }
-  const download = async (): Promise<void> => saveFile(pin?.name || cid, await readContent(cid))
   const copies = copiesOf(status).toSorted((a, b) => a.peername.localeCompare(b.peername, 'en', { numeric: true }))
   const title = pin === undefined || pin.name === '' ? 'No name' : shortName(pin.name)
   return (
@@ -53,7 +69,7 @@ export function PinDetails({ cid }: { readonly cid: string }) {
         <h2 id="pin-title" title={pin?.name}>
           {title}
         </h2>
-        <a class="button" href={linkTo({ page: 'pins', search, filter })} aria-label="Close the pin">
+        <a class="button" href={linkTo(list)} aria-label="Close the pin">
           Close
         </a>
       </header>
@@ -63,23 +79,28 @@ export function PinDetails({ cid }: { readonly cid: string }) {
           Copy
         </button>
       </div>
-      <Failure error={error} />
+      <Failure error={error || contentError} />
       <div class="actions">
-        {linksNeedToken() ? (
-          <button type="button" class="primary" onClick={() => void download().catch(showError)}>
-            Download
-          </button>
-        ) : (
-          <a class="button primary" href={contentUrl(cid)} target="_blank" rel="noreferrer">
+        {content?.entry.type === 'directory' && (
+          <a class="button primary" href={linkTo({ ...route.value, path })}>
+            Browse
+          </a>
+        )}
+        {content !== undefined && <DownloadButton content={content} />}
+        {content !== undefined && <CopyLinkButton content={content} />}
+        {content !== undefined && atGateway !== undefined && (
+          <a class="button" href={atGateway} target="_blank" rel="noreferrer">
             Open
           </a>
         )}
-        <button type="button" onClick={() => void copyText(contentUrl(cid), 'Link')}>
-          Copy link
-        </button>
         {failuresOf(status).length > 0 && may(routes.recover) && (
           <button type="button" onClick={() => void retry().catch(showError)}>
             Retry
+          </button>
+        )}
+        {pin !== undefined && may(routes.pinMany) && (
+          <button type="button" onClick={() => setOpen('name')}>
+            Rename
           </button>
         )}
         {pin !== undefined && may(routes.pinMany) && (
@@ -98,6 +119,7 @@ export function PinDetails({ cid }: { readonly cid: string }) {
           </button>
         )}
       </div>
+      {content !== undefined && content.entry.type !== 'directory' && <Preview key={content.name} content={content} />}
       <h3>Copies</h3>
       {status === undefined && error === '' && <p class="quiet">Asking the peers…</p>}
       <ul class="copy-list">
@@ -117,7 +139,14 @@ export function PinDetails({ cid }: { readonly cid: string }) {
       </ul>
       {pin !== undefined && <Facts pin={pin} claims={claims} />}
       {open === 'copies' && pin !== undefined && (
-        <ChangeCopies pin={pin} claims={claims} onClose={() => setOpen(undefined)} />
+        <ChangeCopies pin={pin} onChange={changeCopies} onClose={() => setOpen(undefined)}>
+          <ClaimNote claims={claims} />
+        </ChangeCopies>
+      )}
+      {open === 'name' && pin !== undefined && (
+        <RenamePin pin={pin} onClose={() => setOpen(undefined)}>
+          <ClaimNote claims={claims} />
+        </RenamePin>
       )}
       {open === 'unpin' && (
         <Dialog

@@ -8,7 +8,9 @@ import { counted, formatAgo, formatCount, shortCid } from './format.ts'
 import { followCopies, overview } from './live.ts'
 import { LiveMark, useLiveNames } from './live-names.tsx'
 import { NotLoaded } from './parts.tsx'
+import { changedPins } from './pin-changes.ts'
 import { copiesOf, failuresOf, readPins, readStatuses, sizeGaps } from './pin-pages.ts'
+import type { Selection } from './pin-selection.tsx'
 import { Size, useSizes } from './pin-sizes.tsx'
 import { linkTo, route } from './route.ts'
 import { isOperator, may } from './session.ts'
@@ -26,10 +28,21 @@ interface Loaded {
   readonly state: 'reading' | 'some' | 'all'
 }
 
-/** Shows the pins that match a search and a filter. The parent must remount this component when either changes. */
-export function PinList({ search, filter }: { readonly search: string; readonly filter: string }) {
+interface ListProps {
+  readonly search: string
+  readonly filter: string
+  readonly order: string
+  /** If set, each row has a checkbox. */
+  readonly selection: Selection | undefined
+}
+
+/** Shows the pins that match a search and a filter. The parent must remount it when either or the order changes. */
+export function PinList({ search, filter, order, selection }: ListProps) {
   const reader = useRef<AsyncGenerator<readonly Pin[]> | undefined>(undefined)
-  const [{ rows, state }, setLoaded] = useState<Loaded>({ rows: [], state: 'reading' })
+  const [{ rows: loaded, state }, setLoaded] = useState<Loaded>({ rows: [], state: 'reading' })
+  const changed = changedPins.value
+  const rows =
+    changed.size === 0 ? loaded : loaded.flatMap((pin) => (changed.has(pin.cid) ? (changed.get(pin.cid) ?? []) : pin))
   const [error, setError] = useState('')
   const [attempt, setAttempt] = useState(0)
 
@@ -54,7 +67,8 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
     const stop = followCopies(async (signal) => {
       isOld.current = !isAtTop.current
       if (isOld.current) return
-      const pages = readPins({ search, filter }, signal)
+      const pages = readPins({ search, filter, order }, signal)
+      const changedBefore = changedPins.peek()
       const beganMs = performance.now()
       try {
         const first = await pages.next()
@@ -63,9 +77,10 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
         if (signal.aborted || isOld.current) return
         reader.current = pages
         show(first, true)
-        // This list is expensive, because every peer reads the sizes of all its copies. Wait 20 times as long as the
-        // request took before reloading it.
-        if (filter === 'largest') await pause(20 * (performance.now() - beganMs))
+        if (changedPins.peek() === changedBefore) changedPins.value = new Map()
+        // These lists are expensive, because the peers read all sizes or all pins. Wait 20 times as long as the request
+        // took before reloading them.
+        if (filter === 'largest' || order !== '') await pause(20 * (performance.now() - beganMs))
       } catch (failure) {
         if (!signal.aborted) fail(failure)
       }
@@ -114,7 +129,13 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
   const isWhole = isOperator() && search === '' && filter === ''
   return (
     <>
-      <PinTable rows={rows} isComplete={state === 'all'} onScroll={onScroll} onNearEnd={() => void readMore()} />
+      <PinTable
+        selection={selection}
+        rows={rows}
+        isComplete={state === 'all'}
+        onScroll={onScroll}
+        onNearEnd={() => void readMore()}
+      />
       <p class="count quiet">
         {state === 'all' || (isWhole && rows.length >= pins)
           ? counted(rows.length, 'pin')
@@ -126,7 +147,7 @@ export function PinList({ search, filter }: { readonly search: string; readonly 
   )
 }
 
-interface TableProps {
+interface TableProps extends Pick<ListProps, 'selection'> {
   readonly rows: readonly Pin[]
   readonly isComplete: boolean
   /** Called with the vertical scroll position, in pixels. */
@@ -135,8 +156,8 @@ interface TableProps {
   readonly onNearEnd: () => void
 }
 
-function PinTable({ rows, isComplete, onScroll, onNearEnd }: TableProps) {
-  const { cid: open, search, filter } = route.value
+function PinTable({ selection, rows, isComplete, onScroll, onNearEnd }: TableProps) {
+  const here = route.value
   const scroller = useRef<HTMLDivElement>(null)
   const [view, setView] = useState({ top: 0, height: 800 })
   const first = Math.max(0, Math.floor(view.top / ROW_HEIGHT) - EXTRA_ROWS)
@@ -144,7 +165,7 @@ function PinTable({ rows, isComplete, onScroll, onNearEnd }: TableProps) {
   const isNearEnd = !isComplete && first + visible.length + 2 * EXTRA_ROWS >= rows.length
   useEffect(() => {
     if (isNearEnd) onNearEnd()
-  }, [isNearEnd, rows])
+  }, [isNearEnd, rows.length, rows.at(-1)])
 
   useEffect(() => {
     const element = scroller.current!
@@ -175,12 +196,28 @@ function PinTable({ rows, isComplete, onScroll, onNearEnd }: TableProps) {
     const next = Number(row.getAttribute('data-row')) + step
     scroller.current?.querySelector<HTMLElement>(`[data-row="${next}"] a`)?.focus()
   }
+  const checkbox = (pins: readonly Pin[], label: string) =>
+    selection !== undefined && (
+      <label class="select">
+        <input
+          type="checkbox"
+          aria-label={label}
+          checked={pins.every(({ cid }) => selection.pins.has(cid))}
+          onChange={({ currentTarget }) => selection.set(pins, currentTarget.checked)}
+        />
+      </label>
+    )
   return (
     <div ref={scroller} class="scroller">
       <table aria-label="Pins" aria-rowcount={isComplete ? rows.length + 1 : -1}>
         <thead>
           <tr>
-            <th scope="col">Name</th>
+            <th scope="col">
+              <div class="marked">
+                {checkbox(rows, 'Select all loaded pins')}
+                Name
+              </div>
+            </th>
             <th scope="col">CID</th>
             <th scope="col">Copies</th>
             <th scope="col">Added</th>
@@ -194,15 +231,14 @@ function PinTable({ rows, isComplete, onScroll, onNearEnd }: TableProps) {
           {visible.map((row, at) => (
             <tr
               key={row.cid}
-              class={row.cid === open ? 'current' : ''}
+              class={row.cid === here.cid ? 'current' : ''}
               data-row={first + at}
               aria-rowindex={first + at + 2}
             >
               <td class="name">
                 <div class="marked">
-                  <a href={linkTo({ page: 'pins', cid: row.cid, search, filter })}>
-                    {row.name === '' ? <i>No name</i> : row.name}
-                  </a>
+                  {checkbox([row], `Select ${row.name || row.cid}`)}
+                  <a href={linkTo({ ...here, cid: row.cid })}>{row.name === '' ? <i>No name</i> : row.name}</a>
                   <LiveMark labels={liveNames.get(row.cid)} />
                 </div>
               </td>

@@ -1,12 +1,17 @@
-/** Reads the list of pins page by page, in the order in which the peer returns them. */
+/** Reads the list of pins page by page. */
 
 import { signal as signalOf } from '@preact/signals'
 import {
+  defaultPinSearch,
   type GlobalPinInfo,
   type Pin,
   type PinInfoShort,
   PinNotFoundError,
+  type PinPage,
+  type PinSearch,
   parseCid,
+  pinSearchQuery,
+  routes,
   type SizeGap,
   type TrackerStatus
 } from '@quorate/client'
@@ -31,7 +36,7 @@ export const sizeGaps = signalOf<readonly SizeGap[]>([])
 
 /** Yields the matching pins, one page at a time. `search` is either a CID or a part of a pin's name. */
 export async function* readPins(
-  { search, filter }: { readonly search: string; readonly filter: string },
+  { search, filter, order = '' }: { readonly search: string; readonly filter: string; readonly order?: string },
   signal: AbortSignal
 ): AsyncGenerator<readonly Pin[]> {
   const cid = cidOf(search)
@@ -47,19 +52,33 @@ export async function* readPins(
     const { pins, reported, gaps } = await client.sizes.largest(LARGEST_PINS, { signal })
     sizeGaps.value = gaps
     const part = search.toLowerCase()
-    yield [...pins, ...reported].map(({ pin }) => pin).filter(({ name }) => name.toLowerCase().includes(part))
+    const found = [...pins, ...reported].map(({ pin }) => pin).filter(({ name }) => name.toLowerCase().includes(part))
+    const sign = order === 'newest' ? -1 : Number(order === 'oldest')
+    yield found.sort((a, b) => sign * (a.timestampMs - b.timestampMs))
     return
   }
   const statuses = pinFilters[filter]?.statuses ?? []
   const query = { name: search, statuses: statuses.length === 0 ? undefined : new Set(statuses) }
   let after: string | undefined
+  let afterMs = 0
   do {
-    const { pins, next } = await client.searchPins({ ...query, after }, { signal })
+    const { pins, next }: PinPage = await (order === ''
+      ? client.searchPins({ ...query, after }, { signal })
+      : searchByDate({ ...query, after }, order, afterMs, signal))
+    afterMs = pins.at(-1)?.timestampMs ?? 0
     const found = filter === 'failed' ? await withErrors(pins, signal) : pins
     // Skip an empty page if more pages follow.
     if (found.length > 0 || next === undefined) yield found
     after = next
   } while (after !== undefined)
+}
+
+/** Reads a page from the dashboard's own route, which sorts all matching pins. It reads them all for each page. */
+function searchByDate(search: Partial<PinSearch>, order: string, afterMs: number, signal: AbortSignal) {
+  const write = (query: PinSearch) =>
+    new URLSearchParams([...pinSearchQuery.write(query), ['order', order], ['after-ms', String(afterMs)]])
+  const route = { ...routes.search, path: '/ui/pins', query: { ...pinSearchQuery, write } }
+  return client.call(route, { query: { ...defaultPinSearch, ...search, limit: 500 }, signal })
 }
 
 async function withErrors(pins: readonly Pin[], signal: AbortSignal): Promise<readonly Pin[]> {

@@ -1,24 +1,40 @@
 /** The Pins page: a search field, the list of pins, and a panel with the details of the selected pin. */
 
-import { routes } from '@quorate/client'
+import { type Pin, routes } from '@quorate/client'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { Dialog, showNotice, textOf } from './dialog.tsx'
 import { FileChooser } from './file-input.tsx'
 import { overview } from './live.ts'
 import { Field } from './parts.tsx'
+import { PinBrowser } from './pin-browser.tsx'
 import { PinDetails } from './pin-details.tsx'
 import { PinList } from './pin-list.tsx'
 import { pinFilters } from './pin-pages.ts'
+import { type Selection, SelectionBar } from './pin-selection.tsx'
 import { go, linkTo, route, searchIn } from './route.ts'
 import { may } from './session.ts'
 import { Usage } from './usage.tsx'
 
-export function Pins() {
-  const { cid, search, filter } = route.value
+export const Pins = () => (route.value.cid !== '' && route.value.path !== '' ? <PinBrowser /> : <PinOverview />)
+
+function PinOverview() {
+  const { cid, search, filter, order } = route.value
   const [isPinning, setPinning] = useState(false)
   // Trim only the text that is searched for. The input keeps its spaces, because the user may still be typing.
   const wanted = search.trim()
+  const [selected, setSelected] = useState<Selection['pins'] | undefined>(undefined)
+  // Forget the selection when the list changes, so that no action applies to pins that the user cannot see.
+  useEffect(() => setSelected((pins) => pins && new Map()), [wanted, filter])
+  const select = (pins: readonly Pin[], isSelected: boolean): void =>
+    setSelected((before) => {
+      const after = new Map(before)
+      for (const pin of pins)
+        if (isSelected) after.set(pin.cid, pin)
+        else after.delete(pin.cid)
+      return before && after
+    })
+  const selection = selected && { pins: selected, set: select }
   return (
     <main class={cid === '' ? 'pins' : 'pins open'}>
       <h1 class="hidden">Pins</h1>
@@ -30,13 +46,29 @@ export function Pins() {
             {Object.entries(pinFilters).map(([name, { label }]) => (
               <a
                 key={name}
-                href={linkTo({ page: 'pins', search, filter: name })}
+                href={linkTo({ page: 'pins', search, filter: name, order })}
                 aria-current={name === filter ? 'true' : undefined}
               >
                 {label}
               </a>
             ))}
           </nav>
+          <div class="actions">
+            <select
+              aria-label="Order"
+              value={order}
+              onChange={({ currentTarget }) => go({ ...route.value, order: currentTarget.value })}
+            >
+              <option value="">{filter === 'largest' ? 'By size' : 'By CID'}</option>
+              <option value="newest">Newest first</option>
+              <option value="oldest">Oldest first</option>
+            </select>
+            {may(routes.pinMany) && (
+              <button type="button" onClick={() => setSelected(selected ? undefined : new Map())}>
+                {selected ? 'Stop selecting' : 'Select'}
+              </button>
+            )}
+          </div>
           {may(routes.add) && (
             <div class="actions">
               <FileChooser label="Files">Add files</FileChooser>
@@ -49,7 +81,14 @@ export function Pins() {
             </div>
           )}
         </div>
-        <PinList key={`${filter} ${wanted}`} search={wanted} filter={filter} />
+        {selection && <SelectionBar selection={selection} />}
+        <PinList
+          key={`${order} ${filter} ${wanted}`}
+          search={wanted}
+          filter={filter}
+          order={order}
+          selection={selection}
+        />
       </div>
       {cid !== '' && <PinDetails key={cid} cid={cid} />}
       {isPinning && <PinDialog onClose={() => setPinning(false)} />}

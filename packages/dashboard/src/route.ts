@@ -14,6 +14,12 @@ export interface PageRoute {
   /** The search text of the page's list. */
   readonly search: string
   readonly filter: string
+  /** The order of the list of pins: `newest`, `oldest`, or an empty string for the peer's own order. */
+  readonly order: string
+  /** The content path that the user is browsing, or an empty string. */
+  readonly path: string
+  /** The cursor of the folder's page that is shown. */
+  readonly after: string
 }
 
 function read(): PageRoute {
@@ -24,17 +30,20 @@ function read(): PageRoute {
     page: pageNames.find((name) => name === page) ?? 'overview',
     cid,
     search: parameters.get('search') ?? '',
-    filter: parameters.get('filter') ?? ''
+    filter: parameters.get('filter') ?? '',
+    order: ['newest', 'oldest'].find((name) => name === parameters.get('order')) ?? '',
+    path: parameters.get('path') ?? '',
+    after: parameters.get('after') ?? ''
   }
 }
 
 export const route = signal(read())
 addEventListener('hashchange', () => (route.value = read()))
 
-export function linkTo({ page, cid = '', search = '', filter = '' }: Partial<PageRoute>): string {
-  const query = new URLSearchParams({ ...(search === '' ? {} : { search }), ...(filter === '' ? {} : { filter }) })
+export function linkTo({ page, cid = '', ...parameters }: Partial<PageRoute>): string {
+  const query = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value !== ''))
   const path = page === undefined || page === 'overview' ? '' : page
-  return `#/${path}${cid === '' ? '' : `/${cid}`}${query.size === 0 ? '' : `?${query}`}`
+  return `#/${path}${cid === '' ? '' : `/${cid}`}${query.size === 0 ? '' : `?${String(query).replaceAll('%2F', '/')}`}`
 }
 
 /**

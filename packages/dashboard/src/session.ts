@@ -16,6 +16,8 @@ export interface Session {
   readonly gateway: string
   /** Set if the operator has configured a public URL for the gateway. All links to content then use that URL. */
   readonly publicGateway?: { readonly url: string; readonly hasSubdomains: boolean }
+  /** Whether the gateway refuses requests without credentials. */
+  readonly isGatewayClosed: boolean
 }
 
 /** The current session. Undefined until the peer has responded. */

@@ -3,8 +3,9 @@
 import { signal } from '@preact/signals'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { type AddSource, describeShortfall, routes } from '@quorate/client'
-import { client, contentUrl, uploadClient } from './api.ts'
-import { copyText, messageOf, showNotice } from './dialog.tsx'
+import { client, uploadClient } from './api.ts'
+import { copyPublicLink } from './content-actions.tsx'
+import { messageOf, showNotice } from './dialog.tsx'
 import { shortCid } from './format.ts'
 import { refresh } from './live.ts'
 import { linkTo } from './route.ts'
@@ -140,7 +141,7 @@ function UploadLine({ id, name, site, hidden, version, bytes, sentBytes, cid, er
           {hidden > 0 && <p class="quiet">Without {hidden === 1 ? '1 hidden file' : `${hidden} hidden files`}</p>}
           {warning !== undefined && <p class="failure">{warning}</p>}
         </div>
-        <button type="button" onClick={() => void copyText(contentUrl(cid), 'Link')}>
+        <button type="button" onClick={() => copyPublicLink(cid)}>
           Copy link
         </button>
       </li>

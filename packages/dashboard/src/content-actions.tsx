@@ -1,0 +1,80 @@
+/** The buttons that download a file or a folder, and that copy a public link to it. */
+
+import type { ContentEntry } from '@quorate/client'
+import { client, downloadUrlOf, gatewayLink } from './api.ts'
+import { copyText, showError, showNotice } from './dialog.tsx'
+import { isOperator, session } from './session.ts'
+
+/** A file, a folder or anything else that the page can show. */
+export interface Content {
+  /** The path by which the content is read. */
+  readonly path: string
+  /** The name of the pin or of the entry. It may be empty. */
+  readonly name: string
+  readonly entry: ContentEntry
+}
+
+/** Turns any name into a short file name. It keeps the end of a long name, because the extension is there. */
+export const fileNameOf = ({ name, entry }: Content): string =>
+  [...name.replace(/[\\/\p{C}]/gu, '_')]
+    .slice(-60)
+    .join('')
+    .replace(/^\.{1,2}$/, '') || entry.cid.slice(-60)
+
+/** Hands a short-lived URL to the browser, which writes the content to disk as it arrives. */
+async function download(content: Content): Promise<void> {
+  const { type } = content.entry
+  const format = type === 'file' ? 'file' : type === 'other' ? 'car' : 'tar'
+  const filename = fileNameOf(content) + (format === 'file' ? '' : `.${format}`)
+  const link = document.createElement('a')
+  link.href = downloadUrlOf(await client.content.url(content.path, { format, filename }))
+  // With this attribute the browser never navigates to the URL, even if the peer answers with an error.
+  link.download = filename
+  link.click()
+}
+
+/** Copies a link that works without credentials. If there is no such link, it says what must be configured. */
+export function copyPublicLink(cid: string, filename = ''): void {
+  const { publicGateway, isGatewayClosed } = session.value ?? {}
+  const steps = [
+    ...(publicGateway === undefined ? ['set api.gateway.public_url to the address of the gateway'] : []),
+    ...(isGatewayClosed === true ? ['set api.gateway.anonymous_role to "read"'] : [])
+  ]
+  const query = filename === '' ? '' : `?filename=${encodeURIComponent(filename)}`
+  if (steps.length === 0) return void copyText(gatewayLink('ipfs', cid) + query, 'Link')
+  const who = isOperator() ? 'To share links,' : 'Ask an operator of the cluster to'
+  showNotice(`There is no public link yet. ${who} ${steps.join(', ')}, and restart the peer.`, true)
+}
+
+interface ButtonProps {
+  readonly content: Content
+  /** Set in a list, where each button must say which row it belongs to. */
+  readonly isInRow?: boolean
+}
+
+export function DownloadButton({ content, isInRow = false }: ButtonProps) {
+  const { type } = content.entry
+  return (
+    <button
+      type="button"
+      class={isInRow || type === 'directory' ? '' : 'primary'}
+      aria-label={isInRow ? `Download ${content.name}` : undefined}
+      title={type === 'directory' ? 'Download the folder as a TAR file' : undefined}
+      onClick={() => void download(content).catch(showError)}
+    >
+      Download
+    </button>
+  )
+}
+
+/** The link has the entry's own CID, so that sharing one file does not reveal the folder that contains it. */
+export const CopyLinkButton = ({ content, isInRow = false }: ButtonProps) => (
+  <button
+    type="button"
+    class="copy-link"
+    aria-label={isInRow ? `Copy link to ${content.name}` : undefined}
+    onClick={() => copyPublicLink(content.entry.cid, content.entry.type === 'file' ? fileNameOf(content) : '')}
+  >
+    Copy link
+  </button>
+)
