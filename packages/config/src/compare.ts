@@ -7,6 +7,19 @@ import { isDeepStrictEqual } from 'node:util'
 import { jsonKey } from './field.ts'
 import { type SectionSpec, type ServiceConfig, sections } from './schema.ts'
 
+/** The configuration keys whose new values take effect without a restart. */
+const RELOADED_KEYS: ReadonlySet<string> = new Set([
+  'cluster.denylist_files',
+  'cluster.peer_addresses',
+  'cluster.retry_join',
+  'ipfs_connector.disks',
+  'services',
+  'checks'
+])
+
+/** Whether `quorate-ctl reload` applies a key. `changedKeys` names the keys of the IPFS node without its kind. */
+export const isReloaded = (key: string): boolean => RELOADED_KEYS.has(key.replace('.embedded.', '.'))
+
 const notSettings: ReadonlySet<string> = new Set([
   'folder',
   'source',

@@ -1,6 +1,7 @@
 /** The options that the commands `daemon` and `agent` pass to `agent/run.ts`. */
 
 import type { ConfigFlag } from './load.ts'
+import type { ConfigSetting } from './settings.ts'
 
 export interface RunDaemonOptions {
   /** The absolute path of the configuration folder. */
@@ -9,6 +10,8 @@ export interface RunDaemonOptions {
   readonly configFiles: readonly string[]
   /** Command-line options that override a key of the configuration. */
   readonly flags: readonly ConfigFlag[]
+  /** The values of `--set` and similar options. They are also written to a configuration that the daemon creates. */
+  readonly settings?: readonly ConfigSetting[]
   /** Whether to create the configuration and the identity if they do not exist. */
   readonly createFolder: boolean
   /**

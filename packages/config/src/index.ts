@@ -21,7 +21,7 @@ export {
 } from './addresses/join-lookup.ts'
 export { listenOptions } from './addresses/listen-options.ts'
 export { peerAddressFault, peerIdOf } from './addresses/peer-address.ts'
-export { changedKeys } from './compare.ts'
+export { changedKeys, isReloaded } from './compare.ts'
 export type { RunDaemonOptions } from './daemon-options.ts'
 export { defaultDocument, type IpfsChoice } from './document.ts'
 export { applyEnvironment, type Environment } from './environment.ts'
@@ -32,6 +32,16 @@ export { editJson } from './files/edit-json.ts'
 export { fetchSource, refuseFetchedLookups } from './files/remote-source.ts'
 export { jsonFault, lineEndOf, plainJson, readTextFile, withLineFeeds } from './files/text-file.ts'
 export { decodeIdentity, type Identity } from './identity-key.ts'
+export {
+  type ConfigKey,
+  findKey,
+  isTurnedOff,
+  keysBelow,
+  noSuchKey,
+  valueIn,
+  withoutSecrets,
+  writtenAt
+} from './keys.ts'
 export {
   chooseKubo,
   KUBO_VARIABLE,
@@ -75,3 +85,4 @@ export {
   type Service,
   type ServiceDefinition
 } from './services/types.ts'
+export { applySettings, type ConfigSetting, mapIn, readSettings, writeAt } from './settings.ts'

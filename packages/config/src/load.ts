@@ -31,6 +31,7 @@ import {
   sections
 } from './schema.ts'
 import { takeRegistrations } from './services/registrations.ts'
+import { applySettings, type ConfigSetting } from './settings.ts'
 
 export const configFileName = 'service.json'
 /** The home directory of the system user that the Debian package creates. */
@@ -78,6 +79,8 @@ export interface LoadOptions {
   /** Additional configuration files, and folders of such files. They are merged into `service.json` in this order. */
   readonly files?: readonly string[]
   readonly flags?: readonly ConfigFlag[]
+  /** The values of `--set` and similar options, which override the files and the environment variables. */
+  readonly settings?: readonly ConfigSetting[]
   /** Whether the node listens for other datacenters even if the configuration does not mention any. @default false */
   readonly inWideArea?: boolean
 }
@@ -181,7 +184,7 @@ function withPlace(problem: ConfigProblem, { files, origins }: ConsulFiles): Con
   return { ...problem, path: origins.get(problem.path) ?? problem.path }
 }
 
-type DocumentOptions = Pick<LoadOptions, 'flags' | 'inWideArea'> & { readonly usedNode?: UsedNode }
+type DocumentOptions = Pick<LoadOptions, 'flags' | 'settings' | 'inWideArea'> & { readonly usedNode?: UsedNode }
 
 /**
  * Applies the environment variables to the parsed content of a configuration file, validates it, and converts it to a
@@ -196,21 +199,37 @@ export function readDocument(
   folder: string,
   env: Environment,
   where: string,
-  { flags = [], inWideArea = false, usedNode = { hasBlocks: false, kubo: undefined } }: DocumentOptions = {}
+  {
+    flags = [],
+    settings = [],
+    inWideArea = false,
+    usedNode = { hasBlocks: false, kubo: undefined }
+  }: DocumentOptions = {}
 ): ServiceConfig {
   const json = structuredClone(document)
   const problems: ConfigProblem[] = checkLayout(json)
   const values = Object.fromEntries(flags.map(({ variable, value }) => [variable, value]))
   const choice = chooseKubo(json, resolve(folder), env, usedNode)
   const flagOf = new Map(flags.map(({ variable, name }) => [variable, name]))
-  const { variableOf, warnings, notices = [] } = applyEnvironment(json, { ...choice.env, ...values }, flagOf)
+  const { variableOf, warnings, notices: unused = [] } = applyEnvironment(json, { ...choice.env, ...values }, flagOf)
+  const changed = applySettings(json, settings)
+  const notices = [
+    ...unused,
+    ...changed
+      .filter(({ key }) => !variableOf.has(key.name))
+      .map(({ option, key }) => `${option} sets ${key.name} for this run only. \`quorate-service config set\` saves it`)
+  ]
   const overridden = flags
     .filter(({ variable, value }) => (textOf(env, variable) ?? value) !== value)
     .map(({ variable, name }) => `the environment variable ${variable} is ignored: ${name} overrides it`)
+  for (const { option, key } of changed) {
+    if (variableOf.has(key.name) && key.entry === undefined)
+      overridden.push(`the environment variable ${key.variable} is ignored: ${option} overrides it`)
+  }
   const findings: Findings = {
     problems,
     warnings: [...unknownPlaces(json), ...choice.warnings, ...warnings, ...new Set(overridden)],
-    variableOf
+    variableOf: new Map([...variableOf, ...changed.map(({ option, key }) => [key.name, option] as const)])
   }
   const context = { folder: resolve(folder) }
   const general = objectAt(json, sections.cluster.path)

@@ -5,6 +5,7 @@
  */
 
 import { randomBytes } from 'node:crypto'
+import type { Stats } from 'node:fs'
 import { realpath, rm, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { type FileSystem, fileSystemOf, writeFileAtomically } from './file-system.ts'
@@ -17,16 +18,17 @@ import { thisSystem } from './operating-system.ts'
  * @param path if this is a symbolic link, its target is replaced and the link is kept
  * @param options.mode the permissions of the file, which are 0600 for secrets
  * @param options.keepMode whether an existing file keeps its permissions
+ * @param options.keepOwner whether an existing file keeps its user and group. If it cannot, it is not replaced
  */
 export async function replaceFile(
   path: string,
   content: string | Uint8Array,
-  options: { readonly mode: number; readonly keepMode?: boolean }
+  options: { readonly mode: number; readonly keepMode?: boolean; readonly keepOwner?: boolean }
 ): Promise<void> {
   const present = await stat(path).catch(missingIsUndefined)
   const file = present === undefined ? path : await realpath(path)
   const mode = present !== undefined && options.keepMode === true ? present.mode & 0o777 : options.mode
-  const fileSystem = creatingWith(mode, present !== undefined)
+  const fileSystem = creatingWith(mode, present !== undefined, options.keepOwner === true ? present : undefined)
   const [folder, name, bytes] = [dirname(file), basename(file), Buffer.from(content)]
   await withRoom(path, bytes.length, async () => {
     // The name is random so that concurrent writers do not use the same temporary file.
@@ -40,8 +42,8 @@ export async function replaceFile(
   })
 }
 
-/** Returns the real file system, changed so that it creates files with the permissions `mode`. */
-const creatingWith = (mode: number, ignoresUmask: boolean): FileSystem =>
+/** Returns the real file system, changed so that it creates files with the permissions `mode`, and for `owner`. */
+const creatingWith = (mode: number, ignoresUmask: boolean, owner: Stats | undefined): FileSystem =>
   fileSystemOf({
     ...thisSystem,
     async open(path, flags, modeOfNewFile) {
@@ -49,6 +51,9 @@ const creatingWith = (mode: number, ignoresUmask: boolean): FileSystem =>
       if (modeOfNewFile === undefined) return thisSystem.open(path, flags)
       const handle = await thisSystem.open(path, flags, mode)
       try {
+        // The group does not matter if it has no permissions, and the owner of a file is not always a member of it.
+        if (owner !== undefined && (owner.uid !== process.getuid?.() || (mode & 0o070) !== 0))
+          await handle.chown(owner.uid, owner.gid)
         if (ignoresUmask) await handle.chmod(mode)
         return handle
       } catch (error) {

@@ -27,6 +27,7 @@ import { Endpoints } from './listeners/endpoints.ts'
 import { prepareDataFolder } from './migrations/prepare.ts'
 import { ReloadedDisks } from './node/reloaded-disks.ts'
 import { openDevFolder } from './process/dev-folder.ts'
+import { overriddenKeys } from './process/overridden-keys.ts'
 import { writePidFile } from './process/pid-file.ts'
 import { readConfig } from './process/read-config.ts'
 import { hookSignals, SighupHandler } from './process/signals.ts'
@@ -61,7 +62,12 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     const secret = dev && prepareDevEnvironment(logger('config'))
     const isNew =
       options.createFolder &&
-      (await prepareAgentFolder(options.folder, { ...process.env, ...secret }, options.names?.['data-dir']))
+      (await prepareAgentFolder(
+        options.folder,
+        { ...process.env, ...secret },
+        options.names?.['data-dir'],
+        options.settings
+      ))
     if (!options.createFolder) await requireConfig(options.folder)
     lock = await lockDataFolder(options.folder)
     // The PID file is written after the folder is locked, so that a second start cannot overwrite the file of a running
@@ -80,8 +86,9 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     log.info({ version, peer: identity.peerId.toString(), folder: options.folder }, 'starting the peer')
     await prepareDataFolder(config, log, stopping.signal)
     await closeStores(options.folder, config.consensus.raft.dataFolder, log)
+    const overrides = await overriddenKeys(options, process.env)
     // A failed write is only logged, because a node must be able to start on a full disk.
-    await saveLastStart(config, options.flags, identity.peerId.toString()).catch((error: unknown) =>
+    await saveLastStart(config, options.flags, identity.peerId.toString(), overrides).catch((error: unknown) =>
       log.warn(`cannot write last-start.json: ${errorMessage(error)}`)
     )
     await using _reserve = keepReserve(options.folder, log, stopping.signal)

@@ -4,8 +4,10 @@
  * peer.
  */
 
-import { type ConfigFlag, type Environment, peerIdOf, type RunDaemonOptions } from '@quorate/config'
-import { configFolder } from '../node/data-folder/paths.ts'
+import { exists } from '@quorate/base/disk'
+import { type ConfigFlag, type ConfigSetting, type Environment, peerIdOf, type RunDaemonOptions } from '@quorate/config'
+import { checkNewSettings } from '../node/data-folder/new-document.ts'
+import { configFolder, folderLayout } from '../node/data-folder/paths.ts'
 import { parseLogLevels } from '../node/telemetry/levels.ts'
 import { last, list, UsageError } from '../node/terminal/values.ts'
 import { clientAddresses, oneAddress, portOf } from './address-options.ts'
@@ -34,7 +36,7 @@ export async function readDaemonOptions(
   parsed: Parsed,
   line: CommandLine,
   env: Environment,
-  { isAgent }: { readonly isAgent: boolean }
+  { isAgent, settings = [] }: { readonly isAgent: boolean; readonly settings?: readonly ConfigSetting[] }
 ): Promise<RunDaemonOptions> {
   // All files come before all folders, because yargs keeps the order of the values of one option, but not the order
   // between two options.
@@ -56,10 +58,17 @@ export async function readDaemonOptions(
   const clusterPort = portOf(given, 'serf-lan-port', { min: 1, mayBeOff: false })
   const wideAreaPort = portOf(given, 'serf-wan-port', { min: 1, mayBeOff: true })
   const pidFile = given.text('pid-file')
+  const folder = folderOf(given, last(parsed.config), env)
+  const flags = [...configFlags(given, env), ...(dev ? devFlags : [])]
+  refuseConflicts(settings, flags, dev)
+  // An agent saves its settings at the first start, so they are checked now, unless other files may complete them.
+  if (isAgent && configFiles.length === 0 && settings.length > 0 && !(await exists(folderLayout(folder).config)))
+    checkNewSettings(folder, env, settings)
   return {
-    folder: folderOf(given, last(parsed.config), env),
+    folder,
     configFiles,
-    flags: [...configFlags(given, env), ...(dev ? devFlags : [])],
+    flags,
+    ...(settings.length > 0 && { settings }),
     createFolder: isAgent || dev,
     reloadOnHangup: isAgent,
     bind: oneAddress(given, 'bind') ?? (dev ? '127.0.0.1' : undefined),
@@ -83,6 +92,15 @@ export async function readDaemonOptions(
     ...(pidFile !== undefined && { pidFile }),
     ...(clusterPort !== undefined && { clusterPort }),
     ...(wideAreaPort !== undefined && { wideAreaPort })
+  }
+}
+
+/** Refuses a setting for a key to which another option gives a different value. */
+function refuseConflicts(settings: readonly ConfigSetting[], flags: readonly ConfigFlag[], dev: boolean): void {
+  for (const { option, key, value } of settings) {
+    const flag = flags.find((flag) => flag.variable === key.variable && flag.value !== String(value))
+    const other = dev && key.path[1] === 'ipfshttp' ? '--dev' : flag?.name
+    if (other !== undefined) throw new UsageError(`cannot use ${option} with ${other}, which also decides ${key.name}`)
   }
 }
 

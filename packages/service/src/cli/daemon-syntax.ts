@@ -1,13 +1,28 @@
 /** Declares the options of `daemon` and `agent` with their help texts. Used by `main.ts` and `daemon-words.ts`. */
 
 import type { Argv, Options } from 'yargs'
+import type { CommandIo } from '../node/terminal/io.ts'
 import { flagOption, textOption as text } from '../node/terminal/values.ts'
 
 // These switches have no default, so that a configuration file can set them when the command line does not.
 const toggle = (describe: string) => ({ type: 'boolean', describe }) as const
 
+/** The options that set keys of `service.json`. Each command that writes that file has them. */
+export const settingOptions = {
+  private: toggle('keep content off the public IPFS network'),
+  'close-apis': toggle('require an access token or a password at all HTTP APIs except the gateway'),
+  'secret-file': text('read the secret of the cluster from this file; -: from standard input'),
+  set: text('KEY=VALUE: set a key of service.json, such as api.restapi.rate_limit=20; may be repeated'),
+  'from-file': text('KEY=FILE: as --set, but read the value from a file, which keeps a secret out of `ps`')
+} as const
+
+/** Reads these options. The code is loaded only now, because it needs the schema of the configuration. */
+export const settingsOf = async (parsed: Readonly<Record<string, unknown>>, io: CommandIo) =>
+  (await import('./setting-options.ts')).readSettingOptions(parsed, io)
+
 /** The options that both `daemon` and `agent` accept. */
 export const nodeOptions: Readonly<Record<string, Options>> = {
+  ...settingOptions,
   dev: toggle('try it out: one server on loopback that needs no secret and leaves nothing on disk'),
   server: toggle('a server that starts no cluster by itself: it waits until it can join one'),
   client: toggle('a client: it has no vote and no pinset, and asks the servers. With an address: as --client-addr'),

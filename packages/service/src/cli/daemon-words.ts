@@ -34,12 +34,12 @@ function truthOf(text: string): boolean | undefined {
 export function readCommandLine(args: readonly string[]): CommandLine {
   const start = args.findIndex(
     (word, at) =>
-      /^(?:agent|daemon|join|init|state|recover)$/.test(word) &&
+      /^(?:agent|daemon|join|init|state|recover|config|migrate)$/.test(word) &&
       !/^(?:-[cl]|--config|--data-dir)$/.test(args[at - 1] ?? '')
   )
   const command = args[start] ?? ''
   const typed = new Map<string, string>()
-  if (!['agent', 'daemon', 'join'].includes(command)) return { words: args, typed, warnings: [] }
+  if (!['agent', 'daemon', 'join'].includes(command)) return { words: args.map(withTruth), typed, warnings: [] }
   const words = args.slice(0, start + 1)
   const warnings = new Map<string, string>()
   for (let at = start + 1; at < args.length; at++) {
@@ -61,6 +61,12 @@ export function readCommandLine(args: readonly string[]): CommandLine {
     if (warning !== undefined) warnings.set(option.written, warning)
   }
   return { words, typed, warnings: [...warnings.values()] }
+}
+
+/** Checks the value of `--private=…` and `--close-apis=…`. yargs would read `1` or `yes` as false without a word. */
+function withTruth(word: string): string {
+  const [, option, value] = /^(--private|--close-apis)=(.*)$/s.exec(word) ?? []
+  return option === undefined ? word : `${option}=${requireTruth(option, value!)}`
 }
 
 /**

@@ -2,6 +2,7 @@
  * Implements `quorate-service init [source-url]`. `node/data-folder/init.ts` creates the folder. Called by `main.ts`.
  */
 
+import type { ConfigSetting } from '@quorate/config'
 import type { InitOptions } from '../node/data-folder/init.ts'
 import { type CommandIo, Questions } from '../node/terminal/io.ts'
 
@@ -11,6 +12,7 @@ export interface InitArguments {
   readonly consensus: string
   readonly customSecret: boolean
   readonly peers: readonly string[]
+  readonly settings: readonly ConfigSetting[]
   readonly force: boolean
   readonly randomPorts: boolean
   /** Either `embedded` or the address of Kubo's RPC API. If undefined, the environment decides. */
@@ -31,12 +33,24 @@ export async function runInit(init: InitArguments, io: CommandIo): Promise<numbe
     io.err(`cannot use the source ${init.sourceUrl}: it must be an http or https address\n`)
     return 1
   }
+  const others: Readonly<Record<string, string | false>> = {
+    'cluster.secret': init.customSecret && '--custom-secret',
+    'consensus.raft.init_peerset': init.peers.length > 0 && '--peers',
+    'ipfs_connector.ipfshttp.node_multiaddress': init.ipfs !== undefined && '--ipfs'
+  }
+  for (const { option, key } of init.settings) {
+    const other = init.sourceUrl === undefined ? others[key.name] : 'a source'
+    if (!other) continue
+    io.err(`cannot use ${option} with ${other}, which also decides ${key.name}\n`)
+    return 1
+  }
   // The import is dynamic, because loading libp2p's key functions would slow down commands such as `version`.
   const { initFolder } = await import('../node/data-folder/init.ts')
   using questions = new Questions(io)
   const options: InitOptions = {
     folder: init.folder,
     env: io.env,
+    settings: init.settings,
     ...(init.ipfs !== undefined && {
       ipfs: init.ipfs === 'embedded' ? { kind: 'embedded' } : { kind: 'ipfshttp', nodeMultiaddress: init.ipfs }
     }),
@@ -53,7 +67,11 @@ export async function runInit(init: InitArguments, io: CommandIo): Promise<numbe
         }
       : {})
   }
-  if (await initFolder(options)) return 0
-  io.err('nothing was changed\n')
-  return 1
+  if (!(await initFolder(options))) {
+    io.err('nothing was changed\n')
+    return 1
+  }
+  if (init.settings.some(({ option }) => option === '--close-apis'))
+    io.err('the APIs need an access token. When the peer is running, `quorate-service admin-token` creates one.\n')
+  return 0
 }

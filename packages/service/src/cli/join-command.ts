@@ -4,7 +4,7 @@
  */
 
 import { exists } from '@quorate/base/disk'
-import { type Environment, kuboOf, loadConfig, peerIdOf } from '@quorate/config'
+import { type ConfigSetting, type Environment, kuboOf, loadConfig, peerIdOf } from '@quorate/config'
 import { StartError } from '@quorate/config/errors'
 import { acceptInvitation } from '../cluster/access/accept-invitation.ts'
 import { parseInvitation } from '../cluster/access/invitation-text.ts'
@@ -14,6 +14,7 @@ import { readGroup, readMembership } from '../node/data-folder/group-file.ts'
 import { createIdentity, loadIdentity, saveIdentity } from '../node/data-folder/identity.ts'
 import { initFolder } from '../node/data-folder/init.ts'
 import { writeInviteOnly } from '../node/data-folder/invite-only-file.ts'
+import { checkNewSettings, kuboIn } from '../node/data-folder/new-document.ts'
 import { folderLayout, makePrivateFolder } from '../node/data-folder/paths.ts'
 import { PeerstoreFile } from '../node/data-folder/peerstore-file.ts'
 import type { CommandIo } from '../node/terminal/io.ts'
@@ -26,9 +27,18 @@ import type { CommandIo } from '../node/terminal/io.ts'
  * @throws {StartError} if the folder is configured for another cluster, or if the cluster refuses the invitation. No
  *   configuration is written in that case
  */
-export async function prepareJoin(folder: string, invitation: string, io: CommandIo): Promise<readonly string[]> {
+export async function prepareJoin(
+  folder: string,
+  invitation: string,
+  io: CommandIo,
+  given: readonly ConfigSetting[] = []
+): Promise<readonly string[]> {
+  const secretOption = given.find(({ key }) => key.name === 'cluster.secret')?.option
+  if (secretOption !== undefined)
+    throw new StartError(`cannot set the secret with ${secretOption}: the invitation gives it`)
   const layout = folderLayout(folder)
   if (await exists(layout.config)) return await joinAgain(folder, invitation, io)
+  checkNewSettings(folder, io.env, given)
   await makePrivateFolder(folder)
   // The identity is saved first. If the response is lost, only this identity can use the invitation again.
   if (!(await exists(layout.identity)) && io.env.CLUSTER_PRIVATEKEY === undefined)
@@ -38,16 +48,22 @@ export async function prepareJoin(folder: string, invitation: string, io: Comman
     invitation,
     privateKey
   )
+  const role = given.find(({ key, value }) => key.name === 'cluster.role' && value !== 'storing')
+  if (onlyStores === true && role !== undefined)
+    throw new StartError(
+      'cannot set cluster.role: the invitation is for a member that only stores. Repeat the command without it'
+    )
   if (members !== undefined) await writeInviteOnly(folder, members)
   await initFolder({
     folder,
     env: {
-      CLUSTER_DATACENTER: datacenter,
-      ...(settings && variablesOf(settings, io.env)),
+      ...(!given.some(({ key }) => key.name === 'cluster.datacenter') && { CLUSTER_DATACENTER: datacenter }),
+      ...(settings && variablesOf(settings, io.env, given)),
       ...io.env,
       CLUSTER_SECRET: secret,
       ...(onlyStores === true && { CLUSTER_ROLE: 'storing' })
     },
+    settings: given,
     confirmOverwrite: async () => false,
     say: (message) => io.err(`${message}\n`)
   })
@@ -67,11 +83,15 @@ export async function prepareJoin(folder: string, invitation: string, io: Comman
  */
 function variablesOf(
   { isPrivate, replicationFactorMin, replicationFactorMax }: SharedSettings,
-  env: Environment
+  env: Environment,
+  given: readonly ConfigSetting[]
 ): Environment {
-  const hasOwnFactors = (env.CLUSTER_REPLICATIONFACTORMIN ?? env.CLUSTER_REPLICATIONFACTORMAX) !== undefined
+  const isOwn = (variable: string): boolean =>
+    env[variable] !== undefined || given.some(({ key }) => key.variable === variable)
+  const hasOwnFactors = isOwn('CLUSTER_REPLICATIONFACTORMIN') || isOwn('CLUSTER_REPLICATIONFACTORMAX')
+  const usesKubo = (kuboOf(env) ?? kuboIn(given)) !== undefined
   return {
-    ...(isPrivate && kuboOf(env) === undefined && { CLUSTER_EMBEDDED_NETWORK: 'private' }),
+    ...(isPrivate && !usesKubo && !isOwn('CLUSTER_EMBEDDED_NETWORK') && { CLUSTER_EMBEDDED_NETWORK: 'private' }),
     ...(!hasOwnFactors && {
       CLUSTER_REPLICATIONFACTORMIN: String(replicationFactorMin),
       CLUSTER_REPLICATIONFACTORMAX: String(replicationFactorMax)

@@ -15,7 +15,8 @@ import { configFolder } from '../node/data-folder/paths.ts'
 import type { CommandIo } from '../node/terminal/io.ts'
 import { copies, flagOption, last, list, textOption, UsageError } from '../node/terminal/values.ts'
 import { packageVersion } from '../node/version.ts'
-import { agentOptions, daemonOptions } from './daemon-syntax.ts'
+import { configCommands } from './config-syntax.ts'
+import { agentOptions, daemonOptions, settingOptions, settingsOf } from './daemon-syntax.ts'
 import { type CommandLine, readCommandLine } from './daemon-words.ts'
 import { migrateCommands } from './migrate-syntax.ts'
 
@@ -90,6 +91,7 @@ function commands(parser: Argv, context: Context): Argv {
   addDaemon(cli, context)
   addRecover(cli, context)
   return cli
+    .command('config', 'read, check and set the keys of service.json', (config) => configCommands(config, io))
     .command('migrate', 'take over from IPFS Cluster, Kubo or a pinning service. It shows its plan first', (migrate) =>
       migrateCommands(migrate, io, exit)
     )
@@ -166,9 +168,10 @@ function addInit(cli: Cli, { io, exit }: Context): void {
             'embedded, or the multiaddress of the RPC API of a Kubo daemon [default: $CLUSTER_IPFSHTTP_NODEMULTIADDRESS or embedded]'
           )
         )
+        .options(settingOptions)
         .option('custom-secret', {
           alias: 's',
-          ...flagOption('ask for the secret of the cluster (or set CLUSTER_SECRET)')
+          ...flagOption('ask for the secret of the cluster (or use --secret-file)')
         })
         .option('peers', textOption('comma list of addresses of the other first peers, each ending in /p2p/<peer ID>'))
         .option('randomports', flagOption('listen on ports that are free now')),
@@ -180,6 +183,7 @@ function addInit(cli: Cli, { io, exit }: Context): void {
         consensus: last(parsed.consensus) ?? 'raft',
         customSecret: parsed['custom-secret'],
         peers: list(parsed.peers),
+        settings: await settingsOf(parsed, io),
         force: parsed.force,
         randomPorts: parsed.randomports,
         ipfs: last(parsed.ipfs)
@@ -191,7 +195,10 @@ function addInit(cli: Cli, { io, exit }: Context): void {
 
 function addDaemon(cli: Cli, { io, line, loadDaemon, exit }: Context): void {
   const read = async (parsed: Readonly<Record<string, unknown>>, isAgent: boolean): Promise<RunDaemonOptions> =>
-    (await import('./daemon-command.ts')).readDaemonOptions(parsed, line, io.env, { isAgent })
+    (await import('./daemon-command.ts')).readDaemonOptions(parsed, line, io.env, {
+      isAgent,
+      settings: await settingsOf(parsed, io)
+    })
   const run = async (options: RunDaemonOptions): Promise<void> => exit(await (await loadDaemon())(options))
   cli
     .command('daemon', 'run the peer', daemonOptions, async (parsed) => run(await read(parsed, false)))
@@ -203,7 +210,7 @@ function addDaemon(cli: Cli, { io, line, loadDaemon, exit }: Context): void {
         const options = await read(parsed, false)
         if (options.dev === true) throw new UsageError('cannot use --dev with an invitation: it runs one server alone')
         const { prepareJoin } = await import('./join-command.ts')
-        const bootstrap = await prepareJoin(options.folder, parsed.invitation, io)
+        const bootstrap = await prepareJoin(options.folder, parsed.invitation, io, options.settings)
         await run({ ...options, bootstrap })
       }
     )

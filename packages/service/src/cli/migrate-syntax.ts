@@ -7,6 +7,7 @@ import type { Argv } from 'yargs'
 import { configFolder, namedFolder } from '../node/data-folder/paths.ts'
 import type { CommandIo } from '../node/terminal/io.ts'
 import { flagOption as flag, last, list, textOption as text } from '../node/terminal/values.ts'
+import { settingOptions, settingsOf } from './daemon-syntax.ts'
 
 const yes = { ...flag('do not ask'), alias: 'y' } as const
 /** The options of each command that prints a plan and asks for confirmation. */
@@ -50,6 +51,7 @@ export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: numbe
             'skip-comparison',
             flag('do not compare the pinsets of the peers, which is slow for millions of pins')
           )
+          .options(settingOptions)
           .options(planOptions),
       async (parsed) => {
         const options = {
@@ -59,6 +61,7 @@ export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: numbe
           clients: list(parsed.clients),
           isFollower: parsed.follower,
           pinsFile: last(parsed.pins),
+          settings: await settingsOf(parsed, io),
           allowEmpty: parsed['allow-empty'],
           skipComparison: parsed['skip-comparison'],
           dryRun: parsed['dry-run'],
@@ -79,6 +82,7 @@ export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: numbe
           .option('disks', text('comma list of the folders for the content [default: the configuration folder]'))
           .option('skip-names', flag('leave the keys and names of Kubo behind'))
           .option('skip-space-check', flag("copy although Kubo's whole repository would not fit"))
+          .options(settingOptions)
           .options(planOptions)
           .epilog('Kubo must run. While the peer runs, this only copies: stop the peer and repeat it to switch.'),
       async (parsed) => {
@@ -86,6 +90,7 @@ export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: numbe
           folder: configFolder(last(parsed.config), io.env),
           kuboRepo: last(parsed['kubo-repo']),
           disks: list(parsed.disks),
+          settings: await settingsOf(parsed, io),
           skipNames: parsed['skip-names'],
           skipSpaceCheck: parsed['skip-space-check'],
           dryRun: parsed['dry-run'],

@@ -5,20 +5,10 @@
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
 import { BadRequestError, type ReloadOutcome } from '@quorate/client/api'
-import { changedKeys, type ServiceConfig } from '@quorate/config'
+import { changedKeys, isReloaded, type ServiceConfig } from '@quorate/config'
 import type { Network } from '../../cluster/network/network.ts'
 import type { Daemon } from '../daemon.ts'
 import { readConfig } from '../process/read-config.ts'
-
-/** The configuration keys whose new values take effect without a restart. */
-const RELOADED_KEYS: ReadonlySet<string> = new Set([
-  'cluster.denylist_files',
-  'cluster.peer_addresses',
-  'cluster.retry_join',
-  'ipfs_connector.disks',
-  'services',
-  'checks'
-])
 
 export interface Reloader {
   readonly reload: (options: AbortOptions) => Promise<ReloadOutcome>
@@ -52,8 +42,7 @@ export function createReloader(
     endpoints.registry.configure({ services, checks })
     inUse = { ...inUse, services, checks, cluster: { ...inUse.cluster, peerAddresses, retryJoin, denylistFiles } }
     log.info({ changed }, 'read the configuration again')
-    const isApplied = (key: string): boolean => RELOADED_KEYS.has(key)
-    return { applied: changed.filter(isApplied), needRestart: changed.filter((key) => !isApplied(key)) }
+    return { applied: changed.filter(isReloaded), needRestart: changed.filter((key) => !isReloaded(key)) }
   }
   return { reload, current: () => inUse }
 }

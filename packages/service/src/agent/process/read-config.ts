@@ -16,13 +16,16 @@ import { StartError } from '@quorate/config/errors'
 import { checkConsulKeys } from './consul-settings.ts'
 
 export async function readConfig(options: RunDaemonOptions, signal: AbortSignal): Promise<ServiceConfig> {
-  const { folder, configFiles, flags } = options
-  let isIpfsAddressSet = Boolean(process.env.CLUSTER_EMBEDDED_LISTENMULTIADDRESS)
+  const { folder, configFiles, flags, settings = [] } = options
+  let isIpfsAddressSet =
+    Boolean(process.env.CLUSTER_EMBEDDED_LISTENMULTIADDRESS) ||
+    settings.some(({ key }) => key.name === 'ipfs_connector.embedded.listen_multiaddress')
   let consul = readConsulKeys([])
   const config = await loadAndObserve(folder, process.env, {
     signal,
     files: configFiles,
     flags,
+    settings,
     inWideArea: options.createFolder,
     onConsulKeys: (found) => {
       consul = found
@@ -35,7 +38,7 @@ export async function readConfig(options: RunDaemonOptions, signal: AbortSignal)
   if (options.createFolder && config.cluster.secret === undefined) {
     throw new StartError(
       'there is no secret, and any node could connect. Make one for the cluster with `openssl rand -hex 32`, and give it to each agent: ' +
-        'in the variable CLUSTER_SECRET, or as {"cluster": {"secret": "…"}} in a file of --config-dir. ' +
+        'with --secret-file, in the variable CLUSTER_SECRET, or as {"cluster": {"secret": "…"}} in a file of --config-dir. ' +
         'A gossip key of Consul works too, as -encrypt or encrypt. To try one node without a secret, use -dev'
     )
   }

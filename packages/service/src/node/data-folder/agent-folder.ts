@@ -4,26 +4,32 @@
  */
 
 import { exists } from '@quorate/base/disk'
-import { applyEnvironment, type Environment } from '@quorate/config'
+import { applyEnvironment, applySettings, type ConfigSetting, type Environment } from '@quorate/config'
 import { saveConfig } from './config-file.ts'
 import { createIdentity, saveIdentity } from './identity.ts'
-import { newDocument } from './new-document.ts'
+import { kuboIn, newDocument } from './new-document.ts'
 import { folderLayout, makePrivateFolder } from './paths.ts'
 
 /**
  * Writes `service.json` and `identity.json` if they do not exist. The configuration gets a secret only if
- * `CLUSTER_SECRET` contains one, because a node with a random secret could not join any cluster.
+ * `CLUSTER_SECRET` or a setting gives one, because a node with a random secret could not join any cluster.
  *
  * @param name - the option with which the user specified the folder, such as `-data-dir`, for error messages
  * @returns whether a new configuration was written
  */
-export async function prepareAgentFolder(folder: string, env: Environment, name = 'the data folder'): Promise<boolean> {
+export async function prepareAgentFolder(
+  folder: string,
+  env: Environment,
+  name = 'the data folder',
+  settings: readonly ConfigSetting[] = []
+): Promise<boolean> {
   const layout = folderLayout(folder)
   await makePrivateFolder(folder, name)
   const isNew = !(await exists(layout.config))
   if (isNew) {
-    const document = await newDocument(folder, env)
+    const document = await newDocument(folder, env, kuboIn(settings))
     applyEnvironment(document, env)
+    applySettings(document, settings)
     await saveConfig(folder, document)
   }
   if (!(await exists(layout.identity)) && env.CLUSTER_PRIVATEKEY === undefined)

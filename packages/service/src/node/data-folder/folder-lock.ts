@@ -36,11 +36,11 @@ const notADatabase = 26
  * Takes the lock of a data folder without waiting.
  *
  * @param folder - the data folder, which must exist
+ * @param file - the file to lock, for a lock other than the one that the daemon holds
  * @throws {ConfigFolderError} `LOCKED` if this or another process holds the lock, or `LOCK_FAILED` if the file cannot
  *   be locked
  */
-export function lockFolder(folder: string): FolderLock {
-  const file = folderLayout(folder).lock
+export function lockFolder(folder: string, file = folderLayout(folder).lock): FolderLock {
   let database: DatabaseSync | undefined
   try {
     database = new DatabaseSync(file, { timeout: 0 })

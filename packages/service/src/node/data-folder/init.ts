@@ -14,6 +14,8 @@ import { resolve } from 'node:path'
 import { exists } from '@quorate/base/disk'
 import {
   applyEnvironment,
+  applySettings,
+  type ConfigSetting,
   type Environment,
   type IpfsChoice,
   type JsonObject,
@@ -28,7 +30,7 @@ import {
 import { ConfigError, ConfigFolderError } from '@quorate/config/errors'
 import { saveConfig } from './config-file.ts'
 import { createIdentity, loadIdentity, saveIdentity } from './identity.ts'
-import { describeIpfsNode, newDocument } from './new-document.ts'
+import { describeIpfsNode, kuboIn, newDocument } from './new-document.ts'
 import { folderLayout, makePrivateFolder } from './paths.ts'
 import { PeerstoreFile } from './peerstore-file.ts'
 import { closeNewFolder } from './permissions.ts'
@@ -38,6 +40,8 @@ export interface InitOptions {
   readonly folder: string
   /** The environment. The values of its `CLUSTER_*` variables are written into `service.json`. */
   readonly env: Environment
+  /** Values from the command line, which take precedence over the environment. @default none */
+  readonly settings?: readonly ConfigSetting[]
   /**
    * The IPFS node to use.
    *
@@ -86,7 +90,7 @@ export async function initFolder(options: InitOptions): Promise<boolean> {
     const usedNode = await readUsedNode(folder, options.env)
     const config =
       options.source === undefined
-        ? readDocument(document, folder, options.env, layout.config, { usedNode })
+        ? readDocument(document, folder, options.env, layout.config, { usedNode, settings: options.settings ?? [] })
         : undefined
     const identity = (await existingIdentity(folder, options.env)) ?? (await createIdentity())
 
@@ -133,7 +137,8 @@ function checkPeers(peers: readonly string[]): void {
 }
 
 async function makeDocument(options: InitOptions, peers: readonly string[]): Promise<JsonObject> {
-  const document = await newDocument(resolve(options.folder), options.env, options.ipfs)
+  const { settings = [] } = options
+  const document = await newDocument(resolve(options.folder), options.env, options.ipfs ?? kuboIn(settings))
   if (options.randomPorts === true) await replacePorts(document)
   const cluster = objectAt(document, ['cluster'])!
   cluster.secret = randomBytes(32).toString('hex')
@@ -142,6 +147,7 @@ async function makeDocument(options: InitOptions, peers: readonly string[]): Pro
   const ids = new Set(peers.flatMap((address) => peerIdOf(address) ?? []))
   if (ids.size > 0) raft.init_peerset = [...ids]
   applyEnvironment(document, options.env)
+  applySettings(document, settings)
   // `CLUSTER_SECRET` takes precedence, so that scripts that set it are not asked for input.
   if (options.secret !== undefined && options.env.CLUSTER_SECRET === undefined) {
     const secret = (await options.secret()).trim()

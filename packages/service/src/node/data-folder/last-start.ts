@@ -36,7 +36,9 @@ const schema = z.object({
   tolerated: z.array(z.string()),
   /** Releases before 0.13.0 write neither `peerId` nor `restApi`. */
   peerId: z.string().optional(),
-  restApi: z.object({ address: z.string(), https: z.boolean() }).optional()
+  restApi: z.object({ address: z.string(), https: z.boolean() }).optional(),
+  /** The option, variable or file that overrode a key of `service.json`, by the name of the key. */
+  overrides: z.record(z.string(), z.string()).optional()
 })
 
 type LastStart = z.infer<typeof schema>
@@ -48,7 +50,8 @@ export const readLastStart = (folder: string): Promise<LastStart | undefined> =>
 export async function saveLastStart(
   config: ServiceConfig,
   flags: readonly ConfigFlag[],
-  peerId?: string
+  peerId?: string,
+  overrides: Record<string, string> = {}
 ): Promise<void> {
   const last = await readLastStart(config.folder)
   const inUse = keptValues(config)
@@ -66,7 +69,8 @@ export async function saveLastStart(
     usedEncrypt,
     tolerated,
     ...(peerId && { peerId }),
-    ...(restApi && { restApi })
+    ...(restApi && { restApi }),
+    ...(Object.keys(overrides).length > 0 && { overrides })
   }
   if (!isDeepStrictEqual(record, last)) await writeChecked(config.folder, FILE, record)
 }

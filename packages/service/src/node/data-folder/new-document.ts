@@ -6,6 +6,7 @@
 import { spaceOf } from '@quorate/base/disk'
 import { formatBytes } from '@quorate/base/format-bytes'
 import {
+  type ConfigSetting,
   defaultDocument,
   type Environment,
   type IpfsChoice,
@@ -14,6 +15,7 @@ import {
   kuboOf,
   multiaddrFault,
   objectAt,
+  readDocument,
   readUsedNode,
   type ServiceConfig,
   sections
@@ -52,6 +54,23 @@ export async function newDocument(folder: string, env: Environment, chosen?: Ipf
   return document
 }
 
+/** Returns the Kubo whose address a setting gives. Like the variable of that key, the setting chooses Kubo. */
+export function kuboIn(settings: readonly ConfigSetting[]): IpfsChoice | undefined {
+  const address = settings.find(({ key }) => key.variable === KUBO_VARIABLE)?.value
+  return typeof address === 'string' ? { kind: 'ipfshttp', nodeMultiaddress: address } : undefined
+}
+
+/**
+ * Checks that a new configuration can have these settings, before a command creates files or uses up an invitation.
+ *
+ * @throws {ConfigError} if it cannot
+ */
+export function checkNewSettings(folder: string, env: Environment, settings: readonly ConfigSetting[]): void {
+  if (settings.length === 0) return
+  const document = defaultDocument(kuboIn(settings) ?? { kind: 'embedded' })
+  readDocument(document, folder, env, 'the command line', { settings })
+}
+
 async function choiceOfEnvironment(folder: string, env: Environment): Promise<IpfsChoice> {
   const nodeMultiaddress = kuboOf(env)
   if (nodeMultiaddress === undefined || (await readUsedNode(folder, env)).hasBlocks) return { kind: 'embedded' }
@@ -72,6 +91,6 @@ export function describeIpfsNode({ folder, ipfsConnector: node }: ServiceConfig)
   return [
     storage,
     `the IPFS node is public: it ${announces}gives content to anyone who knows its CID. To keep content in the cluster, ` +
-      'set "network": "private" in ipfs_connector.embedded, or CLUSTER_EMBEDDED_NETWORK=private, on every peer.'
+      'run `quorate-service config set --private` on every peer.'
   ]
 }

@@ -85,7 +85,7 @@ describe('init', () => {
     assert.ok(Math.abs(ipfsConnector.storageMaxBytes / spaceOf(folder)!.totalBytes - 0.8) < 0.005)
     assert.equal(ipfsConnector.announce, 'entities')
     assert.ok(said[3]?.startsWith(`storage_max is ${formatBytes(ipfsConnector.storageMaxBytes, 'config')}: `))
-    assert.match(said[4] ?? '', /is public: it announces what it pins.*CLUSTER_EMBEDDED_NETWORK=private/)
+    assert.match(said[4] ?? '', /is public: it announces what it pins.*config set --private/)
 
     const other = await newRun(context)
     await other.init({ env: { CLUSTER_EMBEDDED_STORAGEMAX: '3GB', CLUSTER_EMBEDDED_NETWORK: 'private' } })

@@ -9,6 +9,7 @@ import { errorMessage } from '@quorate/base'
 import { exists, replaceFile } from '@quorate/base/disk'
 import type { QuorateClient } from '@quorate/client'
 import type { Pin } from '@quorate/client/api'
+import type { ConfigSetting } from '@quorate/config'
 import {
   awaitedPeers,
   labelOf,
@@ -34,6 +35,8 @@ export interface MigrateArguments {
   readonly isFollower: boolean
   /** A file with the exported pins. If undefined, the pins are read from the running IPFS Cluster peer. */
   readonly pinsFile: string | undefined
+  /** The values of `--set` and similar options, for the new configuration. */
+  readonly settings?: readonly ConfigSetting[]
   readonly allowEmpty: boolean
   readonly skipComparison: boolean
   readonly dryRun: boolean
@@ -142,7 +145,7 @@ async function makePlan(
   const holders = [...survey.holders.keys()]
   const { trusted } = old
   const roles = chooseRoles({ self, peername, trusted, listed, holders, servers, clients, isFollower: args.isFollower })
-  const target = planFolder(to, old, roles, listed ?? [], io.env)
+  const target = planFolder(to, old, roles, listed ?? [], io.env, args.settings)
 
   let differences: Plan['differences'] = client === undefined ? 'the peer was not asked' : '--skip-comparison is set'
   if (client !== undefined && !args.skipComparison) {

@@ -8,6 +8,8 @@ import { resolve } from 'node:path'
 import { exists, syncFolder } from '@quorate/base/disk'
 import type { PeerInfo, Pin } from '@quorate/client/api'
 import {
+  applySettings,
+  type ConfigSetting,
   type Environment,
   type JsonObject,
   objectAt,
@@ -56,7 +58,8 @@ export function planFolder(
   old: OldFolder,
   roles: Roles,
   listed: readonly Pick<PeerInfo, 'addresses'>[],
-  env: Environment
+  env: Environment,
+  settings: readonly ConfigSetting[] = []
 ): NewFolder {
   const self = old.identity.peerId.toString()
   const isTrusted = (address: string): boolean =>
@@ -77,10 +80,11 @@ export function planFolder(
   raft.init_peerset = roles.own === 'server' ? idsOf(roles, 'server') : []
   Object.assign(cluster, trustKeys(roles), joinKeys(old, roles, addresses))
   const notes = [...adaptCluster(cluster, old, roles), ...adaptApis(document, old, roles)]
+  applySettings(document, settings)
   const outdated = OUTDATED_VARIABLES.filter((name) => env[name] !== undefined)
   if (outdated.length > 0) notes.push(`remove ${outdated.join(', ')} from the environment before you start Quorate`)
   const { CLUSTER_CRDT_TRUSTEDPEERS: _taken, ...others } = env
-  const warnings = warningsOf(readDocument(document, path, others, folderLayout(path).config))
+  const warnings = warningsOf(readDocument(document, path, others, folderLayout(path).config, { settings }))
   return { path, document, addresses, notes: [...notes, ...warnings] }
 }
 

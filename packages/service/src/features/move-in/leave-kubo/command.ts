@@ -10,10 +10,19 @@ import { mkdir, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { errorMessage } from '@quorate/base'
 import { exists, replaceFile } from '@quorate/base/disk'
-import { editJson, kuboAddressFile, LEFT_KUBO, leavingKuboFile, requireConfig } from '@quorate/config'
+import {
+  applySettings,
+  type ConfigSetting,
+  editJson,
+  kuboAddressFile,
+  LEFT_KUBO,
+  leavingKuboFile,
+  requireConfig
+} from '@quorate/config'
 import { authorizationOf, IpfsUnavailableError } from '@quorate/ipfs'
 import { KuboReader } from '@quorate/ipfs/kubo-reader'
 import { saveConfig } from '../../../node/data-folder/config-file.ts'
+import { readOwnConfig } from '../../../node/data-folder/edit-config.ts'
 import { writeMarker } from '../../../node/data-folder/markers.ts'
 import { folderLayout, homeFolder } from '../../../node/data-folder/paths.ts'
 import { createLogging } from '../../../node/telemetry/logger.ts'
@@ -33,6 +42,8 @@ export interface LeaveKuboArguments {
   readonly folder: string
   readonly kuboRepo: string | undefined
   readonly disks: readonly string[]
+  /** The values of `--set` and similar options, for the new configuration. */
+  readonly settings?: readonly ConfigSetting[]
   readonly skipNames: boolean
   readonly skipSpaceCheck: boolean
   readonly dryRun: boolean
@@ -42,7 +53,7 @@ export interface LeaveKuboArguments {
 const oldConfigIn = (folder: string): string => join(folder, 'service.kubo.json')
 
 export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Promise<number> {
-  const { folder, kuboRepo, skipNames } = args
+  const { folder, kuboRepo, skipNames, settings = [] } = args
   await requireConfig(folder)
   using parts = new DisposableStack()
   const isRunning = parts.adopt(await lockUnlessRunning(folder), (lock) => lock?.release()) === undefined
@@ -56,6 +67,8 @@ export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Pro
     // An earlier run may have been interrupted just before its last step, which is completed here.
     if (!args.dryRun && (await exists(leavingKuboFile(folder)))) await rm(kuboAddressFile(folder), { force: true })
     io.out('This peer is configured for the embedded IPFS node already.\n')
+    if (settings.length > 0 && applySettings((await readOwnConfig(folder)).document, settings).length > 0)
+      throw new Error('its configuration was not changed. Use `quorate-service config set`')
     return 0
   }
   const address = connector.nodeMultiaddress
@@ -66,7 +79,7 @@ export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Pro
   setMaxListeners(0, signal)
   const folders = [resolve(kuboRepo ?? (io.env.IPFS_PATH || join(homeFolder(io.env), '.ipfs')))]
   const disks = args.disks.map((disk) => resolve(disk))
-  const init: PlanInit = { config, address, env: io.env, isRunning, folders, disks, skipNames, signal }
+  const init: PlanInit = { config, address, env: io.env, settings, isRunning, folders, disks, skipNames, signal }
   const plan = await makePlan(kubo, init).catch((cause: unknown) => {
     if (!(cause instanceof IpfsUnavailableError)) throw cause
     throw new Error(`${errorMessage(cause)}. Kubo must run until this peer has switched`, { cause })
@@ -74,7 +87,7 @@ export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Pro
   io.out(`${describePlan(plan, init)}\n`)
   if (plan.node.repoBytes > plan.roomBytes && !args.skipSpaceCheck) {
     throw new Error(
-      'there may be too little room. Free space, or raise CLUSTER_EMBEDDED_STORAGEMAX, or name other disks with --disks. ' +
+      'there may be too little room. Free space, or add --set ipfs_connector.embedded.storage_max=SIZE, or name other disks with --disks. ' +
         "If much of Kubo's repository is garbage or its own, add --skip-space-check"
     )
   }

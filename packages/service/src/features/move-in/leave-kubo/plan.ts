@@ -8,6 +8,8 @@ import { join } from 'node:path'
 import { exists, spaceOf } from '@quorate/base/disk'
 import { formatBytes } from '@quorate/base/format-bytes'
 import {
+  applySettings,
+  type ConfigSetting,
   type EmbeddedSection,
   type Environment,
   type JsonObject,
@@ -46,6 +48,8 @@ export interface PlanInit extends KuboNodeInit {
   /** The address of Kubo's RPC API. */
   readonly address: string
   readonly env: Environment
+  /** The values of `--set` and similar options, for the new configuration. */
+  readonly settings?: readonly ConfigSetting[]
   readonly isRunning: boolean
   readonly disks: readonly string[]
   readonly signal: AbortSignal
@@ -96,18 +100,24 @@ export async function makePlan(kubo: KuboReader, init: PlanInit): Promise<Plan> 
   const ownIps = Object.values(networkInterfaces()).flatMap((list = []) => list.map(({ address }) => address))
   const denylists = await findDenylists(node.folder, folder, env)
   const paths = denylists.files.map(({ path }) => path)
-  const { disks } = init
+  const { disks, settings = [] } = init
   const document = withEmbeddedNode({ ...present, env, defaults, kubo: node, ownIps, disks, denylists: paths })
-  const next = readDocument(document, folder, env, layout.config)
+  applySettings(document, settings)
+  const next = readDocument(document, folder, env, layout.config, { settings })
+  const optionOf = (variable: string) => settings.find(({ key }) => key.variable === variable)?.option
   const section = next.ipfsConnector as EmbeddedSection
   if (node.privateBecause !== undefined && section.network === 'public')
     throw new Error(
-      `CLUSTER_EMBEDDED_NETWORK=public would publish private content: ${node.privateBecause}. Remove the variable`
+      optionOf('CLUSTER_EMBEDDED_NETWORK') !== undefined
+        ? `the network "public" would publish private content: ${node.privateBecause}. Do not set it`
+        : `CLUSTER_EMBEDDED_NETWORK=public would publish private content: ${node.privateBecause}. Remove the variable`
     )
   const dropped = paths.filter((path) => !next.cluster.denylistFiles.includes(path))
   if (dropped.length > 0)
     throw new Error(
-      `CLUSTER_DENYLISTFILES would hide the denylists of Kubo. Remove the variable, or put this at its start: ${dropped.join(',')}`
+      optionOf('CLUSTER_DENYLISTFILES') !== undefined
+        ? `cluster.denylist_files would hide the denylists of Kubo. Put this at its start: ${dropped.join(',')}`
+        : `CLUSTER_DENYLISTFILES would hide the denylists of Kubo. Remove the variable, or put this at its start: ${dropped.join(',')}`
     )
 
   for (const disk of section.disks) {
