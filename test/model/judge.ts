@@ -151,7 +151,11 @@ async function checkReports(world: World, pinset: Pinset, copiesOf: Copies): Pro
     const statuses = [...(pinset.find(({ cid }) => cid === item.cid)?.statuses.values() ?? [])]
     demand(!statuses.includes('sharded'), 'false-sharded', `${item.name} lacks blocks, but its status is sharded`)
     const { stdout } = await cluster.running[0]!.daemon.ctl('doctor')
-    demand(!/^ok +pins/m.test(stdout), 'false-doctor', `${item.name} lacks blocks, but doctor finds all pins ok`)
+    demand(
+      !/^(?:ok|note) +pins/m.test(stdout),
+      'false-doctor',
+      `${item.name} lacks blocks, but doctor finds all pins ok`
+    )
   }
 }
 

@@ -6,6 +6,7 @@
  */
 
 export * from './api/index.ts'
+export { parseApiAddress, resolveDnsaddr } from './api-address.ts'
 export type { BackupCalls, PinsetStream } from './backup-calls.ts'
 export * from './backup-schedule.ts'
 export {

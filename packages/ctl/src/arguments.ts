@@ -3,7 +3,8 @@
  * error message names the option, its value and the allowed values.
  */
 
-import { formatContentPath, parseContentPath, parseDuration } from '@quorate/client'
+import { parseSize } from '@quorate/base/format-bytes'
+import { formatContentPath, parseContentPath, parseHumanDuration } from '@quorate/client'
 import yargs, { type Argv, type Options } from 'yargs'
 import { suggestOption } from './global-options.ts'
 import { CtlError, errorMessage, type Io } from './io.ts'
@@ -93,6 +94,19 @@ export class Arguments {
   }
 
   /**
+   * Returns the value of an option such as `20MB`, `512KiB` or `1000`, in bytes. Returns 0 if the option is absent.
+   *
+   * @throws {CtlError} if the value is not a size
+   */
+  size(name: string): number {
+    const text = this.text(name)
+    if (/^(?:[-+]?\d{1,15})?$/.test(text)) return this.integer(name)
+    const bytes = parseSize(text)
+    if (bytes !== undefined) return bytes
+    throw new CtlError(`option --${name} must be a size such as 20MB or 512KiB, not ${JSON.stringify(text)}`)
+  }
+
+  /**
    * Returns the value of an option, which must be one of `words`.
    *
    * @param fallback - used if the option is absent or empty
@@ -150,7 +164,7 @@ export function parseOption<T>(name: string, text: string, parse: (text: string)
  */
 export function readExpiry(args: Arguments): number | undefined {
   if (!args.has('expire-in')) return undefined
-  const ms = args.parsed('expire-in', parseDuration)
+  const ms = args.parsed('expire-in', parseHumanDuration)
   if (ms < 1000) throw new CtlError(`option --expire-in must be at least 1s, not ${args.text('expire-in')}`)
   return Date.now() + ms
 }

@@ -3,9 +3,18 @@
  * functions that print results.
  */
 
-import { type Codec, createClient, encodeJson, parseOwnerName, type QuorateClient } from '@quorate/client'
-import type { Arguments } from './arguments.ts'
-import { defaultHost } from './global-options.ts'
+import {
+  type Codec,
+  createClient,
+  encodeJson,
+  parseApiAddress,
+  parseHumanDuration,
+  parseOwnerName,
+  type QuorateClient,
+  resolveDnsaddr
+} from '@quorate/client'
+import { type Arguments, parseOption } from './arguments.ts'
+import { defaultHost, defaultPort } from './global-options.ts'
 import { CtlError, errorMessage, type Io } from './io.ts'
 
 export interface Context {
@@ -14,6 +23,8 @@ export interface Context {
   readonly rateLimitWaits: () => number
   readonly io: Io
   readonly json: boolean
+  /** Whether pins, statuses and peers are printed as tables. Never true together with `json`. */
+  readonly tables: boolean
   readonly signal: AbortSignal
   /** Prints one result and a newline, either as JSON indented by four spaces or as the text that `layout` returns. */
   print<T>(codec: Codec<T>, value: T, layout: (value: T) => string): Promise<void>
@@ -32,16 +43,23 @@ export const jsonIndentSpaces = 4
  * @param actsAsOwner - whether requests act as the owner that `--owner` names
  * @throws {CtlError} if a global option is invalid
  */
-export function createContext(args: Arguments, io: Io, datacenter = args.text('dc'), actsAsOwner = true): Context {
+export async function createContext(
+  args: Arguments,
+  io: Io,
+  datacenter = args.text('dc'),
+  actsAsOwner = true
+): Promise<Context> {
   const json = args.choice('encoding', ['text', 'json']) === 'json'
   const print: Context['print'] = async (codec, value, layout) =>
     await io.writeOut(`${json ? encodeJson(codec.encode(value), jsonIndentSpaces) : layout(value)}\n`)
+  const tables = wantsTables(args, io, json)
   let waits = 0
   return {
-    client: connect(args, io, datacenter, actsAsOwner, () => waits++),
+    client: await connect(args, io, datacenter, actsAsOwner, () => waits++),
     rateLimitWaits: () => waits,
     io,
     json,
+    tables,
     signal: io.signal,
     print,
     printEach: async (codec, values, layout) => {
@@ -51,6 +69,26 @@ export function createContext(args: Arguments, io: Io, datacenter = args.text('d
   }
 }
 
+/** Reads `--style` and its variable. The variable has no effect on JSON, so that it can be set in a user's profile. */
+function wantsTables(args: Arguments, io: Io, json: boolean): boolean {
+  const styles = ['auto', 'table', 'classic']
+  const given = args.text('style') && args.choice('style', styles)
+  if (json && given === 'table') throw new CtlError('option --style table cannot be combined with --encoding json')
+  if (json) return false
+  const style = given || io.env.QUORATE_STYLE?.trim() || 'auto'
+  if (!styles.includes(style))
+    throw new CtlError(`QUORATE_STYLE must be ${styles.join(' or ')}, not ${JSON.stringify(style)}`)
+  return style === 'auto' ? io.stdoutIsTty : style === 'table'
+}
+
+/** Reads `--timeout` in milliseconds. As in `ipfs-cluster-ctl`, a plain number means seconds. */
+function readTimeout(args: Arguments): number {
+  const text = args.text('timeout')
+  const ms = /^[-+]?\d*$/.test(text) ? args.integer('timeout') * 1000 : args.parsed('timeout', parseHumanDuration)
+  if (ms < 0 || ms > 2e9) throw new CtlError(`option --timeout must be from 0 to 2000000 seconds, not ${text}`)
+  return Math.ceil(ms)
+}
+
 /** How long to retry a rate-limited request before reporting the 429 response. */
 const RATE_LIMIT_WAIT_MS = 30_000
 /** How long to wait for a peer that is still starting, before reporting why it is not ready. */
@@ -58,29 +96,36 @@ const START_WAIT_MS = 10_000
 
 /** Returns the URLs or multiaddrs of the peers to call. */
 export const hostsOf = (args: Arguments, io: Io): string[] =>
-  (args.text('host') || io.env.QUORATE_HOST || defaultHost).split(',').map((host) => host.trim())
+  (args.text('host') || io.env.QUORATE_HOST || defaultHost)
+    .split(',')
+    .map((host) => parseOption('--host', host.trim(), (text) => parseApiAddress(text, defaultPort)))
 
 export const isOnThisMachine = (host: string): boolean =>
   /^(?:\/unix\/|\/ip4\/127\.|\/ip6\/::1\/|\/dns[46]?\/localhost\/|https?:\/\/(?:127\.|localhost[:/]|\[::1\]))/.test(
     host
   )
 
-function connect(
+async function connect(
   args: Arguments,
   io: Io,
   datacenter: string,
   actsAsOwner: boolean,
   onRateLimit: () => void
-): QuorateClient {
-  const hosts = hostsOf(args, io)
+): Promise<QuorateClient> {
+  // A name that cannot be resolved stays in the list, and fails like an unreachable peer when a request gets to it.
+  const unresolved = new Map<string, unknown>()
+  const lookups = hostsOf(args, io).map((host) =>
+    resolveDnsaddr(host, io.signal).catch((error: unknown) => {
+      unresolved.set(host, error)
+      return [host]
+    })
+  )
+  const hosts = (await Promise.all(lookups)).flat()
   const urls = hosts.filter((host) => /^https?:\/\//.test(host))
   if (urls.length > 0 && urls.length < hosts.length) {
-    throw new CtlError(`option --host mixes URLs and multiaddrs: ${hosts.join(',')}`)
+    throw new CtlError(`option --host mixes URLs and multiaddrs: ${hosts.join(',')}. Write all as URLs, or none`)
   }
-  const seconds = args.integer('timeout')
-  if (seconds < 0 || seconds > 2_000_000) {
-    throw new CtlError(`option --timeout must be from 0 to 2000000 seconds, not ${seconds}`)
-  }
+  const timeoutMs = readTimeout(args)
   const basicAuth = args.text('basic-auth') || io.env.CLUSTER_CREDENTIALS || ''
   // Trim the token, because an environment file with Windows line endings leaves a carriage return at the end.
   const token = (args.text('token') || io.env.QUORATE_TOKEN || '').trim()
@@ -97,8 +142,11 @@ function connect(
       // `--force-http`.
       https: args.flag('https') || (isSecret && !args.flag('force-http')),
       verifyCertificate: !args.flag('no-check-certificate'),
-      connectLibp2p: async (address) => await (await import('./connect-libp2p.ts')).connectLibp2p(address),
-      timeoutMs: seconds * 1000,
+      connectLibp2p: async (address) => {
+        if (unresolved.has(address)) throw unresolved.get(address)
+        return await (await import('./connect-libp2p.ts')).connectLibp2p(address)
+      },
+      timeoutMs,
       rateLimitWaitMs: RATE_LIMIT_WAIT_MS,
       onRateLimit,
       startWaitMs: START_WAIT_MS,

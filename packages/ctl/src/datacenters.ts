@@ -14,7 +14,7 @@ import { reportFailure } from './report-failure.ts'
 async function datacentersOf(args: Arguments, io: Io): Promise<readonly string[]> {
   const text = args.text('dc')
   if (text === 'all') {
-    const { client, signal } = createContext(args, io, '')
+    const { client, signal } = await createContext(args, io, '')
     return await Array.fromAsync(client.datacenters({ signal }), ({ name }) => name)
   }
   const names = text.split(',').map((name) => name.trim())
@@ -37,9 +37,14 @@ export async function runInEach(name: string, command: Command, args: Arguments,
   const runs = datacenters.map(async (datacenter) => {
     const output: string[] = []
     const write = async (text: string): Promise<void> => void output.push(text)
-    const own: Io = { ...io, writeOut: write, writeErr: json ? io.writeErr : write }
+    const own: Io = {
+      ...io,
+      columns: Math.max(0, io.columns - 2),
+      writeOut: write,
+      writeErr: json ? io.writeErr : write
+    }
     try {
-      await command.run(args, createContext(args, own, datacenter))
+      await command.run(args, await createContext(args, own, datacenter))
       return { output, code: exitCodes.ok }
     } catch (error) {
       return { output, code: await reportFailure(error, own, json) }

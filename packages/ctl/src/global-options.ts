@@ -8,7 +8,8 @@ import type { Options } from 'yargs'
 import { CtlError } from './io.ts'
 
 export const programName = 'quorate-ctl'
-export const defaultHost = '/ip4/127.0.0.1/tcp/9094'
+export const defaultPort = 9094
+export const defaultHost = `/ip4/127.0.0.1/tcp/${defaultPort}`
 
 interface GlobalOption extends Options {
   /** Alternative names of the option. Single-letter names are valid only before the command. */
@@ -22,16 +23,23 @@ const globals: Readonly<Record<string, GlobalOption>> = {
     type: 'string',
     defaultDescription: defaultHost,
     describe:
-      'Multiaddr or URL of the API. Several can be separated by commas and are tried in order [environment: QUORATE_HOST]'
+      'Address of the API: host:port, URL or multiaddr. Several can be separated by commas and are tried in order [environment: QUORATE_HOST]'
   },
   https: { alias: ['s'], type: 'boolean', describe: 'Use HTTPS' },
   'no-check-certificate': { type: 'boolean', describe: 'Accept any TLS certificate' },
   encoding: { alias: ['enc'], type: 'string', default: 'text', describe: 'Output format: text or json' },
+  style: {
+    type: 'string',
+    defaultDescription: 'auto',
+    describe:
+      'Style of text output: table, classic (as ipfs-cluster-ctl), or auto for tables in a terminal only [environment: QUORATE_STYLE]'
+  },
   timeout: {
     alias: ['t'],
     type: 'string',
     default: '0',
-    describe: 'Time limit for a request in seconds, including uploads. 0: no limit'
+    describe:
+      'Time limit for a request, including uploads, such as 90s or 5m. A plain number means seconds. 0: no limit'
   },
   dc: {
     alias: ['datacenter'],

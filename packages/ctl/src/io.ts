@@ -22,6 +22,12 @@ export interface Io {
   readonly rows?: number
   /** Shows a question, and returns the line that the user types. Undefined if standard input is not a terminal. */
   readonly ask?: ((question: string) => Promise<string>) | undefined
+  /**
+   * Calls `quit` when the user presses `q`, until the result is disposed of. Absent if there is no terminal.
+   *
+   * @param restore - written to standard output when the result is disposed of, or when the process ends before that
+   */
+  onQuitKey?(quit: () => void, restore: string): Promise<Disposable>
   /** Aborted when the user cancels the command. */
   readonly signal: AbortSignal
 }

@@ -162,7 +162,7 @@ export function layoutCountLine({ pins, copies, peerMap }: GlobalStatusCount): s
 }
 
 /** Formats a time as `YYYY-MM-DD HH:MM:SS` in UTC. */
-function layoutTime(ms: number): string {
+export function layoutTime(ms: number): string {
   return new Date(ms).toISOString().slice(0, 19).replace('T', ' ')
 }
 

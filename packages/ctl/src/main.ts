@@ -80,7 +80,7 @@ async function run(words: readonly string[], io: Io, format: { json: boolean }):
     const { runInEach } = await import('./datacenters.ts')
     return await runInEach(name, command, args, io)
   }
-  await command.run(args, createContext(args, io, args.text('dc'), command.readsOwner !== true))
+  await command.run(args, await createContext(args, io, args.text('dc'), command.readsOwner !== true))
   return exitCodes.ok
 }
 

@@ -5,23 +5,22 @@
 import { pauseOrThrow } from '@quorate/base'
 import {
   type GlobalPinInfo,
-  globalPinInfoCodec,
   type Pin,
   type PinOptions,
-  parseDuration,
+  parseHumanDuration,
   parsePeerId,
-  pinCodec,
   waitForStatus
 } from '@quorate/client'
 import type { Options } from 'yargs'
 import { type Arguments, parseOption, readExpiry } from './arguments.ts'
 import type { Context } from './context.ts'
 import { CtlError, exitCodes } from './io.ts'
-import { layoutPin, layoutStatus, printable } from './layout.ts'
+import { printable } from './layout.ts'
 import { watchStuckCopies } from './stuck-copies.ts'
+import { printPin, printStatus } from './views.ts'
 
 export const expiryFlag: Record<string, Options> = {
-  'expire-in': { type: 'string', describe: 'Unpin after this time, such as 72h or 30m' }
+  'expire-in': { type: 'string', describe: 'Unpin after this time, such as 30m, 72h or 7d' }
 }
 
 /** The options that `add` and `pin add` share. */
@@ -100,10 +99,21 @@ export function splitMetadata(text: string): [string, string] {
  * @throws {CtlError} if the value is invalid or out of range
  */
 export function readWaitTimeout(args: Arguments): number {
-  const ms = args.parsed('wait-timeout', parseDuration)
+  const ms = args.parsed('wait-timeout', parseHumanDuration)
   if (ms < 0 || ms > 2 ** 31 - 1)
     throw new CtlError(`option --wait-timeout must be from 0s to 596h, not ${args.text('wait-timeout')}`)
   return Math.ceil(ms)
+}
+
+/**
+ * Checks the options that {@link finishChange} reads, so that an invalid value is refused before the pin is changed.
+ *
+ * @throws {CtlError} if a value is invalid
+ */
+export function checkWaitFlags(args: Arguments): void {
+  if (!args.flag('wait')) return
+  args.integer('wait-limit')
+  readWaitTimeout(args)
 }
 
 /**
@@ -166,9 +176,9 @@ export async function finishChange(
     const limit = args.integer('wait-limit') || (target === 'pinned' ? pin.replicationFactorMin : 0)
     info = await waitForCopies(context, pin.cid, target, limit, readWaitTimeout(args))
   }
-  if (args.flag('no-status')) return await context.print(pinCodec, pin, layoutPin)
+  if (args.flag('no-status')) return await printPin(context, pin)
   info ??= await settledStatus(context, pin.cid)
-  await context.print(globalPinInfoCodec, info, layoutStatus)
+  await printStatus(context, info)
 }
 
 /** The maximum time that {@link settledStatus} waits. */

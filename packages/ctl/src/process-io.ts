@@ -75,6 +75,7 @@ export async function runProcess(): Promise<void> {
       return process.stdout.rows ?? 40
     },
     ask: isatty(0) ? (question) => askAtTerminal(question, controller.signal) : undefined,
+    onQuitKey: async (quit, restore) => (await import('./quit-key.ts')).onQuitKey(quit, restore),
     signal: controller.signal
   }
   try {

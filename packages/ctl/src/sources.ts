@@ -27,6 +27,8 @@ export interface WalkOptions {
   readonly recursive: boolean
   /** Include names that begin with a dot. Paths on the command line are always included. */
   readonly hidden: boolean
+  /** Receives the path within the upload of each hidden file or directory that is left out. */
+  readonly skipped?: { add(path: string): void }
   /** Send each entry's permissions and modification time, which costs an extra system call per entry. */
   readonly withStats?: boolean
   readonly signal: AbortSignal
@@ -98,7 +100,11 @@ function* walk(top: string, options: WalkOptions): Generator<Entry> {
     if (!options.recursive) throw new CtlError(`${entry.path} is a directory, but Recursive option is not set`)
     const folder = join(entry.path, sep)
     const children = listFolder(entry.path)
-      .filter(({ name }) => options.hidden || !name.startsWith('.'))
+      .filter(({ name }) => {
+        const isSkipped = !options.hidden && name.startsWith('.')
+        if (isSkipped) options.skipped?.add(`${entry.name}/${name}`)
+        return !isSkipped
+      })
       .map(({ name, kind }) => ({
         name,
         kind,

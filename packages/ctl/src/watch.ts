@@ -6,15 +6,14 @@
 import { pause } from '@quorate/base'
 import {
   formatTime,
-  type GlobalPinInfo,
   type GlobalStatusCount,
-  globalPinInfoCodec,
   globalStatusCountCodec,
   type StatusAllOptions,
   TransportError
 } from '@quorate/client'
 import type { Context } from './context.ts'
-import { layoutCountLine, layoutStatus } from './layout.ts'
+import { layoutCountLine } from './layout.ts'
+import { printStatus } from './views.ts'
 
 const INTERVAL_MS = 1_000
 /**
@@ -25,13 +24,16 @@ const PAUSE_PER_ANSWER = 4
 
 /**
  * Prints the number of copies in each status, and prints a new line whenever the numbers change. On a terminal, each
- * line replaces the previous one.
+ * line replaces the previous one, and `q` ends the command.
  */
 export async function watchCount(context: Context, local: boolean): Promise<void> {
-  const { client, io, signal, json } = context
+  const { client, io, json } = context
   const rewrite = io.stdoutIsTty && !json
+  const quit = new AbortController()
+  const signal = AbortSignal.any([context.signal, quit.signal])
+  using _keys = rewrite ? await io.onQuitKey?.(() => quit.abort(), '') : undefined
   let shown = ''
-  await repeat(context, async () => {
+  await repeat({ ...context, signal }, async () => {
     const count = await client.statusCount({ local, signal })
     const text = layoutCountLine(count)
     if (text === shown) return
@@ -52,13 +54,13 @@ export async function watchPins(context: Context, query: StatusAllOptions): Prom
   let shown = new Map<string, string>()
   await repeat(context, async () => {
     const current = new Map<string, string>()
-    const print = (info: GlobalPinInfo): Promise<void> => context.print(globalPinInfoCodec, info, layoutStatus)
     for await (const info of client.statusAll(query)) {
       const states = Object.entries(info.peerMap).map(([peer, copy]) => `${peer} ${copy.status} ${copy.attemptCount}`)
       current.set(info.cid, states.sort().join())
-      if (shown.get(info.cid) !== current.get(info.cid)) await print(info)
+      if (shown.get(info.cid) !== current.get(info.cid)) await printStatus(context, info)
     }
-    for (const cid of shown.keys()) if (!current.has(cid)) await print(await client.status(cid, { local, signal }))
+    for (const cid of shown.keys())
+      if (!current.has(cid)) await printStatus(context, await client.status(cid, { local, signal }))
     shown = current
   })
 }

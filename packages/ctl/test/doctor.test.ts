@@ -134,6 +134,12 @@ describe('doctor', () => {
     assert.match(findings.find(({ check }) => check === 'quorum')!.message, /alpha leads.*none may fail: add servers/)
   })
 
+  it('gives a note instead of an ok for what is not good news', () => {
+    const noted = (facts: Facts) => diagnose(facts).flatMap(({ check, ok, note }) => (ok && note ? [check] : []))
+    assert.deepEqual(noted(healthy), ['quorum', 'backups'])
+    assert.deepEqual(noted({ ...healthy, ...counted({ pinning: 1 }) }), ['quorum', 'pins', 'backups'])
+  })
+
   it('shows the age of the last good backup, and fails if one is overdue', () => {
     const after = (hours: number) => {
       const record = {

@@ -53,9 +53,9 @@ describe('global options', () => {
 
   for (const [words, err] of [
     ['--enc xml version', /--encoding must be text or json, not "xml"/],
-    ['--timeout soon version', /--timeout must be an integer, not "soon"/],
+    ['--timeout soon version', /--timeout: invalid duration "soon"/],
     ['--timeout -1 version', /--timeout must be from 0/],
-    ['--host localhost version', /^error parsing --host: .*"localhost"/],
+    ['--host localhost:http version', /^error parsing --host: .*"localhost:http"/],
     ['--host http://a,/ip4/127.0.0.1/tcp/1 version', /mixes URLs and multiaddrs/],
     ['--nonsense version', /unknown global option --nonsense/],
     ['--host', /option --host needs a value/],

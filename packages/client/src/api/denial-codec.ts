@@ -50,10 +50,11 @@ export const variantsCodec: Codec<Variants> = s.object('variants', variants)
 /**
  * Parses the time that a peer may spend reading content to compute its variants.
  *
+ * @param parse - reads the duration. By default, only Go's format is accepted
  * @throws {SyntaxError} unless the text is a duration from 1 ms to 24 hours
  */
-export function parseHashTimeout(text: string): number {
-  const ms = parseDuration(text)
+export function parseHashTimeout(text: string, parse = parseDuration): number {
+  const ms = parse(text)
   if (ms < 1 || ms > 24 * 3_600_000) throw new SyntaxError(`${JSON.stringify(text)} is not from 1ms to 24h`)
   return ms
 }

@@ -17,6 +17,8 @@ const msPerUnit: Readonly<Record<string, number>> = {
   h: 3_600_000
 }
 
+const msPerHumanUnit: Readonly<Record<string, number>> = { ...msPerUnit, d: 86_400_000, w: 604_800_000 }
+
 /** The longest duration that Go supports, about 292 years. It is the largest signed 64-bit number of nanoseconds. */
 const maxDurationMs = Number(2n ** 63n / 1_000_000n)
 
@@ -26,6 +28,21 @@ const maxDurationMs = Number(2n ** 63n / 1_000_000n)
  * @throws {SyntaxError} if the text is invalid. The message quotes the text and explains the problem
  */
 export function parseDuration(text: string): number {
+  return parseWithUnits(text, msPerUnit)
+}
+
+/**
+ * Parses a duration that a person has written on the command line or in the configuration. Besides Go's units, it accepts
+ * `d` for 24 hours and `w` for 7 days. The APIs do not accept these two, so send the result of {@link formatDuration}.
+ *
+ * @throws {SyntaxError} if the text is invalid
+ */
+export function parseHumanDuration(text: string): number {
+  return parseWithUnits(text, msPerHumanUnit)
+}
+
+function parseWithUnits(text: string, units: Readonly<Record<string, number>>): number {
+  const names = (): string => ['ns', 'us', 'ms', 's', 'm', 'h', 'd', 'w'].filter((name) => name in units).join(', ')
   const quoted = JSON.stringify(text)
   const unsigned = text.replace(/^[-+]/, '')
   if (unsigned === '0') return 0
@@ -35,11 +52,11 @@ export function parseDuration(text: string): number {
     const match = part.exec(unsigned)
     if (match === null) throw new SyntaxError(`invalid duration ${quoted}: expected something like "1m30s"`)
     const [, digits = '', unit = ''] = match
-    if (unit === '') throw new SyntaxError(`invalid duration ${quoted}: missing unit, one of ns, us, ms, s, m, h`)
-    const perUnit = Object.hasOwn(msPerUnit, unit) ? msPerUnit[unit] : undefined
+    if (unit === '') throw new SyntaxError(`invalid duration ${quoted}: missing unit, one of ${names()}`)
+    const perUnit = Object.hasOwn(units, unit) ? units[unit] : undefined
     if (perUnit === undefined) {
       throw new SyntaxError(
-        `invalid duration ${quoted}: unknown unit ${JSON.stringify(unit)}, use ns, us, ms, s, m or h`
+        `invalid duration ${quoted}: unknown unit ${JSON.stringify(unit)}, use ${names().replace(/, (\w)$/, ' or $1')}`
       )
     }
     ms += Number(digits) * perUnit

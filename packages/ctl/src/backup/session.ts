@@ -4,7 +4,7 @@
  */
 
 import { BackupError, type ExtraKind, KeyMissingError, openTarget, type Target, TargetError } from '@quorate/backup'
-import { parseDuration } from '@quorate/client'
+import { parseHumanDuration } from '@quorate/client'
 import type { Options } from 'yargs'
 import type { Arguments } from '../arguments.ts'
 import type { Context } from '../context.ts'
@@ -56,7 +56,7 @@ export async function withTarget<T>(
     // unencrypted backup, or send the backup to Amazon.
     if (args.has(name) && args.text(name) === '') throw new CtlError(`option --${name} is empty`)
   }
-  const retryForMs = args.parsed('s3-retry-for', parseDuration)
+  const retryForMs = args.parsed('s3-retry-for', parseHumanDuration)
   if (retryForMs < 0) throw new CtlError(`option --s3-retry-for must not be negative: ${args.text('s3-retry-for')}`)
   using status = new StatusLine(io)
   const keyDamage: string[] = []

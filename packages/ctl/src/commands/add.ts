@@ -1,5 +1,6 @@
 /** `add`: uploads files and directories, and pins their root. */
 
+import { parseSize } from '@quorate/base/format-bytes'
 import {
   type AddedOutput,
   type AddOptions,
@@ -17,8 +18,10 @@ import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError } from '../io.ts'
 import { layoutAdded, printable } from '../layout.ts'
+import { parseMoment } from '../moments.ts'
 import { pinFlags, readPinFlags, readWaitTimeout, waitFlags, waitForCopies } from '../pin-flags.ts'
 import { type ProgressBar, showLines, showProgress } from '../progress.ts'
+import { SkippedFiles } from '../skipped-files.ts'
 import { measureSources, openSources } from '../sources.ts'
 
 const defaultHash = 'sha2-256'
@@ -35,7 +38,10 @@ const newerFlags: Record<string, Options> = {
   'preserve-mode': { type: 'boolean', describe: 'Store the permissions of each file and directory' },
   'preserve-mtime': { type: 'boolean', describe: 'Store the modification time of each entry' },
   mode: { type: 'string', describe: 'Store these octal permissions, such as 644, with all entries' },
-  mtime: { type: 'string', describe: 'Store this modification time, in seconds since 1970, with all entries' },
+  mtime: {
+    type: 'string',
+    describe: 'Store this modification time with all entries: seconds since 1970, or "2026-01-31 14:00"'
+  },
   'mtime-nsecs': { type: 'string', describe: 'With --mtime: its nanoseconds' }
 }
 
@@ -62,7 +68,7 @@ function readAddFlags(args: Arguments): Partial<AddOptions> {
     ...newer,
     layout,
     profile,
-    chunker: args.text('chunker') || defaults.chunker,
+    chunker: withPlainSizes(args.text('chunker')) || defaults.chunker,
     hash,
     format,
     local: args.flag('local'),
@@ -73,8 +79,20 @@ function readAddFlags(args: Arguments): Partial<AddOptions> {
     rawLeaves: args.flag('raw-leaves') || usesRawLeaves({ ...newer, profile, cidVersion }),
     streamChannels: !args.flag('no-stream'),
     noPin: args.flag('no-pin'),
-    ...(args.flag('shard') ? { shard: true, shardSizeBytes: args.integer('shard-size') } : {})
+    ...(args.flag('shard') ? { shard: true, shardSizeBytes: args.size('shard-size') } : {})
   }
+}
+
+/** Rewrites the sizes in a chunker such as `size-1MiB` as numbers of bytes, which is the only form that peers accept. */
+const withPlainSizes = (chunker: string): string =>
+  chunker.replace(/(?<=[-:])[\d.]+ ?[a-z]+(?=-|$)/gi, (size) => String(parseSize(size) ?? size))
+
+/** Returns the seconds since 1970. As in `ipfs add`, every integer is such a number already. */
+function parseMtime(text: string): number {
+  if (/^(?:[-+]?\d{1,15})?$/.test(text)) return Number(text)
+  if (/:\d\d[.,]0*[1-9]/.test(text))
+    throw new SyntaxError(`${JSON.stringify(text)} has a fraction of a second. Give it with --mtime-nsecs`)
+  return Math.floor(parseMoment(text, Date.now()) / 1000)
 }
 
 /** Reads the options in `newerFlags`. An option that was not given is left undefined. */
@@ -86,7 +104,7 @@ function readNewerFlags(args: Arguments): Partial<AddOptions> {
   return {
     onlyHash: flag('only-hash'),
     inline: flag('inline'),
-    inlineLimitBytes: integer('inline-limit'),
+    inlineLimitBytes: args.has('inline-limit') ? args.size('inline-limit') : undefined,
     maxFileLinks: integer('max-file-links'),
     maxDirectoryLinks: integer('max-directory-links'),
     maxHamtFanout: integer('max-hamt-fanout'),
@@ -94,7 +112,7 @@ function readNewerFlags(args: Arguments): Partial<AddOptions> {
     preserveMode: flag('preserve-mode'),
     preserveMtime: flag('preserve-mtime'),
     fileMode: mode === '' ? undefined : Number.parseInt(mode, 8),
-    mtime: integer('mtime'),
+    mtime: args.has('mtime') ? args.parsed('mtime', parseMtime) : undefined,
     mtimeNsecs: integer('mtime-nsecs')
   }
 }
@@ -134,7 +152,11 @@ export const command: Command = {
       type: 'boolean',
       describe: 'Spread the content over several peers, because it is too large for one. Needs --replication-max'
     },
-    'shard-size': { type: 'string', default: '104857600', describe: 'With --shard: how many bytes stay together' },
+    'shard-size': {
+      type: 'string',
+      default: '104857600',
+      describe: 'With --shard: how much content stays together, such as 100MiB'
+    },
     progress: {
       alias: 'p',
       type: 'boolean',
@@ -152,7 +174,9 @@ export const command: Command = {
     const withStats = args.flag('preserve-mode') || args.flag('preserve-mtime')
     const walk = { recursive: args.flag('recursive'), hidden: args.flag('hidden'), withStats, signal: context.signal }
     // Check all paths before the upload starts, so that a missing path does not leave an incomplete upload behind.
-    const totalBytes = await measureSources(args.operands, walk, showsProgress(args))
+    const skipped = new SkippedFiles()
+    const totalBytes = await measureSources(args.operands, { ...walk, skipped }, showsProgress(args))
+    if (!args.flag('quiet') && !args.flag('quieter')) await skipped.warn(context)
     const bar = showsProgress(args) ? await openBar(context, totalBytes) : undefined
     let root: AddedOutput | undefined
     try {

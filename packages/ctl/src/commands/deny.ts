@@ -1,6 +1,14 @@
 /** The `deny` commands, which manage the list of denied content. `ipfs-cluster-ctl` has no equivalent. */
 
-import { type Denial, denialCodec, formatTime, parseCid, parseContentAddress, parseHashTimeout } from '@quorate/client'
+import {
+  type Denial,
+  denialCodec,
+  formatTime,
+  parseCid,
+  parseContentAddress,
+  parseHashTimeout,
+  parseHumanDuration
+} from '@quorate/client'
 import { type Arguments, parseOption } from '../arguments.ts'
 import type { CommandEntry } from '../command.ts'
 import type { Context } from '../context.ts'
@@ -28,7 +36,9 @@ export const hashTimeoutOption = (fallback: string) =>
   }) as const
 
 export const hashTimeoutOf = (args: Arguments): number | undefined =>
-  args.has('hash-timeout') ? args.parsed('hash-timeout', parseHashTimeout) : undefined
+  args.has('hash-timeout')
+    ? args.parsed('hash-timeout', (text) => parseHashTimeout(text, parseHumanDuration))
+    : undefined
 
 export const OLD_PEER = 'the peer runs a release before 0.13.0'
 

@@ -10,10 +10,10 @@ import type { Command } from '../command.ts'
 import { hostsOf } from '../context.ts'
 import { openApis } from '../doctor/access.ts'
 import { backups } from '../doctor/backups.ts'
-import { lackingCopies, nameContents, pinsText, waitingReplacements } from '../doctor/content.ts'
+import { lackingCopies, nameContents, soundPins, waitingReplacements } from '../doctor/content.ts'
 import { denylists } from '../doctor/denylists.ts'
 import { type Facts, gather, nameOf } from '../doctor/facts.ts'
-import { type Finding, fine, listNames, problem, unknown } from '../doctor/finding.ts'
+import { type Finding, fine, listNames, note, problem, unknown } from '../doctor/finding.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
 import { publicNetwork } from '../doctor/public-network.ts'
 import { replacedMembers } from '../doctor/replaced-members.ts'
@@ -40,7 +40,9 @@ export function diagnose(facts: Facts): readonly Finding[] {
   const noCluster = agent.clusterId === '' ? 'this node belongs to no cluster' : undefined
   const noPeers = noCluster ?? failures.peers
   const silent = peers.filter(({ error }) => error !== '').map(({ id }) => nameOf(facts, id))
-  const silentServers = facts.raft.filter(({ peer }) => peer.error !== '').map(({ peer }) => nameOf(facts, peer.id))
+  const unknownClocks = facts.raft
+    .filter(({ peer }) => peer.error !== '' || olderPeers.clockOf(peer) === undefined)
+    .map(({ peer }) => nameOf(facts, peer.id))
   const unasked = (facts.checks ?? []).filter(({ id, state }) => id !== undefined && state === 'silent')
   const unmeasured = peers
     .filter(({ id, error }) => error !== '' || !facts.free.some(({ peer }) => peer === id))
@@ -54,7 +56,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
   const judge = (
     name: string,
     check: (facts: Facts) => Finding[],
-    allIsWell: string,
+    allIsWell: string | Finding,
     failure: string | undefined,
     missing: readonly string[] = []
   ): Finding[] => {
@@ -62,7 +64,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
     if (found.length > 0) return found
     if (failure !== undefined) return [unknown(name, `not checked: ${failure}`)]
     if (missing.length > 0) return [unknown(name, `no problem found, but nothing is known of ${listNames(missing)}`)]
-    return [fine(name, allIsWell)]
+    return [typeof allIsWell === 'string' ? fine(name, allIsWell) : allIsWell]
   }
   const ifListed = (check: (facts: Facts) => Finding[]) => (noPeers === undefined ? check : () => [])
   const version = peers.find(({ error }) => error === '')?.version
@@ -78,8 +80,8 @@ export function diagnose(facts: Facts): readonly Finding[] {
       silent
     ),
     ...judge('versions', versions, `all peers have version ${version}`, noPeers, silent),
-    ...judge('clocks', clocks, 'the clocks of the servers agree', noCluster ?? failures.raft, silentServers),
-    ...judge('quorum', quorum, quorumText(facts), undefined),
+    ...judge('clocks', clocks, 'the clocks of the servers agree', noCluster ?? failures.raft, unknownClocks),
+    ...judge('quorum', quorum, soundQuorum(facts), undefined),
     ...judge('ipfs', noCluster ? () => [] : ipfsPorts, 'the IPFS nodes answer and reach each other', noPeers, silent),
     ...judge(
       'disk',
@@ -88,7 +90,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
       noCluster ?? failures.disks,
       unmeasured
     ),
-    ...judge('pins', pins, pinsText(facts), noCluster ?? failures.alerts ?? failures.copies, [
+    ...judge('pins', pins, soundPins(facts), noCluster ?? failures.alerts ?? failures.copies, [
       ...silent,
       ...Object.entries(facts.count?.peerMap ?? {}).flatMap(([id, { error }]) =>
         error === '' ? [] : [nameOf(facts, id)]
@@ -169,11 +171,11 @@ function clocks({ raft }: Facts): Finding[] {
   ]
 }
 
-function quorumText({ raft }: Facts): string {
+function soundQuorum({ raft }: Facts): Finding {
   const { leader, tolerance } = judgeHealth(raft.map(({ peer }) => peer))
   const name = raft.find(({ peer }) => peer.id === leader)?.peer.peername ?? leader
   const more = tolerance === 0 ? 'none may fail: add servers, so that there are three or five' : `${tolerance} may fail`
-  return `${name} leads; of the servers, ${more}`
+  return (tolerance === 0 ? note : fine)('quorum', `${name} leads; of the servers, ${more}`)
 }
 
 function quorum(facts: Facts): Finding[] {
@@ -302,8 +304,9 @@ const orphanedCopies = ({ alerts }: Facts): Finding[] =>
       )
     )
 
-function layoutFinding({ check, ok, unknown: isUnknown, warning, message, advice }: Finding): string {
-  const line = `${warning ? 'warning' : isUnknown ? 'unknown' : ok ? 'ok     ' : 'PROBLEM'} ${check.padEnd(8)} ${printable(message)}`
+function layoutFinding({ check, ok, unknown: isUnknown, warning, note: isNote, message, advice }: Finding): string {
+  const label = warning ? 'warning' : isUnknown ? 'unknown' : isNote ? 'note' : ok ? 'ok' : 'PROBLEM'
+  const line = `${label.padEnd(7)} ${check.padEnd(8)} ${printable(message)}`
   return advice === '' ? line : `${line}\n${' '.repeat(17)}→ ${printable(advice)}`
 }
 

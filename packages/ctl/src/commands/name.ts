@@ -10,7 +10,7 @@ import {
   maxKeyFileBytes,
   type NameAnnouncement,
   newKeyQuery,
-  parseDuration
+  parseHumanDuration
 } from '@quorate/client'
 import type { CommandEntry } from '../command.ts'
 import { CtlError, errorMessage } from '../io.ts'
@@ -80,7 +80,7 @@ export const commands: readonly CommandEntry[] = [
     operands: { usage: '<label> <CID or path>', min: 2, max: 2 },
     run: async (args, { client, signal, print }) => {
       const [ttlMs, lifetimeMs] = ['ttl', 'lifetime'].map((name) =>
-        args.has(name) ? args.parsed(name, parseDuration) : undefined
+        args.has(name) ? args.parsed(name, parseHumanDuration) : undefined
       )
       const name = await client.names.publish(args.operands[0]!, args.operands[1]!, { ttlMs, lifetimeMs, signal })
       await print(clusterNameCodec, name, layoutName)

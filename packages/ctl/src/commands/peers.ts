@@ -6,9 +6,8 @@ import {
   drainProgressCodec,
   formatTime,
   invitationCodec,
-  parseDuration,
+  parseHumanDuration,
   parsePeerId,
-  peerInfoCodec,
   type RebalanceProgress,
   raftLeaderCodec,
   raftPeerCodec,
@@ -17,7 +16,8 @@ import {
 import { type CommandEntry, lazy } from '../command.ts'
 import { findPeer } from '../find-peer.ts'
 import { CtlError } from '../io.ts'
-import { layoutPeer, layoutRaftLeader, layoutRaftPeer } from '../layout.ts'
+import { layoutRaftLeader, layoutRaftPeer } from '../layout.ts'
+import { printPeers } from '../views.ts'
 
 const layoutDrain = ({ allocated, kept, stuck, removed = 0 }: DrainProgress): string =>
   `${allocated} pins to move, ${kept} copies kept until others are confirmed${removed === 0 ? '' : ` (${removed} of removed pins)`}${stuck === 0 ? '' : `, ${stuck} pins that no other peer can take`}`
@@ -45,7 +45,7 @@ export const commands: readonly CommandEntry[] = [
     describe: 'List all members and their addresses',
     examples: ['peers ls'],
     run: async (_args, context) => {
-      await context.printEach(peerInfoCodec, context.client.peers({ signal: context.signal }), layoutPeer)
+      await printPeers(context, context.client.peers({ signal: context.signal }))
     }
   },
   {
@@ -88,7 +88,7 @@ export const commands: readonly CommandEntry[] = [
       peer: { type: 'string', describe: 'Admit the peer with this ID, which has the secret, and print no invitation' }
     },
     run: async (args, context) => {
-      const expireInMs = args.parsed('expire-in', parseDuration)
+      const expireInMs = args.parsed('expire-in', parseHumanDuration)
       if (args.flag('count-copies') && !args.flag('store-only')) throw new CtlError('--count-copies needs --store-only')
       const storing = args.flag('count-copies') ? 'counted' : 'uncounted'
       const options = { signal: context.signal, ...(args.flag('store-only') && ({ storing } as const)) }

@@ -2,7 +2,7 @@
 
 import { checkFollowed, readContent } from '../arguments.ts'
 import type { Command } from '../command.ts'
-import { finishChange, pinFlags, readPinFlags, waitFlags } from '../pin-flags.ts'
+import { checkWaitFlags, finishChange, pinFlags, readPinFlags, waitFlags } from '../pin-flags.ts'
 
 export const command: Command = {
   examples: ['pin add --name report $CID', 'pin add --replication 3 --wait $CID'],
@@ -25,6 +25,7 @@ export const command: Command = {
   operands: { usage: '<CID|path>', min: 1, max: 1 },
   inSeveralDatacenters: true,
   run: async (args, context) => {
+    checkWaitFlags(args)
     const content = readContent(args.operands[0] ?? '')
     const mode = args.choice('mode', ['recursive', 'direct'])
     const options = readPinFlags(args)

@@ -1,10 +1,10 @@
 /** `pin ls`: lists the pinset or the trash, or prints one pin. */
 
-import { parseCid, parsePinTypeFilter, pinCodec } from '@quorate/client'
+import { parseCid, parsePinTypeFilter } from '@quorate/client'
 import { parseOption } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import { CtlError } from '../io.ts'
-import { layoutPin } from '../layout.ts'
+import { printPin, printPins } from '../views.ts'
 import { listLargest, listSizes } from './pin-sizes.ts'
 import { listRemoved, selectionFlags } from './pin-trash.ts'
 
@@ -37,13 +37,9 @@ export const command: Command = {
     if (cid !== undefined) {
       const { pin, stale } = await client.allocation(parseOption('CID', cid, parseCid), { signal })
       if (stale) await context.warn('there is no quorum, so this pin may be outdated')
-      return await context.print(pinCodec, pin, layoutPin)
+      return await printPin(context, pin)
     }
     const filter = args.parsed('filter', parsePinTypeFilter)
-    await context.printEach(
-      pinCodec,
-      client.allocations(filter === undefined ? { signal } : { signal, filter }),
-      layoutPin
-    )
+    await printPins(context, client.allocations(filter === undefined ? { signal } : { signal, filter }))
   }
 }

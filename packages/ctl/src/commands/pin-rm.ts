@@ -8,7 +8,7 @@ import { readContent } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { printable } from '../layout.ts'
-import { finishChange, waitFlags } from '../pin-flags.ts'
+import { checkWaitFlags, finishChange, waitFlags } from '../pin-flags.ts'
 import { describeClaimant } from './pin-why.ts'
 
 /**
@@ -43,6 +43,7 @@ export const command: Command = {
   operands: { usage: '<CID|path>', min: 1, max: 1 },
   inSeveralDatacenters: true,
   run: async (args, context) => {
+    checkWaitFlags(args)
     const path = readContent(args.operands[0] ?? '')
     const { namespace, root, segments } = parseContentPath(path)
     // Read the claims before unpinning if possible. For an IPNS name or a path with segments, the CID is known only

@@ -3,13 +3,13 @@
  * `ipfs-cluster-ctl` has no equivalent.
  */
 
-import { type PinSearch, pinCodec } from '@quorate/client'
+import type { Pin, PinSearch } from '@quorate/client'
 import type { Arguments } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError, exitCodes, QuietExit } from '../io.ts'
-import { layoutPin } from '../layout.ts'
 import { splitMetadata } from '../pin-flags.ts'
+import { printPins } from '../views.ts'
 import { cidOf } from './deny.ts'
 import { showSearch } from './pin-contains.ts'
 import { parseStatuses } from './status.ts'
@@ -37,7 +37,7 @@ export const command: Command = {
   operands: { usage: '[PART OF THE NAME]', min: 0, max: 1 },
   run: async (args, context) => {
     if (args.has('contains')) return await searchContaining(args, context)
-    const { client, signal, print } = context
+    const { client, signal } = context
     const limit = args.integer('limit') || Number.POSITIVE_INFINITY
     const search: Omit<PinSearch, 'limit' | 'after'> = {
       name: args.operands[0] ?? '',
@@ -45,13 +45,16 @@ export const command: Command = {
       metadata: Object.fromEntries(args.all('metadata').map(splitMetadata)),
       statuses: args.parsed('status', parseStatuses)
     }
-    let count = 0
-    let after: string | undefined
-    do {
-      const page = await client.searchPins({ ...search, limit: Math.min(limit - count, 1000), after }, { signal })
-      for (const pin of page.pins) await print(pinCodec, pin, layoutPin)
-      count += page.pins.length
-      after = page.next
-    } while (after !== undefined && count < limit)
+    async function* found(): AsyncGenerator<Pin> {
+      let count = 0
+      let after: string | undefined
+      do {
+        const page = await client.searchPins({ ...search, limit: Math.min(limit - count, 1000), after }, { signal })
+        yield* page.pins
+        count += page.pins.length
+        after = page.next
+      } while (after !== undefined && count < limit)
+    }
+    await printPins(context, found())
   }
 }

@@ -13,24 +13,25 @@ import { type Arguments, parseOption } from '../arguments.ts'
 import type { Context } from '../context.ts'
 import { CtlError } from '../io.ts'
 import { layoutPin, printable } from '../layout.ts'
+import { listView, sizedPinTable } from '../views.ts'
 
 function layoutSized({ pin, bytes, reportedBy }: SizedPin): string {
   const size = bytes === undefined ? 'unknown' : formatBytes(bytes)
   return `${size.padStart(10)} | ${layoutPin(pin)}${reportedBy === undefined ? '' : ` | Size reported by: ${reportedBy}`}`
 }
 
-export async function listSizes(args: Arguments, { client, signal, print }: Context): Promise<void> {
+const printSized = listView(sizedPinCodec, layoutSized, sizedPinTable)
+
+export async function listSizes(args: Arguments, context: Context): Promise<void> {
+  const { client, signal } = context
   const cids = args.operands.map((cid) => parseOption('CID', cid, parseCid))
   const filter = cids.length > 0 ? undefined : args.parsed('filter', parsePinTypeFilter)
-  let isFound = false
-  for await (const sized of client.sizes.list({ cids, filter, signal })) {
-    isFound = true
-    await print(sizedPinCodec, sized, layoutSized)
-  }
-  if (cids.length > 0 && !isFound) throw new PinNotFoundError()
+  const count = await printSized(context, client.sizes.list({ cids, filter, signal }))
+  if (cids.length > 0 && count === 0) throw new PinNotFoundError()
 }
 
-export async function listLargest(args: Arguments, { client, signal, print, warn }: Context): Promise<void> {
+export async function listLargest(args: Arguments, context: Context): Promise<void> {
+  const { client, signal, warn } = context
   if (args.operands.length > 0) throw new CtlError(`option --largest cannot be used with a CID: ${args.operands[0]}`)
   if (args.text('filter') !== 'all') throw new CtlError('option --filter cannot be used with --largest')
   const limit = args.integer('largest')
@@ -39,7 +40,7 @@ export async function listLargest(args: Arguments, { client, signal, print, warn
     throw new CtlError(`option --largest must be from 1 to ${sizeLimits.largest}, not ${given}`)
   }
   const { pins, reported, gaps } = await client.sizes.largest(limit, { signal })
-  for (const sized of [...pins, ...reported]) await print(sizedPinCodec, sized, layoutSized)
+  await printSized(context, [...pins, ...reported])
   for (const { peer, peername, reason } of gaps)
     await warn(printable(`pins of ${peername || peer} may be missing: ${reason}`))
 }

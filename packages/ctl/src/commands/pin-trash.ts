@@ -7,8 +7,6 @@ import {
   formatTime,
   maxTrashCids,
   parseCid,
-  parseDuration,
-  parseTime,
   type RemovedPin,
   removedPinCodec,
   type TrashOutcome,
@@ -20,6 +18,8 @@ import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError } from '../io.ts'
 import { counted, printable } from '../layout.ts'
+import { parseMoment } from '../moments.ts'
+import { listView, relative } from '../views.ts'
 
 export const selectionFlags = {
   since: {
@@ -35,21 +35,8 @@ export const selectionFlags = {
  * @throws {SyntaxError} if the text is invalid or the time is in the future
  */
 export function parseSince(text: string, nowMs: number): number {
-  const quoted = JSON.stringify(text)
-  const date = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))?$/i.exec(text)
-  let sinceMs = Number.NaN
-  if (date !== null) {
-    const [, day, time = '00:00'] = date
-    // Check that the day exists, because `Date` would read 30 February as a day in March.
-    if (new Date(`${day}T00:00Z`).toJSON()?.startsWith(day!)) sinceMs = Date.parse(`${day}T${time}`)
-  } else if (/^\d{4}-/.test(text)) {
-    sinceMs = parseTime(text) ?? 0
-  } else if (/^(?:\d+(?:\.\d+)?(?:ms|[smhd]))+$/.test(text)) {
-    sinceMs = nowMs - parseDuration(text.replace(/([\d.]+)d/g, (_all, days) => `${Number(days) * 24}h`))
-  }
-  if (Number.isNaN(sinceMs))
-    throw new SyntaxError(`${quoted} is neither a duration such as 2h or 3d, nor a time such as "2026-01-31 14:00"`)
-  if (sinceMs > nowMs) throw new SyntaxError(`${quoted} is in the future`)
+  const sinceMs = parseMoment(text, nowMs)
+  if (sinceMs > nowMs) throw new SyntaxError(`${JSON.stringify(text)} is in the future`)
   return Math.max(0, Math.floor(sinceMs))
 }
 
@@ -102,12 +89,19 @@ function layoutRestored({ cid, name, content, hadExpired, error }: TrashOutcome)
   return printable(`${cid} | ${name} | ${outcome}${hadExpired ? ' | It had expired, and has no expiry any more' : ''}`)
 }
 
+const printRemoved = listView(removedPinCodec, layoutRemoved, {
+  columns: [
+    { title: 'CID', cell: ({ pin }) => pin.cid },
+    { title: 'NAME', cell: ({ pin }) => pin.name, fit: 'wrapped' },
+    { title: 'REMOVED', cell: ({ removedAtMs }) => relative(removedAtMs) },
+    { title: 'BY', cell: ({ by }) => by },
+    { title: 'KEPT UNTIL', cell: ({ keptUntilMs = 0 }) => (keptUntilMs > Date.now() ? relative(keptUntilMs) : '') }
+  ]
+})
+
 export async function listRemoved(args: Arguments, context: Context): Promise<void> {
-  let count = 0
-  for await (const removed of context.client.removedPins({ ...selectionsOf(args)[0], signal: context.signal })) {
-    count++
-    await context.print(removedPinCodec, removed, layoutRemoved)
-  }
+  const selection = { ...selectionsOf(args)[0], signal: context.signal }
+  const count = await printRemoved(context, context.client.removedPins(selection))
   if (count === 0 && args.operands.length > 0) throw new CtlError(`${args.operands[0]} is not in the trash`)
 }
 

@@ -3,7 +3,7 @@
 import { parseCid } from '@quorate/client'
 import { parseOption, readContent, readExpiry } from '../arguments.ts'
 import type { Command } from '../command.ts'
-import { expiryFlag, finishChange, pinFlags, waitFlags } from '../pin-flags.ts'
+import { checkWaitFlags, expiryFlag, finishChange, pinFlags, waitFlags } from '../pin-flags.ts'
 
 export const command: Command = {
   examples: ['pin update $OLD_CID $NEW_CID'],
@@ -11,6 +11,7 @@ export const command: Command = {
   operands: { usage: '<existing CID> <new CID|path>', min: 2, max: 2 },
   inSeveralDatacenters: true,
   run: async (args, context) => {
+    checkWaitFlags(args)
     const [from = '', to = ''] = args.operands
     const options = {
       pinUpdate: parseOption('existing CID', from, parseCid),

@@ -1,9 +1,10 @@
 /** The `pin` commands. Of these, `ipfs-cluster-ctl` has only `add`, `rm`, `update` and `ls`. */
 
-import { type Follow, followCodec, formatTime, parseCid, pinCodec } from '@quorate/client'
+import { type Follow, followCodec, formatTime, parseCid } from '@quorate/client'
 import { checkFollowed, parseOption } from '../arguments.ts'
 import { type Command, type CommandEntry, lazy } from '../command.ts'
-import { layoutPin, printable } from '../layout.ts'
+import { printable } from '../layout.ts'
+import { printPin } from '../views.ts'
 
 const protection = (method: 'protect' | 'unprotect'): Command => ({
   examples: [`pin ${method} $CID`],
@@ -12,7 +13,7 @@ const protection = (method: 'protect' | 'unprotect'): Command => ({
     const cid = parseOption('CID', args.operands[0] ?? '', parseCid)
     const pin = await context.client[method](cid, { signal: context.signal })
     if (pin.warning !== undefined) await context.warn(printable(pin.warning))
-    await context.print(pinCodec, pin, layoutPin)
+    await printPin(context, pin)
   }
 })
 

@@ -9,6 +9,7 @@ import type { Command } from '../command.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'
 import { pinFlags, readPinFlags, readWaitTimeout } from '../pin-flags.ts'
+import { SkippedFiles } from '../skipped-files.ts'
 import { measureSources, openSources } from '../sources.ts'
 import { openBar } from './add.ts'
 
@@ -45,7 +46,9 @@ export const command: Command = {
     const quiet = args.flag('quiet')
     const walk = { recursive: true, hidden: args.flag('hidden'), signal }
     const folder = siteFolder(args.operands[0] ?? '', walk.hidden)
-    const totalBytes = await measureSources([folder], walk, !quiet)
+    const skipped = new SkippedFiles()
+    const totalBytes = await measureSources([folder], { ...walk, skipped }, !quiet)
+    await skipped.warn(context)
     const bar = quiet ? undefined : await openBar(context, totalBytes)
     let cid = ''
     try {

@@ -1,9 +1,9 @@
 /** `recover`: immediately retries one failed pin, or all failed pins. */
 
-import { globalPinInfoCodec, parseCid } from '@quorate/client'
+import { parseCid } from '@quorate/client'
 import { parseOption } from '../arguments.ts'
 import type { Command } from '../command.ts'
-import { layoutStatus } from '../layout.ts'
+import { printStatus, printStatuses } from '../views.ts'
 
 export const command: Command = {
   examples: ['recover', 'recover $CID'],
@@ -16,8 +16,8 @@ export const command: Command = {
     const [cid] = args.operands
     if (cid !== undefined) {
       const info = await client.recover(parseOption('CID', cid, parseCid), { local, signal })
-      return await context.print(globalPinInfoCodec, info, layoutStatus)
+      return await printStatus(context, info)
     }
-    await context.printEach(globalPinInfoCodec, client.recoverAll({ local, signal }), layoutStatus)
+    await printStatuses(context, client.recoverAll({ local, signal }))
   }
 }

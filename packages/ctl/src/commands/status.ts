@@ -2,17 +2,12 @@
  * `status`: prints the status of the copies of all pins or of some CIDs, or only the number of copies in each state.
  */
 
-import {
-  globalPinInfoCodec,
-  globalStatusCountCodec,
-  parseCid,
-  parseStatusFilter,
-  trackerStatuses
-} from '@quorate/client'
+import { globalStatusCountCodec, parseCid, parseStatusFilter, trackerStatuses } from '@quorate/client'
 import { parseOption } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import { CtlError } from '../io.ts'
-import { layoutCount, layoutStatus } from '../layout.ts'
+import { layoutCount } from '../layout.ts'
+import { printStatus, printStatuses } from '../views.ts'
 
 export const command: Command = {
   examples: ['status $CID', 'status --filter error', 'status --count'],
@@ -52,9 +47,9 @@ export const command: Command = {
     }
     if (cids.length === 1) {
       const info = await client.status(cids[0] as string, { local, signal })
-      return await context.print(globalPinInfoCodec, info, layoutStatus)
+      return await printStatus(context, info)
     }
-    await context.printEach(globalPinInfoCodec, client.statusAll(query), layoutStatus)
+    await printStatuses(context, client.statusAll(query))
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * `top`: shows the same live overview as the web dashboard, until the user presses Ctrl-C. If the output is not a
- * terminal, it prints the overview once. `ipfs-cluster-ctl` has no equivalent.
+ * `top`: shows the same live overview as the web dashboard, until the user presses `q` or Ctrl-C. If the output is
+ * not a terminal, it prints the overview once. `ipfs-cluster-ctl` has no equivalent.
  */
 
 import { stripVTControlCharacters } from 'node:util'
@@ -24,19 +24,23 @@ const LEAVE = '\x1b[?7h\x1b[?25h\x1b[?1049l'
 /** Number of statistics samples to keep for the charts. This covers five minutes, as in the web dashboard. */
 const HISTORY_LENGTH = 150
 const REDRAW_MS = 1_000
+const HINT = '\x1b[2m  Press q to quit.\x1b[0m'
 
 export const command: Command = {
   examples: ['top'],
   run: async (_args, context) => {
-    const { io, signal, json } = context
+    const { io, json } = context
     if (!io.stdoutIsTty || json) return printOnce(context)
+    const quit = new AbortController()
+    const signal = AbortSignal.any([context.signal, quit.signal])
+    using keys = await io.onQuitKey?.(() => quit.abort(), LEAVE)
     await io.writeOut(ENTER)
     try {
-      await show(context)
+      await show({ ...context, signal })
     } catch (error) {
       if (!signal.aborted) throw error
     } finally {
-      await io.writeOut(LEAVE)
+      if (keys === undefined) await io.writeOut(LEAVE)
     }
   }
 }
@@ -50,7 +54,7 @@ async function show({ client, io, signal }: Context): Promise<void> {
     const lines = layoutOverview(overview, history, { columns: io.columns, answeredMs, nowMs: Date.now() })
     const text = lines.slice(0, (io.rows ?? 40) - 1).map((line) => `${line}\x1b[0m\x1b[K\r\n`)
     // Ignore write errors. If the terminal is closed, a signal stops the command.
-    drawing = drawing.then(() => io.writeOut(`\x1b[H${text.join('')}\x1b[J`)).catch(() => undefined)
+    drawing = drawing.then(() => io.writeOut(`\x1b[H${text.join('')}\x1b[J${HINT}`)).catch(() => undefined)
   }
   // Redraw even if no event arrives, to show how long the peer has been silent.
   const timer = setInterval(draw, REDRAW_MS)

@@ -5,7 +5,7 @@
 
 import { type BackupFailureKind, type BackupSchedule, backupScheduleIn, describeBackups } from '@quorate/client'
 import { type Facts, nameOf } from './facts.ts'
-import { type Finding, fine, listNames, problem, unknown } from './finding.ts'
+import { type Finding, fine, listNames, note, problem, unknown } from './finding.ts'
 
 const RETRY = 'A restart of the server tries again at once'
 const advice: Readonly<Record<BackupFailureKind, string>> = {
@@ -27,7 +27,8 @@ const DAMAGE_ADVICE =
 export function backups(facts: Facts, failure: string | undefined, nowMs = Date.now()): Finding {
   if (failure !== undefined) return unknown('backups', `not checked: ${failure}`)
   const schedule = backupScheduleIn(facts.backups ?? [], nowMs)
-  if (schedule === undefined) return fine('backups', 'no server makes backups on a schedule')
+  if (schedule === undefined)
+    return note('backups', 'no server makes backups on a schedule', 'to set up a schedule, see docs/operate/backup.md')
   const message = describeBackups(schedule, nowMs, (peer) => nameOf(facts, peer))
   const [last] = schedule.failures
   if ((schedule.damage?.length ?? 0) > 0 && (last?.kind ?? 'prune') === 'prune' && !schedule.isOverdue)
@@ -64,5 +65,5 @@ function judgeContent(facts: Facts, { servers, good, leftOut = [] }: BackupSched
   const older = servers.flatMap(({ peer, includes }) => (includes === undefined ? [nameOf(facts, peer)] : []))
   if (older.length > 0 && (facts.names?.length ?? 0) > 0)
     return unknown('backups', `${message}; the release of ${listNames(older)} does not tell whether it saves the names`)
-  return fine('backups', message)
+  return (good === undefined ? note : fine)('backups', message)
 }

@@ -3,7 +3,7 @@
  */
 
 import { type Facts, MAX_REPLACEMENTS } from './facts.ts'
-import { type Finding, fine, listNames, problem, unknown } from './finding.ts'
+import { type Finding, fine, listNames, note, problem, unknown } from './finding.ts'
 
 const MAX_NAME_FINDINGS = 10
 const SEE_FAILURES = 'see all: quorate-ctl status --filter error'
@@ -52,11 +52,14 @@ export function waitingReplacements({ replacements = [] }: Facts): Finding[] {
   })
 }
 
-/** Returns the message that `doctor` prints if it has found no problem with the pins. */
-export function pinsText({ count }: Facts): string {
+/** Returns the finding for the case that there is no problem with the pins. */
+export function soundPins({ count }: Facts): Finding {
   const pending = (count?.copies.pinning ?? 0) + (count?.copies.pin_queued ?? 0)
-  if (pending === 0) return 'no pin fails, is stuck or lacks copies'
-  return `no pin fails or is stuck, but ${copies(pending)} ${pending === 1 ? 'is' : 'are'} still being made`
+  if (pending === 0) return fine('pins', 'no pin fails, is stuck or lacks copies')
+  return note(
+    'pins',
+    `no pin fails or is stuck, but ${copies(pending)} ${pending === 1 ? 'is' : 'are'} still being made`
+  )
 }
 
 /**

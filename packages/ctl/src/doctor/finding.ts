@@ -8,6 +8,8 @@ export interface Finding {
   readonly unknown?: true
   /** Set if the cluster works, but the operator should act. */
   readonly warning?: true
+  /** Set if nothing is wrong, but the result is not good news either, such as a cluster without scheduled backups. */
+  readonly note?: true
   readonly message: string
   /** What the operator should do next. Empty if nothing needs to be done. */
   readonly advice: string
@@ -18,6 +20,12 @@ const MAX_NAMES = 4
 export const fine = (check: string, message: string): Finding => ({ check, ok: true, message, advice: '' })
 
 export const unknown = (check: string, message: string): Finding => ({ ...fine(check, message), unknown: true })
+
+export const note = (check: string, message: string, advice = ''): Finding => ({
+  ...fine(check, message),
+  note: true,
+  advice
+})
 
 export const problem = (check: string, message: string, advice: string): Finding => ({
   check,

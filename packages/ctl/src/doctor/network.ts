@@ -117,14 +117,21 @@ export function clusterPorts(facts: Facts): Finding[] {
     )
   ]
   if (found.length > 0) return found
-  if (checks === undefined) return [fine('ports', 'the cluster port of each known server can be reached from here')]
+  if (checks === undefined) {
+    const wasTried = facts.members.some(
+      ({ role, status, address }) => role === 'server' && status !== 'left' && address !== ''
+    )
+    return wasTried
+      ? [fine('ports', 'the cluster port of each known server can be reached from here')]
+      : [unknown('ports', 'not checked: the address of no server is known')]
+  }
   const attempts = attemptsOf(facts).filter(({ network }) => network === 'cluster')
   const isOpen = (peer: string): boolean => attempts.some((other) => other.peer === peer && other.state === 'open')
   const dialOut = attempts.filter(({ state, peer }) => state === 'dial-out' && !isOpen(peer)).map(({ name }) => name)
   const checked = new Set([agent.id, ...attempts.filter(({ state }) => state !== 'unknown').map(({ peer }) => peer)])
   const count = facts.peers.length
   return [
-    fine(
+    (checked.size < count ? unknown : fine)(
       'ports',
       `the nodes reach each other on the cluster port${checked.size < count ? ` (${checked.size} of ${count} were checked)` : ''}` +
         (dialOut.length > 0 ? `. Clients that only dial out: ${listNames(dialOut)}` : '')
@@ -175,6 +182,9 @@ export function wideAreaPorts(facts: Facts): Finding[] {
         : unknown('wan', `${name} does not say whether it reaches this one: ${error}`)
     )
   const isJoined = attempts.some(({ peer }) => peer !== agent.id)
+  const isTried = (peer: string): boolean => attempts.some((other) => other.peer === peer && other.state !== 'unknown')
+  const untried = attempts.filter(({ peer }) => peer !== agent.id && !isTried(peer)).map(({ name }) => name)
+  if (untried.length > 0) return [unknown('wan', `the wide-area port of ${listNames(untried)} was not checked`)]
   return isJoined ? [fine('wan', 'the servers of all datacenters reach each other on the wide-area port')] : []
 }
 
