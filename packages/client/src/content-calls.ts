@@ -57,8 +57,8 @@ export class ContentCalls {
     const { response, close } = await this.#send.exchange(route, { path }, options, options, undefined, headers)
     try {
       // An older peer ignores the format and the range, and sends the whole file instead.
-      const isWholeFile = response.status === 200 && response.header('Content-Type') === 'application/octet-stream'
-      if (isWholeFile && (isRange || format !== 'file') && response.header('Accept-Ranges') === undefined) {
+      const lacksRange = isRange && response.status !== 206 && response.header('Content-Length') !== '0'
+      if (lacksRange || (format !== 'file' && response.header('Content-Type') === 'application/octet-stream')) {
         for await (const _chunk of response.body) break
         throw new ApiError('route-not-found', 'ranges and archives need a peer of release 0.14.0 or later')
       }

@@ -11,6 +11,7 @@ import {
   BLOCK_WORK,
   inlineBytes,
   LinkStack,
+  markOnlyUse,
   NodeSet,
   PbNode,
   packedLinksOf,
@@ -18,6 +19,7 @@ import {
   unlimited
 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
+import { ReadAhead } from './read-ahead.ts'
 import { loadUnixfs } from './walk.ts'
 
 /**
@@ -61,6 +63,8 @@ export interface CarContent {
    * @default false
    */
   readonly withInlined?: boolean
+  /** Whether to read the next blocks while one is being sent. That is faster, but needs more memory. @default false */
+  readonly readsAhead?: boolean
 }
 
 export async function* carFile(content: CarContent, blocks: ReadableBlocks): AsyncGenerator<Uint8Array> {
@@ -98,16 +102,21 @@ export async function* carFile(content: CarContent, blocks: ReadableBlocks): Asy
 async function* blocksBelow(
   first: CID,
   next: LinkStack,
-  { links, hasDuplicates }: CarContent,
-  { read, allowance = unlimited }: ReadableBlocks
+  { links, hasDuplicates, readsAhead }: CarContent,
+  blocks: ReadableBlocks
 ): AsyncGenerator<readonly [CID, Uint8Array]> {
+  const { read, allowance = unlimited } = blocks
+  const ahead = readsAhead ? new ReadAhead(next, blocks) : undefined
   let skipCount = 0
   for (let cid: CID | undefined = first; cid !== undefined; cid = next.pop()) {
+    const reading = ahead?.take()
     if (!hasDuplicates && !next.see(cid)) {
       if (++skipCount % SKIPS_PER_TURN === 0) await allowance.turn((SKIPS_PER_TURN / SKIPS_PER_BLOCK) * BLOCK_WORK)
       continue
     }
-    const bytes = await read(cid)
+    const bytes = await (reading ?? read(cid))
+    // The block may have been denied since it was read.
+    if (reading !== undefined) blocks.guard?.check(cid)
     // Decode the links before yielding the block, so that decoding happens in the same event loop turn as the read. If
     // the block is malformed, it is still yielded, and the error is thrown afterwards.
     let failure: { readonly error: unknown } | undefined
@@ -116,6 +125,8 @@ async function* blocksBelow(
     } catch (error) {
       failure = { error }
     }
+    ahead?.fill(bytes.length)
+    if (ahead !== undefined) markOnlyUse(bytes)
     yield [cid, bytes]
     if (failure !== undefined) throw failure.error
   }

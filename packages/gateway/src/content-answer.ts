@@ -31,7 +31,7 @@ import { findRule, locationOf, MAX_REDIRECTS_BYTES, pagesOf, type Rule } from '.
 import { type ContentRequest, refuseBelow } from './request.ts'
 import { Responder } from './responder.ts'
 import { type SmallAnswer, SmallAnswers } from './small-answers.ts'
-import { loadUnixfs, type Walked, walk } from './walk.ts'
+import { loadUnixfs, noting, type Walked, walk } from './walk.ts'
 
 /**
  * Caches that all requests share. Content is immutable, so the cached entries stay correct. A request may use the
@@ -331,24 +331,6 @@ export class ContentAnswer extends Responder {
     } catch (error) {
       if ((error as Error).name === 'NotFoundError') return undefined
       throw error
-    }
-  }
-}
-
-/**
- * Wraps `blocks` so that the CID of every block that is read is appended to `needed`. This includes the inner blocks of
- * large directories. The wrapper does not use the cache of decoded nodes, because a block that is found in that cache
- * would not be recorded.
- */
-function noting(blocks: ReadableBlocks, needed: CID[]): ReadableBlocks {
-  const read = (cid: CID): Promise<Uint8Array> => {
-    needed.push(cid)
-    return blocks.read(cid)
-  }
-  return {
-    read,
-    async *get(cid) {
-      yield await read(cid)
     }
   }
 }

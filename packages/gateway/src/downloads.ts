@@ -7,12 +7,12 @@
 
 import { hash } from 'node:crypto'
 import { ApiError } from '@quorate/client/api'
-import { DAG_PB, RAW } from '@quorate/ipfs/dag'
+import { DAG_PB, RAW, type ReadableBlocks } from '@quorate/ipfs/dag'
 import type { NameRecord } from '@quorate/ports'
 import type { FastifyReply } from 'fastify'
 import type { CID } from 'multiformats/cid'
 import { cacheFor, contentDisposition, entityBytes, isCached } from './answer.ts'
-import { carFile } from './car.ts'
+import { type CarContent, carFile } from './car.ts'
 import { quoted } from './errors.ts'
 import { type Address, acceptedCars, MEDIA_TYPES } from './request.ts'
 import type { Responder } from './responder.ts'
@@ -44,10 +44,32 @@ export async function sendCar(to: Responder, root: CID, above: readonly CID[]): 
   const etag = `W/"${root}.car2.${range === null ? scope : `bytes.${encodeURIComponent(range)}`}${hasDuplicates ? '.dups' : ''}"`
   to.reply.header('Vary', 'Origin, Accept')
   if (to.isCached(etag)) return to.notModified(etag)
+  const selected = await selectBlocks(root, scope, range, to.blocks, to.signal)
+  const headers = {
+    'Content-Type': `${MEDIA_TYPES.car}; version=1; order=dfs; dups=${hasDuplicates ? 'y' : 'n'}`,
+    'Accept-Ranges': 'none',
+    ...archiveHeaders(to, `${root}.car`, etag)
+  }
+  const file = carFile({ root, above, ...selected, hasDuplicates }, to.blocks)
+  return to.stream(200, headers, file)
+}
+
+/**
+ * Selects the blocks of a CAR file according to the parameters `dag-scope` and `entity-bytes`.
+ *
+ * @param range - the value of `entity-bytes`, or null if it is absent
+ */
+export async function selectBlocks(
+  root: CID,
+  scope: string,
+  range: string | null,
+  blocks: ReadableBlocks,
+  signal: AbortSignal
+): Promise<Pick<CarContent, 'links' | 'bytes'>> {
   const { exporter } = await loadUnixfs()
   const entry =
     (range !== null || scope === 'entity') && (root.code === DAG_PB || root.code === RAW)
-      ? await exporter(root, to.blocks, { signal: to.signal })
+      ? await exporter(root, blocks, { signal })
       : undefined
   const isFile = entry !== undefined && entry.type !== 'directory' && entry.type !== 'object'
   const bytes = range === null ? undefined : entityBytes(range, isFile ? Number(entry.size) : 0)
@@ -55,13 +77,7 @@ export async function sendCar(to: Responder, root: CID, above: readonly CID[]): 
     throw new ApiError('bad-request', `entity-bytes ${JSON.stringify(range.slice(0, 40))} is not <from>:<to>`)
   const isSharded = entry?.type === 'directory' && entry.unixfs.type === 'hamt-sharded-directory'
   const links = isSharded ? 'shards' : isFile || (scope === 'all' && range === null) ? 'all' : 'none'
-  const headers = {
-    'Content-Type': `${MEDIA_TYPES.car}; version=1; order=dfs; dups=${hasDuplicates ? 'y' : 'n'}`,
-    'Accept-Ranges': 'none',
-    ...archiveHeaders(to, `${root}.car`, etag)
-  }
-  const file = carFile({ root, above, links, hasDuplicates, bytes: isFile ? bytes : undefined }, to.blocks)
-  return to.stream(200, headers, file)
+  return { links, bytes: isFile ? bytes : undefined }
 }
 
 /**

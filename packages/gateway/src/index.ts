@@ -1,13 +1,17 @@
 /**
  * The HTTP gateway, which serves the content of the cluster to browsers and to IPFS clients, and delegated routing
- * (`/routing/v1`) on the same listener. It also exports its CAR and TAR writers and its block locator for other APIs.
+ * (`/routing/v1`) on the same listener. It also exports its writers, path walker and block locator for other APIs.
  *
  * @packageDocumentation
  */
 
-export { INERT_HEADERS } from './answer.ts'
+export { contentDisposition, INERT_HEADERS, rangeOf } from './answer.ts'
 export { BlockLocator } from './block-locator.ts'
 export { carFile } from './car.ts'
+export { selectBlocks } from './downloads.ts'
+export { piecesFor } from './file-body.ts'
 export { createGateway } from './gateway.ts'
+export { mediaTypeOf, SNIFFED_BYTES } from './media-type.ts'
+export { MEDIA_TYPES } from './request.ts'
 export { tarFile } from './tar.ts'
-export { loadUnixfs } from './walk.ts'
+export { loadUnixfs, noting, walk } from './walk.ts'

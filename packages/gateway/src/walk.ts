@@ -74,3 +74,21 @@ export async function walk(
   }
   return { path, isInside: rest.length > 0 }
 }
+
+/**
+ * Wraps `blocks` so that the CID of every block that is read is appended to `needed`. This includes the inner blocks of
+ * large directories. The wrapper does not use the cache of decoded nodes, because a block that is found in that cache
+ * would not be recorded.
+ */
+export function noting(blocks: ReadableBlocks, needed: CID[]): ReadableBlocks {
+  const read = (cid: CID): Promise<Uint8Array> => {
+    needed.push(cid)
+    return blocks.read(cid)
+  }
+  return {
+    read,
+    async *get(cid) {
+      yield await read(cid)
+    }
+  }
+}

@@ -18,15 +18,7 @@ import {
   type PeerOverrides,
   peerA
 } from '../../service/test/api/rest/api-server.ts'
-
-function memoryTokens(): ReturnType<typeof clusterTokens> {
-  const records = new Map<string, StoredToken>()
-  return clusterTokens({
-    records: () => records,
-    create: async (record) => void records.set(record.id, record),
-    revoke: async (id) => void records.delete(id)
-  })
-}
+import { memoryTokens } from '../../service/test/api/rest/memory-tokens.ts'
 
 const start = (config: Partial<HttpApiSection> = {}, tokens = memoryTokens()): Promise<ApiServer> =>
   ApiServer.start({}, config, undefined, undefined, tokens)

@@ -36,7 +36,10 @@ const selections =
 const withLocal = (path: string): string[] => [path, `${path}?local=true`]
 
 /** Anybody can resolve an IPNS name, so an unknown one gets another answer on these routes. */
-export const resolving: ReadonlySet<string> = new Set<keyof Routes>(['pinIpns', 'unpinIpns', 'follow'])
+export const resolving: ReadonlySet<string> = new Set<keyof Routes>(['pinIpns', 'unpinIpns', 'follow', 'contentIpns'])
+
+/** Anybody can read content, so the answers of these routes differ between CIDs. */
+export const reading: ReadonlySet<string> = new Set<keyof Routes>(['content', 'contentIpns', 'listing', 'downloadUrl'])
 
 export const cases: Readonly<Record<string, Case>> = {
   version: () => ['/version'],
@@ -51,7 +54,11 @@ export const cases: Readonly<Record<string, Case>> = {
     { path: `${uploadPath}?name=mine&cid-version=1&raw-leaves=true`, body: 'of everybody' },
     { path: uploadPath, body: 'again' }
   ],
-  content: ({ cid }) => [`/ipfs/${cid}`],
+  content: ({ cid }) => ['', '?format=tar', '?format=car', '?format=raw'].map((query) => `/ipfs/${cid}${query}`),
+  contentIpns: ({ key }) => [`/ipns/${key}`],
+  listing: ({ cid }) => [`/ls?path=/ipfs/${cid}`],
+  downloadUrl: ({ cid }) => [json('/download-urls', { path: `/ipfs/${cid}` })],
+  download: () => ['/download/wrong'],
   allocations: () => ['/allocations'],
   allocation: ({ cid }) => [`/allocations/${cid}`],
   statusAll: ({ cid }) => [...withLocal('/pins'), `/pins?cids=${cid}`, '/pins?filter=pinned'],

@@ -6,7 +6,7 @@ import { createClient, type QuorateClient } from '@quorate/client'
 import { ownerHeader } from '@quorate/client/api'
 import { inlineCid, rawCid } from '../support/content.ts'
 import { cleanUp, Daemon, secret, until } from '../support/daemon.ts'
-import { allRoutes, cases, ownerRoutes, type Request, resolving, type Target, upload } from './view-cases.ts'
+import { allRoutes, cases, ownerRoutes, type Request, reading, resolving, type Target, upload } from './view-cases.ts'
 
 const all = Array.fromAsync.bind(Array) as <T>(items: AsyncIterable<T>) => Promise<T[]>
 const BOB_QUOTA = 987_654_321
@@ -227,8 +227,7 @@ for (const [at, kind] of ['server', 'client'].entries()) {
           answers.push(await attempt(peers[at]!, 'alice', name, method, target))
           if (method !== 'GET') await clearAlice()
         }
-        // Anybody can read content, and it differs.
-        if (name !== 'content') for (const other of answers.slice(1)) assert.deepEqual(answers[0], other, name)
+        if (!reading.has(name)) for (const other of answers.slice(1)) assert.deepEqual(answers[0], other, name)
       }
       assert.deepEqual(await stateOfOthers(), stateBefore)
     })

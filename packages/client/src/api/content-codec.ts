@@ -58,7 +58,7 @@ export const contentListingCodec: Codec<ContentListing> = s.object('listing', co
 const downloadUrlRequest = {
   /** An `/ipfs/` or `/ipns/` path. */
   path: s.text,
-  /** @default `tar` for a directory, and `file` otherwise */
+  /** @default `file` for a file, `tar` for a directory, and `car` for anything else */
   format: s.optional(s.oneOf(contentFormats)),
   /** The name under which a browser saves the content. @default the end of the path, plus `.tar` or `.car` */
   filename: s.optional(s.text),

@@ -80,15 +80,15 @@ describe('routes', () => {
     refuses(() => routes.allocation.query.read(query('consistency=maybe')), /^parameter consistency invalid/)
   })
 
-  it('declare the role that they need, and only the health of the peer, the description of the API and an upload URL need none', () => {
+  it('declare the role that they need, and only the health of the peer, the description of the API and upload and download URLs need none', () => {
     for (const [name, { role }] of Object.entries(routes))
       assert.ok(['none', ...accessRoles].includes(role), `${name} has the role ${role}`)
     const withRole = (role: string) => Object.keys(routes).filter((name) => routes[name as keyof Routes].role === role)
-    assert.deepEqual(withRole('none'), ['health', 'healthReady', 'openapi', 'upload'])
+    assert.deepEqual(withRole('none'), ['health', 'healthReady', 'openapi', 'upload', 'download'])
     const reading = Object.entries(routes).filter(([, { role, method }]) => role === 'read' && method !== 'GET')
     assert.deepEqual(
       reading.map(([name]) => name),
-      ['userToken', 'backupBlocks']
+      ['userToken', 'backupBlocks', 'downloadUrl']
     )
   })
 })

@@ -36,6 +36,16 @@ export class LinkStack {
     this.#allowance.hold(links.reduce((sum, link) => sum + LINK_BYTES + link.length, 0))
   }
 
+  get length(): number {
+    return this.#links.length
+  }
+
+  /** Returns the link at an index, counted from the bottom of the stack. Undefined if its node is marked as seen. */
+  unseenAt(index: number): CID | undefined {
+    const cid = unpackCid(this.#links[index]!)
+    return this.#seen.size > 0 && this.#seen.has(cid) ? undefined : cid
+  }
+
   pop(): CID | undefined {
     const link = this.#links.pop()
     if (link === undefined) return undefined

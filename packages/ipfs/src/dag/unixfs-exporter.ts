@@ -21,6 +21,7 @@ import {
   NotUnixFSError,
   type ObjectNode,
   resolvers,
+  type UnixFSDirectory,
   type UnixFSDirectoryEntry,
   type UnixFSEntry,
   type WalkPathOptions,
@@ -74,13 +75,12 @@ export async function exporter(
   }
   const entry = await exportEntry(path, { ...blocks, read, get } as BlockSource, options)
   if (entry.type === 'directory') {
-    const { type, fanout = 0n } = entry.unixfs
-    const digits = type === 'hamt-sharded-directory' ? (fanout - 1n).toString(16).length : 0
+    const digits = digitsOf(entry.unixfs)
     const { cid, path: base } = entry
     entry.size = BigInt(last!.bytes)
     entry.entries = async function* ({ offset = 0, length = Number.POSITIVE_INFINITY, signal } = {}) {
       let at = 0
-      for await (const found of entriesOf(cid, digits, blocks, signal)) {
+      for await (const { position: _, ...found } of entriesOf(cid, digits, blocks, signal)) {
         if (at++ >= offset) yield { ...found, path: `${base}/${found.name}` }
         if (at >= offset + length) return
       }
@@ -96,6 +96,31 @@ export async function exporter(
   return entry
 }
 
+export interface PlacedEntry extends Omit<UnixFSDirectoryEntry, 'path'> {
+  /** For each block from the directory's root down to the entry, how many of its links have been visited. */
+  readonly position: readonly number[]
+}
+
+/**
+ * Yields the entries of a directory that follow the entry at `position`, or all entries if `position` is empty. To find
+ * its place, it reads only the shards on the way to that entry.
+ *
+ * @throws {IpfsRequestError} `bad-request` if the directory has no such position
+ */
+export async function* entriesAfter(
+  directory: CID,
+  position: readonly number[],
+  blocks: BlockSource,
+  signal: AbortSignal
+): AsyncGenerator<PlacedEntry> {
+  const entry = await exporter(directory, blocks, { signal })
+  if (entry.type !== 'directory') throw new IpfsRequestError(`${directory} is not a directory`, 'bad-request')
+  yield* entriesOf(directory, digitsOf(entry.unixfs), blocks, signal, position)
+}
+
+const digitsOf = ({ type, fanout = 0n }: UnixFSDirectory['unixfs']): number =>
+  type === 'hamt-sharded-directory' ? (fanout - 1n).toString(16).length : 0
+
 /**
  * Yields the entries of a directory, with their exact names.
  *
@@ -106,8 +131,9 @@ async function* entriesOf(
   root: CID,
   digits: number,
   blocks: BlockSource,
-  signal: AbortSignal | undefined
-): AsyncGenerator<Omit<UnixFSDirectoryEntry, 'path'>> {
+  signal: AbortSignal | undefined,
+  after: readonly number[] = []
+): AsyncGenerator<PlacedEntry> {
   const { allowance = unlimited } = blocks
   const shards = new LinkStack(allowance)
   /**
@@ -115,6 +141,7 @@ async function* entriesOf(
    * visit in each block.
    */
   const path: { readonly node: PbNode; at: number }[] = []
+  const isShard = (name: string): boolean => digits > 0 && name.length <= digits
   const open = async (cid: CID): Promise<void> => {
     signal?.throwIfAborted()
     if (path.length > HASH_BITS)
@@ -130,6 +157,14 @@ async function* entriesOf(
   }
   try {
     await open(root)
+    for (const [depth, at] of after.entries()) {
+      const { node } = path[depth]!
+      const isLast = depth === after.length - 1
+      if (at < 1 || at > node.linkCount || isLast === isShard(node.name(at - 1) ?? ''))
+        throw new IpfsRequestError(`the directory ${root} has no entry at ${after.join('.')}`, 'bad-request')
+      path[depth]!.at = at
+      if (!isLast) await open(unpackCid(node.link(at - 1)))
+    }
     for (let shard = path.at(-1); shard !== undefined; shard = path.at(-1)) {
       const { node } = shard
       const at = shard.at++
@@ -138,8 +173,8 @@ async function* entriesOf(
         continue
       }
       const [cid, name] = [unpackCid(node.link(at)), node.name(at) ?? '']
-      if (digits > 0 && name.length <= digits) await open(cid)
-      else yield { cid, name: name.slice(digits), size: BigInt(node.size(at)) }
+      if (isShard(name)) await open(cid)
+      else yield { cid, name: name.slice(digits), size: BigInt(node.size(at)), position: path.map((step) => step.at) }
     }
   } finally {
     for (const { node } of path) allowance.hold(-node.memory)

@@ -81,12 +81,15 @@ interface PinningOfUpload {
 
 const rootsOf = ({ root, others }: UploadRoots): CidString[] => (root === '' ? [] : [...others, root])
 
-function withoutFetching(
-  connector: IpfsConnector,
+/** Returns a source of blocks that reads from the IPFS node's own store and then from `elsewhere`. */
+export function withoutFetching(
+  connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>,
   elsewhere: NonNullable<CatCall['elsewhere']>,
   signal: AbortSignal
-): Pick<IpfsConnector, 'getBlock'> {
+): Pick<IpfsConnector, 'getBlock' | 'embedded'> {
+  const { embedded } = connector
   return {
+    ...(embedded && { embedded }),
     async getBlock(cid) {
       const bytes = (await localBlock(connector, cid, { signal })) ?? (await elsewhere(cid, signal))
       if (bytes !== undefined) return bytes

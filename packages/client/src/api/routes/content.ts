@@ -9,9 +9,10 @@ import {
   listingLimits
 } from '../content-codec.ts'
 import { formatContentPath, parseContentPath } from '../identifiers.ts'
+import type { ParamsCodec } from '../route.ts'
 import { bytes, objectOf, route } from './declare.ts'
-import { nameParams, pathParams } from './parameters.ts'
-import { type Parameter, queryInteger, queryOf, queryText, wordOf } from './query-of.ts'
+import { pathParams } from './parameters.ts'
+import { queryInteger, queryOf, queryText, wordOf } from './query-of.ts'
 
 export interface ContentQuery {
   /** @default 'file' */
@@ -44,7 +45,7 @@ const optional = <T>(name: string, parse: (text: string) => T, write: (value: T)
     `parameter ${name} invalid`,
     (text) => (text === '' ? undefined : parse(text)),
     (value) => (value === undefined ? undefined : write(value))
-  ) satisfies Parameter<T | undefined>
+  )
 
 const contentQuery = queryOf<ContentQuery>({
   format: optional('format', (text) => wordOf(contentFormats, text)),
@@ -69,6 +70,11 @@ const listingQuery = queryOf<ListingQuery>({
   after: optional('after', String),
   limit: queryInteger('limit', listingLimits.default, 0, listingLimits.max)
 })
+
+const ticketParams: ParamsCodec<{ readonly ticket: string }> = {
+  read: (raw) => ({ ticket: raw['*'] ?? '' }),
+  write: ({ ticket }) => ({ '*': ticket })
+}
 
 const forReaders = { role: 'read', ownerRole: 'read' } as const
 
@@ -101,9 +107,9 @@ export const contentRoutes = {
     meaning:
       'Creates a short-lived [download URL](#download-urls). The body has `path`, and may have `format`, `filename` and `inline`.'
   }),
-  download: route('GET', '/download/:name', {
+  download: route('GET', '/download/*', {
     role: 'none',
-    params: nameParams,
+    params: ticketParams,
     answer: bytes,
     meaning: 'A download URL: answers with the content of one path, without a token.'
   })

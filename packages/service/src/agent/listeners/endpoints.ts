@@ -168,7 +168,7 @@ export class Endpoints implements AsyncDisposable {
         publicGateway: publicGateway(config.api),
         gatewaySection: config.api.gateway
       }
-      const api = createRestApi({ ...rest, ...links }, restapi)
+      const api = createRestApi({ ...rest, ...links, secret: config.cluster.secret }, restapi)
       await api.start()
       this.#listeners.defer(() => api.stop())
       this.#apiAddresses = api.addresses()

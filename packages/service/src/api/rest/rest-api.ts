@@ -11,7 +11,6 @@ import {
   askDatacenter,
   checkHook,
   cleanLocation,
-  type DeniedPathsComponents,
   type EndpointContext,
   errorResponse,
   type Gated,
@@ -34,8 +33,10 @@ import type { AccessTokens, ClusterEvents, ClusterPeer, HttpAgent, HttpDatacente
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { type DashboardLinks, dashboardRoutes, isDashboardPath } from '../dashboard/dashboard.ts'
 import { DASHBOARD_DATA_PATHS, dashboardDataRoutes } from '../dashboard/data-routes.ts'
+import { ContentReader, type ContentReaderComponents } from './content-reader.ts'
 import { addRoute } from './routes/add.ts'
 import { agentRoutes } from './routes/agent.ts'
+import { type DownloadUrlComponents, downloadUrlRoutes, isDownloadUrl } from './routes/download-urls.ts'
 import { eventRoutes } from './routes/events.ts'
 import { healthRoutes } from './routes/health.ts'
 import { ipfsRoutes } from './routes/ipfs.ts'
@@ -79,7 +80,7 @@ function needOf(path: string): StartPhase | undefined {
 
 export type AddRoutes = (server: RouteServer, parts: RestApiComponents) => void
 
-export interface RestApiComponents extends Gated, DeniedPathsComponents, DashboardLinks {
+export interface RestApiComponents extends Gated, ContentReaderComponents, DownloadUrlComponents, DashboardLinks {
   readonly peer: ClusterPeer
   /** Provides information about this node and the other nodes. If it is omitted, the `/agent` routes are not served. */
   readonly agent?: HttpAgent | undefined
@@ -182,7 +183,9 @@ function register(
   trashRoutes(server, parts.peer)
   addRoute(server, parts.peer)
   sizeRoutes(server, parts.peer)
-  ipfsRoutes(server, parts.peer, parts, stopping)
+  const reader = new ContentReader(parts, stopping)
+  ipfsRoutes(server, parts.peer, parts, reader)
+  downloadUrlRoutes(server, reader, parts, config)
   healthRoutes(server, parts.peer, parts.healthProblem ?? parts.notReady)
   userTokenRoute(server, config.basicAuthCredentials)
   if (parts.tokens !== undefined) tokenRoutes(server, parts.tokens)
@@ -198,7 +201,8 @@ function register(
  * because the access role that it requires is unknown.
  */
 async function askOther(datacenters: HttpDatacenters, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
-  const name = request.is404 || isUploadUrl(request) ? undefined : otherDatacenter(datacenters, request.raw.url)
+  const isLocal = request.is404 || isUploadUrl(request) || isDownloadUrl(request)
+  const name = isLocal ? undefined : otherDatacenter(datacenters, request.raw.url)
   if (name === undefined) return undefined
   const sender = senderOf(request.raw)
   // Tokens for an owner or for some names are refused, because the other datacenter would learn only the token's role

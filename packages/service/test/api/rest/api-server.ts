@@ -6,6 +6,7 @@ import { connect } from 'node:net'
 import type { Logger } from '@quorate/base'
 import { createClient, type QuorateClient } from '@quorate/client'
 import { defaultPinOptions, type GlobalPinInfo, type PeerInfo, type Pin, type RaftPeer } from '@quorate/client/api'
+import { IpfsRequestError } from '@quorate/ipfs'
 import type { AccessTokens, ClusterEvents, ClusterPeer, ContentApi, PeersApi, PinsApi } from '@quorate/ports'
 import type { RestApiSection } from '../../../../config/src/sections/api.ts'
 import type { HttpListener } from '../../../../http/src/http-listener.ts'
@@ -280,6 +281,11 @@ const isCallOptions = (argument: unknown): boolean =>
   Object.keys(argument).every((key) => ['signal', 'by', 'allowance', 'warn', 'withHidden'].includes(key)) &&
   (argument as { signal?: unknown }).signal instanceof AbortSignal
 
+/** An IPFS node that has no blocks. */
+export const noBlocks = {
+  getBlock: (cid: string) => Promise.reject(new IpfsRequestError(`this node does not have ${cid}`, 'not-found'))
+}
+
 export const section: RestApiSection = {
   ui: true,
   publicUrl: '',
@@ -353,7 +359,15 @@ export class ApiServer implements AsyncDisposable {
     const warnings: string[] = []
     const warn = (_fields: object | string, message?: string): void => void warnings.push(message ?? '')
     const logger: Logger = { debug: nothing, info: nothing, warn, error }
-    const parts = { peer: fakePeer(overrides, calls), tokens, featureRoutes, events, logger, notReady }
+    const parts = {
+      peer: fakePeer(overrides, calls),
+      connector: noBlocks,
+      tokens,
+      featureRoutes,
+      events,
+      logger,
+      notReady
+    }
     const api = createRestApi(parts, { ...section, ...config }, maxConnections)
     await api.start()
     return new ApiServer(api, calls, errors, warnings)

@@ -7,7 +7,7 @@ import type { HttpAgent, HttpDatacenters } from '@quorate/ports'
 import { rememberSender } from '../../../../http/src/authenticate.ts'
 import { askDatacenter, roleOfPassedOn, withDatacenter } from '../../../../http/src/other-datacenter.ts'
 import { createRestApi } from '../../../src/api/rest/rest-api.ts'
-import { ApiServer, cidV0, fakePeer, section } from '../../api/rest/api-server.ts'
+import { ApiServer, cidV0, fakePeer, noBlocks, section } from '../../api/rest/api-server.ts'
 import { silent } from '../../cluster/consensus/fakes.ts'
 
 describe('a request with dc=', () => {
@@ -23,7 +23,7 @@ describe('a request with dc=', () => {
       }
     }
     const agent = { datacenters } as HttpAgent
-    const parts = { peer: fakePeer({}), agent, logger: silent, notReady: () => undefined }
+    const parts = { peer: fakePeer({}), connector: noBlocks, agent, logger: silent, notReady: () => undefined }
     const here = createRestApi(parts, { ...section, anonymousRole: 'read' })
     await here.start()
     const ask = async (method: string, path: string): Promise<number> => {

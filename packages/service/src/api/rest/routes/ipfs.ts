@@ -1,58 +1,63 @@
 /**
- * The routes for garbage collection on the IPFS nodes (`/ipfs/gc`), and for reading the content of files
- * (`/ipfs/<cid>`).
+ * The routes for garbage collection on the IPFS nodes (`/ipfs/gc`), for downloading content (`/ipfs/<cid>` and
+ * `/ipns/<name>`), and for listing folders (`/ls`).
  */
 
-import { routes } from '@quorate/client/api'
-import { BlockLocator, INERT_HEADERS } from '@quorate/gateway'
+import { BadRequestError, encodeLine, routes } from '@quorate/client/api'
 import {
   answerBytes,
   type DeniedPathsComponents,
   headersOf,
   peerFor,
   type RouteServer,
-  readBudget,
   refuseWithTargets
 } from '@quorate/http'
-import { parseCid } from '@quorate/ipfs/dag'
-import type { CatCall, ClusterPeer } from '@quorate/ports'
+import type { ClusterPeer } from '@quorate/ports'
+import { BINARY, contentHeaders, readsOf, sendContent } from '../content-download.ts'
+import { listingOf } from '../content-listing.ts'
+import type { ContentReader } from '../content-reader.ts'
 import { repoGcJson } from '../repo-gc-json.ts'
 
 export function ipfsRoutes(
   server: RouteServer,
   peer: ClusterPeer,
   rules: DeniedPathsComponents,
-  stopping: AbortSignal
+  reader: ContentReader
 ): void {
-  const locator = new BlockLocator(peer.blocks, stopping)
-  const elsewhere: CatCall['elsewhere'] = (cid, signal) => locator.get(parseCid(cid), signal)
-
   server.raw(routes.repoGc, async ({ query, signal }, _request, reply) => {
     const { maxKeys, ...scope } = query
     const start = (): void => void reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
     await answerBytes(reply.raw, start, repoGcJson(peer.content.repoGc(scope, { signal }), maxKeys), signal)
   })
 
-  server.raw(routes.content, async ({ params, sender, signal: outer }, _request, reply) => {
-    await refuseWithTargets(rules, params.path, { signal: outer })
+  for (const route of [routes.content, routes.contentIpns])
+    server.raw(route, async ({ params: { path }, query, sender, signal }, request, reply) => {
+      const { format = 'file' } = query
+      const response = reply.raw
+      const isOwner = sender?.owner !== undefined
+      if (format !== 'car' && (query.dagScope ?? query.entityBytes ?? query.dups) !== undefined)
+        throw new BadRequestError(`dag-scope, entity-bytes and dups need format=car, not format=${format}`)
+      const isWholeDag = (query.dagScope ?? 'all') === 'all' && query.entityBytes === undefined
+      if (query.from !== undefined && !(query.dups === true && isWholeDag))
+        throw new BadRequestError('from needs format=car and dups=y, without dag-scope and entity-bytes')
+      if (route === routes.contentIpns || format !== 'file' || request.headers.range !== undefined) {
+        const content = await reader.open({ path, isOwner, reads: readsOf(format), response, signal })
+        return await sendContent(reply, content, query)
+      }
+      // A whole file is left to `cat`, which lets Kubo send it in one response instead of block by block.
+      await refuseWithTargets(rules, path, { signal })
+      const call = { ...(await reader.admit(path, response, signal)), ...(isOwner && { elsewhere: reader.elsewhere }) }
+      const headers = { 'Content-Type': BINARY, 'Accept-Ranges': 'bytes', ...contentHeaders(path) }
+      const start = (): void => void response.writeHead(200, { ...headersOf(reply), ...headers })
+      await answerBytes(response, start, peerFor(peer, sender).content.cat(path, call), call.signal)
+    })
+
+  server.raw(routes.listing, async ({ query, sender, signal }, _request, reply) => {
     const response = reply.raw
-    const allowance = readBudget.open(response)
-    const signal = AbortSignal.any([outer, allowance.controller.signal])
-    allowance.root = params.path
-    if (readBudget.isShort) await readBudget.enter(allowance, signal)
-    const start = (): void => {
-      response.writeHead(200, {
-        ...headersOf(reply),
-        'Content-Type': 'application/octet-stream',
-        // These headers stop a browser from running the content as a script. They are needed because this route has the
-        // same origin as the dashboard, whose security policy allows every script from that origin.
-        ...INERT_HEADERS,
-        // The path is escaped, because file names may contain characters that are invalid in a header.
-        'X-Ipfs-Path': params.path.split('/').map(encodeURIComponent).join('/')
-      })
-    }
-    const view = peerFor(peer, sender)
-    const call = { signal, allowance, ...(view !== peer && { elsewhere }) }
-    await answerBytes(response, start, view.content.cat(params.path, call), signal)
+    const isOwner = sender?.owner !== undefined
+    const content = await reader.open({ path: query.path, isOwner, reads: 'entry', response, signal })
+    const body = encodeLine(routes.listing.answer.codec, await listingOf(content, query))
+    const headers = { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(body) }
+    response.writeHead(200, { ...headersOf(reply), ...headers }).end(body)
   })
 }

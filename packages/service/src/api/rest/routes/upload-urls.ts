@@ -56,20 +56,23 @@ const STRUCTURE_BYTES = 16_384
 export const isUploadUrl = (request: FastifyRequest): boolean => request.routeOptions.url === routes.upload.path
 const isForm = ({ headers }: IncomingMessage): boolean => /^multipart\/form-data/i.test(headers['content-type'] ?? '')
 
+/** Returns the URL of this API: `publicUrl`, or if that is empty, the address to which the request was sent. */
+export function baseUrlFor({ raw, protocol }: FastifyRequest, publicUrl: string): string {
+  const { isHttps, prefix = '' } = callerOf(raw)
+  return publicUrl ? baseOf(publicUrl) : `${isHttps ? 'https' : protocol}://${raw.headers.host ?? 'localhost'}${prefix}`
+}
+
 /**
  * @param publicUrl - the public URL of this API. If it is empty, an upload URL gets the address that the caller used to
  *   request it
  */
 export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: AccessTokens, publicUrl: string): void {
-  server.raw(routes.uploadUrl, async ({ body, sender, signal }, { raw, protocol }, reply) => {
-    const request = termsFor(sender!, body)
-    const { token, expireAtMs } = await tokens.create(request, { signal })
-    const { isHttps, prefix = '' } = callerOf(raw)
-    const path = routes.upload.path.replace(':name', token)
-    const called = `${isHttps ? 'https' : protocol}://${raw.headers.host ?? 'localhost'}${prefix}`
-    const url = (publicUrl ? baseOf(publicUrl) : called) + path
+  server.raw(routes.uploadUrl, async ({ body, sender, signal }, request, reply) => {
+    const terms = termsFor(sender!, body)
+    const { token, expireAtMs } = await tokens.create(terms, { signal })
+    const url = baseUrlFor(request, publicUrl) + routes.upload.path.replace(':name', token)
     reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
-    reply.raw.end(encodeLine(routes.uploadUrl.answer.codec, { url, maxBytes: request.upload!.maxBytes, expireAtMs }))
+    reply.raw.end(encodeLine(routes.uploadUrl.answer.codec, { url, maxBytes: terms.upload!.maxBytes, expireAtMs }))
   })
 
   server.app.addHook('onRequest', (request, _reply, done) => {

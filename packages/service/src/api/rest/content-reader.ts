@@ -1,0 +1,122 @@
+/**
+ * Resolves a content path for one request of the REST API, and provides the blocks below it. It applies the rules that
+ * all routes for reading content share: the deny list, the read budget, and that nothing is fetched from the IPFS
+ * network on an owner's behalf.
+ */
+
+import type { ServerResponse } from 'node:http'
+import { ApiError, BadRequestError, type ContentPath, formatContentPath, parseContentPath } from '@quorate/client/api'
+import { BlockLocator, noting, walk } from '@quorate/gateway'
+import { type DeniedPathsComponents, readBudget, readingAlong, refusePath } from '@quorate/http'
+import type { IpfsConnector } from '@quorate/ipfs'
+import { type Allowance, parseCid, type ReadableBlocks, ReadGuard, readableBlocks } from '@quorate/ipfs/dag'
+import type { CatCall, ClusterPeer } from '@quorate/ports'
+import type { CID } from 'multiformats/cid'
+import { withoutFetching } from '../../content/operations.ts'
+
+export interface ContentReaderComponents extends DeniedPathsComponents {
+  readonly peer: Pick<ClusterPeer, 'blocks'>
+  readonly connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>
+}
+
+/** One request's share of the read budget, and a signal that also aborts when the budget ends the request. */
+export interface Admitted {
+  readonly allowance: Allowance
+  readonly signal: AbortSignal
+}
+
+export interface ReadRequest {
+  readonly path: string
+  readonly isOwner: boolean
+  /**
+   * What the request does with the end of the path. `entry` needs a file, a folder or a whole document. `block` and
+   * `car` also accept a path to a value inside a document. `car` sends the blocks that lead to the end of the path too.
+   */
+  readonly reads: 'entry' | 'block' | 'car'
+  readonly response: ServerResponse
+  readonly signal: AbortSignal
+}
+
+export interface OpenContent extends Admitted {
+  /** The `/ipfs/` path, after any IPNS name has been resolved. */
+  readonly path: ContentPath
+  readonly cid: CID
+  /** For a CAR file, the blocks that were read to get from the root of the path to `cid`. */
+  readonly above: readonly CID[]
+  readonly blocks: ReadableBlocks
+  /** Returns the same blocks for reads that should give up earlier than the request. */
+  blocksUntil(signal: AbortSignal): ReadableBlocks
+  /** @throws {ApiError} `content-denied` if a denylist file denies the path of this entry of the folder */
+  refuseEntry(name: string): void
+}
+
+export class ContentReader {
+  readonly #parts: ContentReaderComponents
+  /** Reads a block from the other members, without storing it. */
+  readonly elsewhere: NonNullable<CatCall['elsewhere']>
+
+  constructor(parts: ContentReaderComponents, stopping: AbortSignal) {
+    this.#parts = parts
+    const locator = new BlockLocator(parts.peer.blocks, stopping)
+    this.elsewhere = (cid, signal) => locator.get(parseCid(cid), signal)
+  }
+
+  /** Opens the request's share of the read budget, and waits for its turn if the budget is short. */
+  async admit(path: string, response: ServerResponse, outer: AbortSignal): Promise<Admitted> {
+    const allowance = readBudget.open(response)
+    const signal = AbortSignal.any([outer, allowance.controller.signal])
+    allowance.root = path
+    if (readBudget.isShort) await readBudget.enter(allowance, signal)
+    return { allowance, signal }
+  }
+
+  /** @throws {ApiError} `content-not-found` if the path does not exist, or `content-denied` */
+  async open(request: ReadRequest): Promise<OpenContent> {
+    const { denyList, connector } = this.#parts
+    const spellings = await this.#resolveName(parseContentPath(request.path), request.signal)
+    const path = spellings.at(-1)!
+    const { allowance, signal } = await this.admit(request.path, request.response, request.signal)
+    const plain = new ReadGuard(denyList)
+    // A rule in a denylist file can allow one path below a denied root. That exception does not apply to a CAR file,
+    // because a CAR file also contains the blocks that lead to the path.
+    const guard = request.reads === 'car' ? plain : plain.along(path)
+    const node = guard === plain ? connector : readingAlong(connector, path)
+    const blocksUntil = (until: AbortSignal): ReadableBlocks => {
+      const source = request.isOwner ? withoutFetching(node, this.elsewhere, until) : node
+      return readableBlocks(source, until, undefined, allowance, guard)
+    }
+    const blocks = blocksUntil(signal)
+    const above: CID[] = []
+    const onPath = request.reads === 'car' ? noting(blocks, above) : blocks
+    const walked = await walk(parseCid(path.root), path.segments, onPath, signal)
+    const cid = walked.path.at(-1)!
+    guard.check(cid)
+    if (walked.isInside && request.reads === 'entry')
+      throw new BadRequestError(`${formatContentPath(path)} is a value inside ${cid}, and not a link. Ask for that CID`)
+    const refuseEntry = (name: string): void => {
+      for (const spelling of spellings) refusePath(denyList?.get(), spelling, [name])
+    }
+    return { path, cid, above, blocks, blocksUntil, refuseEntry, allowance, signal }
+  }
+
+  /**
+   * Returns the path as it reads with each IPNS name in a chain of names, and finally as an `/ipfs/` path. A denylist
+   * file may deny any of these.
+   */
+  async #resolveName(asked: ContentPath, signal: AbortSignal): Promise<ContentPath[]> {
+    const { denyList, names } = this.#parts
+    const spellings: ContentPath[] = []
+    const add = (start: ContentPath, below = asked.segments): void => {
+      refusePath(denyList?.get(), start, below)
+      spellings.push({ ...start, segments: [...start.segments, ...below] })
+    }
+    if (asked.namespace !== 'ipns') add({ ...asked, namespace: 'ipfs' }, [])
+    else if (names === undefined) throw new ApiError('content-not-found', 'this peer does not resolve IPNS names')
+    else {
+      add(asked, [])
+      const { root, segments } = await names.resolve(asked.root, { signal, isFresh: true, onName: (name) => add(name) })
+      add({ namespace: 'ipfs', root, segments })
+    }
+    return spellings
+  }
+}
