@@ -26,7 +26,6 @@ async function editConfig({ folder }: Daemon, change: (config: Config) => void):
 }
 
 interface Config {
-  backup?: unknown
   consensus: { raft: { init_peerset: string[] } }
 }
 
@@ -65,14 +64,17 @@ async function drill(t: TestContext, isFixed: boolean): Promise<void> {
   )
   all.push(...old)
 
-  const example = /```json\n(.*?)```/s.exec(new Section('docs/operate/scheduled-backups.md').text)![1]!
-  const { backup } = JSON.parse(`{${here(example)}}`) as { backup: { target: string; password_file: string } }
+  const schedule = wordsOf(new Section('docs/operate/scheduled-backups.md').take('quorate-service config set'))
+  const scheduled = await run(defaultPrograms.service, ['--config', old[0]!.folder, ...schedule])
+  assert.equal(scheduled.code, 0, scheduled.stderr)
+  const { backup } = JSON.parse(await readFile(join(old[0]!.folder, 'service.json'), 'utf8')) as {
+    backup: { target: string; password_file: string }
+  }
   await mkdir(backup.target, { recursive: true })
   await mkdir(join(backup.password_file, '..'), { recursive: true })
   await writeFile(backup.password_file, `${secret()}\n`)
   for (const peer of old) {
     await editConfig(peer, (config) => {
-      if (peer === old[0]) config.backup = backup
       if (isFixed) config.consensus.raft.init_peerset = old.map(({ id }) => id)
     })
     if (isFixed) await writeFile(join(peer.folder, 'peerstore'), old.map(({ address }) => `${address}\n`).join(''))

@@ -61,12 +61,9 @@ describe('a website behind a reverse proxy', { skip: skipWithoutHosts }, () => {
 
     const zone = JSON.stringify({ [`_dnslink.${SITE}`]: [[`dnslink=${name}`]] })
     const dns = await web.start(`node --input-type=module -e ${quote(DNS_SERVER)} ${quote(zone)}`).logged(/DNS on .*\n/)
-    const file = (await web.run('ls "$HOME"/.*/service.json')).trim()
-    const config = JSON.parse(await readFile(file, 'utf8'))
-    Object.assign(config.api.gateway, JSON.parse(example('HTTPS with a reverse proxy', 'json')).api.gateway)
-    config.api.gateway.allowed_hosts.push('new.example.org')
-    config.cluster.dns_servers = [/DNS on (.*)/.exec(dns.log)![1]]
-    await writeFile(file, JSON.stringify(config))
+    const set = 'quorate-service config set'
+    await web.run(new Section(PAGE, 'HTTPS with a reverse proxy').take(set).replace(SITE, `${SITE},new.example.org`))
+    await web.run(`${set} cluster.dns_servers ${/DNS on (.*)/.exec(dns.log)![1]}`)
     peer = await web.start('quorate-service daemon').ready()
   })
   after(() => bed.close())

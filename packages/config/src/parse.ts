@@ -6,6 +6,7 @@
  * often 0.
  */
 
+import type { z } from 'zod'
 import { lookupLabel } from './addresses/join-lookup.ts'
 import type { ConfigProblem } from './errors.ts'
 import {
@@ -91,17 +92,22 @@ function parseField(
   let result = field.schema.safeParse(given)
   if (!result.success) {
     const variable = findings.variableOf.get(path)
-    // Only the messages of our custom checks are shown. For a wrong type, `allowed` is more helpful than zod's message.
-    const detail = result.error.issues.find((issue) => issue.code === 'custom' && issue.message !== 'Invalid input')
     findings.problems.push({
       path: variable === undefined ? path : `${path} (from ${variable})`,
       value: field.options.secret === true ? 'the value (not shown)' : show(value),
-      reason: `it must be ${field.allowed}${detail === undefined ? '' : ` (${detail.message})`}`
+      reason: reasonOf(field, result.error)
     })
     result = field.schema.safeParse(fallback)
   }
   if (!result.success) throw new Error(`the default of ${path} is not allowed there`)
   return field.finish === undefined ? result.data : field.finish(result.data, context)
+}
+
+/** Says why the schema of a field has rejected a value. */
+export function reasonOf(field: Field<unknown>, error: z.ZodError): string {
+  // Only the messages of our custom checks are shown. For a wrong type, `allowed` is more helpful than zod's message.
+  const detail = error.issues.find((issue) => issue.code === 'custom' && issue.message !== 'Invalid input')
+  return `it must be ${field.allowed}${detail === undefined ? '' : ` (${detail.message})`}`
 }
 
 /**

@@ -10,7 +10,7 @@ import { fallbackOf, isObject, type JsonObject, type JsonValue } from './field.t
 import { splitList } from './field-types.ts'
 import { plainJson } from './files/text-file.ts'
 import { type ConfigKey, findKey, isTurnedOff, keysBelow, noSuchKey, valueIn } from './keys.ts'
-import { show } from './parse.ts'
+import { reasonOf, show } from './parse.ts'
 import { objectAt } from './schema.ts'
 
 export interface ConfigSetting {
@@ -80,9 +80,7 @@ function checked(option: string, key: ConfigKey, value: JsonValue): ConfigSettin
   const whole = entry === undefined ? value : { [entry]: value }
   const { error } = field.schema.safeParse(whole)
   if (error === undefined || field.isAbsent(whole)) return { option, key, value }
-  const detail = error.issues.find((issue) => issue.code === 'custom' && issue.message !== 'Invalid input')
-  const reason = `it must be ${field.allowed}${detail === undefined ? '' : ` (${detail.message})`}`
-  throw refusal(name, reason, field.options.secret === true ? 'the value (not shown)' : show(whole))
+  throw refusal(name, reasonOf(field, error), field.options.secret === true ? 'the value (not shown)' : show(whole))
 }
 
 /**

@@ -16,6 +16,8 @@ describe('three servers that expect each other', { skip: skipWithoutHosts }, () 
   it('form a cluster with the same command on all, and a client joins', async (t) => {
     const hosts = await fourHosts(await Bed.of(t))
     const [one, two, three, four] = hosts
+    // The commands must work without the variable, which `sudo` would drop.
+    for (const host of hosts) delete host.env.CLUSTER_SECRET
     const manual = new Section('docs/start/agents.md', 'Three servers')
     const server = manual.take('quorate-service agent')
     // The client comes first, and waits for the servers.

@@ -43,10 +43,11 @@ describe('two datacenters, 80 ms from each other', { skip: await skipWithoutSlow
     bed = await Bed.create()
     const wanSecret = secret()
     function datacenter(number: number, letter: string): Promise<Datacenter> {
-      const env = { CLUSTER_SECRET: secret(), CLUSTER_WAN_SECRET: wanSecret, CLUSTER_MIRRORS: `dc${3 - number}` }
+      const own = secret()
       async function host(at: number): Promise<Host> {
         const host = await bed.host(`${letter}${at}`, { [`dc${number}`]: `10.${number}.0.${at}/8` })
-        Object.assign(host.env, env)
+        host.env.CLUSTER_MIRRORS = `dc${3 - number}`
+        await host.run(`echo ${own} > secret.txt; echo ${wanSecret} > wan-secret`)
         await host.ownFolder('/var/lib')
         return host
       }
@@ -59,7 +60,7 @@ describe('two datacenters, 80 ms from each other', { skip: await skipWithoutSlow
   after(() => bed.close())
 
   it('start by themselves, and list only their own nodes', async () => {
-    const inDc2 = setUp.take('quorate-service agent')
+    const inDc2 = setUp.take('quorate-service agent').replace('/etc/quorate/', '')
     const inDc1 = inDc2.replace('dc2', 'dc1').replace('10.2.0.1', '10.1.0.1')
     for (const [[first, second, third, client], server] of [
       [dc1, inDc1],

@@ -17,7 +17,7 @@ it('a server on one laptop opens no port to other machines, and stores a file', 
   const manual = new Section('docs/start/agents.md', 'One laptop')
   const laptop = await (await Bed.of(t)).host('laptop', { wifi: '192.168.1.23/24' })
   await laptop.ownFolder('/tmp')
-  laptop.env.CLUSTER_SECRET = await laptop.run(`${manual.take('export')}; printf %s "$CLUSTER_SECRET"`)
+  await laptop.run(manual.take('(umask'))
   await laptop.start(manual.take('quorate-service agent')).ready()
   assert.match(laptop.daemon.log, /cluster leadership acquired/)
   manual.assertShows(await laptop.run(manual.take('quorate-ctl members')))

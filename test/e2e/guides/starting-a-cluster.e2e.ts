@@ -65,17 +65,17 @@ describe('peers of `daemon`', { skip: skipWithoutHosts }, () => {
     const hosts = await Promise.all([hostAt(bed, 1), hostAt(bed, 2), hostAt(bed, 3)])
     await bed.addName('peer2.example.org', hosts[1].address)
     await hosts[0].run('quorate-service init --consensus raft')
-    const secret = await secretOf(hosts[0])
-    const init = new Section(PAGE, 'The secret').take('CLUSTER_SECRET=').replace('0123…cdef', secret)
+    const sharing = new Section(PAGE, 'The secret')
+    await hosts[0].run(sharing.take('(umask'))
+    const input = await hosts[0].run('cat secret.txt')
+    for (const host of hosts.slice(1)) await host.run('cat > secret.txt', { input })
+    const init = sharing.take('quorate-service init --secret-file')
     await Promise.all(hosts.slice(1).map((host) => host.run(init)))
 
     const manual = new Section(PAGE, 'Fixed list of peers')
     const ids = await Promise.all(hosts.map(idOf))
-    const withPeers = [
-      manual.take('export').replace('0123…cdef', secret),
-      manual.take('quorate-service init').replaceAll(/12D3KooW\w…/g, () => ids.shift()!)
-    ]
-    await Promise.all(hosts.map((host) => host.run(withPeers.join('\n'))))
+    const withPeers = manual.take('quorate-service init').replaceAll(/12D3KooW\w…/g, () => ids.shift()!)
+    await Promise.all(hosts.map((host) => host.run(withPeers)))
     await Promise.all(hosts.map((host) => host.start(DAEMON).ready()))
     assert.match(await hosts[0].run('quorate-ctl info'), /^raft:\n(\t.*\n)*\tnum_peers = 2$/m)
     await checkCluster(hosts)

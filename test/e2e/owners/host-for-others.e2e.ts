@@ -22,18 +22,13 @@ it('leads from a new cluster to the first upload of another person', { skip: ski
   assert.match(findings, /warning access .*serves content at 127\.0\.0\.1, .* the same host name/)
   await open.stop()
 
-  const closed = [steps.take('export CLUSTER_'), steps.take('export CLUSTER_')].join(' ').replaceAll('export ', '')
-  const { api: sections } = JSON.parse(/```json\n(.*?)```/s.exec(steps.text)![1]!) as {
-    api: Record<'restapi' | 'gateway', { public_url: string; subdomain_hosts?: string[] }>
-  }
+  await server.run(steps.take('quorate-service config set --close-apis'))
+  await server.run(steps.take('quorate-service config set api.'))
   const env = {
-    CLUSTER_RESTAPI_PUBLICURL: sections.restapi.public_url,
-    CLUSTER_GATEWAY_PUBLICURL: sections.gateway.public_url,
-    CLUSTER_GATEWAY_SUBDOMAINHOSTS: sections.gateway.subdomain_hosts!.join(),
     CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: `/ip4/${server.address}/tcp/9094`,
     CLUSTER_METRICS_ENABLESTATS: 'true'
   }
-  await server.start(`${closed} ${daemon()}`, { env }).ready()
+  await server.start(daemon(), { env }).ready()
   const api = `http://${server.address}:9094`
   server.env.QUORATE_HOST = api
   const created = await server.attempt(steps.take('quorate-ctl owner create'))

@@ -1,18 +1,20 @@
 /** Steps that several guides have in common. */
 
 import assert from 'node:assert/strict'
+import { writeFile } from 'node:fs/promises'
 import { eventually, members } from './cluster-check.ts'
 import { secret } from './daemon.ts'
 import type { Bed, Host } from './hosts.ts'
 
 export const joined = (count: number): string => `Successfully joined cluster by contacting ${count} nodes.\n`
 
-/** Four hosts with the addresses of `docs/start/agents.md`, one secret, and a `/var/lib` each. */
+/** Four hosts with the addresses of `docs/start/agents.md`, a `/var/lib` each, and one secret in `secret.txt` and in its variable. */
 export function fourHosts(bed: Bed): Promise<[Host, Host, Host, Host]> {
   const shared = secret()
   async function host(name: string, number: number): Promise<Host> {
     const host = await bed.host(name, { lan: `10.0.0.${number}/24` })
     host.env.CLUSTER_SECRET = shared
+    await writeFile(host.file('secret.txt'), `${shared}\n`)
     await host.ownFolder('/var/lib')
     return host
   }

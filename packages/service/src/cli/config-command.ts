@@ -8,6 +8,7 @@ import {
   applySettings,
   type ConfigKey,
   type ConfigSetting,
+  type Environment,
   findKey,
   isReloaded,
   isTurnedOff,
@@ -120,11 +121,14 @@ async function change(
   io: CommandIo,
   edit: (document: JsonObject) => void
 ): Promise<void> {
+  // An agent usually gets its datacenter from an option, and the rules for mirrors depend on it.
+  const last = await readLastStart(folder)
+  const env = last?.overrides?.['cluster.datacenter'] === undefined ? {} : { CLUSTER_DATACENTER: last.inUse.datacenter }
   let warnings: readonly string[] = []
   const { before, after } = await editConfig(folder, (old) => {
     const next = structuredClone(old)
     edit(next)
-    warnings = checkChange(folder, old, next)
+    warnings = checkChange(folder, env, old, next)
     return next
   })
   const inUse = keys.filter(({ section }) => !isTurnedOff(after, section))
@@ -152,11 +156,11 @@ async function change(
  *
  * @returns the problems that remain, and the warnings that the change causes
  */
-function checkChange(folder: string, before: JsonObject, after: JsonObject): readonly string[] {
+function checkChange(folder: string, env: Environment, before: JsonObject, after: JsonObject): readonly string[] {
   const file = folderLayout(folder).config
   const findingsOf = (document: JsonObject): Pick<ConfigError, 'problems' | 'warnings'> => {
     try {
-      return { problems: [], warnings: readDocument(document, folder, {}, file).warnings }
+      return { problems: [], warnings: readDocument(document, folder, env, file).warnings }
     } catch (error) {
       if (error instanceof ConfigError) return error
       throw error

@@ -29,8 +29,8 @@ export function configCommands(config: Argv, io: CommandIo): Argv {
           .positional('words', { type: 'string', array: true, describe: 'KEY VALUE or KEY=VALUE; may be repeated' })
           .options(settingOptions)
           .example('$0 config set api.restapi.rate_limit 20', '')
-          .example('$0 config set api.gateway.allowed_hosts a.org,b.org', 'a list')
-          .example(`$0 config set informer.tags.tags '{"rack": "7"}'`, 'JSON')
+          .example('$0 config set api.gateway.allowed_hosts a.org,b.org', '')
+          .example(`$0 config set cluster.mirrors '["dc2"]'`, '')
           .example('$0 config set --close-apis', ''),
       async (parsed) => (await load()).runConfigSet(folderOf(parsed), parsed.words ?? [], parsed, io)
     )

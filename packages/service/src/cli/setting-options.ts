@@ -1,6 +1,6 @@
 /**
- * Reads `--private`, `--close-apis`, `--secret-file`, `--set` and `--from-file`, which `daemon-syntax.ts` declares. They
- * set keys of `service.json` without environment variables, which `sudo` and systemd do not pass on.
+ * Reads `--private`, `--close-apis`, `--secret-file`, `--set` and `--from-file`, which `daemon-syntax.ts` declares.
+ * They set keys of `service.json` without environment variables, which `sudo` and systemd do not pass on.
  */
 
 import { createReadStream } from 'node:fs'

@@ -220,6 +220,14 @@ describe('config', () => {
     assert.match((await ok('config', 'set', 'api.consul.rate_limit', '1')).out, /api\.consul is now turned on/)
   })
 
+  it('checks mirrors against the datacenter that an option gave the peer', async (t) => {
+    const { ok, run, folder } = await peerIn(t)
+    assert.match((await run(['config', 'set', 'cluster.mirrors', 'dc1'])).err, /which is this datacenter/)
+    const options = (await ok('agent', '-datacenter=dc2')).daemon!
+    await saveLastStart(await loadConfig(folder, {}, options), [], undefined, await overriddenKeys(options, {}))
+    await ok('config', 'set', 'cluster.mirrors', 'dc1')
+  })
+
   it('says how a change takes effect, and what overrides it', async (t) => {
     const { ok, run, root, folder } = await peerIn(t)
     assert.match((await ok('config', 'set', 'cluster.denylist_files', 'a.deny')).err, /quorate-ctl reload/)
