@@ -34,6 +34,9 @@ export async function buildDashboard(): Promise<DashboardBuild> {
     outdir: 'dist',
     loader: { '.html': 'copy', '.svg': 'copy' },
     bundle: true,
+    // The chart library is a file of its own, which only the overview loads.
+    splitting: true,
+    chunkNames: '[name]',
     plugins: [withoutManual],
     format: 'esm',
     target: 'es2022',

@@ -10,7 +10,9 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { after, before, describe, it } from 'node:test'
 import { createClient } from '@quorate/client'
+import type { Browser } from 'playwright-core'
 import { findChromium, openBrowser, openPage } from './support/browser.ts'
+import { contentPageTests } from './support/content-page.ts'
 import { Daemon, defaultPrograms, freePort, run, until } from './support/daemon.ts'
 import { startNginx, withoutNginx } from './support/nginx.ts'
 
@@ -21,7 +23,7 @@ const example = (language: string): string => new RegExp(`\`\`\`${language}\n(.*
 describe('a peer behind nginx', { skip: withoutNginx }, () => {
   let peer: Daemon
   let stopProxy: (() => Promise<void>) | undefined
-  let [token, base] = ['', '']
+  let [token, base, gatewayUrl] = ['', '', '']
   const file = (name: string): string => join(peer.folder, name)
   const ctl = (...words: string[]) =>
     run(defaultPrograms.ctl, ['--host', base, '--no-check-certificate', '--token', token, ...words])
@@ -42,7 +44,14 @@ describe('a peer behind nginx', { skip: withoutNginx }, () => {
   }
 
   before(async () => {
-    peer = await Daemon.init({ name: 'one', env: { CLUSTER_RESTAPI_HTTPLOGFILE: 'access.log' } })
+    const gatewayPort = await freePort()
+    gatewayUrl = `http://127.0.0.1:${gatewayPort}`
+    const env = {
+      CLUSTER_RESTAPI_HTTPLOGFILE: 'access.log',
+      CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${gatewayPort}`,
+      CLUSTER_GATEWAY_PUBLICURL: gatewayUrl
+    }
+    peer = await Daemon.init({ name: 'one', env })
     await peer.start().ready()
     token = (await peer.ctl('token', 'create', '--role', 'admin')).stdout.trim()
     await peer.stop()
@@ -100,31 +109,39 @@ describe('a peer behind nginx', { skip: withoutNginx }, () => {
     await until('the log has it', async () => /^127\.0\.0\.2 .* 429/m.test(await readFile(file('access.log'), 'utf8')))
   })
 
-  it('shows the web page, which adds and links a file', {
-    skip: !chromium && 'Chromium is not installed'
-  }, async () => {
-    await using browser = await openBrowser(chromium!)
-    const errors: string[] = []
-    const tab = await openPage(
-      browser,
-      `${base}/ui`,
-      { width: 1440, credentials: { username: '', password: token } },
-      errors
-    )
-    tab.on('response', (answer) => {
-      if (answer.status() >= 400 || !answer.url().startsWith(`${base}/`))
-        errors.push(`${answer.status()} ${answer.url()}`)
+  describe('the web page', { skip: !chromium && 'Chromium is not installed' }, () => {
+    let browser: Browser
+    before(async () => {
+      browser = await openBrowser(chromium!)
     })
-    await tab.reload()
-    await tab.getByText('Healthy').first().waitFor()
-    await tab.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Pins' }).click()
-    await tab
-      .getByLabel('Files')
-      .setInputFiles({ name: 'note.txt', mimeType: 'text/plain', buffer: Buffer.from('hello') })
-    await tab.getByRole('region', { name: 'Added' }).getByRole('link', { name: 'note.txt' }).click()
-    const link = await tab.getByRole('complementary').locator('a.primary').getAttribute('href')
-    assert.ok(link?.startsWith(`${base}/ipfs/`), String(link))
-    assert.equal(String((await ask(link!.slice(base.length))).body), 'hello')
-    assert.deepEqual(errors, [])
+    after(() => browser?.close())
+
+    contentPageTests(() => ({ browser, baseUrl: base, adminToken: token, gatewayUrl, folder: peer.folder }))
+
+    it('adds and links a file for an admin whose browser sends the token as a password', async () => {
+      const errors: string[] = []
+      const tab = await openPage(
+        browser,
+        `${base}/ui`,
+        { width: 1440, credentials: { username: '', password: token } },
+        errors
+      )
+      tab.on('response', (answer) => {
+        if (answer.status() >= 400 || !answer.url().startsWith(`${base}/`))
+          errors.push(`${answer.status()} ${answer.url()}`)
+      })
+      await tab.reload()
+      await tab.getByText('Healthy').first().waitFor()
+      await tab.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Pins' }).click()
+      await tab
+        .getByLabel('Files')
+        .setInputFiles({ name: 'note.txt', mimeType: 'text/plain', buffer: Buffer.from('hello') })
+      await tab.getByRole('region', { name: 'Added' }).getByRole('link', { name: 'note.txt' }).click()
+      const button = tab.getByRole('complementary').getByRole('button', { name: 'Download' })
+      const link = (await Promise.all([tab.waitForEvent('download'), button.click()]))[0].url()
+      assert.ok(link.startsWith(`${base}/download/`), link)
+      assert.equal(String((await ask(link.slice(base.length))).body), 'hello')
+      assert.deepEqual(errors, [])
+    })
   })
 })

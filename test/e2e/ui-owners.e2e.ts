@@ -69,6 +69,7 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
     await peer
       .start([], {
         CLUSTER_RESTAPI_ANONYMOUSROLE: 'none',
+        CLUSTER_GATEWAY_ANONYMOUSROLE: 'none',
         CLUSTER_KEEPREMOVED: '1h',
         CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: '/ip4/127.0.0.1/tcp/0'
       })
@@ -238,6 +239,12 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
     await admin.getByRole('region', { name: 'Added' }).getByRole('button', { name: 'Close' }).click()
     const [download] = await Promise.all([admin.waitForEvent('download'), button(admin, 'Download').click()])
     assert.equal(await readFile(await download.path(), 'utf8'), 'hello')
+  })
+
+  it('says what must be configured instead of copying a link that others cannot open', async () => {
+    await button(admin, 'Copy link').click()
+    await admin.getByText(/set api.gateway.public_url .* set api.gateway.anonymous_role/).waitFor()
+    await admin.getByRole('status').getByRole('button', { name: 'Close' }).click()
   })
 
   it('creates an owner, changes its limits, and gives it a token', async () => {

@@ -13,7 +13,7 @@ import { fileURLToPath } from 'node:url'
 import { type ClusterEvent, clusterEventCodec, encodeJson } from '@quorate/client'
 import type { Browser, Page } from 'playwright-core'
 import { drop, findChromium, openBrowser, openPage, problemsOf } from './support/browser.ts'
-import { bootstrapCluster, cleanUp, type Daemon, until } from './support/daemon.ts'
+import { cleanUp, type Daemon, initPeers, until } from './support/daemon.ts'
 
 const chromium = findChromium()
 const images = fileURLToPath(new URL('../../docs/images', import.meta.url))
@@ -28,6 +28,7 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
   /** One page for all tests, because opening one takes seconds on a busy machine. */
   let page: Page
   let files = ''
+  let websiteCid = ''
   const errors: string[] = []
 
   const visit = async (title: 'Overview' | 'Pins' | 'Names' | 'Trash' | 'Cluster'): Promise<void> =>
@@ -41,8 +42,12 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
   }
 
   before(async () => {
+    const env = { CLUSTER_EMBEDDED_PINTIMEOUT: '3s', CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: '/ip4/127.0.0.1/tcp/0' }
+    peers = await initPeers(3, { env })
+    peers[0]!.start()
     browser = await openBrowser(chromium!)
-    peers = await bootstrapCluster(3, { env: { CLUSTER_EMBEDDED_PINTIMEOUT: '3s' } })
+    await peers[0]!.ready()
+    await Promise.all(peers.slice(1).map((peer) => peer.start(['--bootstrap', peers[0]!.address]).ready()))
     files = await mkdtemp(join(tmpdir(), 'quorate-ui-'))
     for (const file of ['photos/2026/sea.txt', 'photos/index.txt', 'letters/to/you.txt', 'report.pdf', 'dropped.txt']) {
       await mkdir(dirname(join(files, file)), { recursive: true })
@@ -382,7 +387,8 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
     await peers[1]!.stop()
     await visit('Cluster')
     await page.getByText('The cluster accepts no changes until more of them are up.').waitFor()
-    await Promise.all([peers[1]!.start().ready(), peers[2]!.start().ready()])
+    // The second peer comes back with TLS and a password for a later test, which saves that test a restart.
+    await Promise.all([peers[1]!.start([], withTls()).ready(), peers[2]!.start().ready()])
     await page.getByText('One of the 3 servers may fail without an interruption.').waitFor()
   })
 
@@ -392,36 +398,37 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
     await page.getByRole('dialog').getByRole('button', { name: 'Remove' }).click()
     await page.getByText('peer3 is not a member any more.').waitFor()
     await page.getByRole('button', { name: 'Remove peer3' }).waitFor({ state: 'detached' })
+    websiteCid = (await firstPin(peers[0]!, 'website')).cid
     await peers[0]!.stop()
     await page.getByText('No connection').waitFor()
   })
 
   it('reads again what it could not read while the peer was gone', async () => {
-    const { cid } = await firstPin(peers[1]!, 'website')
-    await page.goto(`${peers[0]!.api}/ui/#/pins/${cid}`)
+    await page.goto(`${peers[0]!.api}/ui/#/pins/${websiteCid}`)
     const details = page.getByRole('complementary')
     await details.getByRole('alert').waitFor()
     await peers[0]!.start().ready()
     await details.getByRole('heading', { name: 'website' }).waitFor()
-    await peers[0]!.stop()
   })
 
-  it('works over TLS with a password, and says what the role of the user does not allow', async () => {
+  function withTls(): NodeJS.ProcessEnv {
     const [cert, key] = [join(files, 'cert.pem'), join(files, 'key.pem')]
     // Chromium does not know the shorter Ed25519.
     const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost -days 2'.split(
       ' '
     )
     execFileSync('openssl', [...request, '-out', cert, '-keyout', key], { stdio: 'ignore' })
-    const env = {
+    return {
       CLUSTER_RESTAPI_SSLCERTFILE: cert,
       CLUSTER_RESTAPI_SSLKEYFILE: key,
       CLUSTER_RESTAPI_BASICAUTHCREDENTIALS: 'ana:secret',
       CLUSTER_RESTAPI_BASICAUTHROLES: 'ana:read'
     }
-    await peers[0]!.start([], env).ready()
+  }
+
+  it('works over TLS with a password, and says what the role of the user does not allow', async () => {
     const credentials = { username: 'ana', password: 'secret' }
-    const url = `${peers[0]!.api.replace('http:', 'https:')}/ui/#/cluster`
+    const url = `${peers[1]!.api.replace('http:', 'https:')}/ui/#/cluster`
     const secured = await openPage(browser, url, { width: 1440, credentials }, errors)
     await secured.getByText('Live').waitFor()
     await secured.getByRole('button', { name: 'Invite a machine' }).click()

@@ -1,9 +1,10 @@
 /** A line chart of the last hour. All charts share one cursor, and each shows its value at the cursor. */
 
 import { useEffect, useRef, useState } from 'preact/hooks'
-import uPlot from 'uplot'
+import type uPlot from 'uplot'
 import type { Sample } from './api.ts'
 import { HISTORY_MS, samples } from './live.ts'
+import { useRead } from './use-read.ts'
 
 export interface ChartProps {
   readonly title: string
@@ -26,10 +27,14 @@ export function Chart({ title, series, format }: ChartProps) {
   ranges.current = { top }
   const data: uPlot.AlignedData = [timesMs.map((ms) => ms / 1000), values]
 
+  // The library is a fifth of the whole page, so it is loaded only when a chart is shown.
+  const [library, setLibrary] = useState<{ readonly default: typeof uPlot } | undefined>(undefined)
+  useRead(() => import('uplot').then(setLibrary), [])
   useEffect(() => {
+    if (library === undefined) return
     const element = box.current!
     const color = (name: string) => () => getComputedStyle(element.querySelector(`.${name}`) ?? element).color
-    const created = new uPlot(
+    const created = new library.default(
       {
         width: element.clientWidth,
         height: HEIGHT,
@@ -70,7 +75,7 @@ export function Chart({ title, series, format }: ChartProps) {
       scheme.removeEventListener('change', redraw)
       created.destroy()
     }
-  }, [])
+  }, [library])
   useEffect(() => plot.current?.setData(data), [samples.value])
 
   const value = hovered === undefined ? values.findLast((known) => known !== null) : values[hovered]
@@ -84,7 +89,7 @@ export function Chart({ title, series, format }: ChartProps) {
       <small class="scale" aria-hidden="true">
         {value === undefined ? '' : format(top)}
       </small>
-      <div ref={box} aria-hidden="true">
+      <div ref={box} aria-hidden="true" style={{ height: `${HEIGHT}px` }}>
         <i class="grid" />
         <i class="line" />
         <i class="area" />
