@@ -11,7 +11,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import { errorMessage, orUndefined } from '@quorate/base'
 import { parseSize } from '@quorate/base/format-bytes'
-import { type AccessRole, accessRoles, formatDuration, parseDuration } from '@quorate/client/api'
+import { type AccessRole, accessRoles, formatDuration, parseHumanDuration } from '@quorate/client/api'
 import * as z from 'zod'
 import { isHost, joinAddressFault } from './addresses/join-address.ts'
 import { isLookup, lookupFault, ONLY_LOCAL, splitJoinList } from './addresses/join-lookup.ts'
@@ -67,7 +67,7 @@ export function duration(
   const schema = z.string().transform((text, context) => {
     let reason: string | undefined
     try {
-      const value = parseDuration(text)
+      const value = parseHumanDuration(text)
       // The value is rounded up, because `AbortSignal.timeout` throws for a fractional number of milliseconds.
       if (value >= (minMs ?? 0) && (zero || value > 0)) return Math.min(Math.ceil(value), longestMs)
     } catch (error) {

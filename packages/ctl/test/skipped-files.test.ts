@@ -15,13 +15,13 @@ it('names skipped hidden files, but not all of them, and the option that include
   for (let at = 0; at < 30; at++) await writeFile(join(site, `.a\x1b${at}`), '')
   for (const words of [
     ['publish', '-q', '--name=blog'],
-    ['add', '-r']
+    ['add', '-q', '-r']
   ]) {
-    const { err } = await run(peer, [...words, site])
+    const { err } = await run(peer, [...words, site], { tty: words[0] === 'add' })
     assert.match(
       err,
       /^warning: skipped hidden files: site\/\.a\\x1b.*site\/docs\/\.well-known and 20 more\. Use --hidden .*\n$/
     )
-    assert.doesNotMatch((await run(peer, [...words, '--hidden', site])).err, /skipped/)
+    assert.doesNotMatch((await run(peer, [...words, '--hidden', site], { tty: true })).err, /skipped/)
   }
 })

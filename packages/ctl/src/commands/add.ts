@@ -176,7 +176,8 @@ export const command: Command = {
     // Check all paths before the upload starts, so that a missing path does not leave an incomplete upload behind.
     const skipped = new SkippedFiles()
     const totalBytes = await measureSources(args.operands, { ...walk, skipped }, showsProgress(args))
-    if (!args.flag('quiet') && !args.flag('quieter')) await skipped.warn(context)
+    // Scripts written for `ipfs-cluster-ctl` expect no such warning, so only a terminal gets it.
+    if (context.io.stderrIsTty) await skipped.warn(context)
     const bar = showsProgress(args) ? await openBar(context, totalBytes) : undefined
     let root: AddedOutput | undefined
     try {

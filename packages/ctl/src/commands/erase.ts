@@ -82,11 +82,12 @@ export const command: Command = {
   },
   run: async (args, context) => {
     const { client, signal } = context
+    const hashTimeoutMs = hashTimeoutOf(args)
     const content = contentOf(args.operands[0])
     const path = content.startsWith('/') ? content : undefined
     const cid = path === undefined ? content : await client.denials.resolve(path, { signal })
     const names = new Map(await Array.fromAsync(client.members({ signal }), ({ id, name }) => [id, name] as const))
-    const { cids: variants, error } = await findVariants(context, cid, hashTimeoutOf(args))
+    const { cids: variants, error } = await findVariants(context, cid, hashTimeoutMs)
     if (error !== undefined) await context.warn(uncovered(error))
     await confirm(context, [cid, ...variants], args.flag('yes'))
     const removed: PinClaims[] = []

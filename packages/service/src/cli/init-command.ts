@@ -5,6 +5,7 @@
 import type { ConfigSetting } from '@quorate/config'
 import type { InitOptions } from '../node/data-folder/init.ts'
 import { type CommandIo, Questions } from '../node/terminal/io.ts'
+import { kuboMultiaddr } from '../node/terminal/kubo-address.ts'
 
 export interface InitArguments {
   readonly folder: string
@@ -44,6 +45,13 @@ export async function runInit(init: InitArguments, io: CommandIo): Promise<numbe
     io.err(`cannot use ${option} with ${other}, which also decides ${key.name}\n`)
     return 1
   }
+  if (init.ipfs !== 'embedded' && init.ipfs !== 'localhost' && /^[\w-]+$/.test(init.ipfs ?? '')) {
+    // A single word, such as `kubo`, is more likely a mistaken keyword than the name of a host.
+    io.err(
+      `cannot use --ipfs ${init.ipfs}. Did you mean "embedded"? For Kubo, give an address such as 127.0.0.1:5001\n`
+    )
+    return 1
+  }
   // The import is dynamic, because loading libp2p's key functions would slow down commands such as `version`.
   const { initFolder } = await import('../node/data-folder/init.ts')
   using questions = new Questions(io)
@@ -52,7 +60,10 @@ export async function runInit(init: InitArguments, io: CommandIo): Promise<numbe
     env: io.env,
     settings: init.settings,
     ...(init.ipfs !== undefined && {
-      ipfs: init.ipfs === 'embedded' ? { kind: 'embedded' } : { kind: 'ipfshttp', nodeMultiaddress: init.ipfs }
+      ipfs:
+        init.ipfs === 'embedded'
+          ? { kind: 'embedded' }
+          : { kind: 'ipfshttp', nodeMultiaddress: kuboMultiaddr(init.ipfs) }
     }),
     peers: init.peers,
     randomPorts: init.randomPorts,

@@ -19,6 +19,7 @@ import { configCommands } from './config-syntax.ts'
 import { agentOptions, daemonOptions, settingOptions, settingsOf } from './daemon-syntax.ts'
 import { type CommandLine, readCommandLine } from './daemon-words.ts'
 import { migrateCommands } from './migrate-syntax.ts'
+import { suggest } from './suggestions.ts'
 
 /** Runs the daemon until it ends, and resolves with the exit code. */
 export type RunDaemon = (options: RunDaemonOptions) => Promise<number>
@@ -86,7 +87,7 @@ interface Context {
 
 function commands(parser: Argv, context: Context): Argv {
   const { io, exit } = context
-  const cli = withGlobalOptions(parser)
+  const cli = withGlobalOptions(parser, context.line)
   addInit(cli, context)
   addDaemon(cli, context)
   addRecover(cli, context)
@@ -119,7 +120,7 @@ function commands(parser: Argv, context: Context): Argv {
 
 type Cli = ReturnType<typeof withGlobalOptions>
 
-function withGlobalOptions(parser: Argv) {
+function withGlobalOptions(parser: Argv, { words }: CommandLine) {
   return (
     parser
       .scriptName('quorate-service')
@@ -141,11 +142,16 @@ function withGlobalOptions(parser: Argv) {
       .option('force', { alias: 'f', ...flagOption('answer questions with yes') })
       .option('debug', { alias: 'd', ...flagOption('log everything') })
       .option('loglevel', { alias: 'l', ...textOption('comma list of level and component:level [default: info]') })
-      .fail((message: string | null, error: Error | undefined) => {
+      .fail((message: string | null, error: Error | undefined, usage) => {
         // If `-retry-join provider=aws secret_access_key=…` is written without quotes, its words are reported as
         // unknown arguments. Their values are hidden because they may be secrets.
         const shown = message?.startsWith('Unknown') === true ? message.replace(/=[^\s,]+/g, '=…') : message
-        throw error ?? new UsageError(`${shown ?? 'unknown command'}\nSee quorate-service --help`)
+        const unknown = /^Unknown \w+: (.*)/.exec(message ?? '')?.[1]?.split(', ')
+        const question = unknown === undefined ? '' : suggest(unknown, words, String(usage.help()))
+        throw (
+          error ??
+          new UsageError(`${shown ?? 'unknown command'}\n${question && `${question}\n`}See quorate-service --help`)
+        )
       })
   )
 }
@@ -165,7 +171,7 @@ function addInit(cli: Cli, { io, exit }: Context): void {
         .option(
           'ipfs',
           textOption(
-            'embedded, or the multiaddress of the RPC API of a Kubo daemon [default: $CLUSTER_IPFSHTTP_NODEMULTIADDRESS or embedded]'
+            'embedded, or host:port, URL or multiaddress of the RPC API of a Kubo daemon [default: $CLUSTER_IPFSHTTP_NODEMULTIADDRESS or embedded]'
           )
         )
         .options(settingOptions)

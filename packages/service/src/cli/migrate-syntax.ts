@@ -18,7 +18,7 @@ const withCopyOptions = (command: Argv): Argv =>
   command
     .option(
       'host',
-      text('multiaddress or URL of the REST API of a peer [default: $QUORATE_HOST, or the peer of --config]')
+      text('host:port, URL or multiaddress of the REST API of a peer [default: $QUORATE_HOST, or the peer of --config]')
     )
     .option('wait', {
       ...text('stop waiting for content when no pin has become complete for this time'),
@@ -116,7 +116,7 @@ export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: numbe
       'copy the pins of a Kubo daemon and their content into the running cluster',
       (command) =>
         withCopyOptions(command)
-          .positional('address', { type: 'string', describe: 'multiaddress or URL of its RPC API' })
+          .positional('address', { type: 'string', describe: 'host:port, URL or multiaddress of its RPC API' })
           .option('api-auth-file', text('file with an AuthSecret of its API.Authorizations [default: $KUBO_API_AUTH]')),
       async (parsed) => exit(await (await copyPins()).runMigrateKubo(parsed, io))
     )

@@ -5,7 +5,14 @@
 
 import { errorMessage } from '@quorate/base'
 import { exists } from '@quorate/base/disk'
-import { ApiError, type ClientOptions, createClient, parseDuration } from '@quorate/client'
+import {
+  ApiError,
+  type ClientOptions,
+  createClient,
+  parseApiAddress,
+  parseHumanDuration,
+  resolveDnsaddr
+} from '@quorate/client'
 import { loadConfig, readTextFile } from '@quorate/config'
 import { configFolder, folderLayout } from '../../../node/data-folder/paths.ts'
 import { findRunningPeer } from '../../../node/data-folder/running-peer.ts'
@@ -83,12 +90,13 @@ async function migrate(source: PinSource, parsed: Parsed, io: CommandIo): Promis
 
 function readWait(text: string): number {
   try {
-    return parseDuration(text)
+    return parseHumanDuration(text)
   } catch (error) {
     throw new UsageError(`cannot use --wait ${text}: ${errorMessage(error)}`)
   }
 }
 
+const DEFAULT_API_PORT = 9094
 const ON_THIS_MACHINE = /^\/(?:unix\/|ip4\/127\.|ip6\/::1\/|dns[46]?\/localhost\/)/
 
 /**
@@ -100,8 +108,10 @@ async function clientOptions(
   { env }: CommandIo,
   credentials: Pick<ClientOptions, 'token' | 'basicAuth'>
 ): Promise<ClientOptions> {
-  const hosts = (last(parsed.host) || env.QUORATE_HOST)?.split(',').map((host) => host.trim())
-  if (hosts !== undefined && hosts[0] !== '') {
+  const given = (last(parsed.host) || env.QUORATE_HOST)?.trim()
+  if (given) {
+    const addresses = given.split(',').map((host) => parseApiAddress(host.trim(), DEFAULT_API_PORT))
+    const hosts = (await Promise.all(addresses.map((address) => resolveDnsaddr(address)))).flat()
     if (!hosts[0]!.startsWith('/')) return { ...credentials, baseUrl: hosts }
     const hasSecret = Boolean(credentials.token || credentials.basicAuth)
     return { ...credentials, multiaddr: hosts, https: hasSecret && !hosts.every((host) => ON_THIS_MACHINE.test(host)) }

@@ -3,10 +3,10 @@
  * Kubo's RPC API, so the cluster itself need not be able to reach the daemon.
  */
 
-import { isIP } from 'node:net'
 import { errorMessage } from '@quorate/base'
 import { AUTH_SECRET_FORMS, authorizationOf, IpfsDeniedError, IpfsRequestError } from '@quorate/ipfs'
 import { KuboReader } from '@quorate/ipfs/kubo-reader'
+import { kuboMultiaddr } from '../../../node/terminal/kubo-address.ts'
 import { type PinSource, parseSourceUrl, SourceError } from './pin-source.ts'
 
 const SETTING = 'KUBO_API_AUTH or --api-auth-file'
@@ -22,7 +22,9 @@ export function kuboSource(address: string, secret: string): PinSource {
   const authorization = authorizationOf(secret)
   if (secret !== '' && authorization === undefined)
     throw new SourceError(`cannot use the secret in ${SETTING}: it must be ${AUTH_SECRET_FORMS}`)
-  const multiaddr = address.startsWith('/') ? address : multiaddrOf(address)
+  // This refuses a URL with credentials, and says where they belong.
+  if (address.includes('://')) parseSourceUrl(address, `Put the credentials into ${SETTING}`)
+  const multiaddr = kuboMultiaddr(address)
   let kubo: KuboReader
   try {
     kubo = new KuboReader(multiaddr, { authorization, setting: SETTING })
@@ -51,17 +53,4 @@ export function kuboSource(address: string, secret: string): PinSource {
     ],
     [Symbol.dispose]: () => kubo.close()
   }
-}
-
-function multiaddrOf(text: string): string {
-  if (/^[\w.:-]*$/.test(text))
-    throw new SourceError(
-      `cannot use ${JSON.stringify(text)}: write the address of Kubo's RPC API as /ip4/127.0.0.1/tcp/5001 or http://127.0.0.1:5001`
-    )
-  const { protocol, hostname, port, pathname } = parseSourceUrl(text, `Put the credentials into ${SETTING}`)
-  if (!/^(?:\/api\/v0)?\/?$/.test(pathname))
-    throw new SourceError(`cannot use ${text}: the RPC API must be at /api/v0, not below ${pathname}`)
-  const host = hostname.replace(/^\[|\]$/g, '')
-  const family = isIP(host) === 0 ? 'dns' : `ip${isIP(host)}`
-  return `/${family}/${host}/tcp/${protocol === 'https:' ? `${port || 443}/https` : port || 80}`
 }

@@ -40,7 +40,7 @@ export class SourceError extends Error {
  * @throws {SourceError} if it is not an HTTP or HTTPS URL, or if it contains credentials or a query
  */
 export function parseSourceUrl(text: string, secretAdvice: string): URL {
-  const url = URL.parse(text)
+  const url = URL.parse(/^[\w[][^/]*(?<!:)(?:\/|$)/.test(text) ? `https://${text}` : text)
   // The text is not shown in these cases, because it may contain a secret.
   if (url === null ? text.includes('@') : url.username !== '' || url.password !== '' || url.search !== '')
     throw new SourceError(`cannot use a URL with a user, a password or a query. ${secretAdvice}`)
