@@ -132,6 +132,7 @@ export interface Run {
 
 export interface RunOptions {
   readonly ask?: Io['ask']
+  readonly onQuitKey?: NonNullable<Io['onQuitKey']>
   readonly env?: Record<string, string>
   readonly signal?: AbortSignal
   readonly tty?: boolean
@@ -172,6 +173,7 @@ export async function run(
     columns: 100,
     rows: 40,
     ask: options.ask,
+    ...(options.onQuitKey && { onQuitKey: options.onQuitKey }),
     signal: options.signal ?? new AbortController().signal
   }
   const host = peer === undefined ? [] : ['--host', peer.host]

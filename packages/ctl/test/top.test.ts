@@ -10,6 +10,7 @@ import {
   updateOverview
 } from '@quorate/client'
 import { layoutOverview } from '../src/layout-overview.ts'
+import { FakePeer, run } from './harness.ts'
 
 const nowMs = Date.UTC(2026, 10, 21, 12, 0, 0)
 const screen = { columns: 100, answeredMs: nowMs, nowMs }
@@ -88,4 +89,22 @@ describe('the overview of top', () => {
   it('escapes names that would control the terminal', () => {
     assert.match(shown([peer(1, { peername: 'a\x1b[2Jb' })], {}), /a\\x1b\[2Jb/)
   })
+})
+
+it('ends top and status --watch at q, and gives the terminal back', async () => {
+  for (const [words, restores] of [
+    [['top'], /\[\?1049l$/],
+    [['status', '--watch'], /^$/]
+  ] as const) {
+    let press = (): void => assert.fail('the keys are not read')
+    const restored: string[] = []
+    await using peer = await FakePeer.start({ 'GET /events': () => press(), 'GET /pins/count': () => press() })
+    const onQuitKey = async (quit: () => void, restore: string): Promise<Disposable> => {
+      press = quit
+      return { [Symbol.dispose]: () => void restored.push(restore) }
+    }
+    const { code, err } = await run(peer, words, { tty: true, onQuitKey })
+    assert.deepEqual([code, err, restored.length], [0, '', 1])
+    assert.match(restored[0]!, restores)
+  }
 })
