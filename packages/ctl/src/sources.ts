@@ -42,7 +42,7 @@ function isUrl(path: string): boolean {
  * True for `/dev/stdin`, and for the `/dev/fd/N` paths that a shell passes for `<(command)`. These are symbolic links
  * that only this process can follow, so their content is added instead of the link.
  */
-function isOpenFile(path: string): boolean {
+export function isOpenFile(path: string): boolean {
   return /^\/dev\/(?:stdin|fd\/\d+)$/.test(path)
 }
 

@@ -69,6 +69,18 @@ describe('add', () => {
     assert.deepEqual(peer.requests, ['POST /add?replication-min=1&name=n&stream-channels=true&raw-leaves=false'])
   })
 
+  it('asks for a default name, unless a name is given or the content comes from a pipe', async () => {
+    await using peer = await FakePeer.start({ 'POST /add': receive(stream([made('f')])).answer })
+    const path = join(folder, 'f')
+    await using file = await open(path)
+    for (const words of [[path], ['--name', '', path], ['--name=', path], ['-n', 'n', path], [`/dev/fd/${file.fd}`]])
+      assert.equal((await run(peer, ['add', ...words])).code, 0)
+    assert.deepEqual(
+      peer.requests.map((request) => request.includes('auto-name=true')),
+      [true, false, false, false, false]
+    )
+  })
+
   it('sends a directory before what is in it, in bytewise order, without hidden files', async () => {
     const { answer, parts } = receive(stream([made('d')]))
     await using peer = await FakePeer.start({ 'POST /add': answer })

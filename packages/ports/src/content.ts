@@ -36,6 +36,11 @@ export interface AddCall extends WarnOptions {
   readonly handler?: UploadHandler
 }
 
+export interface UploadPinOptions extends PinOptions {
+  /** If this is set, a root keeps the name that its pin already has, and otherwise gets this name. */
+  readonly defaultName?: string | undefined
+}
+
 /**
  * Hooks for an owner's upload. They accept or refuse each block, and claim the result for the owner instead of for the
  * operators.
@@ -50,7 +55,7 @@ export interface UploadHandler {
    *
    * @param options - the pin options, in which `userAllocations` lists the peers that received the blocks
    */
-  keep(roots: readonly CidString[], options: PinOptions): Promise<Shortfall | undefined>
+  keep(roots: readonly CidString[], options: UploadPinOptions): Promise<Shortfall | undefined>
 }
 
 export interface MeasureCall extends AbortOptions {

@@ -80,6 +80,24 @@ it('obeys the size, and wraps several files only if asked to', async () => {
   assert.equal(await (await fetch(`${client.api}/ipfs/${cid}/b`)).text(), 'b'.repeat(100))
 })
 
+it('names an upload after its file, unless a name is given or the pin has one', async () => {
+  await server.client.ownerCreate('namer')
+  for (const owner of [undefined, 'namer']) {
+    const viewer = createClient({ baseUrl: `http://127.0.0.1:${client.apiPort}`, ...(owner && { owner }) })
+    const nameAfter = async (filename: string, query = ''): Promise<string> => {
+      const form = new FormData()
+      form.append('file', new Blob(['a named upload']), filename)
+      const { url } = await client.client.uploadUrl(owner === undefined ? {} : { owner })
+      return (await viewer.allocation(await cidOf(await post(url + query, form)))).pin.name
+    }
+    // The owner uploads what the operators have already pinned, and must not learn their name for it.
+    assert.equal(await nameAfter('first.txt'), 'first.txt')
+    assert.equal(await nameAfter('second.txt'), 'first.txt')
+    assert.equal(await nameAfter('third.txt', '?name='), '')
+    assert.equal(await nameAfter('fourth.txt', '?name=given'), 'given')
+  }
+})
+
 it('ends an upload URL and its running upload with the token that issued it', async () => {
   const { id, token } = await client.client.tokenCreate({ role: 'pin' })
   const issuer = createClient({ baseUrl: client.api, token })

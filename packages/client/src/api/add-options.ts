@@ -34,6 +34,11 @@ export interface AddOptions extends PinOptions {
    * @default 'unixfs-v0-2015'
    */
   readonly profile?: 'unixfs-v0-2015' | 'unixfs-v1-2025' | undefined
+  /**
+   * If `name` is empty, names the pin after the uploaded file or folder. A pin that already has a name keeps it. Peers
+   * older than release 0.14.0 leave the name empty.
+   */
+  readonly autoName?: boolean | undefined
   /** Only computes the CIDs. Nothing is stored or pinned. */
   readonly onlyHash?: boolean | undefined
   /** Embeds each block of at most `inlineLimitBytes` directly in its CID. */
@@ -219,6 +224,7 @@ export function readAddOptions(query: URLSearchParams, nowMs = Date.now()): AddO
     ...(flags as AddOptions),
     ...more,
     ...readPinOptions(query, nowMs),
+    ...(booleanParameter(query, 'auto-name', false) && { autoName: true }),
     // Added content is always pinned recursively.
     mode: 'recursive',
     pinUpdate: undefined,
@@ -240,6 +246,7 @@ export function writeAddOptions(options: AddOptions): URLSearchParams {
   query.delete('pin-update')
   query.delete('mode')
   const defaults = addDefaultsOf(options.profile)
+  if (options.autoName === true) query.set('auto-name', 'true')
   if (options.profile !== undefined) query.set('profile', options.profile)
   for (const option of ['layout', 'chunker', 'hash', 'format'] as const) {
     if (options[option] !== defaults[option]) query.set(option, options[option])

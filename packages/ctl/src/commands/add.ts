@@ -22,7 +22,7 @@ import { parseMoment } from '../moments.ts'
 import { pinFlags, readPinFlags, readWaitTimeout, waitFlags, waitForCopies } from '../pin-flags.ts'
 import { type ProgressBar, showLines, showProgress } from '../progress.ts'
 import { SkippedFiles } from '../skipped-files.ts'
-import { measureSources, openSources } from '../sources.ts'
+import { isOpenFile, measureSources, openSources } from '../sources.ts'
 
 const defaultHash = 'sha2-256'
 
@@ -65,6 +65,8 @@ function readAddFlags(args: Arguments): Partial<AddOptions> {
   const newer = readNewerFlags(args)
   return {
     ...readPinFlags(args),
+    // Standard input and pipes have no name that would mean anything.
+    autoName: !args.has('name') && !args.operands.every(isOpenFile),
     ...newer,
     layout,
     profile,
@@ -126,6 +128,11 @@ export const command: Command = {
     'no-stream': { type: 'boolean', describe: 'Print the results only at the end' },
     local: { type: 'boolean', describe: 'Prefer this peer for a copy' },
     ...pinFlags,
+    name: {
+      alias: 'n',
+      type: 'string',
+      describe: 'Name of the pin. Default: the name that it has, or that of the file or folder'
+    },
     'no-pin': { type: 'boolean', describe: 'Store the blocks without pinning them' },
     wait: { type: 'boolean', describe: 'Wait until enough peers have pinned the content' },
     'wait-timeout': waitFlags['wait-timeout'] as object,

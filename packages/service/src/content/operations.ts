@@ -7,7 +7,6 @@ import {
   type CidString,
   InvalidPinError,
   type PeerIdString,
-  type PinOptions,
   parseContentPath,
   type Shortfall
 } from '@quorate/client/api'
@@ -22,11 +21,12 @@ import {
   resolvePath as resolveInBlocks
 } from '@quorate/ipfs/dag'
 import { type AddedFiles, addFiles, importFiles } from '@quorate/ipfs/import'
-import type { AddCall, CatCall, ContentApi, Pins, RefusedUpload } from '@quorate/ports'
+import type { AddCall, CatCall, ContentApi, Pins, RefusedUpload, UploadPinOptions } from '@quorate/ports'
 import { resolvePath } from '../pins/requests/resolve-path.ts'
 import { PARTS_UNTIL } from '../state/marks.ts'
 import { awaitingParts, CarBlocks, CarParts } from './upload/car-parts.ts'
 import { type Copies, type CopyPlan, worse } from './upload/copies.ts'
+import { TopNames, withDefaultName } from './upload/default-name.ts'
 import type { ShardedUploads } from './upload/sharded-uploads.ts'
 
 /** An upload first checks that the IPFS node responds. The check is skipped for this long after it has succeeded. */
@@ -77,6 +77,7 @@ interface PinningOfUpload {
   readonly pinRoot: AddCall['pinRoot']
   readonly handler: AddCall['handler']
   readonly warn: AddCall['warn']
+  readonly defaultName: string | undefined
 }
 
 const rootsOf = ({ root, others }: UploadRoots): CidString[] => (root === '' ? [] : [...others, root])
@@ -141,10 +142,11 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     // The option `local` makes this peer the preferred holder.
     const options = asked.local ? { ...asked, userAllocations: [this.#init.id, ...asked.userAllocations] } : asked
     const { connector, copies, denyList } = this.#parts
-    const files = inTurns(entries)
+    const names = asked.autoName === true && asked.name === '' && pinRoot === undefined ? new TopNames() : undefined
+    const files = inTurns(names?.watch(entries) ?? entries)
     await Promise.all([this.#askIpfs(call), options.noPin ? undefined : this.#awaitLeader(call)])
     if (options.shard && !options.noPin) {
-      yield* this.#parts.sharded.add(files, options, { ...call, denyList })
+      yield* this.#parts.sharded.add(files, options, { ...call, denyList }, names)
       return
     }
     const plan = options.noPin ? undefined : await copies.plan(options, call, handler?.maxCopies)
@@ -168,7 +170,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       const upload = step.value
       let shortfall: Shortfall | undefined
       try {
-        if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, car, pinRoot, handler, warn }, call)
+        const pinning = { car, pinRoot, handler, warn, defaultName: names?.text }
+        if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, ...pinning }, call)
         else if (handler !== undefined) await handler.keep(rootsOf(upload), options)
         else for (const cid of rootsOf(upload)) connector.embedded?.spare?.({ cid, mode: 'recursive' })
       } finally {
@@ -186,24 +189,25 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
    */
   async #pinUpload(
     { root, others }: UploadRoots,
-    { plan, car, pinRoot, handler, warn }: PinningOfUpload,
+    { plan, car, pinRoot, handler, warn, defaultName }: PinningOfUpload,
     call: AbortOptions
   ): Promise<Shortfall | undefined> {
     const { copies } = this.#parts
     const roots = rootsOf({ root, others })
+    const options = { ...plan.pinOptions, ...(defaultName !== undefined && { defaultName }) }
     const repair = root === '' ? undefined : await copies.repairer(roots, call)
     let shortfall: Shortfall | undefined
     if (pinRoot !== undefined && others.length > 0)
       throw new InvalidPinError(
         `the upload has ${others.length + 1} roots. Send one folder, or use wrap-with-directory=true`
       )
-    if (handler !== undefined) shortfall = await handler.keep(roots, plan.pinOptions)
+    if (handler !== undefined) shortfall = await handler.keep(roots, options)
     else if (pinRoot !== undefined) {
       const pin = await pinRoot(root, plan.pinOptions)
       // If the cluster already stores this content in shards, the root has no copies of its own to wait for.
       if (pin.type !== 'meta-pin') shortfall = await copies.wait(pin, call)
-    } else if (car !== undefined) shortfall = await this.#pinCar(roots, car, plan, call, warn)
-    else shortfall = await this.#pinAdded(root, others, plan.pinOptions, call, warn)
+    } else if (car !== undefined) shortfall = await this.#pinCar(roots, car, plan, options, call, warn)
+    else shortfall = await this.#pinAdded(root, others, options, call, warn)
     const damage = await repair?.()
     // `handler` is set if the upload is an owner's. Do not report damaged copies to an owner. Such a report counts all
     // copies in the cluster, and so would reveal that somebody else has pinned the same content.
@@ -231,6 +235,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     roots: readonly CidString[],
     blocks: CarBlocks,
     plan: CopyPlan,
+    options: UploadPinOptions,
     call: AbortOptions,
     warn: AddCall['warn']
   ): Promise<Shortfall | undefined> {
@@ -239,7 +244,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     let hasParts = (await parts.findGap(roots, blocks, call)) !== undefined
     if (hasParts) {
       const ofPart = await parts.keep(roots, blocks, plan, call)
-      await this.#pinAll(roots, awaitingParts(plan.pinOptions), call)
+      await this.#pinAll(roots, awaitingParts(options), call)
       // Look for the other parts only after this part is pinned. Otherwise two parts that are uploaded concurrently
       // could each miss the other, and neither upload would notice that the DAG is complete.
       const gap = await parts.findGap(roots, blocks, call, await parts.keptBlocks(roots, call))
@@ -250,21 +255,23 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       hasParts ||= PARTS_UNTIL in ((await pins.get(root))?.metadata ?? {})
       connector.wakePin?.(root)
     }
-    const shortfall = await this.#pinAdded(roots.at(-1)!, roots.slice(0, -1), plan.pinOptions, call, warn)
+    const shortfall = await this.#pinAdded(roots.at(-1)!, roots.slice(0, -1), options, call, warn)
     if (hasParts && shortfall === undefined) await parts.drop(roots, call)
     return shortfall
   }
 
   async #pinAll(
     cids: readonly CidString[],
-    options: PinOptions,
+    options: UploadPinOptions,
     call: Pick<AddCall, 'signal' | 'warn'>
   ): Promise<void> {
     if (cids.length === 0) return
-    const refusals = await this.#parts.pins.pinMany(
-      cids.map((cid) => ({ cid, options })),
-      call
-    )
+    const { pins } = this.#parts
+    const requests = await Array.fromAsync(cids, async (cid) => ({
+      cid,
+      options: await withDefaultName(pins, cid, options, call)
+    }))
+    const refusals = await pins.pinMany(requests, call)
     const refusal = refusals.find((error) => error !== undefined)
     if (refusal !== undefined) throw refusal
   }
@@ -273,13 +280,14 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   async #pinAdded(
     root: CidString,
     others: readonly CidString[],
-    options: PinOptions,
+    options: UploadPinOptions,
     call: AbortOptions,
     warn: AddCall['warn']
   ): Promise<Shortfall | undefined> {
     const { pins, copies } = this.#parts
     await this.#pinAll(others, options, { ...call, warn })
-    let shortfall = await copies.wait(await pins.pin(root, options, { ...call, warn }), call)
+    const named = await withDefaultName(pins, root, options, call)
+    let shortfall = await copies.wait(await pins.pin(root, named, { ...call, warn }), call)
     for (let at = 0; at < others.length; at += CONCURRENT_WAITS) {
       const some = others.slice(at, at + CONCURRENT_WAITS).map(async (cid) => {
         const pin = await pins.get(cid)

@@ -116,6 +116,7 @@ export const pinParameters: readonly string[] = [
 /** The names of the query parameters of `/add`. */
 export const addParameters: readonly string[] = [
   ...pinParameters.filter((name) => name !== 'mode' && name !== 'pin-update'),
+  'auto-name',
   'profile',
   'layout',
   'chunker',

@@ -39,7 +39,9 @@ export const versionRoutes = {
     forNames: true,
     params: nameParams,
     query: addOptionsQuery,
-    parameters: addParameters.filter((name) => !/^(?:expire-|protected|no-pin|only-hash|shard|format)/.test(name)),
+    parameters: addParameters.filter(
+      (name) => !/^(?:auto-name|expire-|protected|no-pin|only-hash|shard|format)/.test(name)
+    ),
     body: 'multipart',
     answer: addedEntries,
     meaning: 'Like `/add`, but pins the root as a pending version of a name. The name stays as it is.'

@@ -270,7 +270,7 @@ const hasRoot = (roots: readonly CidString[]): boolean => roots.some((root) => r
  * Returns the options for pinning a root whose DAG is incomplete. Their metadata records the time until which further
  * CAR files are expected.
  */
-export const awaitingParts = (options: PinOptions): PinOptions => ({
+export const awaitingParts = <T extends PinOptions>(options: T): T => ({
   ...options,
   metadata: { ...options.metadata, [PARTS_UNTIL]: formatTime(clusterClock.after(KEEP_PART_MS)) }
 })

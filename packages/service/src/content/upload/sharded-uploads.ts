@@ -38,6 +38,7 @@ import { CID } from 'multiformats/cid'
 import { SHARD_OF } from '../../state/marks.ts'
 import { blockOf } from './car-parts.ts'
 import { type Copies, worse } from './copies.ts'
+import { type TopNames, withDefaultName } from './default-name.ts'
 import { UploadedDag } from './uploaded-dag.ts'
 
 /** The shard size to use if the request specifies none. It is the value that `ipfs-cluster-ctl` always sends. */
@@ -56,7 +57,7 @@ const CONCURRENT_COPIES = 2
 
 export interface ShardedUploadsComponents {
   readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock'>
-  readonly pins: Pick<Pins, 'get' | 'listed' | 'pinMany'>
+  readonly pins: Pick<Pins, 'get' | 'claims' | 'listed' | 'pinMany'>
   readonly copies: Pick<Copies, 'wait' | 'repairer'>
   readonly onRefused?: (refusal: RefusedUpload) => void
 }
@@ -75,8 +76,15 @@ export class ShardedUploads {
   /**
    * Imports the entries as sharded content, and yields the output for the caller. The last item is the root. It is
    * yielded after the shards have been replicated and the root has been pinned.
+   *
+   * @param names - provides the default name of the pin, if it should get one
    */
-  async *add(entries: AsyncIterable<AddEntry>, options: AddOptions, call: ImportCall): AsyncGenerator<AddedOutput> {
+  async *add(
+    entries: AsyncIterable<AddEntry>,
+    options: AddOptions,
+    call: ImportCall,
+    names?: TopNames
+  ): AsyncGenerator<AddedOutput> {
     const abandoned = new AbortController()
     const signal = call.signal === undefined ? abandoned.signal : AbortSignal.any([call.signal, abandoned.signal])
     const upload = new Upload(this.#parts, { self: this.#self, taken: this.#taken, options, signal })
@@ -88,7 +96,7 @@ export class ShardedUploads {
       for (;;) {
         const step = await importing.next()
         if (step.done === true) {
-          await upload.finish(step.value)
+          await upload.finish(step.value, names?.text)
           const { shortfall } = upload
           if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
           return
@@ -178,7 +186,7 @@ class Upload {
   }
 
   /** Closes the last shard, waits until all shards have copies, and pins the root. */
-  async finish(root: CidString): Promise<void> {
+  async finish(root: CidString, defaultName: string | undefined): Promise<void> {
     const { connector, pins, copies } = this.#parts
     const { options, signal } = this.#init
     // Content that is inlined in its CID has no blocks. It gets an empty shard, because a root must reference a last
@@ -194,9 +202,12 @@ class Upload {
     // they already had. Repair the new shards before the root switches to them, while the old shards still exist.
     const repair = await copies.repairer(before === undefined ? [root] : this.#shards.slice(-1), { signal })
     if (before !== undefined) this.shortfall = worse(this.shortfall, await repair())
+    const { name } = await withDefaultName(pins, root, { ...options, defaultName }, { signal })
     const ofRoot = { expireAtMs: undefined, metadata: { [SHARD_OF]: root } }
-    await this.#pin(this.#shards.map((_cid, at) => this.#shard(at, ofRoot)))
-    await this.#pin([{ cid: root, options, part: { type: 'meta-pin', reference: this.#shards.at(-1) } }])
+    await this.#pin(this.#shards.map((_cid, at) => this.#shard(at, ofRoot, name)))
+    await this.#pin([
+      { cid: root, options: { ...options, name }, part: { type: 'meta-pin', reference: this.#shards.at(-1) } }
+    ])
     if (before === undefined) this.shortfall = worse(this.shortfall, await repair())
   }
 
@@ -272,11 +283,11 @@ class Upload {
     }
   }
 
-  #shard(at: number, more: Pick<AddOptions, 'expireAtMs' | 'metadata'>): PinsetRequest {
+  #shard(at: number, more: Pick<AddOptions, 'expireAtMs' | 'metadata'>, name = this.#init.options.name): PinsetRequest {
     const { options } = this.#init
     return {
       cid: this.#shards[at]!,
-      options: { ...options, name: `${options.name}-shard-${at}`, protected: undefined, ...more },
+      options: { ...options, name: `${name}-shard-${at}`, protected: undefined, ...more },
       part: { type: 'shard-pin', reference: this.#shards[at - 1] }
     }
   }

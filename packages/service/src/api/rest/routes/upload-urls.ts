@@ -103,8 +103,13 @@ export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: 
         : plainBody(raw, query.name, signal, () => confirmAdmitted(sender, signal))
       const entries = within(record.upload.maxBytes, query.wrapWithDirectory, parts)
       const onBlock = limitStored(record.upload.maxBytes)
+      // A body that is not a form has no file name. An empty `name` asks for a pin without a name.
+      const options = {
+        ...query,
+        autoName: isForm(raw) && !URL.parse(raw.url!, 'http://peer')?.searchParams.has('name')
+      }
       let root: AddedOutput | undefined
-      for await (const output of peerFor(peer, sender).content.add(entries, query, { signal, onBlock })) root = output
+      for await (const output of peerFor(peer, sender).content.add(entries, options, { signal, onBlock })) root = output
       reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
       reply.raw.end(encodeLine(routes.upload.answer.codec, root!))
     } catch (error) {

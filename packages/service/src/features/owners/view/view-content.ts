@@ -25,7 +25,8 @@ import {
   type OwnedContent,
   type OwnerRequest,
   reserveMemory,
-  type UploadHandler
+  type UploadHandler,
+  type UploadPinOptions
 } from '@quorate/ports'
 import { worse } from '../../../content/upload/copies.ts'
 import { isEverywhere } from '../../../pins/requests/pin-request.ts'
@@ -232,7 +233,7 @@ class OwnerUpload implements UploadHandler {
     this.#arrived.add(text, bytes.length)
   }
 
-  async keep(roots: readonly CidString[], options: PinOptions): Promise<Shortfall | undefined> {
+  async keep(roots: readonly CidString[], options: UploadPinOptions): Promise<Shortfall | undefined> {
     if (roots.every((root) => inlineBytes(parseCid(root))?.length === 0) && this.#blocks.size > 0)
       throw new InvalidPinError('the CAR file has no root. An owner must send each DAG whole, with its root')
     const measured: MeasuredRoot[] = []
@@ -298,14 +299,22 @@ class OwnerUpload implements UploadHandler {
     return { cid: root.cid, bytes }
   }
 
-  async #claim(roots: readonly MeasuredRoot[], options: PinOptions): Promise<Shortfall | undefined> {
+  async #claim(
+    roots: readonly MeasuredRoot[],
+    { defaultName, ...options }: UploadPinOptions
+  ): Promise<Shortfall | undefined> {
     const { userAllocations: placed } = options
+    const nameOf = async (cid: CidString): Promise<string> =>
+      defaultName === undefined
+        ? options.name
+        : (await this.#parts.peer.ownerClaims.get(this.#room.owner.name, cid, this.#call))?.pin.name || defaultName
+    const names = await Promise.all(roots.map(({ cid }) => nameOf(cid)))
     const sum = roots.reduce((total, { bytes }) => total + bytes, 0)
     const pins = await this.#commit(sum, roots.length === 1, async () => {
       if (this.#isUnpinned) return void (await this.#request(roots.map((root) => this.#unpinned(root, 'recursive'))))
       if (this.#pinRoot !== undefined) return [await this.#pinRoot(roots[0]!.cid, options, sum)]
       return await this.#request(
-        roots.map((root) => ({ ...root, placed, options: { ...options, userAllocations: [] } }))
+        roots.map((root, at) => ({ ...root, placed, options: { ...options, name: names[at]!, userAllocations: [] } }))
       )
     })
     const waits = (pins ?? []).map((pin) => this.#parts.copies.wait(withHolders(pin, placed), this.#call))

@@ -1,0 +1,52 @@
+/**
+ * Names the pin of an upload after its files, for the option `auto-name`. A pin that already has a name keeps it, so
+ * uploading the same content again under another file name does not rename the pin.
+ */
+
+import type { AbortOptions } from '@quorate/base'
+import type { CidString, PinOptions } from '@quorate/client/api'
+import type { AddEntry } from '@quorate/ipfs'
+import type { Pins, UploadPinOptions } from '@quorate/ports'
+
+/** A longer name is cut. Common file systems have the same limit for one file name. */
+const MAX_CHARACTERS = 255
+
+/** Collects the names of the top-level files and folders while an upload passes through. */
+export class TopNames {
+  #text = ''
+  #last = ''
+
+  async *watch(entries: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
+    for await (const entry of entries) {
+      const top = entry.path.split('/', 1)[0]!
+      if (top !== '' && top !== this.#last && this.#text.length <= MAX_CHARACTERS)
+        this.#text += this.#text === '' ? top : `, ${top}`
+      this.#last = top
+      yield entry
+    }
+  }
+
+  /** The names, separated by commas. Bytes that are not UTF-8 are replaced, because a pin's name is text. */
+  get text(): string {
+    const text = this.#text
+    return (text.length > MAX_CHARACTERS ? `${text.slice(0, MAX_CHARACTERS - 1)}…` : text).toWellFormed()
+  }
+}
+
+/** The claimants whose name an upload by the operators keeps, in order of preference. Owners' names are private. */
+const NAMING_HOLDERS = ['operators', 'version', 'follow', 'mirror']
+
+/** Returns the options with which the operators pin one root of an upload. */
+export async function withDefaultName(
+  pins: Pick<Pins, 'get' | 'claims'>,
+  cid: CidString,
+  { defaultName, ...options }: UploadPinOptions,
+  call: AbortOptions
+): Promise<PinOptions> {
+  if (defaultName === undefined) return options
+  const claims = (await pins.get(cid)) === undefined ? [] : (await pins.claims(cid, call)).claims
+  const names = NAMING_HOLDERS.flatMap((kind) => claims.filter(({ holder }) => holder === kind)).map(
+    ({ pin }) => pin.name
+  )
+  return { ...options, name: names.find((name) => name !== '') ?? defaultName }
+}
