@@ -118,6 +118,7 @@ describe('add', () => {
       out: `added ${cid} f\nadded ${otherCid} \n`
     })
     assert.deepEqual(Object.fromEntries(new URL(peer.requests[0]?.split(' ')[1] ?? '', 'http://x').searchParams), {
+      'auto-name': 'true',
       layout: 'trickle',
       chunker: 'size-1048576',
       local: 'true',

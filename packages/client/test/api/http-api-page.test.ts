@@ -49,6 +49,9 @@ const samples: Readonly<Record<string, string>> = {
   'events after': '7',
   'search after': 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
   limit: '5',
+  'dag-scope': 'block',
+  from: '2.0',
+  'listing path': '/ipns/example.com',
   'max-keys': '0',
   keep: '3',
   'rollBack to': '2',
@@ -68,10 +71,11 @@ describe('docs/reference/http-api.md', () => {
   it('names only parameters that their route reads', () => {
     for (const [name, { parameters }] of Object.entries(notes)) {
       const { query } = routes[name as keyof typeof routes]
-      const plain = query.read(new URLSearchParams())
+      const required = name === 'listing' ? { path: samples.path! } : {}
+      const plain = query.read(new URLSearchParams(required))
       for (const parameter of parameters) {
         const sample = samples[`${name} ${parameter}`] ?? samples[parameter] ?? 'true'
-        const read = query.read(new URLSearchParams({ [parameter]: sample }))
+        const read = query.read(new URLSearchParams({ ...required, [parameter]: sample }))
         assert.notDeepEqual(read, plain, `${name} ignores ${parameter}`)
       }
     }

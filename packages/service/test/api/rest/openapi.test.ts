@@ -22,8 +22,11 @@ interface Schema {
 
 /** Routes that need a body, a group of nodes, the names or the events, or whose answer does not end. */
 const skipped =
-  /^(add|pinMany|peerAdd|events|agent|members|join|leave|forceLeave|log|reload|datacenters|healthReachability|token|userToken|invit|admit|name|upload|owner(Create|Set)|denial(Add|Remove|Resolve|Variants)|erase|ownOwner|publishVersion|rollBack|follow|unfollow|backup(Blocks|Names|Owners|Stored|Restore))/i
+  /^(add|pinMany|peerAdd|events|agent|members|join|leave|forceLeave|log|reload|datacenters|healthReachability|token|userToken|invit|admit|name|upload|download|contentIpns|owner(Create|Set)|denial(Add|Remove|Resolve|Variants)|erase|ownOwner|publishVersion|rollBack|follow|unfollow|backup(Blocks|Names|Owners|Stored|Restore))/i
 const samples: Readonly<Record<string, string>> = { cid: cidV1, peer: peerA, name: 'ping', path: cidV1, kind: 'tokens' }
+/** `/ls` gets an empty directory that is inlined in its CID. */
+const queryFor = (path: string): string =>
+  path.startsWith('/trash') ? '?all=true' : path === '/ls' ? '?path=/ipfs/bafyaabakaieac' : ''
 
 function assertMatches(schema: Schema, value: unknown, at: string): void {
   const [type, other] = [schema.type].flat()
@@ -61,7 +64,7 @@ it('the OpenAPI document matches the answers of the API', async () => {
       )
       if (skipped.test(operationId)) continue
       const target = path.replaceAll(/{(\w+)}/g, (_text, name: string) => samples[name] ?? 'x')
-      const answer = await server.ask(method.toUpperCase(), path.startsWith('/trash') ? `${target}?all=true` : target)
+      const answer = await server.ask(method.toUpperCase(), target + queryFor(path))
       const described = responses[String(answer.status)]
       assert.ok(described !== undefined, `${operationId} answers with ${answer.status}: ${answer.body}`)
       for (const [type, { schema = {} }] of Object.entries(described.content ?? {})) {
