@@ -5,6 +5,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { orUndefined } from '@quorate/base'
+import { formatDuration, parseHumanDuration } from '@quorate/client/api'
 import { ConfigError, type ConfigProblem } from './errors.ts'
 import { fallbackOf, isObject, type JsonObject, type JsonValue } from './field.ts'
 import { splitList } from './field-types.ts'
@@ -71,8 +72,15 @@ function fromText({ name, field, entry }: ConfigKey, text: string): JsonValue {
   )
 }
 
-function checked(option: string, key: ConfigKey, value: JsonValue): ConfigSetting {
+/** Rewrites a duration with days or weeks in hours, so that earlier releases can still read the file. */
+function inHours(value: JsonValue): JsonValue {
+  if (typeof value !== 'string' || !/[dw]/.test(value)) return value
+  return orUndefined(() => formatDuration(parseHumanDuration(value))) ?? value
+}
+
+function checked(option: string, key: ConfigKey, given: JsonValue): ConfigSetting {
   const { name, field, entry } = key
+  const value = field.allowed.startsWith('a duration') ? inHours(given) : given
   if (field.options.inert === true) throw refusal(name, 'this key has no effect in Quorate')
   // An empty value usually comes from an unset shell variable. It must not select a default such as the public network.
   if (value === '' && (field.options.secret === true || field.isAbsent(value)))

@@ -101,6 +101,7 @@ describe('config', () => {
       ['cluster.replication_factor_min', '-1'],
       ['cluster.leave_on_shutdown', '1', 'true'],
       ['cluster.retry_interval', '1m30s'],
+      ['cluster.keep_removed', '7d', '168h0m0s'],
       ['cluster.retry_join', '[::1]:9096,a.example', '["[::1]:9096","a.example"]'],
       ['cluster.retry_join', '', '[]'],
       ['api.gateway.allowed_hosts', '["a.org","b.org"]'],
