@@ -7,8 +7,8 @@ import type { Context } from './context.ts'
 /** The options and operands that a command accepts, and the function that runs it. */
 export interface Command {
   /**
-   * Typical command lines for the help, without the name of the program, such as `pin rm $CID`. A test checks that every
-   * command in the help has one, and that each one parses.
+   * Typical command lines for the help, without the name of the program, such as `pin rm $CID`. A test checks that
+   * every command in the help has one, and that each one parses.
    */
   readonly examples?: readonly string[]
   readonly options?: Readonly<Record<string, Options>>

@@ -11,8 +11,8 @@ import { printable } from './layout.ts'
 import { wrap } from './text-width.ts'
 
 /**
- * The headings of the help, each with its commands in order. The name of a group, such as `pin`, stands for those of its
- * commands that were not listed earlier. A command that is missing here is listed under the last heading.
+ * The headings of the help, each with its commands in order. The name of a group, such as `pin`, stands for those of
+ * its commands that were not listed earlier. A command that is missing here is listed under the last heading.
  */
 const SECTIONS: Readonly<Record<string, readonly string[]>> = {
   'Everyday commands': ['add', 'ls', 'cat', 'get', 'link', 'pin ls', 'pin add', 'pin rm', 'status', 'doctor', 'top'],

@@ -3,9 +3,9 @@
 import { parseHumanDuration, parseTime } from '@quorate/client'
 
 /**
- * Parses a date, a time, or a duration that counts back from `nowMs`. A time without a time zone is local time. A number
- * of at least nine digits counts seconds since 1970. A shorter one is refused, because it is probably a duration whose
- * unit was forgotten.
+ * Parses a date, a time, or a duration that counts back from `nowMs`. A time without a time zone is local time. A
+ * number of at least nine digits counts seconds since 1970. A shorter one is refused, because it is probably a duration
+ * whose unit was forgotten.
  *
  * @throws {SyntaxError} if the text is invalid
  */

@@ -77,7 +77,7 @@ export const layoutNote = (io: Io, text: string, indent = '    '): string =>
     .map((line) => `${indent}${line}\n`)
     .join('')
 
-/** Prints the table, and returns its number of rows. If a later batch needs other widths, the header is printed again. */
+/** Prints the table, and returns its number of rows. The header is repeated whenever the widths change. */
 export async function printTable<T>(
   io: Io,
   { columns, notes }: Table<T>,

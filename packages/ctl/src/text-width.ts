@@ -21,7 +21,7 @@ export function widthOf(text: string): number {
   return graphemesOf(text).reduce((sum, one) => sum + (INVISIBLE.test(one) ? 0 : WIDE.test(one) ? 2 : 1), 0)
 }
 
-/** Breaks a text into lines of at most `width` cells, at spaces if possible. Only an identifier can exceed the width. */
+/** Breaks a text into lines of at most `width` cells, at spaces if possible. Only identifiers may be wider. */
 export function wrap(text: string, width: number): string[] {
   if (widthOf(text) <= width) return [text]
   const lines: string[] = []

@@ -32,8 +32,9 @@ export function parseDuration(text: string): number {
 }
 
 /**
- * Parses a duration that a person has written on the command line or in the configuration. Besides Go's units, it accepts
- * `d` for 24 hours and `w` for 7 days. The APIs do not accept these two, so send the result of {@link formatDuration}.
+ * Parses a duration that a person has written on the command line or in the configuration. Besides Go's units, it
+ * accepts `d` for 24 hours and `w` for 7 days. The APIs do not accept these two, so send the result of
+ * {@link formatDuration}.
  *
  * @throws {SyntaxError} if the text is invalid
  */

@@ -85,7 +85,7 @@ function readAddFlags(args: Arguments): Partial<AddOptions> {
   }
 }
 
-/** Rewrites the sizes in a chunker such as `size-1MiB` as numbers of bytes, which is the only form that peers accept. */
+/** Rewrites the sizes in a chunker such as `size-1MiB` as numbers of bytes, because peers accept only those. */
 const withPlainSizes = (chunker: string): string =>
   chunker.replace(/(?<=[-:])[\d.]+ ?[a-z]+(?=-|$)/gi, (size) => String(parseSize(size) ?? size))
 
