@@ -9,7 +9,7 @@ import { after, before, describe, it } from 'node:test'
 import { createClient, type QuorateClient } from '@quorate/client'
 import type { Browser, Page } from 'playwright-core'
 import { drop, findChromium, openBrowser, openPage, problemsOf } from './support/browser.ts'
-import { bootstrapCluster, cleanUp, type Daemon, freePort } from './support/daemon.ts'
+import { cleanUp, type Daemon, freePort, initPeers, run } from './support/daemon.ts'
 
 const chromium = findChromium()
 const script = '<img src=x onerror=document.title="hacked">'
@@ -61,19 +61,16 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
   }
 
   before(async () => {
-    peers = await bootstrapCluster(1)
+    peers = await initPeers(1)
+    const peer = peers[0]!.start([], {
+      CLUSTER_RESTAPI_ANONYMOUSROLE: 'none',
+      CLUSTER_GATEWAY_ANONYMOUSROLE: 'none',
+      CLUSTER_KEEPREMOVED: '1h',
+      CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: '/ip4/127.0.0.1/tcp/0'
+    })
     browser = await openBrowser(chromium!)
-    const peer = peers[0]!
-    const { token } = await peer.client.tokenCreate({ role: 'admin', name: 'root' })
-    await peer.stop()
-    await peer
-      .start([], {
-        CLUSTER_RESTAPI_ANONYMOUSROLE: 'none',
-        CLUSTER_GATEWAY_ANONYMOUSROLE: 'none',
-        CLUSTER_KEEPREMOVED: '1h',
-        CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: '/ip4/127.0.0.1/tcp/0'
-      })
-      .ready()
+    await peer.ready()
+    const token = (await run(peer.programs.service, ['--config', peer.folder, 'admin-token'])).stdout.trim()
     adminToken = token
     client = createClient({ baseUrl: peer.api, token })
     files = await mkdtemp(join(tmpdir(), 'quorate-ui-'))

@@ -308,15 +308,17 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
     await visit('Pins')
     await page.getByRole('link', { name: 'Failed' }).click()
     await page.getByRole('heading', { name: 'No pin matches' }).waitFor()
-    await client.pin(missing, { name: 'lost film' })
+    // This CID contains a block that cannot be decoded, so it fails without waiting for a timeout.
+    const broken = 'f01700002ffff'
+    await client.pin(broken, { name: 'lost film' })
     await page.getByRole('link', { name: 'lost film' }).waitFor()
     await page.getByRole('link', { name: 'All', exact: true }).click()
     await page.getByRole('link', { name: 'lost film' }).waitFor()
-    await client.pin(missing, { name: 'found film' })
+    await client.pin(broken, { name: 'found film' })
     await page.getByRole('link', { name: 'found film' }).waitFor()
     // The number of pins stays the same.
     const other = 'f015500020fff'
-    await Promise.all([client.unpin(missing), client.pin(other, { name: 'new film' })])
+    await Promise.all([client.unpin(broken), client.pin(other, { name: 'new film' })])
     await page.getByRole('link', { name: 'new film' }).waitFor()
     await page.getByRole('link', { name: 'found film' }).waitFor({ state: 'detached' })
     await client.unpin(other)
@@ -350,14 +352,15 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
   it('works with many tabs in the background', async () => {
     // A browser opens six connections to a peer.
     const tabs = await Promise.all(Array.from({ length: 6 }, () => page.context().newPage()))
-    for (const tab of tabs) {
+    const load = async (tab: Page): Promise<void> => {
       await tab.addInitScript('Object.defineProperty(document, "hidden", { value: true })')
       await tab.goto(`${peers[0]!.api}/ui/`)
       await tab.getByText('Connecting…').waitFor()
     }
+    await Promise.all(tabs.map(load))
     await page.reload()
     await page.getByText('Live').waitFor()
-    for (const tab of tabs) await tab.close()
+    await Promise.all(tabs.map((tab) => tab.close()))
   })
 
   it('reads failed copies again, because no event tells the time of the next attempt', async () => {

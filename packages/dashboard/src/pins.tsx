@@ -70,7 +70,7 @@ function PinOverview() {
             )}
           </div>
           {may(routes.add) && (
-            <div class="actions">
+            <div class="actions adding">
               <FileChooser label="Files">Add files</FileChooser>
               <FileChooser label="Folder" isFolder>
                 Add folder

@@ -68,9 +68,14 @@ export async function problemsOf(page: Page): Promise<readonly string[]> {
   return page.evaluate(async () => {
     const { axe, document } = globalThis as unknown as {
       document: { documentElement: { scrollWidth: number; clientWidth: number } }
-      axe: { run(): Promise<{ violations: { id: string; nodes: { html: string; failureSummary: string }[] }[] }> }
+      axe: {
+        run(
+          options: object
+        ): Promise<{ violations: { id: string; nodes: { html: string; failureSummary: string }[] }[] }>
+      }
     }
-    const { violations } = await axe.run()
+    // All rules run. Without the option, axe also describes each element that passes, which takes most of its time.
+    const { violations } = await axe.run({ resultTypes: ['violations'] })
     const found = violations.flatMap(({ id, nodes }) =>
       nodes.map(({ html, failureSummary }) => `${id}: ${html.slice(0, 200)}: ${failureSummary}`)
     )
