@@ -30,7 +30,7 @@ const MEMORY_POLL_MS = 20
 const steps = { first: 'first backup', unchanged: 'backup without changes', restore: 'restore' } as const
 type Step = keyof typeof steps
 
-interface Cost {
+export interface Cost {
   readonly seconds: number
   readonly peakMb: number
 }
@@ -135,8 +135,16 @@ async function compare({ folder, checked }: Input, read: (file: string) => Promi
   }
 }
 
-/** From the start of a command until all that it has written is on the disk that holds `folder`. */
-async function costOf([program, ...words]: readonly string[], env: NodeJS.ProcessEnv, folder: string): Promise<Cost> {
+/**
+ * From the start of a command until all that it has written is on the disk that holds `folder`. Without `countsSync`,
+ * until the command ends.
+ */
+export async function costOf(
+  [program, ...words]: readonly string[],
+  env: NodeJS.ProcessEnv,
+  folder: string,
+  { countsSync = true } = {}
+): Promise<Cost> {
   await syncDisk(folder)
   const startMs = performance.now()
   const child = spawn(program!, words, { env: { ...process.env, ...env }, stdio: ['ignore', 'ignore', 'pipe'] })
@@ -152,7 +160,7 @@ async function costOf([program, ...words]: readonly string[], env: NodeJS.Proces
   const polling = setInterval(() => void poll(), MEMORY_POLL_MS)
   await once(child, 'close').finally(() => clearInterval(polling))
   if (child.exitCode !== 0) throw new Error(`${words.join(' ')} ended with ${child.exitCode}: ${stderr}`)
-  await syncDisk(folder)
+  if (countsSync) await syncDisk(folder)
   return { seconds: (performance.now() - startMs) / 1000, peakMb }
 }
 

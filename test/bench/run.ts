@@ -21,6 +21,7 @@ import { runCtlStartBench } from './ctl-start.ts'
 import { runDatacentersBench } from './datacenters/run.ts'
 import { runDenylistBench } from './denylist.ts'
 import { runDnsBench } from './dns.ts'
+import { runGetBench } from './get.ts'
 import { runImportBench } from './import.ts'
 import { runInstallBench, shortInstall } from './install.ts'
 import { runLongUploadsBench } from './long-uploads.ts'
@@ -47,6 +48,7 @@ const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>>
   clients: (short) => runClientsBench(short ? shortClients : {}),
   datacenters: (short) => runDatacentersBench(short),
   backup: (short) => runBackupBench(short, init.runs),
+  get: () => runGetBench(init),
   denylist: (short) => (short ? runDenylistBench(10_000, 1) : runDenylistBench(numberOf('rules'))),
   'copy-cpu': (short) => runCopyCpuBench(short, init.runs, init.file),
   'long-uploads': (short) => runLongUploadsBench(short ? 0.2 : 40),

@@ -12,6 +12,7 @@ import { after, before, describe, it } from 'node:test'
 import { createClient } from '@quorate/client'
 import type { Browser } from 'playwright-core'
 import { findChromium, openBrowser, openPage } from './support/browser.ts'
+import { contentCommandTests } from './support/content-commands.ts'
 import { contentPageTests } from './support/content-page.ts'
 import { Daemon, defaultPrograms, freePort, run, until } from './support/daemon.ts'
 import { startNginx, withoutNginx } from './support/nginx.ts'
@@ -77,6 +78,8 @@ describe('a peer behind nginx', { skip: withoutNginx }, () => {
     assert.ok((await ask(`/ipfs/${stdout.trim()}/d`)).body.equals(content))
     assert.match((await ctl('status')).stdout, new RegExp(stdout.trim()))
   })
+
+  contentCommandTests(() => ({ baseUrl: base, adminToken: token, gatewayUrl, folder: peer.folder }))
 
   it('answers each line of a long list of pins, and sends events', async () => {
     const client = createClient({ baseUrl: `${base}/`, token, verifyCertificate: false, timeoutMs: 40_000 })

@@ -9,6 +9,11 @@ export interface Io {
    * {@link BrokenPipeError} if the reader has closed the stream.
    */
   writeOut(text: string): Promise<void>
+  /**
+   * Like `writeOut`, for the content of a file. The caller may reuse the buffer once the promise has resolved. Without
+   * this function, `cat` fails.
+   */
+  readonly writeBytes?: ((bytes: Uint8Array) => Promise<void>) | undefined
   /** Writes to standard error, which receives warnings, progress and local errors. */
   writeErr(text: string): Promise<void>
   /** The stream on which a progress bar is drawn. Used only if `stderrIsTty` is true. */

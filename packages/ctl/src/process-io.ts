@@ -11,7 +11,7 @@ import { BrokenPipeError, type Io } from './io.ts'
  * Writes text and resolves once the stream has accepted it. This backpressure keeps unread output from piling up in
  * memory.
  */
-function writeTo(stream: NodeJS.WriteStream, text: string): Promise<void> {
+function writeTo(stream: NodeJS.WriteStream, text: string | Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
     stream.write(text, (error) => {
       if (error === null || error === undefined) resolve()
@@ -63,6 +63,7 @@ export async function runProcess(): Promise<void> {
   process.on('SIGTERM', onSignal)
   const io: Io = {
     writeOut: (text) => writeTo(process.stdout, text),
+    writeBytes: (bytes) => writeTo(process.stdout, bytes),
     writeErr: (text) => writeTo(process.stderr, text),
     stderr: process.stderr,
     env: process.env,

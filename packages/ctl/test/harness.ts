@@ -154,6 +154,7 @@ export async function run(
       if (writes++ >= (options.breakPipeAfter ?? Number.POSITIVE_INFINITY)) throw new BrokenPipeError('gone')
       out += text
     },
+    writeBytes: (bytes) => io.writeOut(Buffer.from(bytes).toString()),
     writeErr: async (text) => {
       err += text
     },

@@ -1,6 +1,6 @@
 /** The API client for the peer that serves the dashboard, and the functions that build links to content. */
 
-import { cidFromBytes, cidToBytes, createClient, type DownloadUrl, type QuorateClient } from '@quorate/client'
+import { createClient, type DownloadUrl, linkAtGateway, type QuorateClient } from '@quorate/client'
 import { type Session, session, signOut, token } from './session.ts'
 
 /**
@@ -97,20 +97,10 @@ function gatewayOrigin(): string | undefined {
   return !isLocal.test(gateway.hostname) || isLocal.test(location.hostname) ? gateway.origin : undefined
 }
 
-/**
- * The version and codec bytes that convert a CIDv0 to a CIDv1. A subdomain link needs a CIDv1, because host names are
- * case-insensitive and a CIDv0 is not.
- */
-const DAG_PB_PREFIX = [1, 0x70]
-const MAX_LABEL_CHARACTERS = 63
-
 /** Returns the gateway URL for a CID or an IPNS name, or undefined if this browser cannot reach a gateway. */
 export function gatewayLink(namespace: 'ipfs' | 'ipns', id: string): string | undefined {
   const { url = gatewayOrigin(), hasSubdomains = false } = session.value?.publicGateway ?? {}
-  if (url === undefined) return undefined
-  const label = id.startsWith('Qm') ? cidFromBytes(Uint8Array.of(...DAG_PB_PREFIX, ...cidToBytes(id))) : id
-  if (hasSubdomains && label.length <= MAX_LABEL_CHARACTERS) return `${url.replace('//', `//${label}.${namespace}.`)}/`
-  return `${url}/${namespace}/${id}${namespace === 'ipns' ? '/' : ''}`
+  return url === undefined ? undefined : linkAtGateway({ url, hasSubdomains }, namespace, id)
 }
 
 /** Returns the address of a download URL as this browser reaches it, which the peer may not know behind a proxy. */

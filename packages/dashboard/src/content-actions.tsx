@@ -1,6 +1,6 @@
 /** The buttons that download a file or a folder, and that copy a public link to it. */
 
-import type { ContentEntry } from '@quorate/client'
+import { type ContentEntry, stepsToPublicLinks } from '@quorate/client'
 import { client, downloadUrlOf, gatewayLink } from './api.ts'
 import { copyText, showError, showNotice } from './dialog.tsx'
 import { isOperator, session } from './session.ts'
@@ -35,11 +35,7 @@ async function download(content: Content): Promise<void> {
 
 /** Copies a link that works without credentials. If there is no such link, it says what must be configured. */
 export function copyPublicLink(cid: string, filename = ''): void {
-  const { publicGateway, isGatewayClosed } = session.value ?? {}
-  const steps = [
-    ...(publicGateway === undefined ? ['set api.gateway.public_url to the address of the gateway'] : []),
-    ...(isGatewayClosed === true ? ['set api.gateway.anonymous_role to "read"'] : [])
-  ]
+  const steps = stepsToPublicLinks(session.value ?? {})
   const query = filename === '' ? '' : `?filename=${encodeURIComponent(filename)}`
   if (steps.length === 0) return void copyText(gatewayLink('ipfs', cid) + query, 'Link')
   const who = isOperator() ? 'To share links,' : 'Ask an operator of the cluster to'

@@ -1,6 +1,6 @@
 /** `get`: downloads a file or folder, verifies it, and restores its symbolic links, modes and times. */
 
-import { realpathSync, statSync } from 'node:fs'
+import { lstatSync, realpathSync } from 'node:fs'
 import { join, resolve, sep } from 'node:path'
 import { errorCode } from '@quorate/base'
 import { formatBytes } from '@quorate/base/format-bytes'
@@ -65,7 +65,7 @@ export const command: Command = {
  */
 function targetPath(output: string, name: string, isFolder: boolean): string {
   const isBelow = output === '' || !isFolder
-  const exists = output !== '' && statSync(output, { throwIfNoEntry: false })?.isDirectory() === true
+  const exists = output !== '' && lstatSync(output, { throwIfNoEntry: false })?.isDirectory() === true
   const hasSlash = output.endsWith('/') || output.endsWith(sep)
   if (!isBelow || (output !== '' && !exists && !hasSlash))
     return exists && /(?:^|[/\\])\.{0,2}$/.test(output) ? realpathSync.native(output) : resolve(output)

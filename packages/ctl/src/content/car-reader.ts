@@ -5,7 +5,7 @@
  * @see https://ipld.io/specs/transport/car/carv1/
  */
 
-import { MAX_BLOCK_BYTES } from '@quorate/ipfs/blocks'
+import { MAX_BLOCK_BYTES } from '@quorate/backup/blocks'
 
 /** A section is a block together with its CID. */
 const MAX_SECTION_BYTES = MAX_BLOCK_BYTES + 4096

@@ -6,10 +6,10 @@
  * a broken connection and after an earlier attempt.
  */
 
+import { inlineBytes, matchesCid, unpackCid } from '@quorate/backup/blocks'
 import { nameOfBytes } from '@quorate/base/byte-names'
 import { backoffMs, pauseOrThrow } from '@quorate/base/pause'
 import { ApiError, parseContentPath, type ReadOptions, TransportError } from '@quorate/client'
-import { inlineBytes, matchesCid, unpackCid } from '@quorate/ipfs/blocks'
 import { CID } from 'multiformats/cid'
 import type { Context } from '../context.ts'
 import { list } from './address.ts'
@@ -111,16 +111,16 @@ export class Download implements AsyncDisposable {
    */
   read(cid: CID, position: () => number[]): Promise<Uint8Array> {
     return withRetries(this.#context.signal, async () => {
-      const isNew = this.#stream === undefined
       this.#stream ??= openStream(this.#path, { dups: true, from: position() }, this.#context)
       try {
         const section = await this.#stream.next()
-        if (section === undefined) throw new TransportError('broken-off', `the answer has ended before the block ${cid}`)
+        if (section === undefined)
+          throw new TransportError('broken-off', `the answer has ended before the block ${cid}`)
         return verified(cid, section.subarray(cid.bytes.length))
       } catch (error) {
+        // If the peer has stopped on purpose, for example at a denied block, the next request gets the reason.
         await this[Symbol.asyncDispose]()
-        // An error in mid-stream is worth a new request, whose status then tells why the peer has stopped.
-        throw error instanceof ApiError && !isNew ? new TransportError('broken-off', error.message) : error
+        throw error
       }
     })
   }
@@ -153,7 +153,8 @@ async function withRetries<T>(signal: AbortSignal, request: () => Promise<T>): P
           ? error.code !== 'timeout'
           : error instanceof ApiError && (error.status === 502 || error.status === 503)
       if (!mayPass || attempt === MAX_ATTEMPTS) throw error
-      if (attempt > 1) await pauseOrThrow(backoffMs(FIRST_PAUSE_MS, Number.POSITIVE_INFINITY, 2 * (attempt - 2)), signal)
+      if (attempt > 1)
+        await pauseOrThrow(backoffMs(FIRST_PAUSE_MS, Number.POSITIVE_INFINITY, 2 * (attempt - 2)), signal)
     }
   }
 }

@@ -69,17 +69,23 @@ export function unlock(folder: Buffer, stat: BigIntStats): number | undefined {
 /** Removes an entry with everything below it, also from read-only folders. Symbolic links are not followed. */
 export function remove(path: Buffer, stat = statOf(path)): void {
   if (stat === undefined) return
-  if (!stat.isDirectory()) return unlinkSync(path)
-  unlock(path, stat)
+  if (stat.isDirectory()) {
+    unlock(path, stat)
+    drain(path, (name) => remove(inside(path, name)))
+  } else unlinkSync(path)
+}
+
+/** Calls `take` for each name in a folder, and then removes the folder. `take` must move or remove the entry. */
+export function drain(folder: Buffer, take: (name: Buffer) => void): void {
   // Some file systems skip names if a folder changes while it is read, so it is read again until it is empty.
   for (let isEmpty = false; !isEmpty; ) {
     isEmpty = true
-    for (const name of namesIn(path)) {
-      remove(inside(path, name))
+    for (const name of namesIn(folder)) {
+      take(name)
       isEmpty = false
     }
   }
-  rmdirSync(path)
+  rmdirSync(folder)
 }
 
 /** Sets the mode and the modification time, where they are given. Do not pass a mode for a symbolic link. */

@@ -7,7 +7,7 @@
  */
 
 import { closeSync, constants, ftruncateSync, openSync, readSync } from 'node:fs'
-import { MAX_BLOCK_BYTES, matchesCid } from '@quorate/ipfs/blocks'
+import { MAX_BLOCK_BYTES, matchesCid } from '@quorate/backup/blocks'
 import type { CID } from 'multiformats/cid'
 import { writeAt } from './files.ts'
 

@@ -21,7 +21,18 @@ import {
 import { basename, dirname } from 'node:path'
 import { errorCode, orUndefined } from '@quorate/base'
 import { bytesOfName } from '@quorate/base/byte-names'
-import { type Attributes, inside, namesIn, quoted, remove, setAttributes, statOf, typeOf, unlock } from './files.ts'
+import {
+  type Attributes,
+  drain,
+  inside,
+  namesIn,
+  quoted,
+  remove,
+  setAttributes,
+  statOf,
+  typeOf,
+  unlock
+} from './files.ts'
 import { BadContentError, type UnixfsNode } from './unixfs.ts'
 
 const WORK_NAME = '.quorate-partial'
@@ -93,7 +104,11 @@ export class Target {
       this.#attributes.set(path.toString('latin1'), { mode: node.mode, mtimeSeconds: node.mtimeSeconds })
       return path
     }
-    this.#refuseUnless(path, stat, () => typeOf(stat) === node.type && (!stat.isFile() || Number(stat.size) === node.size))
+    this.#refuseUnless(
+      path,
+      stat,
+      () => typeOf(stat) === node.type && (!stat.isFile() || Number(stat.size) === node.size)
+    )
     return undefined
   }
 
@@ -148,17 +163,17 @@ export class Target {
   #checkAll(from: Buffer, to: Buffer): void {
     const [ours, theirs] = [statOf(from)!, statOf(to)]
     if (theirs === undefined) return
-    if (!ours.isDirectory() || !theirs.isDirectory())
-      return this.#refuseUnless(to, theirs, () => typeOf(ours) === typeOf(theirs) && haveSameContent(from, to, ours))
-    unlock(from, ours)
-    for (const name of namesIn(from)) this.#checkAll(inside(from, name), inside(to, name))
+    if (ours.isDirectory() && theirs.isDirectory()) {
+      unlock(from, ours)
+      for (const name of namesIn(from)) this.#checkAll(inside(from, name), inside(to, name))
+    } else this.#refuseUnless(to, theirs, () => typeOf(ours) === typeOf(theirs) && haveSameContent(from, to, ours))
   }
 
   #move(from: Buffer, to: Buffer): void {
     const [ours, theirs] = [statOf(from)!, statOf(to)]
     if (ours.isDirectory() && theirs?.isDirectory()) {
       const lockedMode = unlock(to, theirs)
-      for (const name of [...namesIn(from)]) this.#move(inside(from, name), inside(to, name))
+      drain(from, (name) => this.#move(inside(from, name), inside(to, name)))
       if (lockedMode !== undefined) chmodSync(to, lockedMode)
       if (this.#mayReplace && to !== this.#path) setAttributes(to, this.#attributes.get(to.toString('latin1')) ?? {})
     } else if (theirs === undefined || this.#mayReplace) {
@@ -167,7 +182,7 @@ export class Target {
       const lockedMode = ours.isDirectory() ? unlock(from, ours) : undefined
       renameSync(from, to)
       if (lockedMode !== undefined) chmodSync(to, lockedMode)
-    }
+    } else remove(from, ours)
   }
 }
 

@@ -5,8 +5,8 @@
  * @see https://specs.ipfs.tech/unixfs/
  */
 
+import { DAG_PB, PbNode, RAW } from '@quorate/backup/blocks'
 import { ByteReader } from '@quorate/base'
-import { DAG_PB, PbNode, RAW } from '@quorate/ipfs/blocks'
 import type { CID } from 'multiformats/cid'
 import { errorMessage } from '../io.ts'
 

@@ -128,9 +128,10 @@ export class Unpacker implements Visitor, Disposable {
     if (entry.type === 'file' && entry.isReused) ftruncateSync(this.#file!, this.#offset)
     this.#close()
     // An earlier attempt may have downloaded another version of the folder, with other entries.
-    if (confirmed !== undefined)
-      for (const name of [...namesIn(path)])
-        if (!confirmed.has(statOf(inside(path, name))!.ino)) remove(inside(path, name))
+    if (confirmed !== undefined) {
+      const strays = namesIn(path).filter((name) => !confirmed.has(statOf(inside(path, name))!.ino))
+      for (const name of strays.toArray()) remove(inside(path, name))
+    }
     setAttributes(path, entry)
   }
 
@@ -166,7 +167,9 @@ export class Unpacker implements Visitor, Disposable {
 
   #pathOf(name: string): Buffer {
     if (UNSAFE_NAME.test(name))
-      throw new BadContentError(`the folder ${this.#shown(undefined)} has an entry with the unsafe name ${quoted(name)}`)
+      throw new BadContentError(
+        `the folder ${this.#shown(undefined)} has an entry with the unsafe name ${quoted(name)}`
+      )
     return inside(this.#entries.at(-1)!.path, name)
   }
 

@@ -5,7 +5,7 @@
  */
 
 import { setImmediate } from 'node:timers/promises'
-import { inlineBytes, unpackCid } from '@quorate/ipfs/blocks'
+import { inlineBytes, unpackCid } from '@quorate/backup/blocks'
 import type { CID } from 'multiformats/cid'
 import type { Download } from './download.ts'
 import { BadContentError, decodeNode, type UnixfsNode } from './unixfs.ts'
@@ -85,10 +85,13 @@ export async function walk(download: Download, visitor: Visitor, signal: AbortSi
     // In a sharded folder, a link that has only a branch number leads to another shard of the same folder.
     const name = digits > 0 && label?.length === digits ? undefined : label?.slice(digits)
     const known = inlineBytes(cid) ?? visitor.recall?.(cid, name)
-    const block = known ?? (await download.read(cid, position))
+    let block = known ?? (await download.read(cid, position))
     let node = decodeNode(cid, block)
     // The buffer of the block is reused for the next one, so a node that stays needs a copy.
-    if (node.links !== undefined) node = decodeNode(cid, new Uint8Array(block))
+    if (node.links !== undefined) {
+      block = new Uint8Array(block)
+      node = decodeNode(cid, block)
+    }
     const fits = type === 'file' ? node.type === 'file' && node.size === partSizes[at] : node.digits > 0
     if (name === undefined && !fits)
       throw new BadContentError(`the block ${cid} is not the part of a ${type} that the block above it describes`)
