@@ -308,17 +308,15 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
     await visit('Pins')
     await page.getByRole('link', { name: 'Failed' }).click()
     await page.getByRole('heading', { name: 'No pin matches' }).waitFor()
-    // This CID contains a block that cannot be decoded, so it fails without waiting for a timeout.
-    const broken = 'f01700002ffff'
-    await client.pin(broken, { name: 'lost film' })
+    await client.pin(missing, { name: 'lost film' })
     await page.getByRole('link', { name: 'lost film' }).waitFor()
     await page.getByRole('link', { name: 'All', exact: true }).click()
     await page.getByRole('link', { name: 'lost film' }).waitFor()
-    await client.pin(broken, { name: 'found film' })
+    await client.pin(missing, { name: 'found film' })
     await page.getByRole('link', { name: 'found film' }).waitFor()
     // The number of pins stays the same.
     const other = 'f015500020fff'
-    await Promise.all([client.unpin(broken), client.pin(other, { name: 'new film' })])
+    await Promise.all([client.unpin(missing), client.pin(other, { name: 'new film' })])
     await page.getByRole('link', { name: 'new film' }).waitFor()
     await page.getByRole('link', { name: 'found film' }).waitFor({ state: 'detached' })
     await client.unpin(other)
