@@ -63,7 +63,7 @@ export async function readDaemonOptions(
   refuseConflicts(settings, flags, dev)
   // An agent saves its settings at the first start, so they are checked now, unless other files may complete them.
   if (isAgent && configFiles.length === 0 && settings.length > 0 && !(await exists(folderLayout(folder).config)))
-    checkNewSettings(folder, env, settings)
+    checkNewSettings(folder, env, settings, flags)
   return {
     folder,
     configFiles,

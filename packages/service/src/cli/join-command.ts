@@ -38,7 +38,8 @@ export async function prepareJoin(
     throw new StartError(`cannot set the secret with ${secretOption}: the invitation gives it`)
   const layout = folderLayout(folder)
   if (await exists(layout.config)) return await joinAgain(folder, invitation, io)
-  checkNewSettings(folder, io.env, given)
+  // The datacenter is not known yet. With the default name, a mirror of the datacenter `dc1` would be refused.
+  checkNewSettings(folder, { CLUSTER_DATACENTER: 'of-the-invitation', ...io.env }, given)
   await makePrivateFolder(folder)
   // The identity is saved first. If the response is lost, only this identity can use the invitation again.
   if (!(await exists(layout.identity)) && io.env.CLUSTER_PRIVATEKEY === undefined)

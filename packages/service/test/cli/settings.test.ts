@@ -82,6 +82,7 @@ describe('the options that set keys', () => {
 
   it('are saved by the first start of an agent, and override the file at later starts', async (t) => {
     const { ok, folder, get } = await peerIn(t, false)
+    await ok('agent', '-datacenter=dc2', '-set=cluster.mirrors=dc1')
     await prepareAgentFolder(folder, {}, undefined, (await ok('agent', '-private')).daemon?.settings)
     assert.equal(await get(NETWORK), 'private')
     const { settings = [] } = (await ok('daemon', '--close-apis')).daemon!

@@ -6,6 +6,7 @@
 import { spaceOf } from '@quorate/base/disk'
 import { formatBytes } from '@quorate/base/format-bytes'
 import {
+  type ConfigFlag,
   type ConfigSetting,
   defaultDocument,
   type Environment,
@@ -65,10 +66,15 @@ export function kuboIn(settings: readonly ConfigSetting[]): IpfsChoice | undefin
  *
  * @throws {ConfigError} if it cannot
  */
-export function checkNewSettings(folder: string, env: Environment, settings: readonly ConfigSetting[]): void {
+export function checkNewSettings(
+  folder: string,
+  env: Environment,
+  settings: readonly ConfigSetting[],
+  flags: readonly ConfigFlag[] = []
+): void {
   if (settings.length === 0) return
   const document = defaultDocument(kuboIn(settings) ?? { kind: 'embedded' })
-  readDocument(document, folder, env, 'the command line', { settings })
+  readDocument(document, folder, env, 'the command line', { settings, flags })
 }
 
 async function choiceOfEnvironment(folder: string, env: Environment): Promise<IpfsChoice> {
