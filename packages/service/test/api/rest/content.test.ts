@@ -176,6 +176,25 @@ describe('a download', () => {
     assert.equal(blocksIn(part).length, 3)
   })
 
+  it('continues a CAR file at one of its blocks', async () => {
+    await using peer = await serve()
+    const whole = blocksIn(await peer.read(peer.root, { format: 'car', dups: true }))
+    // The folder, `a.txt`, and the root and the first leaf of `large` come before this block.
+    assert.deepEqual(blocksIn(await peer.read(peer.root, { format: 'car', dups: true, from: [1, 1] })), whole.slice(4))
+    await assert.rejects(peer.read(peer.root, { format: 'car', from: [1] }), { code: 'bad-request' })
+  })
+
+  it('does not take the whole file from an older peer for a range or an archive', async () => {
+    const headers = { 'Content-Type': 'application/octet-stream' }
+    const { content } = createClient({
+      baseUrl: 'http://127.0.0.1',
+      fetch: async () => new Response('all', { headers })
+    })
+    assert.equal(String(await bytesOf(content.read('bafkqaaa'))), 'all')
+    for (const options of [{ offset: 1 }, { format: 'car' }] as const)
+      await assert.rejects(bytesOf(content.read('bafkqaaa', options)), /release 0\.14\.0/)
+  })
+
   it('refuses denied content, and breaks off if the answer has begun', async () => {
     await using peer = await serve()
     peer.deny('top/picture')
