@@ -115,8 +115,14 @@ export async function openClientParts(
       missingCopiesCount: () => undefined,
       leader,
       followPins: createFollowPins(link),
-      activity: async (options) =>
-        (await link.call('read the activity of the cluster', rpcMethods.health.activity, null, options)).samples,
+      // An older server lacks this method. The charts then have no history, which is no reason to change the server.
+      activity: (options) =>
+        link.ask('read the activity of the cluster', options, (server, signal) =>
+          rpc.call(server, rpcMethods.health.activity, null, { signal }).then(
+            ({ samples }) => samples,
+            () => []
+          )
+        ),
       mover: managed.rebalance
     },
     api: {
