@@ -6,8 +6,10 @@
 import { threadTurns } from '@quorate/base'
 import type { Pin, PinPage, PinSearch } from '@quorate/client/api'
 import type { PinsApi } from '@quorate/ports'
-import { SCAN_RESULT_BYTES } from '../../state/pin-scan.ts'
 import { approximateBytes } from '../../state/recent-list.ts'
+
+/** Approximate maximum size of the pins in one page, so that many concurrent requests need little memory. */
+const PAGE_BYTES = 256 * 1024
 
 export interface DateSearch extends PinSearch {
   readonly isNewestFirst: boolean
@@ -36,7 +38,7 @@ export async function pinsByDate(
     if (found.length === 0) continue
     const sorted = [...kept, ...found].sort(compare)
     let [count, bytes] = [0, 0]
-    while (count < Math.min(sorted.length, search.limit) && bytes < SCAN_RESULT_BYTES)
+    while (count < Math.min(sorted.length, search.limit) && bytes < PAGE_BYTES)
       bytes += approximateBytes(sorted[count++]!)
     kept = sorted.slice(0, count)
     if (count < sorted.length) end = kept.at(-1)
