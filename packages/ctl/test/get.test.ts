@@ -348,10 +348,10 @@ describe('ls', () => {
     json(JSON.stringify({ path: `/ipfs/${otherCid}`, entry: entry('', { type: 'directory' }), entries, next }))
 
   it('prints all pages of one version, and escapes names', async () => {
-    const pages = [page([entry('a\x1b[2J\n\udcff')], 'c1'), page([entry('d', { type: 'directory' })])]
+    const pages = [page([entry('a\x1b[2J\n')], 'c1'), page([entry('d', { type: 'directory' })])]
     await using peer = await FakePeer.start({ 'GET /ls': pages })
     const { out } = await run(peer, ['ls', '/ipns/example.org'])
-    assert.equal(out, `${otherCid}             5  a\\x1b[2J\\x0a\\xff\n${otherCid}             -  d/\n`)
+    assert.equal(out, `${otherCid}             5  a\\x1b[2J\\x0a\n${otherCid}             -  d/\n`)
     assert.match(peer.requests[1]!, new RegExp(`${otherCid}&after=c1`))
     assert.deepEqual(JSON.parse((await run(peer, ['--enc=json', 'ls', otherCid])).out).name, 'd')
   })

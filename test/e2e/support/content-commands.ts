@@ -49,7 +49,7 @@ export function contentCommandTests(place: () => Place): void {
     fs.symlinkSync('summer/sea #1.png', join(album, 'cover.png'))
     await ctl('add', '-r', '--preserve-mode', '--preserve-mtime', 'album')
 
-    const { cid } = JSON.parse(await ctl('--enc=json', 'pin', 'ls', '--name', 'album')) as { cid: string }
+    const { cid } = JSON.parse(await ctl('--enc=json', 'pin', 'search', 'album')) as { cid: string }
     assert.match(await ctl('ls', `${cid}/summer`), / 700008 {2}sea #1\.png$/m)
     assert.ok((await ctlAs(token, 'cat', `${cid}/summer/sea #1.png`)).equals(picture))
 

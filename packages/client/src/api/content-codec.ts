@@ -12,8 +12,8 @@ export type ContentFormat = (typeof contentFormats)[number]
 
 const contentEntry = {
   /**
-   * The name in the folder, or an empty string for a bare CID. In a name that is not UTF-8, each invalid byte is a lone
-   * surrogate from U+DC80 to U+DCFF. A URL cannot contain such a name, so read that entry by its `cid`.
+   * The name in the folder, or an empty string for a bare CID. In a name that is not UTF-8, each invalid byte is
+   * replaced with U+FFFD, so read that entry by its `cid`.
    */
   name: s.text,
   cid: s.cid,

@@ -34,8 +34,6 @@ function layoutEntry({ cid, type, size, name, mode, mtime, target, error }: Cont
     columns.push((isDate ? formatTime(mtime * 1000) : '-').padEnd(20))
   }
   const end = type === 'directory' ? '/' : target === undefined ? '' : ` -> ${target}`
-  const text = printable(`${name}${end}${error === undefined ? '' : ` (${error})`}`)
-  // A byte that is not valid UTF-8 arrives as a lone surrogate, and is shown like a control character.
-  columns.push(text.replace(/[\udc80-\udcff]/gu, (byte) => `\\x${(byte.charCodeAt(0) & 0xff).toString(16)}`))
+  columns.push(printable(`${name}${end}${error === undefined ? '' : ` (${error})`}`))
   return columns.join('  ').trimEnd()
 }

@@ -36,7 +36,7 @@ export async function readAddress(text: string, { client, signal }: Context): Pr
   if (label.length > 40) throw new CtlError(fault, { doing: 'parsing CID or path' })
   throw new CtlError(
     `${JSON.stringify(label)} is neither a CID nor a label from "quorate-ctl name ls". ` +
-      `If it is the name of a pin, this shows its CID: quorate-ctl pin ls --name ${label}`
+      `If it is the name of a pin, this shows its CID: quorate-ctl pin search ${label}`
   )
 }
 
