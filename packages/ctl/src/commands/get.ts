@@ -19,8 +19,8 @@ import { counted, printable } from '../layout.ts'
 import { showLines, showProgress } from '../progress.ts'
 
 /**
- * If a file is in the way, a smaller download than this is discarded, which leaves the target exactly as it was. A larger
- * one is kept for the attempt with `--force`.
+ * If a file is in the way, a smaller download than this is discarded, which leaves the target exactly as it was.
+ * A larger one is kept for the attempt with `--force`.
  */
 const WORTH_KEEPING_BYTES = 16 * 1024 * 1024
 
@@ -60,8 +60,8 @@ export const command: Command = {
 }
 
 /**
- * Returns the absolute path to write. A file is put into `output` if that is a folder, or ends with a slash. As in other
- * programs, a slash at the end also makes a symbolic link stand for the folder that it points to.
+ * Returns the absolute path to write. A file is put into `output` if that is a folder, or ends with a slash. As in
+ * other programs, a slash at the end also makes a symbolic link stand for the folder that it points to.
  */
 function targetPath(output: string, name: string, isFolder: boolean): string {
   const isBelow = output === '' || !isFolder
