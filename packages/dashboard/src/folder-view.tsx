@@ -33,7 +33,7 @@ export interface FolderViewProps extends Place {
   readonly children?: ComponentChildren
 }
 
-/** Returns the folders from the root down to the path. An entry that was opened by its CID follows the root directly. */
+/** Returns the folders from the root down to the path. An entry opened by its CID follows the root directly. */
 function crumbsOf({ root, path }: FolderViewProps): readonly FolderViewProps['root'][] {
   const isBelow = `${path}/`.startsWith(`${root.path}/`)
   const parts = path.split('/')

@@ -25,7 +25,7 @@ export const connection = signal<'connecting' | 'live' | 'lost'>('connecting')
 export const connectionError = signal('')
 
 export const HISTORY_MS = 3_600_000
-/** The samples of the last hour, oldest first: those that the peer has recorded, and then one for each `stats` event. */
+/** The samples of the last hour, oldest first: the peer's recorded history, then one for each `stats` event. */
 export const samples = signal<readonly Sample[]>([])
 
 /** A counter that is incremented whenever the user changes something, so that components can reload their data. */

@@ -71,7 +71,8 @@ async function commandFacts(
 /** The names of the query parameters that a route reads. */
 function asked(codec: { read(query: URLSearchParams): unknown }): string[] {
   const seen = new Set<string>()
-  const query = new URLSearchParams()
+  // A route that requires a path would refuse an empty query before it has read its other parameters.
+  const query = new URLSearchParams({ path: '/ipfs/bafkqaaa' })
   for (const method of ['get', 'getAll', 'has'] as const) {
     const original = query[method].bind(query)
     const watched = (name: string): unknown => {

@@ -98,3 +98,20 @@ export function readableBlocks(
     }
   }
 }
+
+/** Returns a source of blocks that reads from the IPFS node's own store and then from `elsewhere`. */
+export function withoutFetching(
+  connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>,
+  elsewhere: (cid: string, signal: AbortSignal) => Promise<Uint8Array | undefined>,
+  signal: AbortSignal
+): Pick<IpfsConnector, 'getBlock' | 'embedded'> {
+  const { embedded } = connector
+  return {
+    ...(embedded && { embedded }),
+    async getBlock(cid) {
+      const bytes = (await localBlock(connector, cid, { signal })) ?? (await elsewhere(cid, signal))
+      if (bytes !== undefined) return bytes
+      throw new IpfsRequestError(`no member of the cluster has the block ${cid}. Pin the content first`, 'not-found')
+    }
+  }
+}

@@ -10,15 +10,15 @@ import {
   parseContentPath,
   type Shortfall
 } from '@quorate/client/api'
-import { type AddEntry, type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
+import type { AddEntry, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
 import {
   DeniedBlockError,
   type DenyListSource,
-  localBlock,
   ReadGuard,
   readableBlocks,
   readFile,
-  resolvePath as resolveInBlocks
+  resolvePath as resolveInBlocks,
+  withoutFetching
 } from '@quorate/ipfs/dag'
 import { type AddedFiles, addFiles, importFiles } from '@quorate/ipfs/import'
 import type { AddCall, CatCall, ContentApi, Pins, RefusedUpload, UploadPinOptions } from '@quorate/ports'
@@ -81,23 +81,6 @@ interface PinningOfUpload {
 }
 
 const rootsOf = ({ root, others }: UploadRoots): CidString[] => (root === '' ? [] : [...others, root])
-
-/** Returns a source of blocks that reads from the IPFS node's own store and then from `elsewhere`. */
-export function withoutFetching(
-  connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>,
-  elsewhere: NonNullable<CatCall['elsewhere']>,
-  signal: AbortSignal
-): Pick<IpfsConnector, 'getBlock' | 'embedded'> {
-  const { embedded } = connector
-  return {
-    ...(embedded && { embedded }),
-    async getBlock(cid) {
-      const bytes = (await localBlock(connector, cid, { signal })) ?? (await elsewhere(cid, signal))
-      if (bytes !== undefined) return bytes
-      throw new IpfsRequestError(`no member of the cluster has the block ${cid}. Pin the content first`, 'not-found')
-    }
-  }
-}
 
 export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   readonly #parts: ContentOperationsComponents

@@ -9,10 +9,16 @@ import { ApiError, BadRequestError, type ContentPath, formatContentPath, parseCo
 import { BlockLocator, noting, walk } from '@quorate/gateway'
 import { type DeniedPathsComponents, readBudget, readingAlong, refusePath } from '@quorate/http'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { type Allowance, parseCid, type ReadableBlocks, ReadGuard, readableBlocks } from '@quorate/ipfs/dag'
+import {
+  type Allowance,
+  parseCid,
+  type ReadableBlocks,
+  ReadGuard,
+  readableBlocks,
+  withoutFetching
+} from '@quorate/ipfs/dag'
 import type { CatCall, ClusterPeer } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
-import { withoutFetching } from '../../content/operations.ts'
 
 export interface ContentReaderComponents extends DeniedPathsComponents {
   readonly peer: Pick<ClusterPeer, 'blocks'>
