@@ -41,12 +41,23 @@ async function* readBody(response: Response, request: TransportRequest): AsyncGe
   }
 }
 
+/** Whether an error of `fetch` proves that no connection was made. A browser does not tell, but Node.js does. */
+function failedToConnect(error: unknown): boolean {
+  if (error instanceof AggregateError) return error.errors.every(failedToConnect)
+  if (!(error instanceof Error)) return false
+  const { syscall, code } = error as { readonly syscall?: string; readonly code?: string }
+  const isConnecting = syscall === 'connect' || syscall === 'getaddrinfo' || code === 'UND_ERR_CONNECT_TIMEOUT'
+  return isConnecting || failedToConnect(error.cause)
+}
+
 /** Creates a transport that uses the given `fetch` function, by default the global one. */
 export function createFetchTransport(fetch: typeof globalThis.fetch = globalThis.fetch): Transport {
   return async (request): Promise<TransportResponse> => {
     const { endpoint, method, target, headers, signal } = request
     if (endpoint.socketPath !== undefined) {
-      throw new TransportError('unreachable', `fetch cannot connect to the Unix socket ${endpoint.socketPath}`)
+      throw new TransportError('unreachable', `fetch cannot connect to the Unix socket ${endpoint.socketPath}`, {
+        isUnsent: true
+      })
     }
     const url = endpoint.origin + target
     const init: RequestInit = { method, headers, signal, redirect: 'error' }
@@ -57,7 +68,8 @@ export function createFetchTransport(fetch: typeof globalThis.fetch = globalThis
     } catch (error) {
       signal.throwIfAborted()
       throw new TransportError('unreachable', `cannot reach ${endpoint.origin}: ${describeCause(error)}`, {
-        cause: error
+        cause: error,
+        isUnsent: failedToConnect(error)
       })
     }
     return {

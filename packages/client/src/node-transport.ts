@@ -60,6 +60,14 @@ function open(request: TransportRequest): ClientRequest {
   return process.getBuiltinModule('node:https').request(options)
 }
 
+/** Calls `then` once the request has a connection on which it can reach the peer. */
+function whenConnected(outgoing: ClientRequest, then: () => void): void {
+  outgoing.once('socket', (socket) => {
+    if (socket.connecting) socket.once('encrypted' in socket ? 'secureConnect' : 'connect', then)
+    else if (!socket.destroyed) then()
+  })
+}
+
 async function* chunksOf(part: BodyPart): AsyncGenerator<Uint8Array> {
   if (part instanceof Uint8Array) yield part
   else for await (const chunk of part.stream()) yield chunk
@@ -145,6 +153,7 @@ export function createDefaultTransport(): Transport {
     signal.throwIfAborted()
     const outgoing = open(request)
     const failure: Failure = { first: undefined }
+    let isUnsent = true
     const onAbort = (): void => {
       outgoing.destroy(signal.reason instanceof Error ? signal.reason : new Error(String(signal.reason)))
     }
@@ -157,8 +166,10 @@ export function createDefaultTransport(): Transport {
         // reported when the body is read.
         outgoing.on('error', reject)
         if (signal.aborted) onAbort()
-        if (request.body === undefined) outgoing.end()
-        else {
+        // The body is not read before there is a connection, so that it can still be sent to another peer.
+        whenConnected(outgoing, () => {
+          isUnsent = false
+          if (request.body === undefined) return void outgoing.end()
           // `onSent` is not used with a custom connection, because only Node's own sockets are known to be done with a
           // buffer when the write callback runs.
           send(outgoing, request.body, endpoint.connect === undefined ? request.onSent : undefined).catch(
@@ -167,7 +178,7 @@ export function createDefaultTransport(): Transport {
               outgoing.destroy(failure.first)
             }
           )
-        }
+        })
       })
       return {
         status: incoming.statusCode ?? 0,
@@ -183,7 +194,7 @@ export function createDefaultTransport(): Transport {
       signal.throwIfAborted()
       if (failure.first !== undefined) throw failure.first
       const reason = describeFailure(error as NodeJS.ErrnoException, endpoint.origin.startsWith('https:'))
-      throw new TransportError('unreachable', `cannot reach ${endpoint.origin}: ${reason}`, { cause: error })
+      throw new TransportError('unreachable', `cannot reach ${endpoint.origin}: ${reason}`, { cause: error, isUnsent })
     }
   }
 }

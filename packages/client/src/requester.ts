@@ -148,8 +148,10 @@ export class Requester {
         const endpoint = endpoints[at] as Endpoint
         const target = (endpoint.prefix ?? '') + path
         log?.(`${route.method} ${endpoint.origin}${target}`)
+        let isStarted = false
         try {
           if (ownerHeader in headers) await this.#confirmOwner(endpoint, deadline.signal)
+          isStarted = true
           const request = { method: route.method, endpoint, target, headers, signal: deadline.signal }
           const response = await transport(body === undefined ? request : { ...request, body, onSent: payload?.onSent })
           log?.(`${route.method} ${endpoint.origin}${target}: ${response.status}`)
@@ -167,12 +169,17 @@ export class Requester {
             body = payload?.again?.()
             continue
           }
-          // If the peer is unreachable, try the next one, unless sending the body has begun. A connection that breaks
-          // before the response also counts as unreachable, so a request without a body may reach two peers.
-          const another = error instanceof TransportError && error.code === 'unreachable' && attempt < endpoints.length
-          if (!another || bodyTouched) throw error
+          if (!(error instanceof TransportError) || error.code !== 'unreachable') throw error
           at = (at + 1) % endpoints.length
           this.#current = at
+          // A connection that breaks before the response also counts as unreachable. The peer may then have made the
+          // change, and a second peer would make it again.
+          if (route.method !== 'GET' && isStarted && !error.isUnsent) {
+            const message = `${error.message}. The request may have taken effect`
+            throw new TransportError('unreachable', message, { cause: error.cause })
+          }
+          if (attempt === endpoints.length || (bodyTouched && !isRepeatable)) throw error
+          body = payload?.again?.() ?? body
           attempt++
         }
       }

@@ -66,17 +66,23 @@ export interface Endpoint {
 
 /**
  * Thrown when no complete response arrived: the peer is not listening, its name does not resolve, or the connection
- * broke. The request may succeed on another peer.
+ * broke. The request may succeed on another peer. Check `isUnsent` before repeating a request that changes something.
  */
 export class TransportError extends Error {
   static override readonly name: string = 'TransportError'
   override readonly name: string
   readonly code: 'unreachable' | 'broken-off' | 'timeout'
+  /**
+   * True if no connection was made, so that the peer has certainly not received the request. Otherwise, a request that
+   * changes something may have taken effect.
+   */
+  readonly isUnsent: boolean
 
-  constructor(code: TransportError['code'], message: string, options?: ErrorOptions) {
+  constructor(code: TransportError['code'], message: string, options?: ErrorOptions & { readonly isUnsent?: boolean }) {
     super(message, options)
     this.name = new.target.name
     this.code = code
+    this.isUnsent = options?.isUnsent ?? false
   }
 }
 

@@ -169,6 +169,23 @@ for (const [platform, fetch] of [
       assert.equal(fake.requests.length, 2)
     })
 
+    it('sends a change to the next address only if it cannot have reached the first', async () => {
+      await using breaking = await FakePeer.start((request) => void request.socket.destroy())
+      await using fake = await FakePeer.start((_, response) => sendJson(response, 200, { ...peerJson, ...pinJson }))
+      const after = (first: string): QuorateClient => connect(fake, { baseUrl: [first, fake.baseUrl] })
+      const changes = [
+        (client: QuorateClient) => client.pin(cidV1),
+        (client: QuorateClient) => client.unpin(cidV1),
+        (client: QuorateClient) => client.peerAdd(peerA)
+      ]
+      for (const change of changes)
+        await assert.rejects(change(after(breaking.baseUrl)), { isUnsent: false, message: /may have taken effect/ })
+      assert.deepEqual([breaking.requests.length, fake.requests.length], [3, 0])
+      await after(breaking.baseUrl).id()
+      for (const change of changes) await change(after(`http://127.0.0.1:${await deadPort()}`))
+      assert.equal(fake.requests.length, 4)
+    })
+
     it('tries every address for each of several concurrent requests', async () => {
       await using fake = await FakePeer.start((_, response) => sendJson(response, 200, { version: 'x' }))
       const baseUrl = [`http://127.0.0.1:${await deadPort()}`, fake.baseUrl]
