@@ -7,6 +7,7 @@
 
 export * from './connector.ts'
 export * from './deadline.ts'
+export * from './edit/edits.ts'
 export * from './embedded/routing/public-network.ts'
 export { lostPinsNoteIn, noteCluster } from './embedded/store/folder-notes.ts'
 export * from './errors.ts'
