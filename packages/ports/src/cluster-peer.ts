@@ -6,6 +6,7 @@ import type { CidString, ClusterIdentity, MirrorDecision, PeerIdString } from '@
 import type { BackupApi } from './backups.ts'
 import type { BlockReader } from './block-reader.ts'
 import type { ContentApi } from './content.ts'
+import type { FilesApi, TreesApi } from './files.ts'
 import type { PeersApi } from './members.ts'
 import type { ClusterHealth } from './monitor.ts'
 import type { OwnNames } from './names.ts'
@@ -46,6 +47,9 @@ export interface ClusterPeer {
   readonly follows: Follows
   readonly peers: PeersApi
   readonly content: ContentApi
+  /** The operators' tree, or in an owner's view the tree of that owner. */
+  readonly files: FilesApi
+  readonly trees: TreesApi
   readonly blocks: BlockReader
   readonly backup: BackupApi
   readonly health: ClusterHealth

@@ -47,6 +47,7 @@ export function ownerView(parts: OwnerViewComponents, owner: string, ofFeatures:
 
     peers: only(owner),
     blocks: only(owner),
+    trees: only(owner),
     backup: only(owner),
     health: only(owner),
     mirrors: only(owner),

@@ -1,0 +1,150 @@
+/**
+ * Interfaces for trees, the replicated folders in which single files can be changed (decision 0082). The operators have
+ * one tree, and each owner has its own. A path in a tree begins with `/`.
+ */
+
+import type { AbortOptions } from '@quorate/base'
+import type { AddedOutput, AddOptions, CidString, PeerIdString, PinOptions } from '@quorate/client/api'
+import type { AddEntry, ImportOutput, IpfsBlock, TreeEdit } from '@quorate/ipfs'
+import type { AddCall } from './content.ts'
+
+/** A version of a tree. The revision grows with every change, and is 0 for a tree that was never changed. */
+export interface TreeVersion {
+  readonly root: CidString
+  readonly revision: number
+}
+
+export type TreeCopies = Pick<PinOptions, 'replicationFactorMin' | 'replicationFactorMax'>
+
+export interface TreeState extends TreeVersion, TreeCopies {
+  /** The peers that should have a copy. Empty for a tree that was never changed. */
+  readonly holders: readonly PeerIdString[]
+  /** The size of the distinct blocks, including those of removed files. Undefined if no holder has measured it yet. */
+  readonly bytes: number | undefined
+}
+
+/** A file or folder that was deleted or overwritten, and that `cluster.keep_removed` still keeps. */
+export interface RemovedFile {
+  readonly path: string
+  readonly cid: CidString
+  /** When it was removed. Together with `path`, this identifies the version. */
+  readonly removedAtMs: number
+  readonly untilMs: number
+}
+
+export interface RestoreFileOptions {
+  /** Selects a version. @default the newest version of the path */
+  readonly removedAtMs?: number | undefined
+  /** @default the path that the file had */
+  readonly to?: string | undefined
+  /** Whether an existing entry at the destination is replaced. It then becomes a removed file itself. @default false */
+  readonly overwrite?: boolean | undefined
+}
+
+/** Returns the edits that bring content into the tree, once the CID of that content is known. */
+export type EditsFor = (cid: CidString) => readonly TreeEdit[]
+
+/**
+ * An upload of blocks to the holders of a tree. Its blocks are protected from garbage collection on this peer until it
+ * is disposed of. An owner's blocks count towards the quota while they arrive.
+ */
+export interface TreeUpload extends Disposable {
+  /** Stores blocks on this peer, and sends them to the holders. @throws {ApiError} `over-quota` or `content-denied` */
+  put(blocks: AsyncIterable<IpfsBlock>): Promise<void>
+  /**
+   * Gives a DAG a temporary claim on the tree's holders, and waits for its copies. The claim lasts for a day, or until
+   * `commit` releases it. The DAG must be complete on this peer. For an owner it is measured, and counts for the quota.
+   */
+  keep(root: CidString): Promise<void>
+  /** Whether this tree's user has a temporary claim on `root`, for example from an upload that was interrupted. */
+  isKept(root: CidString): Promise<boolean>
+  /**
+   * Like `FilesApi.edit`, but the edits may bring in CIDs. The caller must have proved that all their blocks are in
+   * this upload, in a kept DAG, or in the tree.
+   *
+   * @param releases - roots whose temporary claims end with the change. Those of `keep` in this upload end anyway
+   */
+  commit(edits: readonly TreeEdit[], releases?: readonly CidString[]): Promise<TreeVersion>
+}
+
+/**
+ * Reads and changes one tree. Implemented in `service/src/features/files/`.
+ *
+ * Every change is atomic and linearizable, and resolves when the new root has its minimum number of copies. If it
+ * rejects, nothing has changed, unless the error is `no-leader` or `consensus-unavailable` and says that the change may
+ * have been applied. A change whose signal aborts before it commits is dropped. The returned version includes the
+ * change, and may include concurrent changes too.
+ */
+export interface FilesApi {
+  /** Returns the current version, after a read barrier. */
+  version(call?: AbortOptions): Promise<TreeVersion>
+  /** Like `version`, but also asks for the copies and the size. */
+  state(call?: AbortOptions): Promise<TreeState>
+  /** Returns `/ipfs/<current root><path>`, with the path normalised. It does not check that the path exists. */
+  resolve(path: string, call?: AbortOptions): Promise<string>
+  /** Applies all edits in order, or none. Edits that bring in a CID are refused: use `write`, `copy` or `upload`. */
+  edit(edits: readonly TreeEdit[], call?: AbortOptions): Promise<TreeVersion>
+  /**
+   * Imports a stream as one file, and applies the edits that `editsFor` returns for the file's CID. Only the options of
+   * the import are used. The tree decides about the copies.
+   */
+  write(
+    content: AsyncIterable<Uint8Array>,
+    options: AddOptions,
+    editsFor: EditsFor,
+    call?: AbortOptions
+  ): Promise<TreeVersion & { readonly cid: CidString }>
+  /** Fetches the content at an `/ipfs/` or `/ipns/` path to the holders, and then applies the edits for its CID. */
+  copy(source: string, editsFor: EditsFor, call?: AbortOptions): Promise<TreeVersion & { readonly cid: CidString }>
+  /**
+   * Like `ContentApi.add`, and then applies the edits that `editsFor` returns for the top-level entries of the upload.
+   * The last item is yielded only after that change. Unless `noPin` is set, the upload is also pinned as usual.
+   */
+  add(
+    files: AsyncIterable<AddEntry>,
+    options: AddOptions,
+    editsFor: (top: readonly { readonly name: string; readonly cid: CidString }[]) => readonly TreeEdit[],
+    call?: Pick<AddCall, 'signal' | 'warn' | 'onBlock'>
+  ): AsyncIterable<AddedOutput & Pick<ImportOutput, 'place'>>
+  /** Opens an upload of raw blocks. `call.signal` applies to all its methods. */
+  upload(call?: AbortOptions): Promise<TreeUpload>
+  /** Sets the replication factors, and resolves when the new minimum exists. 0 selects the cluster's default. */
+  setCopies(copies: TreeCopies, call?: AbortOptions): Promise<TreeVersion>
+  /**
+   * Makes every live holder read its copy, and fetch damaged blocks again.
+   *
+   * @returns for each holder that has no intact copy afterwards, a sentence with the reason
+   */
+  repair(call?: AbortOptions): Promise<readonly string[]>
+  /** Lists the removed files at or below `path`, grouped by their expiry. */
+  removed(path: string, call?: AbortOptions): AsyncIterable<RemovedFile>
+  /** Moves a removed file back into the tree, and creates missing parent folders. */
+  restore(path: string, options: RestoreFileOptions, call?: AbortOptions): Promise<RemovedFile>
+  /** Permanently deletes the removed files at or below `path`. @returns the number of deleted versions */
+  purge(path: string, call?: AbortOptions): Promise<number>
+}
+
+/** The roots of one tree. */
+export interface TreeRoots extends TreeVersion {
+  /** The name of the owner, or an empty string for the operators' tree. */
+  readonly tree: string
+  /** The folder `{files: <root>, removed: <the removed files>}`. Undefined while there are no removed files. */
+  readonly outerRoot: CidString | undefined
+}
+
+/** Access to the trees of the operators and of all owners, for `erase` and backups. Owners cannot use it. */
+export interface TreesApi {
+  /** Lists the trees that were ever changed, after a read barrier. */
+  list(call?: AbortOptions): Promise<readonly TreeRoots[]>
+  /**
+   * Changes a tree without keeping any removed file, and without a check of the quota.
+   *
+   * @param edits - the paths of `files` are those of the tree, and the paths of `removed` begin below the folder
+   *   `removed` of the outer root. The caller answers for the blocks of any CID that the edits bring in
+   */
+  rewrite(
+    tree: string,
+    edits: { readonly files: readonly TreeEdit[]; readonly removed: readonly TreeEdit[] },
+    call?: AbortOptions
+  ): Promise<TreeVersion>
+}
