@@ -5,7 +5,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { AddedOutput, AddOptions, CidString, PeerIdString, PinOptions } from '@quorate/client/api'
-import type { AddEntry, ImportOutput, IpfsBlock, TreeEdit } from '@quorate/ipfs'
+import type { AddEntry, ImportOutput, IpfsBlock, TreeEdit, WriteOptions } from '@quorate/ipfs'
 import type { AddCall } from './content.ts'
 
 /** A version of a tree. The revision grows with every change, and is 0 for a tree that was never changed. */
@@ -85,15 +85,16 @@ export interface FilesApi {
   /** Applies all edits in order, or none. Edits that bring in a CID are refused: use `write`, `copy` or `upload`. */
   edit(edits: readonly TreeEdit[], call?: AbortOptions): Promise<TreeVersion>
   /**
-   * Imports a stream as one file, and applies the edits that `editsFor` returns for the file's CID. Only the options of
-   * the import are used. The tree decides about the copies.
+   * Writes a stream into a file, like Kubo's `files write`. To store a file with the CID that `add` gives it, use `add`
+   * with `noPin`.
+   *
+   * @param call - the edits in `after`, such as a `chmod`, are part of the same change
    */
   write(
     content: AsyncIterable<Uint8Array>,
-    options: AddOptions,
-    editsFor: EditsFor,
-    call?: AbortOptions
-  ): Promise<TreeVersion & { readonly cid: CidString }>
+    options: WriteOptions,
+    call?: AbortOptions & { readonly after?: readonly TreeEdit[] }
+  ): Promise<TreeVersion>
   /** Fetches the content at an `/ipfs/` or `/ipns/` path to the holders, and then applies the edits for its CID. */
   copy(source: string, editsFor: EditsFor, call?: AbortOptions): Promise<TreeVersion & { readonly cid: CidString }>
   /**
