@@ -75,8 +75,12 @@ export interface ReplicatedPinset {
  * - `superseded:<CID>`: a replaced pin, which is kept until the pin with the given CID has its copies.
  * - `owner:<name>`: an owner's pin. An owner's other claims have the suffix `/upload`, `/trash`, `/series:<hash>` or
  *   `/superseded:<CID>`.
+ * - `tree:<name>`: the tree of mutable files of an owner. The operators' tree is `tree:`.
  */
-export type Claimant = 'operators' | 'upload' | `${'series' | 'mirror' | 'root' | 'superseded' | 'owner'}:${string}`
+export type Claimant =
+  | 'operators'
+  | 'upload'
+  | `${'series' | 'mirror' | 'root' | 'superseded' | 'owner' | 'tree'}:${string}`
 
 export interface Claim {
   readonly claimant: Claimant

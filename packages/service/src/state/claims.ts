@@ -25,7 +25,7 @@ export const UPLOAD = 'upload'
 /**
  * The kinds of claimants, by priority. A pin takes its name and metadata from the claim whose kind comes first here.
  */
-const KINDS = [OPERATORS, 'series', 'mirror', 'root', UPLOAD, 'superseded', 'owner']
+const KINDS = [OPERATORS, 'series', 'mirror', 'root', 'tree', UPLOAD, 'superseded', 'owner']
 
 const rankOf = (claimant: string): number => KINDS.indexOf(claimant.split(':', 1)[0]!)
 
@@ -33,7 +33,8 @@ export const isClaimant = (text: string): text is Claimant =>
   text === OPERATORS ||
   text === UPLOAD ||
   /^(?:series|mirror|root|superseded):./s.test(text) ||
-  ownerOf(text) !== undefined
+  ownerOf(text) !== undefined ||
+  treeOf(text) !== undefined
 
 const OWNER_CLAIMANT = /^owner:([a-z0-9][a-z0-9_.-]{0,63})(?:\/(?:upload|trash|series:[0-9a-f]{32}|superseded:\w+))?$/
 
@@ -66,6 +67,15 @@ export const bare = (pin: Pin): Pin => ({
   pinUpdate: undefined
 })
 
+/** Returns the claimant of a tree. @param id - the name of its owner, or '' for the operators' tree */
+export const treeClaimant = (id: string): Claimant => `tree:${id}`
+
+/** Returns the ID of the tree that is the claimant, or undefined if the claimant is not a tree. */
+export const treeOf = (claimant: string): string | undefined =>
+  /^tree:((?:[a-z0-9][a-z0-9_.-]{0,63})?)$/.exec(claimant)?.[1]
+
+export const isOfTree = ({ claimant }: Pick<Claim, 'claimant'>): boolean => claimant.startsWith('tree:')
+
 export const rootClaimant = (root: CidString): Claimant => `root:${root}`
 export const mirrorClaimant = (datacenter: string): Claimant => `mirror:${datacenter}`
 
@@ -84,10 +94,11 @@ export const successorOf = ({ claimant }: Pick<Claim, 'claimant'>): CidString | 
 export const isSuperseded = ({ claimant }: Pick<Claim, 'claimant'>): boolean => claimant.startsWith('superseded:')
 
 /**
- * Whether a claim belongs to the operators, or to a feature that acts for them, such as a mirror. Superseded claims are
- * excluded. `pin rm` removes exactly these claims.
+ * Whether a claim belongs to the operators, or to a feature that acts for them, such as a mirror. Superseded claims and
+ * the claims of trees are excluded. `pin rm` removes exactly these claims.
  */
-export const isOfOperators = (claim: Pick<Claim, 'claimant'>): boolean => !isOfOwner(claim) && !isSuperseded(claim)
+export const isOfOperators = (claim: Pick<Claim, 'claimant'>): boolean =>
+  !isOfOwner(claim) && !isSuperseded(claim) && !isOfTree(claim)
 
 /** Returns the ID in a claimant of the form `<kind>:<ID>`, or undefined if the claimant is of another kind. */
 export const idIn = (claimant: Claimant, kind: 'series' | 'mirror' | 'root' | 'superseded'): string | undefined =>
@@ -177,9 +188,9 @@ export function withClaim(before: ClaimedPin | undefined, claim: Claim, replaces
   // A new claim never removes the protection of a pin. Only the `protect` command does.
   const protection = (before?.pin.protected === true || claim.pin.protected === true) && { protected: true }
   // The new claim may ask for sharded storage although the pin is unsharded, or the reverse. Such a switch releases the
-  // existing copies before the new copies exist. So only the operators may cause it, and only if no owner depends on
-  // the content.
-  const owned = others.filter(isOfOwner)
+  // existing copies before the new copies exist. So only the operators may cause it, and only if no owner or tree
+  // depends on the content.
+  const owned = others.filter((other) => isOfOwner(other) || isOfTree(other))
   const keepsShards = claim.claimant !== OPERATORS || (owned.length > 0 && claim.pin.type !== 'meta-pin')
   if (before?.pin.type === 'meta-pin' && keepsShards)
     return derivePin([...others, claim], { ...before.pin, ...protection })
@@ -218,15 +229,19 @@ export const withoutClaim = (claimed: ClaimedPin, claimant: Claimant): ClaimedPi
   withOnly(claimed, (claim) => claim.claimant !== claimant)
 
 /**
- * Returns the pin as it would be without the claims of owners and without superseded claims.
+ * Returns the pin as it would be without the claims of owners and trees, and without superseded claims.
  *
  * @returns undefined if no claim remains
  */
 export const withoutOwners = (claimed: ClaimedPin | undefined): ClaimedPin | undefined =>
   claimed?.claims.every(isOfOperators) === false ? withOnly(claimed, isOfOperators) : claimed
 
-/** Builds the message that tells the operators why they cannot remove or replace a pin that only owners claim. */
+/** Tells the operators why they cannot remove or replace a pin that only owners or trees claim. */
 export function onlyOwnersHave({ claims }: ClaimedPin): string {
+  const [tree] = claims.flatMap(({ claimant }) => treeOf(claimant) ?? [])
+  if (tree === '') return 'it is the root of the tree of files. Change the tree with quorate-ctl files'
+  if (tree !== undefined)
+    return `it is the root of the files of the owner ${tree}. Change them with quorate-ctl --owner ${tree} files`
   const owners = [...new Set(claims.flatMap(({ claimant }) => ownerOf(claimant) ?? []))]
   const more = owners.length > 1 ? `, and ${owners.length - 1} more` : ''
   return `only owners have it (${owners[0]}${more}). Use quorate-ctl --owner ${owners[0]} pin rm`

@@ -30,6 +30,8 @@ export interface ClaimRemoval {
    * - For a claimant of an owner: everything that the owner has of the CID.
    * - For any other claimant: its claim, and the CID's entry in the operators' trash.
    * - If undefined: all claims that do not belong to owners, and the CID's entry in the operators' trash.
+   *
+   * The claims of a tree's current version are never removed. The content must be removed from the tree instead.
    */
   readonly claimant?: Claimant | undefined
 }

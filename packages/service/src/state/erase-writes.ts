@@ -54,6 +54,9 @@ function change({ batch, pins, denials }: Writes, index: number, operation: Eras
   if (denial === undefined || (operation.kind === 'erase' && operation.isRepeat && denial.erasedIndex === 0))
     return { code: 'DENIAL_NOT_FOUND', message: `cannot erase ${erased}: it was allowed again meanwhile` }
   if (operation.kind === 'erase') {
+    // A staged version may have been built before the erasure, so the leader must check its edits again.
+    if (!operation.isRepeat || operation.endings.length > 0)
+      for (const id of pins.trees.withStaged()) pins.trees.cancel(index, id)
     for (const ending of operation.endings) pins.erase(index, ending)
     denials.put(index, { ...denial, erasedIndex: index, isComplete: denial.isComplete || operation.isComplete })
     return undefined

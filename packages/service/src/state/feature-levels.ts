@@ -18,7 +18,8 @@ export const FEATURE_LEVELS = {
   owners: 9,
   denials: 9,
   supersededClaims: 10,
-  foundingId: 10
+  foundingId: 10,
+  trees: 11
 } as const
 
 /**
@@ -34,7 +35,9 @@ export class FeatureOffError extends ApiError {
 
 export const TRASH_IS_OFF = 'the trash is not on yet: a server of the cluster runs an older version, or is down'
 export const OWNERS_ARE_OFF = 'there are no owners yet: upgrade all servers, and start those that are down'
+export const TREES_ARE_OFF =
+  'files cannot be changed yet: upgrade all servers to 0.14.0 or later, and start those that are down'
 export const DENIALS_ARE_OFF = 'content cannot be denied yet: upgrade all servers, and start those that are down'
 
 /** The highest feature level that this release supports. */
-export const SUPPORTED_LEVEL = 10
+export const SUPPORTED_LEVEL = 11

@@ -35,6 +35,18 @@ export const PART_OF = 'car-part-of'
 export const PARTS_UNTIL = 'car-parts-until'
 
 /**
+ * Marks a root of a tree of mutable files. The value names the *lineage*, which is the same for all versions of that
+ * root: `files` or `outer`, followed by `:<owner>` for the tree of an owner.
+ */
+export const LINEAGE = 'quorate-tree'
+
+export const lineageFor = (tree: string, isOuter: boolean): string =>
+  `${isOuter ? 'outer' : 'files'}${tree === '' ? '' : `:${tree}`}`
+
+/** Returns the lineage of a tree's root. It is only a hint, because callers can set the same key. */
+export const lineageOf = ({ metadata }: Pick<Pin, 'metadata'>): string | undefined => metadata[LINEAGE]
+
+/**
  * Whether more CAR files are still expected for the DAG of this pin.
  *
  * @param nowMs - the current time by the system clock
@@ -51,8 +63,8 @@ export function unmanaged(metadata: Pin['metadata']): Pin['metadata'] {
   return others
 }
 
-/** Removes the marks of versions, follows and mirrors from metadata. Used when the operators take over such a claim. */
+/** Removes the marks of versions, follows, mirrors and trees. Used when the operators take over such a claim. */
 export function withoutMarks(metadata: Pin['metadata']): Pin['metadata'] {
-  const { [MIRRORED_FROM]: _from, [MIRRORED_CLUSTER]: _cluster, ...others } = unmanaged(metadata)
+  const { [MIRRORED_FROM]: _from, [MIRRORED_CLUSTER]: _cluster, [LINEAGE]: _lineage, ...others } = unmanaged(metadata)
   return others
 }

@@ -56,7 +56,8 @@ export const OUTCOME = {
   series: 13,
   owner: 14,
   owned: 15,
-  denial: 16
+  denial: 16,
+  tree: 17
 } as const
 
 /** @param record - the encoded pin that was removed, if the result is that of a successful unpin */

@@ -29,6 +29,7 @@ import { writeRemoval } from './removed-pin.ts'
 import { type SeriesWrite, writeSeriesWrite } from './series.ts'
 import { type DenialErrorCode, type DenialOperation, writeDenialOperation } from './stored-denial.ts'
 import { encodeName, type NameErrorCode, type NameOperation, withoutKey } from './stored-name.ts'
+import { type TreeOperation, writeTreeOperation } from './tree-ops.ts'
 
 /** A pin as `pin-codec.ts` encodes it. */
 export type PinRecord = Uint8Array
@@ -149,6 +150,7 @@ export type Operation =
   | NameOperation
   | DenialOperation
   | EraseOperation
+  | TreeOperation
   | (OwnerOperation & WithRemoval)
   | (SeriesWrite & WithRemoval)
   /**
@@ -217,7 +219,7 @@ export type OpErrorCode =
   | 'PIN_CHANGED'
   /** The pin to remove is protected. */
   | 'PIN_PROTECTED'
-  /** The pin cannot be removed, because a sharded root needs it, or because only owners claim it. */
+  /** The pin cannot be removed, because a sharded root needs it, or because only owners or trees claim it. */
   | 'PIN_NEEDED'
   /** The claims of the CID would take too many bytes. */
   | 'TOO_MANY_CLAIMS'
@@ -244,6 +246,8 @@ export type OpErrorCode =
   | 'CONTENT_ERASED'
   /** The series has changed since the proposer of the command read it. */
   | 'SERIES_CHANGED'
+  /** The tree has another revision, or another staged version, than the command expects. */
+  | 'TREE_CHANGED'
   /** The command cannot be decoded. */
   | 'MALFORMED'
   /** This release does not know the kind or version of the command. */
@@ -311,7 +315,10 @@ export const KIND = {
   erase: 48,
   replace: 49,
   withSharedScope: 50,
-  'owner-sweep': 51
+  'owner-sweep': 51,
+  'tree-stage': 52,
+  'tree-switch': 53,
+  'tree-remove': 54
 } as const
 
 /**
@@ -409,6 +416,10 @@ function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
     case 'erase-list':
     case 'erase':
       return writeEraseOperation(writer.u8(KIND[operation.kind]), operation)
+    case 'tree-stage':
+    case 'tree-switch':
+    case 'tree-remove':
+      return writeTreeOperation(writer.u8(KIND[operation.kind]), operation)
   }
 }
 

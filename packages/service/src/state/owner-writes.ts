@@ -377,6 +377,36 @@ export class OwnerWrites {
       this.#plan(step, this.#read(name, cid), noContent(name, cid), true).write()
   }
 
+  /**
+   * Adds the growth of an owner's tree to its usage, and ends the upload claims on the content that has entered the
+   * tree. The quota is checked against the usage after both changes, and a refusal changes nothing.
+   */
+  resizeTree(
+    index: number,
+    name: string,
+    addedBytes: number,
+    releases: readonly CidString[],
+    isUnlimited: boolean
+  ): Refused | undefined {
+    const owner = this.get(name)!
+    const released = (before: OwnedContent): OwnedContent =>
+      ending(before, ({ claimant }) => claimant === ownerClaimant(name, 'upload'))
+    const uploads = releases.filter((cid) => this.has(name, ownerClaimant(name, 'upload'), cid))
+    const grown = (usage: StoredOwner): StoredOwner => ({ ...usage, bytes: usage.bytes + addedBytes })
+    const after = uploads
+      .map((cid) => this.#read(name, cid))
+      .reduce((usage, before) => withUsage(usage, usageOf(before), usageOf(released(before))), grown(owner))
+    const excess = excessOf(isUnlimited ? { ...owner, quotaBytes: 0 } : owner, after, 0)
+    if (excess !== undefined) return { code: 'OVER_QUOTA', message: excess }
+    // The tree now keeps this content, so it leaves no leftover.
+    for (const cid of uploads) {
+      const before = this.#read(name, cid)
+      this.#plan({ index }, before, released(before), true).write()
+    }
+    this.#put({ index }, name, grown(this.get(name)!))
+    return undefined
+  }
+
   has(name: string, claimant: Claimant, cid: CidString): boolean {
     return ownClaim(this.#read(name, cid), claimant) !== undefined
   }

@@ -37,6 +37,7 @@ import {
 import type { StoredDenials } from './stored-denial.ts'
 import { encodeName, type NameOperation, nextName, type StoredNames, withoutKey } from './stored-name.ts'
 import type { StoredOwner } from './stored-owner.ts'
+import type { StoredTrees } from './stored-tree.ts'
 import { addToken, spendUpload, type TokenTable } from './token-table.ts'
 
 const NOTHING = new Uint8Array(0)
@@ -78,7 +79,8 @@ export class PinBatch {
     names: StoredNames = new Map(),
     series: ReadonlyMap<string, Series> = new Map(),
     owners: ReadonlyMap<string, StoredOwner> = new Map(),
-    denials: StoredDenials = new Map()
+    denials: StoredDenials = new Map(),
+    trees: StoredTrees = new Map()
   ) {
     const access: BatchAccess = {
       get: (key) => this.#values.get(key),
@@ -91,7 +93,7 @@ export class PinBatch {
     }
     this.#access = access
     this.denials = new DenialWrites(access, denials)
-    this.pins = new PinWrites(access, pinCount, series, owners)
+    this.pins = new PinWrites(access, pinCount, series, owners, trees)
     this.digest = digest
     this.peers = peers
     this.tokens = tokens
@@ -192,11 +194,16 @@ export class PinBatch {
         return this.pins.perform(index, operation)
       case 'owner-create':
       case 'owner-set':
-      case 'owner-remove':
       case 'owner-claim':
       case 'owner-settle':
       case 'owner-sweep':
         return this.pins.owners.perform({ index, removal: operation.removal }, operation)
+      case 'owner-remove':
+        return this.pins.removeOwner(index, operation.owner)
+      case 'tree-stage':
+      case 'tree-switch':
+      case 'tree-remove':
+        return this.pins.trees.perform(index, operation)
       case 'deny-add':
       case 'deny-remove':
       case 'deny-restore':

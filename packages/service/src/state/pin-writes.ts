@@ -19,6 +19,7 @@ import {
   idIn,
   isOfOperators,
   isOfOwner,
+  isOfTree,
   isSuperseded,
   OPERATORS,
   onlyOwnersHave,
@@ -47,6 +48,8 @@ import { SeriesWrites } from './series-writes.ts'
 import { OWNED_PREFIX, PIN_PREFIX, SUPERSEDED_PREFIX, TRASH_PREFIX } from './state-store.ts'
 import { decodeClaims, encodeClaims, hasClaims, hasSuperseded, isHidden, isMarked, recordIn } from './stored-claims.ts'
 import type { StoredOwner } from './stored-owner.ts'
+import { isEmptyVersion, rootsOf, type StoredTrees } from './stored-tree.ts'
+import { TreeWrites } from './tree-writes.ts'
 
 export const pinKey = (cidBytes: Uint8Array): string => PIN_PREFIX + idOfCid(cidBytes)
 export const supersededKey = (cidBytes: Uint8Array): string => SUPERSEDED_PREFIX + idOfCid(cidBytes)
@@ -85,6 +88,7 @@ export class PinWrites {
   pinCount: number
   readonly changes: { change: PinsetChange; readonly index: number }[] = []
   readonly owners: OwnerWrites
+  readonly trees: TreeWrites
   readonly #batch: BatchAccess
   readonly #series: SeriesWrites
 
@@ -92,11 +96,25 @@ export class PinWrites {
     batch: BatchAccess,
     pinCount: number,
     series: ReadonlyMap<string, Series>,
-    owners: ReadonlyMap<string, StoredOwner>
+    owners: ReadonlyMap<string, StoredOwner>,
+    trees: StoredTrees
   ) {
     this.#batch = batch
     this.owners = new OwnerWrites(batch, owners, (...change) => this.#share(...change))
     this.pinCount = pinCount
+    this.trees = new TreeWrites(
+      batch,
+      {
+        read: (cid) => this.#read(stepAt(0), cidToBytes(cid)),
+        put: (index, before, after, successor) => {
+          if (after === undefined) this.#delete(stepAt(index), before!, successor)
+          else this.#store(stepAt(index), cidToBytes(after.pin.cid), encodeClaims(after), changeOf(after, before))
+        },
+        isFull: ({ value }) => value.length > MAX_STORED_BYTES
+      },
+      this.owners,
+      trees
+    )
     this.#series = new SeriesWrites(
       batch,
       {
@@ -129,6 +147,10 @@ export class PinWrites {
       const [cidBytes, owner] = [cidToBytes(cid), claimant && ownerOf(claimant)]
       keys.add(pinKey(cidBytes)).add(owner === undefined ? trashKey(cidBytes) : ownedKey(owner, cid))
     }
+    for (const cid of this.#treeCidsIn(operation)) {
+      keys.add(pinKey(cidToBytes(cid)))
+      if ('tree' in operation && operation.tree !== '') keys.add(ownedKey(operation.tree, cid))
+    }
     const owner = 'owner' in operation ? operation.owner : operation.scope && ownerOf(operation.scope.claimant)
     if (owner !== undefined) {
       for (const cid of this.#cidsIn(operation)) keys.add(ownedKey(owner, cid)).add(pinKey(cidToBytes(cid)))
@@ -149,6 +171,24 @@ export class PinWrites {
       keys.add(pinKey(change.cidBytes))
       if (operation.removal !== undefined && change.kind !== 'pin') keys.add(trashKey(change.cidBytes))
     }
+  }
+
+  #treeCidsIn(operation: DecodedOperation): readonly CidString[] {
+    if (operation.kind === 'erase') return this.trees.withStaged().flatMap((id) => this.trees.claimed(id))
+    if (operation.kind === 'owner-remove') return this.trees.claimed(operation.owner)
+    if (!('tree' in operation)) return []
+    const named = 'staged' in operation ? rootsOf(operation.staged) : 'releases' in operation ? operation.releases : []
+    return [...this.trees.claimed(operation.tree), ...named]
+  }
+
+  /** Removes an owner, together with its tree if that is empty. A tree that has files keeps the owner. */
+  removeOwner(index: number, owner: string): CommandOutcome {
+    const { current, staged } = this.trees.get(owner)
+    if (!isEmptyVersion(current))
+      return this.#failed(stepAt(index), 'OWNER_IN_USE', `the owner "${owner}" still has files. Remove them first`)
+    const outcome = this.owners.perform({ index }, { kind: 'owner-remove', owner })
+    if (outcome.result.ok && (current ?? staged) !== undefined) this.trees.remove(index, owner)
+    return outcome
   }
 
   #cidsIn(operation: DecodedOperation): readonly CidString[] {
@@ -207,7 +247,7 @@ export class PinWrites {
    * calls it must have checked that the pin is not protected.
    */
   erase(index: number, { cid, claimant }: ClaimRemoval): void {
-    const step = { index, removal: undefined, scope: { claimant: OPERATORS } } as const
+    const step = stepAt(index)
     const [cidBytes, owner] = [cidToBytes(cid), claimant && ownerOf(claimant)]
     if (owner !== undefined) {
       this.owners.erase(step, owner, cid)
@@ -215,7 +255,7 @@ export class PinWrites {
     }
     const before = this.#read(step, cidBytes)
     const hasEnded = (claim: Pick<Claim, 'claimant'>): boolean =>
-      claimant === undefined ? !isOfOwner(claim) : claim.claimant === claimant
+      !isOfTree(claim) && (claimant === undefined ? !isOfOwner(claim) : claim.claimant === claimant)
     if (before?.claims.some(hasEnded)) this.#release(step, before, hasEnded)
     const entry = this.#batch.get(trashKey(cidBytes))
     if (entry === undefined) return
@@ -247,7 +287,7 @@ export class PinWrites {
    * result is called.
    */
   #share(index: number, cid: CidString, added: readonly Claim[], ended: readonly Claimant[]): SharedChange {
-    const step = { index, removal: undefined, scope: { claimant: OPERATORS } } as const
+    const step = stepAt(index)
     const cidBytes = cidToBytes(cid)
     const before = this.#read(step, cidBytes)
     if (added.length + ended.length === 0)
@@ -419,9 +459,9 @@ export class PinWrites {
     return { result: { ok: true, kind: 'unpin', pin }, record }
   }
 
-  #delete({ index }: CommandContext, { pin, claims, cidBytes }: StoredPin): void {
+  #delete({ index }: CommandContext, { pin, claims, cidBytes }: StoredPin, next?: CidString): void {
     this.pinCount--
-    const successor = claims.map(successorOf).find((cid) => cid !== undefined)
+    const successor = next ?? claims.map(successorOf).find((cid) => cid !== undefined)
     const change = { type: 'unpin', cid: pin.cid, pin, ...(successor && { successor }) } as const
     this.#write(index, cidBytes, undefined, change)
   }
@@ -487,6 +527,8 @@ export class PinWrites {
     return { result: refusal(code, message) }
   }
 }
+
+const stepAt = (index: number): CommandContext => ({ index, removal: undefined, scope: { claimant: OPERATORS } })
 
 type HasEnded = (claim: Pick<Claim, 'claimant'>) => boolean
 type PinChange = Extract<PinsetChange, { type: 'pin' }>

@@ -1,6 +1,6 @@
 /**
  * The replicated state of a server, stored in LevelDB. It contains the pinset, the trash, the addresses of the peers,
- * the sessions that detect repeated writes, and the tokens, names, owners and denials. Consensus calls `apply` with
+ * the sessions that detect repeated writes, and the tokens, names, owners, denials and trees. Consensus calls `apply` with
  * committed commands, and the pin tracker receives the resulting changes (step 7 of "The life of a pin" in
  * `docs/design/architecture.md`).
  *
@@ -50,7 +50,8 @@ import {
   StateStore,
   SUPERSEDED_PREFIX,
   TOKEN_PREFIX,
-  TRASH_PREFIX
+  TRASH_PREFIX,
+  TREE_PREFIX
 } from './state-store.ts'
 import {
   decodeClaims,
@@ -61,6 +62,7 @@ import {
   recordWithoutOwners
 } from './stored-claims.ts'
 import { decodeName, type StoredName, type StoredNames } from './stored-name.ts'
+import { decodeTree, type StoredTree, type StoredTrees } from './stored-tree.ts'
 import { TokenTable } from './token-table.ts'
 
 /** The replicated records of the members, with the name and addresses that each member has published. */
@@ -128,6 +130,8 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
   names(): StoredNames
   /** Returns all series (`series.ts`) by ID. Each change produces a new map. */
   series(): ReadonlyMap<string, Series>
+  /** Returns the records of all trees by ID. The map is updated in place, and each change produces a new record. */
+  trees(): StoredTrees
   /**
    * Calls `listener` after each change of the names. The listener must not throw.
    *
@@ -222,6 +226,7 @@ class LevelPinsetState implements PinsetState {
   #tokens = TokenTable.empty
   #names: StoredNames = new Map()
   #series: ReadonlyMap<string, Series> = new Map()
+  #trees = new Map<string, StoredTree>()
   readonly #nameListeners = new Set<() => void>()
   readonly #tokenListeners = new Set<() => void>()
   /**
@@ -250,6 +255,10 @@ class LevelPinsetState implements PinsetState {
 
   series(): ReadonlyMap<string, Series> {
     return this.#series
+  }
+
+  trees(): StoredTrees {
+    return this.#trees
   }
 
   watchNames(listener: () => void): () => void {
@@ -291,6 +300,8 @@ class LevelPinsetState implements PinsetState {
     }
     const series = await Array.fromAsync(scan(this.#store.store, SERIES_PREFIX), ([, value]) => decodeSeries(value))
     this.#series = new Map(series.map((one) => [one.id, one]))
+    const trees = await Array.fromAsync(scan(this.#store.store, TREE_PREFIX), ([, value]) => decodeTree(value))
+    this.#trees = new Map(trees.map((tree) => [tree.id, tree]))
     this.#setNames(names)
     await this.owners.load()
     await this.denials.load(this.#store)
@@ -492,7 +503,8 @@ class LevelPinsetState implements PinsetState {
       this.#names,
       this.#series,
       this.owners.all,
-      this.denials.all
+      this.denials.all,
+      this.#trees
     )
     await batch.load(store, operations)
     const results = operations.map((operation, position) => batch.apply(commands[position]!.index, operation))
@@ -501,6 +513,10 @@ class LevelPinsetState implements PinsetState {
     this.#peers = batch.peers
     this.#setTokens(batch.tokens)
     this.#series = pins.series
+    for (const [id, tree] of pins.trees.changed) {
+      if (tree === undefined) this.#trees.delete(id)
+      else this.#trees.set(id, tree)
+    }
     this.#setNames(batch.names)
     this.denials.publish(batch.denials.all)
     for (const { change, index } of pins.changes) this.#onChange(change, index)

@@ -5,7 +5,7 @@ import { type CidString, checkAllocations, checkPin, type PeerIdString, type Pin
 import type { StoredToken } from '@quorate/ports'
 import type { SessionStamp } from '@quorate/raft'
 import { decodeTokenRecord } from './access-token.ts'
-import { isOfOwner, ownerOf } from './claims.ts'
+import { isOfOwner, isOfTree, ownerOf } from './claims.ts'
 import { type EraseOperation, readEraseOperation } from './erase-ops.ts'
 import {
   type CidBytes,
@@ -24,6 +24,7 @@ import { readSeriesWrite, type SeriesWrite } from './series.ts'
 import { readClaimant } from './stored-claims.ts'
 import { type DenialOperation, readDenialOperation } from './stored-denial.ts'
 import { decodeName, type NameOperation } from './stored-name.ts'
+import { readTreeOperation, TREE_KINDS, type TreeOperation } from './tree-ops.ts'
 
 const OWNER_KINDS = ['owner-create', 'owner-set', 'owner-remove', 'owner-claim', 'owner-settle', 'owner-sweep'] as const
 const ERASE_KINDS = ['erase-begin', 'erase-list', 'erase'] as const
@@ -55,6 +56,7 @@ type DecodedKind =
   | OwnerOperation
   | DenialOperation
   | EraseOperation
+  | TreeOperation
   | DecodedPinChange
   | {
       readonly kind: 'replace'
@@ -136,6 +138,8 @@ const SCOPED_KINDS: readonly number[] = [KIND.pin, KIND.withRemoval, ...REMOVING
 function readScope(reader: ByteReader): ClaimScope {
   const [claimant, replaces, reference] = [readClaimant(reader), readClaimant(reader), reader.string()]
   if (ownerOf(claimant) !== ownerOf(replaces)) throw new MalformedError(`${claimant} cannot take over from ${replaces}`)
+  if (isOfTree({ claimant }) || isOfTree({ claimant: replaces }))
+    throw new MalformedError('only the commands of a tree change its claims')
   return { claimant, ...(replaces !== claimant && { replaces }), ...(reference !== '' && { reference }) }
 }
 
@@ -240,6 +244,8 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
       if (ofErasure !== undefined) return ended(reader, readEraseOperation(ofErasure, reader))
       const ofDenial = DENIAL_KINDS.find((name) => KIND[name] === kind)
       if (ofDenial !== undefined) return ended(reader, readDenialOperation(ofDenial, reader))
+      const ofTree = TREE_KINDS.find((name) => KIND[name] === kind)
+      if (ofTree !== undefined) return ended(reader, readTreeOperation(ofTree, reader))
       return unsupported(`cannot apply a command of kind ${kind}: this release does not know it`)
     }
   }
@@ -295,5 +301,7 @@ export function checkCommand(payload: Uint8Array): DecodedOperation {
   if (operation.kind === 'replace' && operation.claim !== undefined) checkPin(operation.claim.pin)
   if ('owner' in operation) for (const { pin } of claimsIn(operation)) checkPin(pin)
   if (operation.kind === 'reallocate') checkAllocations(operation.to)
+  if (operation.kind === 'tree-stage' && operation.staged !== undefined)
+    for (const peers of [operation.staged.allocations, operation.staged.from]) checkAllocations(peers)
   return operation
 }

@@ -7,7 +7,7 @@
  * 2. The records, each a kind byte followed by length-prefixed bytes. They come in this order: pins by the bytes of
  *    their CIDs, peer records by peer ID, session records by key, access tokens by ID, trash entries by CID, the IDs of
  *    revoked tokens, IPNS names by ID, series by ID, owners by name, the owners' records by owner and CID, denials by
- *    multihash, and the lists of erased blocks. A session record consists of a length-prefixed key and a value.
+ *    multihash, the lists of erased blocks, and trees. A session record consists of a length-prefixed key and a value.
  * 3. The trailer: the kind byte 0, followed by the numbers of pins, peer records and session records as varints. Each
  *    further kind adds its number only if it has any records.
  *
@@ -41,7 +41,8 @@ const RECORD = {
   owner: 9,
   owned: 10,
   denial: 11,
-  erased: 12
+  erased: 12,
+  tree: 13
 } as const
 const RECORD_NAMES = [
   undefined,
@@ -56,10 +57,22 @@ const RECORD_NAMES = [
   'owner',
   'owned',
   'denial',
-  'erased'
+  'erased',
+  'tree'
 ] as const
 /** The kinds of records whose number appears in the trailer only if it is not zero. */
-const FURTHER_KINDS = ['token', 'removed', 'revoked', 'name', 'series', 'owner', 'owned', 'denial', 'erased'] as const
+const FURTHER_KINDS = [
+  'token',
+  'removed',
+  'revoked',
+  'name',
+  'series',
+  'owner',
+  'owned',
+  'denial',
+  'erased',
+  'tree'
+] as const
 
 /**
  * The size at which a chunk is emitted. It is half of what Raft's snapshot store accepts, which leaves room for a large
@@ -96,7 +109,8 @@ const noCounts = (): Record<StoredRecord['kind'], number> => ({
   owner: 0,
   owned: 0,
   denial: 0,
-  erased: 0
+  erased: 0,
+  tree: 0
 })
 
 /** Encodes a snapshot as a stream of chunks. Keeps only one chunk and one record in memory. */

@@ -30,12 +30,14 @@ import {
   type StateStore,
   type StoreWrite,
   TOKEN_PREFIX,
-  TRASH_PREFIX
+  TRASH_PREFIX,
+  TREE_PREFIX
 } from './state-store.ts'
 import { decodeClaims, hasClaims, hasSuperseded, recordIn } from './stored-claims.ts'
 import { decodeDenial, hashOfCid } from './stored-denial.ts'
 import { decodeName } from './stored-name.ts'
 import { decodeOwner } from './stored-owner.ts'
+import { decodeTree, treeKey } from './stored-tree.ts'
 
 /**
  * Maximum number of entries in one write batch of a restore. It is enough for LevelDB's full speed, and amounts to a
@@ -66,6 +68,7 @@ export async function* recordsOf(
   for await (const [, value] of scan(store.store, OWNED_PREFIX, { snapshot, signal })) yield { kind: 'owned', value }
   for await (const [, value] of scan(store.store, DENIAL_PREFIX, { snapshot, signal })) yield { kind: 'denial', value }
   for await (const [, value] of scan(store.store, ERASED_PREFIX, { snapshot, signal })) yield { kind: 'erased', value }
+  for await (const [, value] of scan(store.store, TREE_PREFIX, { snapshot, signal })) yield { kind: 'tree', value }
 }
 
 /**
@@ -159,6 +162,9 @@ class Filling {
         this.#write(chunkKey(erased, number), record.value)
         break
       }
+      case 'tree':
+        this.#write(treeKey(decodeTree(record.value).id), record.value)
+        break
       case 'revoked':
         this.#write(REVOKED_PREFIX + Buffer.from(record.value).toString(), record.value)
         break

@@ -15,6 +15,7 @@
  *   /t/<token id>                  an access token (`access-token.ts`)
  *   /u/<hex of the CID>            index of the pins that have a superseded claim, with empty values
  *   /v/<token id>                  the ID of a revoked token, so that no backup can restore it
+ *   /w/<owner>/                    a tree of files (`stored-tree.ts`). The operators' tree has an empty name
  *   /x/<hex of the CID>            an entry of the trash (`removed-pin.ts`)
  *   /m/books                       the totals: format version, applied index, number of pins, digest
  *   /m/durable                     the log index up to which everything is synced to disk
@@ -60,6 +61,7 @@ export const TOKEN_PREFIX = '/t/'
  */
 export const SUPERSEDED_PREFIX = '/u/'
 export const REVOKED_PREFIX = '/v/'
+export const TREE_PREFIX = '/w/'
 export const TRASH_PREFIX = '/x/'
 const BATCH_PREFIX = '/b/'
 const TOTALS_KEY = '/m/books'

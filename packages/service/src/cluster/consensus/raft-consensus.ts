@@ -33,7 +33,13 @@ import {
   type SessionStamp
 } from '@quorate/raft'
 import { isOfOwner, OPERATORS } from '../../state/claims.ts'
-import { FEATURE_LEVELS, FeatureOffError, OWNERS_ARE_OFF, TRASH_IS_OFF } from '../../state/feature-levels.ts'
+import {
+  FEATURE_LEVELS,
+  FeatureOffError,
+  OWNERS_ARE_OFF,
+  TRASH_IS_OFF,
+  TREES_ARE_OFF
+} from '../../state/feature-levels.ts'
 import {
   batchLimits,
   type ClaimScope,
@@ -47,6 +53,7 @@ import { cidToBytes, decodePin, encodePin, isProtected } from '../../state/pin-c
 import { checkCommand } from '../../state/read-op.ts'
 import { MAX_BY_LENGTH } from '../../state/removed-pin.ts'
 import { claimantOf, type SeriesWrite } from '../../state/series.ts'
+import type { TreeOperation } from '../../state/tree-ops.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { ProposeOutcome } from '../rpc/schemas.ts'
@@ -273,6 +280,28 @@ export class RaftConsensus {
     const error = result.ok ? undefined : errorOfOwner(result)
     if (error !== undefined) throw error
     return result
+  }
+
+  /**
+   * Commits a command that changes a tree (`state/tree-ops.ts`).
+   *
+   * @returns false if the tree has another revision or another staged version than the command expects. Nothing has
+   *   changed then
+   * @throws {ApiError} `not-ready` while a server does not support trees, `over-quota`, `owner-not-found`,
+   *   `content-denied` for an erased root, and `InvalidPinError` for more copies than the owner may have
+   */
+  async logTree(operation: TreeOperation, options: AbortOptions = {}): Promise<boolean> {
+    this.requireTrees()
+    const { result } = await this.commit(operation, options)
+    if (result.ok || result.code === 'TREE_CHANGED') return result.ok
+    if (result.code === 'RESULT_GONE')
+      throw new ConsensusUnavailableError(`it is unknown whether the tree was changed: ${result.message}`)
+    throw errorOfOwner(result) ?? new Error(`Cannot change the tree: ${result.message}`)
+  }
+
+  /** @throws {ApiError} `not-ready` unless all servers support trees */
+  requireTrees(): void {
+    if (!this.#knows('trees')) throw new FeatureOffError(TREES_ARE_OFF)
   }
 
   /**

@@ -1,0 +1,100 @@
+/**
+ * Defines the commands that change trees (`stored-tree.ts`), and encodes the bytes that follow the kind byte
+ * (`ops.ts`). These commands require feature level 11.
+ *
+ * A change takes two commands. `tree-stage` claims the new roots, so that the holders fetch them. Once they have their
+ * copies, `tree-switch` makes them current. Both are refused unless the tree still has the given `revision`.
+ */
+
+import { type ByteReader, type ByteWriter, MalformedError } from '@quorate/base'
+import type { CidString } from '@quorate/client/api'
+import { writeCid } from './owned-content.ts'
+import { readOptional, writeOptional } from './owner-ops.ts'
+import { cidFromBytes } from './pin-codec.ts'
+import {
+  readFlag,
+  readRoots,
+  readStaged,
+  readTreeId,
+  type StagedVersion,
+  type TreeRoots,
+  writeRoots,
+  writeStaged,
+  writeTreeId
+} from './stored-tree.ts'
+
+/** Limits of one `tree-switch`: the number of edits, and the number of upload claims that it ends. */
+export const switchLimits = { edits: 256, releases: 4096 } as const
+
+/** `tree` is the name of an owner, or '' for the operators' tree. */
+export type TreeOperation = { readonly tree: string } & (
+  | {
+      /** Claims the roots of a new version in place of any that were staged before. Without `staged`, it cancels. */
+      readonly kind: 'tree-stage'
+      readonly revision: number
+      readonly staged?: StagedVersion | undefined
+    }
+  | (TreeRoots & {
+      /** Makes the staged version current, provided that it has these roots. A refusal leaves it staged. */
+      readonly kind: 'tree-switch'
+      readonly revision: number
+      /** The size of the distinct blocks of `outer`, or of `root` if there is no outer root. */
+      readonly bytes: number
+      /**
+       * The size of the file content that the edits have deleted or overwritten for good, as far as the leader knows
+       * it. The state assumes at least the amount by which the tree has shrunk.
+       */
+      readonly freedBytes?: number | undefined
+      /** The earliest time at which removed files of the new version expire. */
+      readonly expiresAtMs?: number | undefined
+      readonly editIds: readonly string[]
+      /** The CIDs whose temporary upload claims end. For the tree of an owner, these are that owner's claims. */
+      readonly releases: readonly CidString[]
+      /** Ignores the owner's quota. It is set if the edits only remove files, or if they restore a backup. */
+      readonly isUnlimited: boolean
+    })
+  /** Deletes a tree with its removed files, whatever its revision. Used when its owner is removed by force. */
+  | { readonly kind: 'tree-remove' }
+)
+
+export const TREE_KINDS = ['tree-stage', 'tree-switch', 'tree-remove'] as const
+
+export function writeTreeOperation(writer: ByteWriter, operation: TreeOperation): ByteWriter {
+  writeTreeId(writer, operation.tree)
+  if (operation.kind === 'tree-remove') return writer
+  writer.varint(operation.revision)
+  if (operation.kind === 'tree-stage') return writeStaged(writer, operation.staged)
+  const { bytes, freedBytes = 0, expiresAtMs, editIds, releases, isUnlimited } = operation
+  writeOptional(writeRoots(writer, operation).varint(bytes).varint(freedBytes), expiresAtMs).u8(Number(isUnlimited))
+  writer.varint(editIds.length)
+  for (const id of editIds) writer.string(id)
+  writer.varint(releases.length)
+  for (const cid of releases) writeCid(writer, cid)
+  return writer
+}
+
+/** @throws {MalformedError} */
+export function readTreeOperation(kind: TreeOperation['kind'], reader: ByteReader): TreeOperation {
+  const tree = readTreeId(reader)
+  if (kind === 'tree-remove') return { kind, tree }
+  const revision = reader.varint()
+  if (kind === 'tree-stage') return { kind, tree, revision, staged: readStaged(reader) }
+  const readList = <T>(what: keyof typeof switchLimits, read: () => T): T[] => {
+    const length = reader.count(1)
+    if (length > switchLimits[what])
+      throw new MalformedError(`it has ${length} ${what}, and the limit is ${switchLimits[what]}`)
+    return Array.from({ length }, read)
+  }
+  return {
+    kind,
+    tree,
+    revision,
+    ...readRoots(reader),
+    bytes: reader.varint(),
+    freedBytes: reader.varint(),
+    expiresAtMs: readOptional(reader),
+    isUnlimited: readFlag(reader),
+    editIds: readList('edits', () => reader.string()),
+    releases: readList('releases', () => cidFromBytes(reader.bytes()))
+  }
+}
