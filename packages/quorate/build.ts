@@ -68,6 +68,7 @@ const { metafile } = await build({
     // The embedded IPFS node starts its thread from a file of this name beside its own.
     worker: 'packages/ipfs/src/embedded/thread/worker.ts',
     // The same for the thread of `quorate-ctl backup`, and the process of a scheduled backup.
+    'writer-thread': 'packages/ctl/src/content/writer-thread.ts',
     'backup-thread': 'packages/ctl/src/backup/backup-thread.ts',
     'backup-process': 'packages/service/src/features/backups/scheduled/backup-process.ts'
   },

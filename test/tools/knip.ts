@@ -48,6 +48,6 @@ export default {
       entry: [tests, 'src/features/backups/scheduled/backup-process.ts'],
       ignoreDependencies: bundled
     },
-    'packages/ctl': { entry: [tests, 'src/backup/backup-thread.ts'], ignoreDependencies: bundled }
+    'packages/ctl': { entry: [tests, 'src/*/*-thread.ts'], ignoreDependencies: bundled }
   }
 } satisfies KnipConfig

@@ -79,6 +79,25 @@ describe('get', () => {
     }
   })
 
+  describe('of enough files for a second thread to write them', () => {
+    const many: Entries = Array.from({ length: 300 }, (_, at) => [`f${at}`, file(`${at}`.repeat(at), [], { mtime })])
+
+    it('restores them, and gives a read-only folder its time and mode afterwards', async () => {
+      succeeded(await get(folder([['locked', folder(many, { mode: 0o555, mtime })]])))
+      for (let at = 0; at < many.length; at++) assert.equal(text('locked', `f${at}`), `${at}`.repeat(at))
+      for (const name of ['locked', 'locked/f299'])
+        assert.equal(fs.statSync(join(out, name)).mtime.getTime(), 1_600_000_000_123)
+      assert.equal(modeOf('locked'), 0o555)
+    })
+
+    it('writes none through a symbolic link of the same name', async () => {
+      const link = symlink(join(outside, 'hit'))
+      failed(await get(folder([...many, ['x', link], ['x', raw('1')]])), /"x" occurs twice/)
+      failed(await get(folder([...many, ['x', raw('1')], ['x', link]])), /"x" occurs twice/)
+      assert.deepEqual(names(scratch), ['outside'])
+    })
+  })
+
   it('keeps the bytes of a name that is not UTF-8', { skip: process.platform !== 'linux' }, async () => {
     const name = Buffer.from([0x61, 0xff, 0xfe])
     succeeded(await get(folder([[name, raw('x')]])))

@@ -80,9 +80,10 @@ async function unpack(download: Download, target: Target, quiet: boolean, contex
     const total = download.declaredBytes
     const bar = quiet ? undefined : io.stderrIsTty ? await showProgress(io.stderr, total) : showLines(io, total)
     try {
-      using unpacker = new Unpacker(target, (bytes) => bar?.update(bytes))
+      await using unpacker = new Unpacker(target, (bytes) => bar?.update(bytes))
       counts = unpacker.counts
       await walk(download, unpacker, signal)
+      await unpacker.finish()
     } finally {
       bar?.clear()
     }

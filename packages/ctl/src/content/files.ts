@@ -3,29 +3,14 @@
  * are synchronous, which for many small files is several times as fast as going through the thread pool.
  */
 
-import {
-  type BigIntStats,
-  chmodSync,
-  lstatSync,
-  lutimesSync,
-  opendirSync,
-  rmdirSync,
-  unlinkSync,
-  writeSync
-} from 'node:fs'
+import { type BigIntStats, chmodSync, lstatSync, opendirSync, rmdirSync, unlinkSync, writeSync } from 'node:fs'
 import { sep } from 'node:path'
 import { bytesOfName, nameOfBytes } from '@quorate/base/byte-names'
 import { printable } from '../layout.ts'
 import type { UnixfsNode } from './unixfs.ts'
 
-/** The permissions and the sticky bit. The setuid and setgid bits are never restored. */
-const RESTORED_BITS = 0o1777
 const OWNER_BITS = 0o700
-/** Times outside the range of a `Date` are not restored. */
-const MAX_SECONDS = 8.64e12
 const SEPARATOR = Buffer.from(sep)
-
-export type Attributes = Pick<UnixfsNode, 'mode' | 'mtimeSeconds'>
 
 export const inside = (folder: Buffer, name: string | Buffer): Buffer =>
   Buffer.concat([folder, SEPARATOR, typeof name === 'string' ? bytesOfName(name) : name])
@@ -86,16 +71,6 @@ export function drain(folder: Buffer, take: (name: Buffer) => void): void {
     }
   }
   rmdirSync(folder)
-}
-
-/** Sets the mode and the modification time, where they are given. Do not pass a mode for a symbolic link. */
-export function setAttributes(path: Buffer, { mode, mtimeSeconds }: Attributes): void {
-  if (mode !== undefined) chmodSync(path, mode & RESTORED_BITS)
-  if (mtimeSeconds === undefined || Math.abs(mtimeSeconds) > MAX_SECONDS) return
-  // Node cuts a time off at the microsecond, so half of one is added to make up for rounding in the fraction. The time
-  // is passed as text, because Node replaces a negative number with the current time.
-  const time = String(Number.isInteger(mtimeSeconds) ? mtimeSeconds : mtimeSeconds + 5e-7)
-  lutimesSync(path, time, time)
 }
 
 export function writeAt(file: number, bytes: Uint8Array, position: number): void {

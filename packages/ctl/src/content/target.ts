@@ -21,18 +21,8 @@ import {
 import { basename, dirname } from 'node:path'
 import { errorCode, orUndefined } from '@quorate/base'
 import { bytesOfName } from '@quorate/base/byte-names'
-import {
-  type Attributes,
-  drain,
-  inside,
-  namesIn,
-  quoted,
-  remove,
-  setAttributes,
-  statOf,
-  typeOf,
-  unlock
-} from './files.ts'
+import { type Attributes, setAttributes } from './attributes.ts'
+import { drain, inside, namesIn, quoted, remove, statOf, typeOf, unlock } from './files.ts'
 import { BadContentError, type UnixfsNode } from './unixfs.ts'
 
 const WORK_NAME = '.quorate-partial'

@@ -24,10 +24,10 @@ const BLOCKS_PER_TURN = 64
 export interface Visitor {
   /** Begins a file, folder or symbolic link in the current folder. The name is undefined for the root. */
   enter(node: UnixfsNode, name: string | undefined): void
-  /** Receives the next bytes of the current file. They are valid only until the call has finished. */
+  /** Receives the next bytes of the current file. They are valid only until the next block is read. */
   write(bytes: Uint8Array): void | Promise<void>
   /** Ends the entry that was begun last. */
-  leave?(): void
+  leave?(): void | Promise<void>
   /**
    * Returns a verified block from an earlier attempt, or undefined if the block must be downloaded.
    *
@@ -61,7 +61,7 @@ export async function walk(download: Download, visitor: Visitor, signal: AbortSi
     if (idleCount > MAX_IDLE_BLOCKS) throw new BadContentError(`it has over ${MAX_IDLE_BLOCKS} empty blocks in a row`)
     if (isEntry) visitor.enter(node, name)
     if (hasBytes) await visitor.write(node.data)
-    if (node.links === undefined) return isEntry ? visitor.leave?.() : undefined
+    if (node.links === undefined) return isEntry ? await visitor.leave?.() : undefined
     const level = { node, isEntry, heldBytes: node.links.memory + 8 * node.partSizes.length, at: -1 }
     heldBytes += level.heldBytes
     if (levels.push(level) > MAX_DEPTH || heldBytes > MAX_HELD_BYTES)
@@ -75,7 +75,7 @@ export async function walk(download: Download, visitor: Visitor, signal: AbortSi
     const at = ++level.at
     if (at === links.linkCount) {
       heldBytes -= levels.pop()!.heldBytes
-      if (level.isEntry) visitor.leave?.()
+      if (level.isEntry) await visitor.leave?.()
       continue
     }
     if (++blockCount % BLOCKS_PER_TURN === 0) await setImmediate()

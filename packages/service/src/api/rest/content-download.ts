@@ -19,7 +19,7 @@ import type { OpenContent, ReadRequest } from './content-reader.ts'
 
 export const BINARY = 'application/octet-stream'
 /** Smaller pieces are joined until they have this size, because each write to the connection has a fixed cost. */
-const WRITE_BYTES = 32 * 1024
+const WRITE_BYTES = 128 * 1024
 
 export const readsOf = (format: ContentQuery['format']): ReadRequest['reads'] =>
   format === 'car' ? 'car' : format === 'raw' ? 'block' : 'entry'
