@@ -7,7 +7,7 @@
  */
 
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { buildDashboard } from '@quorate/dashboard'
 import { build, type Metafile, type Plugin } from 'esbuild'
@@ -40,6 +40,24 @@ const lazy: Plugin = {
   }
 }
 
+/**
+ * yargs imports two versions of `string-width`, which spend 30 ms on Unicode tables when they load. With this plugin they load only for text that is
+ * not plain ASCII.
+ */
+const lazyWidth: Plugin = {
+  name: 'lazy-width',
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^string-width$/ }, ({ kind, resolveDir }) =>
+      kind === 'import-statement' ? { path: relative(root, resolveDir), namespace: 'width' } : undefined
+    )
+    onLoad({ filter: /.*/, namespace: 'width' }, ({ path }) => ({
+      contents: `export default (text, options) =>
+        typeof text === 'string' && /^[ -~]*$/.test(text) ? text.length : require('string-width').default(text, options)`,
+      resolveDir: join(root, path)
+    }))
+  }
+}
+
 const nativeCipher: Plugin = {
   name: 'native-cipher',
   setup({ onResolve }) {
@@ -67,7 +85,7 @@ const { metafile } = await build({
     'quorate-ctl': 'packages/ctl/src/bin.ts',
     // The embedded IPFS node starts its thread from a file of this name beside its own.
     worker: 'packages/ipfs/src/embedded/thread/worker.ts',
-    // The same for the thread of `quorate-ctl backup`, and the process of a scheduled backup.
+    // The same for the threads of `quorate-ctl get` and `backup`, and the process of a scheduled backup.
     'writer-thread': 'packages/ctl/src/content/writer-thread.ts',
     'backup-thread': 'packages/ctl/src/backup/backup-thread.ts',
     'backup-process': 'packages/service/src/features/backups/scheduled/backup-process.ts'
@@ -83,7 +101,7 @@ const { metafile } = await build({
   external: ['classic-level', '@quorate/dashboard'],
   // Its main file is UMD, whose `require` calls a bundler cannot follow.
   alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
-  plugins: [lazy, nativeCipher],
+  plugins: [lazy, lazyWidth, nativeCipher],
   // Libraries in CommonJS call `require` for modules of Node.
   banner: {
     js: `${checkVersion}const require=process.getBuiltinModule('module').createRequire(import.meta.url);`
@@ -108,7 +126,7 @@ function licences(...builds: readonly Metafile[]): string {
     builds
       .flatMap(({ outputs }) => Object.values(outputs))
       .flatMap(({ inputs }) => Object.entries(inputs))
-      .filter(([, { bytesInOutput }]) => bytesInOutput > 0)
+      .filter(([file, { bytesInOutput }]) => bytesInOutput > 0 && !file.startsWith('width:'))
       .map(([file]) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(file)?.[0])
       .filter((folder) => folder !== undefined)
   )
