@@ -20,6 +20,7 @@ import { BackupCalls } from './backup-calls.ts'
 import { ContentCalls } from './content-calls.ts'
 import { createToken } from './create-token.ts'
 import { DenialCalls } from './denial-calls.ts'
+import { FileCalls } from './file-calls.ts'
 import type { AddSource } from './multipart.ts'
 import { NameCalls } from './name-calls.ts'
 import { encodePins, type PinManyItem } from './payloads.ts'
@@ -76,6 +77,8 @@ export class QuorateClient {
   readonly backup: BackupCalls
   /** Lists folders, and downloads files and folders. */
   readonly content: ContentCalls
+  /** Reads and changes the tree, which is the replicated folder in which single files can be changed. */
+  readonly files: FileCalls
   /** Manages the cluster's own IPNS names. */
   readonly names: NameCalls
   /** Publishes and rolls back the versions of a name, as `quorate-ctl publish` does. */
@@ -91,6 +94,7 @@ export class QuorateClient {
   constructor(init: QuorateClientInit) {
     this.#send = new Requester(init)
     this.content = new ContentCalls(this.#send)
+    this.files = new FileCalls(this.#send)
     this.denials = new DenialCalls(this.#send)
     this.sizes = new SizeCalls(this.#send)
     this.versions = new VersionCalls(this.#send)

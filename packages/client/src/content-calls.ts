@@ -1,5 +1,6 @@
 /** The methods of `QuorateClient.content`, which list and download what the cluster stores. */
 
+import type { Exchange } from './answers.ts'
 import { type ContentListing, type DownloadUrl, type DownloadUrlRequest, listingLimits } from './api/content-codec.ts'
 import { ApiError } from './api/errors.ts'
 import { formatContentPath, parseCid, parseContentPath } from './api/identifiers.ts'
@@ -46,26 +47,9 @@ export class ContentCalls {
    * @throws {TransportError} `broken-off` if the peer fails after the answer has begun
    */
   async *read(content: string, options: ReadOptions = {}): AsyncGenerator<Uint8Array> {
-    const { format = 'file', offset = 0, length } = options
     const path = pathOf(content)
-    const isRange = offset !== 0 || length !== undefined
-    if (![offset, (length ?? 1) - 1].every((value) => Number.isSafeInteger(value) && value >= 0))
-      throw new RangeError(`cannot read ${length ?? 'all'} bytes at offset ${offset}`)
-    if (isRange && format !== 'file') throw new RangeError(`the format ${format} cannot have an offset or a length`)
-    const headers = isRange ? { Range: `bytes=${offset}-${length === undefined ? '' : offset + length - 1}` } : {}
     const route = path.startsWith('/ipns/') ? routes.contentIpns : routes.content
-    const { response, close } = await this.#send.exchange(route, { path }, options, options, undefined, headers)
-    try {
-      // An older peer ignores the format and the range, and sends the whole file instead.
-      const lacksRange = isRange && response.status !== 206 && response.header('Content-Length') !== '0'
-      if (lacksRange || (format !== 'file' && response.header('Content-Type') === 'application/octet-stream')) {
-        for await (const _chunk of response.body) break
-        throw new ApiError('route-not-found', 'ranges and archives need a peer of release 0.14.0 or later')
-      }
-      yield* response.body
-    } finally {
-      close()
-    }
+    yield* readBytes(options, (headers) => this.#send.exchange(route, { path }, options, options, undefined, headers))
   }
 
   /**
@@ -74,6 +58,30 @@ export class ContentCalls {
    */
   async url(content: string, options: AbortOptions & Omit<DownloadUrlRequest, 'path'> = {}): Promise<DownloadUrl> {
     return await this.#send.object(routes.downloadUrl, {}, {}, options, { ...options, path: pathOf(content) })
+  }
+}
+
+/** Yields the body of a download. `send` makes the request with the headers for the range. */
+export async function* readBytes(
+  { format = 'file', offset = 0, length }: ReadOptions,
+  send: (headers: Readonly<Record<string, string>>) => Promise<Exchange>
+): AsyncGenerator<Uint8Array> {
+  const isRange = offset !== 0 || length !== undefined
+  if (![offset, (length ?? 1) - 1].every((value) => Number.isSafeInteger(value) && value >= 0))
+    throw new RangeError(`cannot read ${length ?? 'all'} bytes at offset ${offset}`)
+  if (isRange && format !== 'file') throw new RangeError(`the format ${format} cannot have an offset or a length`)
+  const headers = isRange ? { Range: `bytes=${offset}-${length === undefined ? '' : offset + length - 1}` } : {}
+  const { response, close } = await send(headers)
+  try {
+    // An older peer ignores the format and the range, and sends the whole file instead.
+    const lacksRange = isRange && response.status !== 206 && response.header('Content-Length') !== '0'
+    if (lacksRange || (format !== 'file' && response.header('Content-Type') === 'application/octet-stream')) {
+      for await (const _chunk of response.body) break
+      throw new ApiError('route-not-found', 'ranges and archives need a peer of release 0.14.0 or later')
+    }
+    yield* response.body
+  } finally {
+    close()
   }
 }
 

@@ -1,4 +1,4 @@
-/** Uploads files to a route that imports them into IPFS. Called by `client.ts` and `version-calls.ts`. */
+/** Uploads files to a route that imports them into IPFS. Called by `client.ts` and the files with its groups of methods. */
 
 import { readObjectAnswer, readStreamAnswer } from './answers.ts'
 import type { AddedOutput } from './api/add-codec.ts'
@@ -13,11 +13,14 @@ export interface AddCallOptions extends AbortOptions {
   readonly onUpload?: (sentBytes: number) => void
 }
 
-export async function* upload<Params>(
+export async function* upload<Params, More>(
   send: Requester,
-  { route, params }: { readonly route: Route<Params, AddOptions, undefined, AddAnswer>; readonly params: Params },
+  {
+    route,
+    params
+  }: { readonly route: Route<Params, AddOptions & More, undefined, AddAnswer>; readonly params: Params },
   sources: Iterable<AddSource> | AsyncIterable<AddSource>,
-  add: Partial<AddOptions>,
+  add: Partial<AddOptions> & More,
   options: AddCallOptions
 ): AsyncGenerator<AddedOutput> {
   const boundary = createBoundary()
@@ -26,7 +29,7 @@ export async function* upload<Params>(
     sentBytes += bytes
     options.onUpload?.(sentBytes)
   }
-  const query: AddOptions = { ...addDefaultsOf(add.profile), rawLeaves: usesRawLeaves(add), ...add }
+  const query: AddOptions & More = { ...addDefaultsOf(add.profile), rawLeaves: usesRawLeaves(add), ...add }
   const exchange = await send.exchange(route, params, query, options, {
     contentType: `multipart/form-data; boundary=${boundary}`,
     stream: encodeMultipart(sources, boundary, onContent)

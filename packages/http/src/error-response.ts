@@ -45,6 +45,13 @@ const codeByReason: Readonly<Record<string, ErrorCode>> = {
   'not-found': 'content-not-found'
 }
 
+/** Maps the `code` of a `TreeEditError` to an API error code. Any other edit that is refused is a bad request. */
+const codeOfEdit: Readonly<Record<string, ErrorCode>> = {
+  'not-found': 'content-not-found',
+  exists: 'file-exists',
+  changed: 'file-changed'
+}
+
 const isCode = (code: unknown): code is ErrorCode => typeof code === 'string' && Object.hasOwn(errorCodes, code)
 
 /** The API code of an error, from its `code` or `name`. Also works for errors that another peer has sent. */
@@ -53,6 +60,7 @@ export function codeOf(error: unknown): ErrorCode {
   if (!(error instanceof Error)) return 'internal'
   const { code, remoteName } = error as Error & { code?: unknown; remoteName?: unknown }
   if (isCode(code)) return code
+  if (error.name === 'TreeEditError') return codeOfEdit[String(code)] ?? 'bad-request'
   if ((error.name === 'AddError' || error.name === 'IpfsRequestError') && Object.hasOwn(codeByReason, String(code)))
     return codeByReason[String(code)]!
   return codeByName[typeof remoteName === 'string' ? remoteName : error.name] ?? 'internal'

@@ -1,5 +1,6 @@
 /** The JSON formats of the responses to an upload and to a garbage collection. */
 
+import { treeVersionCodec } from './file-codec.ts'
 import type { Codec } from './json.ts'
 import * as s from './shape.ts'
 
@@ -34,7 +35,9 @@ const addedOutput = {
    */
   shortfall: s.optional(shortfallCodec),
   /** Set on the root if the content was already pinned and this upload gave it an earlier expiry or fewer copies. */
-  warning: s.optional(s.text)
+  warning: s.optional(s.text),
+  /** Set on the last item of an upload into a tree: the version of the tree that has the upload. */
+  tree: s.optional(treeVersionCodec)
 }
 /** One item in the response to an upload: an added file or directory, or a progress report. */
 export interface AddedOutput extends s.Shape<typeof addedOutput> {}

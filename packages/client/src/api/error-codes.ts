@@ -307,6 +307,18 @@ const table = {
     meaning: 'A part of the path does not exist.',
     message: 'the path leads nowhere'
   },
+  'file-exists': {
+    status: 409,
+    retryable: false,
+    meaning: 'The tree already has a file or folder at this path. Nothing was changed.',
+    message: 'the path exists already'
+  },
+  'file-changed': {
+    status: 409,
+    retryable: false,
+    meaning: 'The path in the tree does not have the CID that the request expects. Nothing was changed.',
+    message: 'the path has changed'
+  },
   'add-failed': {
     status: 500,
     retryable: false,

@@ -31,6 +31,7 @@ export * from './durations.ts'
 export * from './error-codes.ts'
 export * from './errors.ts'
 export * from './event-codec.ts'
+export * from './file-codec.ts'
 export * from './health-codec.ts'
 export * from './identifiers.ts'
 export { type Codec, DecodeError, encodeJson, type JsonValue, parseJson } from './json.ts'
@@ -65,6 +66,18 @@ export {
   type PruneQuery
 } from './routes/agent.ts'
 export type { ContentQuery, ListingQuery } from './routes/content.ts'
+export {
+  type FileCondition,
+  type FilePairQuery,
+  type FileQuery,
+  type MkdirOptions,
+  type PlaceFileOptions,
+  parseFileMode,
+  type RemoveFileOptions,
+  type RestoreFileOptions,
+  type TouchFileOptions,
+  type WriteFileOptions
+} from './routes/files.ts'
 export type {
   AllocationsQuery,
   CidParams,

@@ -9,6 +9,7 @@ import { agentRoutes } from './routes/agent.ts'
 import { backupRoutes } from './routes/backups.ts'
 import { contentRoutes } from './routes/content.ts'
 import { denialRoutes } from './routes/denials.ts'
+import { fileRoutes } from './routes/files.ts'
 import { healthRoutes } from './routes/health.ts'
 import { nameRoutes } from './routes/names.ts'
 import { nodeRoutes } from './routes/node.ts'
@@ -29,7 +30,8 @@ export const routes = {
   ...denialRoutes,
   ...nameRoutes,
   ...backupRoutes,
-  ...contentRoutes
+  ...contentRoutes,
+  ...fileRoutes
 }
 
 export type Routes = Readonly<typeof routes>

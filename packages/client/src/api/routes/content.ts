@@ -12,7 +12,7 @@ import { formatContentPath, parseContentPath } from '../identifiers.ts'
 import type { ParamsCodec } from '../route.ts'
 import { bytes, objectOf, route } from './declare.ts'
 import { pathParams } from './parameters.ts'
-import { queryInteger, queryOf, queryText, wordOf } from './query-of.ts'
+import { queryInteger, queryOf, queryOptional, queryText, wordOf } from './query-of.ts'
 
 export interface ContentQuery {
   /** @default 'file' */
@@ -38,25 +38,18 @@ export interface ListingQuery {
   readonly limit: number
 }
 
-/** Declares a text parameter that is undefined if it is absent or empty. */
-const optional = <T>(name: string, parse: (text: string) => T, write: (value: T) => string = String) =>
-  queryText<T | undefined>(
-    name,
-    `parameter ${name} invalid`,
-    (text) => (text === '' ? undefined : parse(text)),
-    (value) => (value === undefined ? undefined : write(value))
-  )
+export const formatParameter = queryOptional('format', (text) => wordOf(contentFormats, text))
 
 const contentQuery = queryOf<ContentQuery>({
-  format: optional('format', (text) => wordOf(contentFormats, text)),
-  dagScope: optional('dag-scope', (text) => wordOf(['block', 'entity', 'all'] as const, text)),
-  entityBytes: optional('entity-bytes', String),
-  dups: optional(
+  format: formatParameter,
+  dagScope: queryOptional('dag-scope', (text) => wordOf(['block', 'entity', 'all'] as const, text)),
+  entityBytes: queryOptional('entity-bytes', String),
+  dups: queryOptional(
     'dups',
     (text) => ['y', 'true'].includes(wordOf(['y', 'n', 'true', 'false'], text)),
     (dups) => (dups ? 'y' : 'n')
   ),
-  from: optional<readonly number[]>('from', parseIndexes, (indexes) => indexes.join('.'))
+  from: queryOptional<readonly number[]>('from', parseIndexes, (indexes) => indexes.join('.'))
 })
 
 function parseIndexes(text: string): number[] {
@@ -65,10 +58,14 @@ function parseIndexes(text: string): number[] {
   throw new SyntaxError(`${JSON.stringify(text.slice(0, 80))} is not a list of numbers with dots, such as 2.0`)
 }
 
+export const pageParameters = {
+  after: queryOptional('after', String),
+  limit: queryInteger('limit', listingLimits.default, 0, listingLimits.max)
+}
+
 const listingQuery = queryOf<ListingQuery>({
   path: queryText('path', 'error parsing path', (text) => formatContentPath(parseContentPath(text)), String),
-  after: optional('after', String),
-  limit: queryInteger('limit', listingLimits.default, 0, listingLimits.max)
+  ...pageParameters
 })
 
 const ticketParams: ParamsCodec<{ readonly ticket: string }> = {

@@ -87,3 +87,23 @@ export function wordOf<T extends string>(words: readonly T[], text: string): T {
   if (word !== undefined) return word
   throw new SyntaxError(`${JSON.stringify(text.slice(0, 80))} is none of ${words.join(', ')}`)
 }
+
+/** Declares a text parameter that is undefined if it is absent or empty. */
+export const queryOptional = <T>(
+  name: string,
+  parse: (text: string) => T,
+  write: (value: T) => string = String
+): Parameter<T | undefined> =>
+  queryText<T | undefined>(
+    name,
+    `parameter ${name} invalid`,
+    (text) => (text === '' ? undefined : parse(text)),
+    (value) => (value === undefined ? undefined : write(value))
+  )
+
+/** Makes a parameter undefined if it is absent or empty. */
+export const unlessAbsent = <T>(parameter: Parameter<T>): Parameter<T | undefined> => ({
+  ...parameter,
+  read: (query) => (textParameter(query, parameter.name) === '' ? undefined : parameter.read(query)),
+  write: (value) => (value === undefined ? undefined : parameter.write(value))
+})

@@ -78,7 +78,7 @@ function needOf(path: string): StartPhase | undefined {
   return 'pinset'
 }
 
-export type AddRoutes = (server: RouteServer, parts: RestApiComponents) => void
+export type AddRoutes = (server: RouteServer, parts: RestApiComponents, reader: ContentReader) => void
 
 export interface RestApiComponents extends Gated, ContentReaderComponents, DownloadUrlComponents, DashboardLinks {
   readonly peer: ClusterPeer
@@ -192,7 +192,7 @@ function register(
   if (parts.tokens !== undefined) uploadUrlRoutes(server, parts.peer, parts.tokens, config.publicUrl)
   if (parts.events !== undefined) eventRoutes(server, parts.events)
   if (config.ui) dashboardDataRoutes(server, parts.peer, parts.events)
-  for (const addRoutes of parts.featureRoutes ?? []) addRoutes(server, parts)
+  for (const addRoutes of parts.featureRoutes ?? []) addRoutes(server, parts, reader)
   server.refuseOtherMethods()
 }
 

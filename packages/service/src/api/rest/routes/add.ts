@@ -59,10 +59,10 @@ export function addRoute(server: RouteServer, peer: ClusterPeer): void {
 }
 
 /** Registers a route that has the same request and response formats as `/add`. */
-export function uploadRoute<Params>(
+export function uploadRoute<Params, Query extends AddOptions>(
   server: RouteServer,
-  route: Route<Params, AddOptions, undefined, AddAnswer>,
-  add: (entries: ReturnType<typeof readUpload>, call: Call<Params, AddOptions, undefined>) => AsyncIterable<AddedOutput>
+  route: Route<Params, Query, undefined, AddAnswer>,
+  add: (entries: ReturnType<typeof readUpload>, call: Call<Params, Query, undefined>) => AsyncIterable<AddedOutput>
 ): void {
   server.raw(route, async (call, request, reply) => {
     const { query, signal } = call

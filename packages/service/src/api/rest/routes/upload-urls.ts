@@ -54,7 +54,8 @@ const MAX_PARTS = 1000
 const STRUCTURE_BYTES = 16_384
 
 export const isUploadUrl = (request: FastifyRequest): boolean => request.routeOptions.url === routes.upload.path
-const isForm = ({ headers }: IncomingMessage): boolean => /^multipart\/form-data/i.test(headers['content-type'] ?? '')
+export const isForm = ({ headers }: IncomingMessage): boolean =>
+  /^multipart\/form-data/i.test(headers['content-type'] ?? '')
 
 /** Returns the URL of this API: `publicUrl`, or if that is empty, the address to which the request was sent. */
 export function baseUrlFor({ raw, protocol }: FastifyRequest, publicUrl: string): string {
@@ -162,7 +163,8 @@ function senderFor({ id, owner, upload }: StoredToken, tokens: AccessTokens): Se
   }
 }
 
-async function* plainBody(
+/** Yields a request body that is not a form as an upload of one file. */
+export async function* plainBody(
   request: IncomingMessage,
   name: string,
   signal: AbortSignal,

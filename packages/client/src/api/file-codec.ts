@@ -1,0 +1,73 @@
+/** The objects with which the API describes a tree, which is the replicated folder in which files can be changed. */
+
+import type { Codec } from './json.ts'
+import * as s from './shape.ts'
+
+/** The maximum length of a path in a tree, in bytes of UTF-8. */
+export const maxTreePathBytes = 4096
+
+/**
+ * Checks a path in a tree, and returns it unchanged.
+ *
+ * @throws {SyntaxError} if it does not begin with a slash, is too long, or cannot be written in a URL
+ */
+export function parseTreePath(text: string): string {
+  const shown = JSON.stringify(text.slice(0, 80))
+  if (!text.startsWith('/')) throw new SyntaxError(`a path in the tree must begin with a slash, but ${shown} does not`)
+  if (!text.isWellFormed() || text.includes('\0')) throw new SyntaxError(`the path ${shown} has an invalid character`)
+  if (new TextEncoder().encode(text).length > maxTreePathBytes)
+    throw new SyntaxError(`the path ${shown}… is longer than ${maxTreePathBytes} bytes`)
+  return text
+}
+
+const treeVersion = {
+  /** The CID of the whole tree. After a change, it contains that change, and may contain concurrent changes too. */
+  root: s.cid,
+  /** Grows with every change. It is 0 for a tree that was never changed. */
+  revision: s.integer
+}
+export interface TreeVersion extends s.Shape<typeof treeVersion> {}
+export const treeVersionCodec: Codec<TreeVersion> = s.object('tree', treeVersion)
+
+const treeStatus = {
+  ...treeVersion,
+  replicationFactorMin: s.integer,
+  replicationFactorMax: s.integer,
+  /** The peers that should have a copy. */
+  holders: s.strings(s.peerId),
+  /** The size of the distinct blocks, including those of removed files. Undefined if it has not been measured yet. */
+  bytes: s.orUndefined(s.integer)
+}
+export interface TreeStatus extends s.Shape<typeof treeStatus> {}
+export const treeStatusCodec: Codec<TreeStatus> = s.object('tree', treeStatus)
+
+const removedFile = {
+  path: s.text,
+  cid: s.cid,
+  /** Together with `path`, this identifies the version. */
+  removedAtMs: s.named('removed_at', s.time),
+  /** The file can be restored at least until this time. */
+  untilMs: s.named('until', s.time)
+}
+/** A file or folder that was deleted or overwritten, and that can still be restored. */
+export interface RemovedFile extends s.Shape<typeof removedFile> {}
+export const removedFileCodec: Codec<RemovedFile> = s.object('removed file', removedFile)
+
+const restoredFile = { ...treeVersion, restored: removedFileCodec }
+export interface RestoredFile extends s.Shape<typeof restoredFile> {}
+export const restoredFileCodec: Codec<RestoredFile> = s.object('restored file', restoredFile)
+
+const purgedFiles = {
+  ...treeVersion,
+  /** The number of versions that were deleted. */
+  purged: s.integer
+}
+export interface PurgedFiles extends s.Shape<typeof purgedFiles> {}
+export const purgedFilesCodec: Codec<PurgedFiles> = s.object('purged files', purgedFiles)
+
+const treeRepair = {
+  /** One sentence for each holder that has no intact copy afterwards. */
+  problems: s.strings()
+}
+export interface TreeRepair extends s.Shape<typeof treeRepair> {}
+export const treeRepairCodec: Codec<TreeRepair> = s.object('repair', treeRepair)

@@ -1,0 +1,274 @@
+/** The routes that read and change a tree of files. IPFS Cluster's API has none of these routes. */
+
+import { type AddOptions, readAddOptions, writeAddOptions } from '../add-options.ts'
+import { contentEntryCodec, contentListingCodec } from '../content-codec.ts'
+import { BadRequestError } from '../errors.ts'
+import {
+  parseTreePath,
+  purgedFilesCodec,
+  removedFileCodec,
+  restoredFileCodec,
+  treeRepairCodec,
+  treeStatusCodec,
+  treeVersionCodec
+} from '../file-codec.ts'
+import { parseCid } from '../identifiers.ts'
+import { writePinOptions } from '../pin-options.ts'
+import { booleanParameter, type QueryCodec } from '../query.ts'
+import { formatTime, parseTime } from '../times.ts'
+import { type ContentQuery, formatParameter, type ListingQuery, pageParameters } from './content.ts'
+import { addedEntries, bytes, objectOf, route, streamOf } from './declare.ts'
+import { addParameters } from './parameters.ts'
+import {
+  type Parameter,
+  queryFlag,
+  queryInteger,
+  queryOf,
+  queryOptional,
+  queryText,
+  unlessAbsent,
+  wordOf
+} from './query-of.ts'
+
+export interface FileCondition {
+  /**
+   * The change fails with `file-changed` unless the path has this CID. `none` demands that the path does not exist. For
+   * a move, the condition applies to the source.
+   */
+  readonly ifCid?: string | undefined
+}
+
+export interface FileParents {
+  /** Creates missing parent folders. */
+  readonly parents?: boolean | undefined
+}
+
+export interface MkdirOptions extends FileCondition, FileParents {
+  /** @default the version of the parent folder */
+  readonly cidVersion?: 0 | 1 | undefined
+  /** The name of a hash function. It implies version 1. @default the function of the parent folder */
+  readonly hash?: string | undefined
+}
+
+export interface PlaceFileOptions extends FileCondition, FileParents {
+  /** What may be replaced at the destination: a `file`, or `any` entry, even a folder. @default nothing */
+  readonly overwrite?: 'file' | 'any' | undefined
+}
+
+export interface RemoveFileOptions extends FileCondition {
+  readonly recursive?: boolean | undefined
+  /** Implies `recursive`, and accepts a path that does not exist. */
+  readonly force?: boolean | undefined
+}
+
+export interface WriteFileOptions extends MkdirOptions {
+  /** The position of the first byte to write. @default 0 */
+  readonly offset?: number | undefined
+  /** Creates the file if it does not exist. */
+  readonly create?: boolean | undefined
+  /** Empties the file first. Without this option, the bytes after the written ones stay. */
+  readonly truncate?: boolean | undefined
+  /** @default true if the file's CID has version 1 */
+  readonly rawLeaves?: boolean | undefined
+}
+
+export interface TouchFileOptions extends FileCondition {
+  /** Seconds since the Unix epoch. @default now */
+  readonly mtime?: number | undefined
+  readonly mtimeNsecs?: number | undefined
+}
+
+export interface RestoreFileOptions {
+  /** Selects a version. @default the newest version */
+  readonly removedAtMs?: number | undefined
+  /** @default the path that the file had */
+  readonly to?: string | undefined
+  /** Replaces what is at the destination, which then becomes a removed file itself. */
+  readonly force?: boolean | undefined
+}
+
+export interface FileQuery {
+  readonly path: string
+}
+export interface FilePairQuery {
+  readonly from: string
+  readonly to: string
+}
+
+const treePath = (name: string, fallback = ''): Parameter<string> =>
+  queryText(name, `parameter ${name} invalid`, (text) => parseTreePath(text || fallback), parseTreePath)
+const integer = (name: string, min: number, max = Number.MAX_SAFE_INTEGER): Parameter<number | undefined> =>
+  unlessAbsent(queryInteger(name, 0, min, max))
+
+/** Parses the permissions of a file, such as `644`. @throws {SyntaxError} for anything but 12 bits in octal */
+export function parseFileMode(text: string): number {
+  if (/^0?[0-7]{1,4}$/.test(text)) return Number.parseInt(text, 8)
+  throw new SyntaxError(`${JSON.stringify(text.slice(0, 80))} is not an octal number up to 7777`)
+}
+
+const [path, from, to] = [treePath('path'), treePath('from'), treePath('to')]
+const pathOrRoot = treePath('path', '/')
+const ifCid = queryOptional(
+  'if-cid',
+  (text) => (text === 'none' ? text : parseCid(text)),
+  (cid) => cid || 'none'
+)
+const [parents, force] = [queryFlag('parents'), queryFlag('force')]
+const creating = {
+  parents,
+  cidVersion: integer('cid-version', 0, 1) as Parameter<0 | 1 | undefined>,
+  hash: queryOptional('hash', (text) => text.toLowerCase()),
+  ifCid
+}
+const placing = {
+  parents,
+  overwrite: queryOptional('overwrite', (text) => wordOf(['file', 'any'] as const, text)),
+  ifCid
+}
+
+const placeQuery = queryOf<FileQuery & PlaceFileOptions>({ path, ...placing })
+const addQuery: QueryCodec<AddOptions & FileQuery & PlaceFileOptions> = {
+  read(query, nowMs) {
+    const options = { ...readAddOptions(query, nowMs), noPin: booleanParameter(query, 'no-pin', true) }
+    if (options.onlyHash === true || options.shard)
+      throw new BadRequestError('an upload into the tree cannot use only-hash or shard')
+    const [ofPin] = options.noPin ? writePinOptions({ ...options, shardSizeBytes: 0 }).keys() : []
+    if (ofPin !== undefined)
+      throw new BadRequestError(`parameter ${ofPin} is an option of a pin, but with no-pin the upload is not pinned`)
+    return { ...options, ...placeQuery.read(query) }
+  },
+  write(options) {
+    const query = new URLSearchParams([...placeQuery.write(options), ...writeAddOptions(options)])
+    query.set('no-pin', String(options.noPin))
+    return query
+  }
+}
+
+const reading = { role: 'read', ownerRole: 'read' } as const
+const changing = { role: 'pin', ownerRole: 'pin', answer: objectOf(treeVersionCodec) } as const
+
+export const fileRoutes = {
+  filesStatus: route('GET', '/files', {
+    ...reading,
+    answer: objectOf(treeStatusCodec),
+    meaning: 'The root, the size and the copies of the [tree](#the-tree). Not part of IPFS Cluster’s API.'
+  }),
+  filesStat: route('GET', '/files/stat', {
+    ...reading,
+    query: queryOf<FileQuery>({ path: pathOrRoot }),
+    answer: objectOf(contentEntryCodec),
+    meaning: 'Describes a file or folder of the tree.'
+  }),
+  filesList: route('GET', '/files/ls', {
+    ...reading,
+    query: queryOf<ListingQuery>({ path: pathOrRoot, ...pageParameters }),
+    answer: objectOf(contentListingCodec),
+    meaning: 'Like `/ls`, for a path in the tree.'
+  }),
+  filesRead: route('GET', '/files/read', {
+    ...reading,
+    query: queryOf<FileQuery & Pick<ContentQuery, 'format'>>({ path, format: formatParameter }),
+    answer: bytes,
+    meaning: 'Like `/ipfs/{path}`, for a path in the tree.'
+  }),
+  filesWrite: route('POST', '/files/write', {
+    ...changing,
+    query: queryOf<FileQuery & WriteFileOptions>({
+      path,
+      offset: integer('offset', 0),
+      create: queryFlag('create'),
+      truncate: queryFlag('truncate'),
+      rawLeaves: unlessAbsent({ ...queryFlag('raw-leaves'), write: String }),
+      ...creating
+    }),
+    body: 'multipart',
+    meaning: 'Writes into a file of the tree. The body is the bytes themselves, or a form with one file.'
+  }),
+  filesAdd: route('POST', '/files/add', {
+    ...changing,
+    query: addQuery,
+    parameters: [
+      ...Object.keys(placeQuery.types),
+      ...addParameters.filter((name) => !/^(?:only-hash|shard)/.test(name))
+    ],
+    body: 'multipart',
+    answer: addedEntries,
+    meaning: 'Like `/add`, but puts the upload into the tree. It is also pinned only with `no-pin=false`.'
+  }),
+  filesMkdir: route('POST', '/files/mkdir', {
+    ...changing,
+    query: queryOf<FileQuery & MkdirOptions>({ path, ...creating }),
+    meaning: 'Creates a folder in the tree.'
+  }),
+  filesCopy: route('POST', '/files/cp', {
+    ...changing,
+    query: queryOf<FilePairQuery & PlaceFileOptions>({ from, to, ...placing }),
+    meaning: 'Copies within the tree, or fetches an `/ipfs/` or `/ipns/` path into it.'
+  }),
+  filesMove: route('POST', '/files/mv', {
+    ...changing,
+    query: queryOf<FilePairQuery & FileCondition>({ from, to, ifCid }),
+    meaning: 'Moves or renames a file or folder of the tree.'
+  }),
+  filesRemove: route('POST', '/files/rm', {
+    ...changing,
+    query: queryOf<FileQuery & RemoveFileOptions>({ path, recursive: queryFlag('recursive'), force, ifCid }),
+    meaning: 'Removes a file or folder from the tree.'
+  }),
+  filesChmod: route('POST', '/files/chmod', {
+    ...changing,
+    query: queryOf<FileQuery & FileCondition & { readonly mode: number }>({
+      path,
+      mode: queryText('mode', 'parameter mode invalid', parseFileMode, (mode) => mode.toString(8)),
+      ifCid
+    }),
+    meaning: 'Stores octal permissions with a file or folder of the tree.'
+  }),
+  filesTouch: route('POST', '/files/touch', {
+    ...changing,
+    query: queryOf<FileQuery & TouchFileOptions>({
+      path,
+      mtime: integer('mtime', Number.MIN_SAFE_INTEGER),
+      mtimeNsecs: integer('mtime-nsecs', 0, 999_999_999),
+      ifCid
+    }),
+    meaning: 'Stores a modification time with a file or folder of the tree.'
+  }),
+  filesCopies: route('POST', '/files/copies', {
+    ...changing,
+    query: queryOf<{ readonly min?: number | undefined; readonly max?: number | undefined }>({
+      min: integer('replication-min', -1),
+      max: integer('replication-max', -1)
+    }),
+    meaning: 'Sets the number of copies of the tree, and waits for the minimum. Both parameters are required.'
+  }),
+  filesRepair: route('POST', '/files/repair', {
+    ...changing,
+    answer: objectOf(treeRepairCodec),
+    meaning: 'Makes every holder read its copy of the tree, and fetch damaged blocks again.'
+  }),
+  filesRemoved: route('GET', '/files/removed', {
+    ...reading,
+    query: queryOf<FileQuery>({ path: pathOrRoot }),
+    answer: streamOf(removedFileCodec),
+    meaning: 'The [removed files](../start/files.md#recover-a-removed-file) at or below a path.'
+  }),
+  filesRestore: route('POST', '/files/restore', {
+    ...changing,
+    query: queryOf<FileQuery & RestoreFileOptions>({
+      path,
+      removedAtMs: queryOptional('removed-at', (text) => parseTime(text) ?? 0, formatTime),
+      to: unlessAbsent(to),
+      force
+    }),
+    answer: objectOf(restoredFileCodec),
+    meaning: 'Moves a removed file back into the tree.'
+  }),
+  filesPurge: route('DELETE', '/files/removed', {
+    role: 'admin',
+    ownerRole: 'pin',
+    query: queryOf<FileQuery>({ path }),
+    answer: objectOf(purgedFilesCodec),
+    meaning: 'Permanently deletes the removed files at or below a path.'
+  })
+}

@@ -1,0 +1,205 @@
+/** The REST routes under `/files`, which read and change the tree of the operators or of the calling owner. */
+
+import { errorMessage } from '@quorate/base'
+import {
+  type AddedOutput,
+  ApiError,
+  BadRequestError,
+  blockFramesType,
+  encodeLine,
+  type FileCondition,
+  formatContentPath,
+  type ObjectAnswer,
+  parseContentPath,
+  type Route,
+  routes,
+  type TreeVersion
+} from '@quorate/client/api'
+import {
+  type Call,
+  codeOf,
+  confirmAdmitted,
+  type DeniedPathsComponents,
+  headersOf,
+  peerFor,
+  type RouteServer,
+  readUpload,
+  refuseWithTargets,
+  withRootWarning
+} from '@quorate/http'
+import type { AddEntry, TreeEdit } from '@quorate/ipfs'
+import type { ClusterPeer, FilesApi } from '@quorate/ports'
+import type { FastifyReply } from 'fastify'
+import { readsOf, sendContent } from '../../api/rest/content-download.ts'
+import { listingOf } from '../../api/rest/content-listing.ts'
+import type { ContentReader, OpenContent, ReadRequest } from '../../api/rest/content-reader.ts'
+import { uploadRoute } from '../../api/rest/routes/add.ts'
+import { isForm, plainBody } from '../../api/rest/routes/upload-urls.ts'
+
+type AnyCall<Query = unknown> = Call<unknown, Query, unknown>
+
+export function fileRoutes(
+  server: RouteServer,
+  parts: DeniedPathsComponents & { readonly peer: ClusterPeer },
+  reader: ContentReader
+): void {
+  const filesOf = ({ sender }: AnyCall): FilesApi => peerFor(parts.peer, sender).files
+
+  async function open(
+    call: AnyCall<{ readonly path: string }>,
+    { raw: response }: FastifyReply,
+    reads: ReadRequest['reads'] = 'entry'
+  ): Promise<OpenContent> {
+    const { query, sender, signal } = call
+    const path = await filesOf(call).resolve(query.path, { signal })
+    try {
+      return await reader.open({ path, isOwner: sender?.owner !== undefined, reads, response, signal })
+    } catch (cause) {
+      if (codeOf(cause) !== 'content-not-found') throw cause
+      throw new ApiError('content-not-found', `${query.path} does not exist in the tree`, { cause })
+    }
+  }
+  server.object(routes.filesStatus, (call) => filesOf(call).state({ signal: call.signal }))
+  server.raw(routes.filesStat, async (call, _request, reply) => {
+    const { entry } = await listingOf(await open(call, reply), { ...call.query, limit: 0 })
+    answer(reply, routes.filesStat, entry)
+  })
+  server.raw(routes.filesList, async (call, _request, reply) =>
+    answer(reply, routes.filesList, await listingOf(await open(call, reply), call.query))
+  )
+  server.raw(routes.filesRead, async (call, _request, reply) => {
+    const { format } = call.query
+    const content = await open(call, reply, readsOf(format))
+    await sendContent(reply, content, { format, headers: { 'Cache-Control': 'no-cache' } })
+  })
+
+  server.app.addHook('onRequest', ({ routeOptions, raw }, _reply, done) => {
+    // With this content type, Fastify passes the body on as a stream instead of reading it into memory.
+    if (routeOptions.url === routes.filesWrite.path && !isForm(raw)) raw.headers['content-type'] = blockFramesType
+    done()
+  })
+  server.raw(routes.filesWrite, async (call, { raw }, reply) => {
+    const { query, sender, signal } = call
+    try {
+      const entries = isForm(raw)
+        ? readUpload(raw, signal)
+        : plainBody(raw, '', signal, () => confirmAdmitted(sender, signal))
+      answer(reply, routes.filesWrite, await filesOf(call).write(onlyFile(entries), asEdit(query), { signal }))
+    } finally {
+      // Discard the rest of the body, because the caller would otherwise block while sending it.
+      raw.resume()
+    }
+  })
+  uploadRoute(server, routes.filesAdd, async function* (entries, call) {
+    const { path, parents, overwrite, ifCid, ...options } = asEdit(call.query)
+    const isFolder = path.endsWith('/')
+    const editsFor: Parameters<FilesApi['add']>[2] = (top) => {
+      if (top.length === 0) throw new BadRequestError('the upload has no file')
+      if (top.length > 1 && !isFolder)
+        throw new BadRequestError(`${top.length} entries cannot all be put at ${path}. End a folder with a slash`)
+      return top.map(({ name, cid }) => ({
+        op: 'put',
+        path: isFolder ? path + name : path,
+        cid,
+        parents,
+        overwrite,
+        ifCid
+      }))
+    }
+    const { signal } = call
+    // Each item waits for the next one, because the last item also gets the new root.
+    let last: AddedOutput | undefined
+    for await (const output of withRootWarning((warn) =>
+      filesOf(call).add(entries, options, editsFor, { signal, warn })
+    )) {
+      if (last !== undefined) yield last
+      last = output
+    }
+    if (last !== undefined) yield { ...last, tree: await versionAfter(call) }
+  })
+
+  /** Registers a route that makes one edit. */
+  const editRoute = <Query>(
+    route: Route<Record<never, never>, Query, undefined, ObjectAnswer<TreeVersion>>,
+    editOf: (query: Query) => TreeEdit
+  ): void =>
+    server.object(route, async (call) => await filesOf(call).edit([editOf(call.query)], { signal: call.signal }))
+  editRoute(routes.filesMkdir, (query) => ({ op: 'mkdir', ...asEdit(query) }))
+  editRoute(routes.filesMove, ({ to, ...query }) => ({ op: 'mv', path: to, ...asEdit(query) }))
+  editRoute(routes.filesRemove, (query) => ({ op: 'rm', ...asEdit(query) }))
+  editRoute(routes.filesChmod, (query) => ({ op: 'chmod', ...asEdit(query) }))
+  editRoute(routes.filesTouch, ({ mtime: seconds, mtimeNsecs: nanoseconds, ...query }) => {
+    if (seconds === undefined && nanoseconds !== undefined) throw new BadRequestError('mtime-nsecs needs mtime')
+    const mtime = seconds === undefined ? undefined : { seconds, nanoseconds: nanoseconds ?? 0 }
+    return { op: 'touch', mtime, ...asEdit(query) }
+  })
+  server.object(routes.filesCopy, async (call) => {
+    const { signal } = call
+    const { from, to, ...options } = asEdit(call.query)
+    if (!/^\/ip[fn]s\//.test(from))
+      return await filesOf(call).edit([{ op: 'cp', from, path: to, ...options }], { signal })
+    const source = parseSource(from)
+    await refuseWithTargets(parts, source, { signal })
+    const path = to.endsWith('/') ? to + source.slice(source.lastIndexOf('/') + 1) : to
+    return await filesOf(call).copy(source, (cid) => [{ op: 'put', path, cid, ...options }], { signal })
+  })
+
+  server.object(routes.filesCopies, async (call) => {
+    const { min, max } = call.query
+    if (min === undefined || max === undefined)
+      throw new BadRequestError('the parameters replication-min and replication-max are both required')
+    const copies = { replicationFactorMin: min, replicationFactorMax: max }
+    return await filesOf(call).setCopies(copies, { signal: call.signal })
+  })
+  server.object(routes.filesRepair, async (call) => ({ problems: await filesOf(call).repair({ signal: call.signal }) }))
+
+  server.stream(routes.filesRemoved, (call) => filesOf(call).removed(call.query.path, { signal: call.signal }))
+  server.object(routes.filesRestore, async (call) => {
+    const { path, force, ...options } = call.query
+    const restored = await filesOf(call).restore(path, { ...options, overwrite: force }, { signal: call.signal })
+    return { ...(await versionAfter(call)), restored }
+  })
+  server.object(routes.filesPurge, async (call) => {
+    const purged = await filesOf(call).purge(call.query.path, { signal: call.signal })
+    return { ...(await versionAfter(call)), purged }
+  })
+
+  /** Reads the version after a change. If that fails, the error must not suggest that the change has failed. */
+  async function versionAfter(call: AnyCall): Promise<TreeVersion> {
+    try {
+      return await filesOf(call).version({ signal: call.signal })
+    } catch (cause) {
+      const message = `the change was made, but the new root could not be read: ${errorMessage(cause)}`
+      throw new ApiError('consensus-unavailable', message, { cause })
+    }
+  }
+}
+
+/** Converts the condition `none`. An edit expresses it as an empty string, which a query cannot tell from no value. */
+const asEdit = <Query extends FileCondition>(query: Query): Query =>
+  query.ifCid === 'none' ? { ...query, ifCid: '' } : query
+
+function parseSource(text: string): string {
+  try {
+    return formatContentPath(parseContentPath(text))
+  } catch (cause) {
+    const advice = `For a folder of the tree with this name, write /${text.slice(0, 6)}…`
+    throw new BadRequestError(`parameter from invalid: ${errorMessage(cause)}. ${advice}`, { cause })
+  }
+}
+
+/** Yields the content of the only file of an upload. It ends only after the whole body has been accepted. */
+async function* onlyFile(entries: AsyncIterable<AddEntry>): AsyncGenerator<Uint8Array> {
+  let count = 0
+  for await (const { type, content } of entries) {
+    if (++count > 1 || type !== 'file') throw new BadRequestError('the form must have one file, and nothing else')
+    yield* content
+  }
+  if (count === 0) throw new BadRequestError('the form has no file')
+}
+
+function answer<T>(reply: FastifyReply, route: { readonly answer: ObjectAnswer<T> }, value: T): void {
+  const body = encodeLine(route.answer.codec, value)
+  const headers = { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(body) }
+  reply.raw.writeHead(200, { ...headersOf(reply), ...headers }).end(body)
+}
