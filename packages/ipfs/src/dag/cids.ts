@@ -188,3 +188,13 @@ export const rawCidOf = (multihash: Uint8Array): CID => CID.createV1(RAW, Digest
 export function inlineBytes(cid: CID): Uint8Array | undefined {
   return cid.multihash.code === IDENTITY ? cid.multihash.digest : undefined
 }
+
+const EMPTY_FOLDER_BYTES = [0x0a, 0x02, 0x08, 0x01]
+const EMPTY_FOLDER_DIGEST = hashAtOnce('sha256', Uint8Array.from(EMPTY_FOLDER_BYTES), 'buffer')
+
+/** Returns a block that every node knows without storing it: that of an identity CID, or the empty folder. */
+export function builtInBytes(cid: CID): Uint8Array | undefined {
+  const { code, digest } = cid.multihash
+  const isEmptyFolder = code === SHA2_256 && digest[0] === EMPTY_FOLDER_DIGEST[0] && EMPTY_FOLDER_DIGEST.equals(digest)
+  return isEmptyFolder ? Uint8Array.from(EMPTY_FOLDER_BYTES) : inlineBytes(cid)
+}

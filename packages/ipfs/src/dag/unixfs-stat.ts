@@ -90,7 +90,7 @@ function timeOf(message: Uint8Array | undefined): UnixFsStat['mtime'] {
  * Yields the tag of each field of a protobuf message together with its value, which is either a signed integer or
  * bytes.
  */
-function* fieldsOf(message: Uint8Array = new Uint8Array()): Generator<[number, number | Uint8Array]> {
+export function* fieldsOf(message: Uint8Array = new Uint8Array()): Generator<[number, number | Uint8Array]> {
   let at = 0
   const varint = (): number => {
     for (let value = 0n, shift = 0n; shift < 70n && at < message.length; shift += 7n) {

@@ -27,7 +27,7 @@ const UNIXFS = {
 } as const
 const TIME = { seconds: 0x08, nanoseconds: 0x15 } as const
 const TYPES = { raw: 0, directory: 1, file: 2, symlink: 4, shard: 5 } as const
-const MURMUR3_X64_64 = 0x22
+export const MURMUR3_X64_64 = 0x22
 
 /** One chunk of a file, as the list of pieces in which it arrived. */
 export type Chunk = readonly Uint8Array[]
@@ -72,6 +72,24 @@ export function encodeFile(parts: readonly FilePart[], fileBytes: number, stat?:
   const sizes = parts.map((part) => field(UNIXFS.partSize, part.fileBytes)).join('')
   const data = field(UNIXFS.type, TYPES.file) + field(UNIXFS.fileSize, fileBytes) + sizes
   return encodeNode(parts, data + statFields(stat, 'file'))
+}
+
+/** The fields of any node of a file, or of a symbolic link. */
+export interface FileFields {
+  readonly type: 'raw' | 'file' | 'symlink'
+  /** Empty data is stored as an empty field, which Kubo leaves behind when it truncates a file. */
+  readonly data: Uint8Array | undefined
+  readonly parts: readonly FilePart[]
+  readonly stat: FileStat | undefined
+}
+
+/** Encodes a node that an edit has changed. Unlike the nodes of an upload, it may have any combination of fields. */
+export function encodeFileFields({ type, data, parts, stat }: FileFields): Uint8Array {
+  const content = data === undefined ? '' : bytesField(UNIXFS.content, Buffer.from(data).toString('latin1'))
+  const fileBytes = parts.reduce((sum, part) => sum + part.fileBytes, data?.length ?? 0)
+  const size = type === 'symlink' ? '' : field(UNIXFS.fileSize, fileBytes)
+  const sizes = parts.map((part) => field(UNIXFS.partSize, part.fileBytes)).join('')
+  return encodeNode(parts, field(UNIXFS.type, TYPES[type]) + content + size + sizes + statFields(stat, 'file'))
 }
 
 /** @param entries - must be sorted by the UTF-8 bytes of their names */

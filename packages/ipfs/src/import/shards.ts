@@ -29,6 +29,27 @@ interface ShardsInit {
   readonly signal: AbortSignal | undefined
 }
 
+export const hashOfName = async (name: string): Promise<Uint8Array> =>
+  (await murmur3128.encode(bytesOfName(name))).subarray(0, HASH_BYTES)
+
+/** Returns the number of levels of shards for which a hash has enough bits. */
+export const levelsOf = (fanout: number): number => Math.floor((HASH_BYTES * 8) / Math.log2(fanout))
+
+/** Returns the slot of a name in a shard at this depth. The name's hash begins at `start` in `hashes`. */
+export function slotOf(hashes: Uint8Array, depth: number, fanout: number, start = 0): number {
+  const slotBits = 31 - Math.clz32(fanout)
+  const bit = depth * slotBits
+  const at = start + (bit >> 3)
+  const window = (hashes[at]! << 16) | ((hashes[at + 1] ?? 0) << 8) | (hashes[at + 2] ?? 0)
+  return (window >> (24 - (bit & 7) - slotBits)) & (fanout - 1)
+}
+
+/** Returns the text with which the name of a link in this slot begins. */
+export function labelOf(slot: number, fanout: number): string {
+  const digits = slot.toString(16).toUpperCase()
+  return digits.padStart((fanout - 1).toString(16).length, '0')
+}
+
 /**
  * Builds the shards of a directory.
  *
@@ -41,8 +62,6 @@ export async function makeShards<Stored extends Link>(
   store: (bytes: Uint8Array, links: readonly NamedNode[]) => Promise<Stored>,
   { fanout, stat, signal }: ShardsInit
 ): Promise<Stored> {
-  const slotBits = Math.log2(fanout)
-  const labelLength = (fanout - 1).toString(16).length
   const hashes = new Uint8Array(entries.length * HASH_BYTES)
   let steps = 0
   const giveWay = async (): Promise<void> => {
@@ -51,20 +70,13 @@ export async function makeShards<Stored extends Link>(
   }
   for (let at = 0; at < entries.length; at++) {
     if (++steps % ENTRIES_PER_TURN === 0) await giveWay()
-    hashes.set((await murmur3128.encode(bytesOfName(entries[at]!.name))).subarray(0, HASH_BYTES), at * HASH_BYTES)
-  }
-
-  function slotOf(member: number, depth: number): number {
-    const bit = depth * slotBits
-    const at = member * HASH_BYTES + (bit >> 3)
-    const window = (hashes[at]! << 16) | ((hashes[at + 1] ?? 0) << 8) | (hashes[at + 2] ?? 0)
-    return (window >> (24 - (bit & 7) - slotBits)) & (fanout - 1)
+    hashes.set(await hashOfName(entries[at]!.name), at * HASH_BYTES)
   }
 
   async function shardOf(members: Iterable<number>, depth: number): Promise<Stored> {
     const slots = new Map<number, number[]>()
     for (const member of members) {
-      const slot = slotOf(member, depth)
+      const slot = slotOf(hashes, depth, fanout, member * HASH_BYTES)
       if (slots.get(slot)?.push(member) === undefined) slots.set(slot, [member])
     }
     const used = [...slots.keys()].sort((a, b) => a - b)
@@ -73,7 +85,7 @@ export async function makeShards<Stored extends Link>(
       if (++steps % ENTRIES_PER_TURN === 0) await giveWay()
       const inSlot = slots.get(slot)!
       const first = entries[inSlot[0]!]!
-      if (inSlot.length > 1 && (depth + 2) * slotBits > HASH_BYTES * 8) {
+      if (inSlot.length > 1 && depth + 1 >= levelsOf(fanout)) {
         const names = `"${first.name}" and "${entries[inSlot[1]!]!.name}"`
         throw new AddError(
           'unacceptable-content',
@@ -81,7 +93,7 @@ export async function makeShards<Stored extends Link>(
         )
       }
       const { packedCid, dagBytes } = inSlot.length === 1 ? first : await shardOf(inSlot, depth + 1)
-      const label = slot.toString(16).toUpperCase().padStart(labelLength, '0')
+      const label = labelOf(slot, fanout)
       links.push({ name: inSlot.length === 1 ? label + first.name : label, packedCid, dagBytes })
     }
     return await store(encodeShard(links, used, fanout, depth === 0 ? stat : undefined), links)

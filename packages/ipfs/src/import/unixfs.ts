@@ -43,7 +43,7 @@ import { makeShards } from './shards.ts'
  *
  * @see https://specs.ipfs.tech/ipips/ipip-0499/
  */
-const MAX_CHILDREN = 174
+export const MAX_CHILDREN = 174
 const MAX_CHILDREN_2025 = 1024
 /**
  * Upper bound on the number of links of a node, whatever the options say. Each child takes at least 13 bytes in its
@@ -55,13 +55,13 @@ const MOST_CHILDREN = Math.ceil(MAX_BLOCK_BYTES / 13)
  * than this many bytes. With the import profile `unixfs-v1-2025`, the limit applies to the size of the directory's
  * whole encoded block.
  */
-const SHARDING_THRESHOLD_BYTES = 256 * 1024
-const DEFAULT_FANOUT = 256
+export const SHARDING_THRESHOLD_BYTES = 256 * 1024
+export const DEFAULT_FANOUT = 256
 /**
  * `FANOUTS` lists the allowed numbers of slots in one block of a sharded directory. `MAX_INLINE_BYTES` is the maximum
  * size of a block that is embedded in its CID. Kubo cannot read content that exceeds either limit.
  */
-const FANOUTS = [8, 16, 32, 64, 128, 256, 512, 1024]
+export const FANOUTS = [8, 16, 32, 64, 128, 256, 512, 1024]
 const MAX_INLINE_BYTES = 128
 const DEFAULT_INLINE_BYTES = 32
 
