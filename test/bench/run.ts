@@ -34,6 +34,7 @@ import { runSnapshotBench, shortSnapshot } from './peers/snapshot.ts'
 import { runCommitsBench, shortCommits } from './raft/commits.ts'
 import { runReadsBench, shortReads } from './raft/reads.ts'
 import { runStoreBench, storeNames } from './store/run.ts'
+import { runTreeWritesBench } from './tree-writes.ts'
 
 const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>> = {
   commits: (short) => runCommitsBench(short ? shortCommits : {}),
@@ -43,6 +44,7 @@ const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>>
   growth: (short) => runGrowthBench(short ? [1_000, 10_000] : undefined),
   import: (short) => runImportBench(short ? 10_000 : undefined),
   owners: (short) => (short ? runOwnersBench(100, 10) : runOwnersBench()),
+  'tree-writes': (short) => (short ? runTreeWritesBench(3_000, 3) : runTreeWritesBench(init.files)),
   membership: (short) => runMembershipBench(short ? shortMembership : {}),
   'ctl-start': async (short) => runCtlStartBench(short ? 3 : undefined),
   clients: (short) => runClientsBench(short ? shortClients : {}),

@@ -37,6 +37,9 @@ export const SETTINGS: Readonly<Record<string, readonly (string | undefined)[]>>
 /** More than `keep_removed`, and than the latest expiry. */
 const SKEW_MS = 3 * 3_600_000
 
+/** The root of a tree without files. */
+export const EMPTY_FOLDER = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
+
 export interface ShownPin extends Pin {
   readonly statuses: ReadonlyMap<Peer, TrackerStatus | undefined>
 }
@@ -193,7 +196,9 @@ export class Cluster {
       this.running.map(({ daemon }) => collect(daemon.client.allocations({ consistency: 'linearizable' })))
     )
     const infos = new Map((await collect(this.client().statusAll())).map(({ cid, peerMap }) => [cid, peerMap]))
-    return pins.map((pin) => ({
+    // A tree that was emptied keeps its claim, but no content.
+    const withContent = pins.filter(({ cid }) => cid !== EMPTY_FOLDER)
+    return withContent.map((pin) => ({
       ...pin,
       statuses: new Map(this.peers.map((peer) => [peer, infos.get(pin.cid)?.[peer.daemon.id]?.status]))
     }))

@@ -11,6 +11,7 @@ import { checkOwners, checkOwnersStatus, removeOwners } from './owners.ts'
 import type { Peer } from './peer.ts'
 import { checkSuperseded, settleReplacements } from './replacements.ts'
 import { endTakedown } from './takedown.ts'
+import { checkTrees, emptyTrees } from './trees.ts'
 import { demand, Violation, type World } from './world.ts'
 
 type Copies = (block: Block) => Peer[]
@@ -46,6 +47,7 @@ export async function judge(world: World): Promise<void> {
     // So that sequences without owners also run on earlier releases.
     if (world.owners.size > 0) await checkOwners(world)
     await checkOwnersStatus(world)
+    await checkTrees(world)
     for (const { item } of world.entries.filter(({ owed, pin }) => owed === ALL && pin.extent === ALL))
       for (const [path, content] of item.files)
         demand((await readContent(cluster.peers.at(-1)!.daemon, path)).equals(content), 'wrong-bytes', path)
@@ -111,7 +113,7 @@ function checkPin(world: World, entry: Entry, pinset: Pinset, copiesOf: Copies):
   const shown = pinset.find((pin) => pin.cid === cid)
   const { extent, copies, isProtected } = entry.pin
   if (extent === NOTHING) return
-  const holders = [...entry.claims.keys(), ...(entry.isOwned ? ['an owner'] : [])]
+  const holders = [...entry.claims.keys(), ...(entry.isOwned ? ['an owner or a tree'] : [])]
   demand(shown !== undefined, 'unpinned', `${name} has no pin, but is needed by: ${holders}`)
   demand(extent < ALL || shown.mode === 'recursive', 'weakened', `the pin of ${name} is direct`)
   demand(!isProtected || shown.protected === true, 'weakened', `the pin of ${name} is not protected`)
@@ -174,6 +176,7 @@ function checkSurplus({ entries, mayHaveLeftovers }: World, pinset: Pinset): voi
 export async function judgeRemoval(world: World): Promise<void> {
   const { cluster } = world
   const client = cluster.client()
+  await emptyTrees(world)
   await removeOwners(world)
   for (const { cid, type, protected: isProtected } of await cluster.pins()) {
     if (type !== 'pin' && type !== 'meta-pin') continue

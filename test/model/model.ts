@@ -6,6 +6,7 @@
 
 import { Holding } from './holding.ts'
 import type { Block, Item } from './items.ts'
+import type { Tree } from './tree.ts'
 
 /** How much of a DAG: nothing, its first block, or all blocks. */
 export const [NOTHING, ROOT, ALL] = [0, 1, 2]
@@ -44,6 +45,10 @@ export class Entry {
   readonly claims = new Map<Holder, Claim>()
   /** By owner. */
   readonly holdings = new Map<string, Holding>()
+  /** The claims of the trees whose root it is. */
+  readonly #ofTrees = new Map<Tree, Claim>()
+  /** Whether it is or was a root of a tree, and so has no sources that could be added. */
+  isOfTree = false
   /** Whether an owner has ever sent or asked for it. Its blocks may then go at any moment while nobody needs them. */
   mayBeSwept = false
   /** The extent that the cluster had, and that somebody has needed ever since: `owed <= max(pin.extent, awaiting, kept, inherited)`. */
@@ -75,8 +80,9 @@ export class Entry {
     return merge([...this.claims.values(), ...this.#ofOwners])
   }
 
+  /** The claims of owners and of trees, which `pin rm` of the operators does not end. */
   get #ofOwners(): Claim[] {
-    return [...this.holdings.values()].flatMap(({ claims }) => claims)
+    return [...[...this.holdings.values()].flatMap(({ claims }) => claims), ...this.#ofTrees.values()]
   }
 
   /** The extent that stays until a successor has its copies. */
@@ -164,6 +170,14 @@ export class Entry {
     this.#changed()
   }
 
+  /** Sets or ends the claim of a tree. Nothing goes to the trash. */
+  claimForTree(tree: Tree, claim: Claim | undefined): void {
+    if (claim === undefined) this.#ofTrees.delete(tree)
+    else this.#ofTrees.set(tree, claim)
+    this.mayBeSwept ||= tree.owner !== undefined
+    this.#changed()
+  }
+
   /** Ends claims of an owner. The operators take over what a protected pin would lose. */
   changeFor(owner: string, change: (holding: Holding) => unknown): void {
     const holding = this.holding(owner)
@@ -208,6 +222,7 @@ export class Entry {
     this.#earlier = []
     this.claims.clear()
     this.holdings.clear()
+    this.#ofTrees.clear()
     this.purge()
   }
 

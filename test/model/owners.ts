@@ -8,19 +8,23 @@ import { UNFETCHABLE } from './items.ts'
 import { ALL, type Claim, type Entry, ROOT } from './model.ts'
 import { demand, type World } from './world.ts'
 
+/** The manual does not say whether the block of an empty folder counts. */
+const EMPTY_FOLDER_BYTES = 4
+
 export interface SavedOwner {
   readonly limits: OwnerLimits
   readonly pins: ReadonlyMap<Entry, Claim>
 }
 
 /** The pins of an owner, and the least and the most bytes that may count for its quota. */
-export function usageOf({ entries }: World, owner: string): { pins: number; least: number; most: number } {
+export function usageOf({ entries, trees }: World, owner: string): { pins: number; least: number; most: number } {
   const held = entries.flatMap(({ holdings }) => holdings.get(owner) ?? [])
   const sum = (of: (holding: Holding) => number): number => held.reduce((total, holding) => total + of(holding), 0)
+  const ofTree = trees.get(owner)?.bytes ?? 0
   return {
     pins: sum(({ pins }) => pins),
-    least: sum(({ counted }) => counted.least),
-    most: sum(({ counted }) => counted.most)
+    least: sum(({ counted }) => counted.least) + ofTree,
+    most: sum(({ counted }) => counted.most) + (ofTree && ofTree + EMPTY_FOLDER_BYTES)
   }
 }
 

@@ -7,12 +7,18 @@ import { collect } from '../../packages/ipfs/test/blocks.ts'
 import type { Block } from './items.ts'
 import type { Entry } from './model.ts'
 import { checkOwners } from './owners.ts'
+import type { Tree } from './tree.ts'
+import { followTree } from './trees.ts'
 import { demand, type World } from './world.ts'
 
 export interface Takedown {
   readonly entry: Entry
-  /** For an erasure: the blocks that no pack may have afterwards, and the entries whose claims end. */
-  readonly erased?: { readonly blocks: readonly Block[]; readonly entries: readonly Entry[] }
+  /** For an erasure: the blocks that no pack may have afterwards, the entries whose claims end, and the trees that lose files. */
+  readonly erased?: {
+    readonly blocks: readonly Block[]
+    readonly entries: readonly Entry[]
+    readonly trees: readonly Tree[]
+  }
 }
 
 export const DURING_TAKEDOWN: readonly string[] =
@@ -48,6 +54,7 @@ export async function endTakedown(world: World): Promise<void> {
         demand(state === 'idle', 'not-erased', `the worker of ${daemon.name} is ${state}`)
       }
     })
+    for (const tree of erased.trees) await followTree(world, tree)
     // No search finds an entry whose content is collected.
     const cids = erased.entries.map(({ item }) => item.cid)
     for (const owner of cluster.setup['keep-removed'] ? [] : world.owners.keys())

@@ -4,10 +4,11 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { ApiError, type OwnerLimits } from '@quorate/client'
 import type { Backup } from './backups.ts'
 import type { Cluster } from './cluster.ts'
-import type { Block, Items } from './items.ts'
+import type { Block, Item, Items } from './items.ts'
 import { ALL, Entry, ONE_COPY } from './model.ts'
 import type { Peer } from './peer.ts'
 import type { Takedown } from './takedown.ts'
+import { Tree } from './tree.ts'
 
 /** The product has broken a promise. */
 export class Violation extends Error {
@@ -40,6 +41,10 @@ export class World {
   readonly names = new Map<string, string>()
   /** By name. */
   readonly owners = new Map<string, OwnerLimits>()
+  /** By owner. The operators' tree has the key `undefined`. */
+  readonly trees = new Map<string | undefined, Tree>()
+  /** The number of changes of trees that had new bytes. */
+  treeChanges = 0
   /** What the name `feed` points to. */
   feed: Entry | undefined
   /** The item whose first block is denied or erased. */
@@ -95,15 +100,34 @@ export class World {
   }
 
   async entry(name = 'a'): Promise<Entry> {
-    const item = await this.items.get(name)
+    const known = this.entries.find(({ item }) => item.name === name)
+    return known ?? this.#entryOf(await this.items.get(name))
+  }
+
+  /** @param files - by their paths in the tree */
+  entryOfTree(cid: string, blocks: readonly Block[], files: ReadonlyMap<string, Buffer>): Entry {
+    const name = `tree-${this.#entries.size}`
+    const below = new Map([...files].map(([path, bytes]) => [cid + path, bytes]))
+    const entry = this.#entryOf({ name, cid, sources: [], encoding: {}, blocks, files: below })
+    entry.isOfTree = true
+    return entry
+  }
+
+  tree(owner: string | undefined): Tree {
+    if (!this.trees.has(owner)) this.trees.set(owner, new Tree(owner, this.cluster.setup['keep-removed'] !== undefined))
+    return this.trees.get(owner)!
+  }
+
+  #entryOf(item: Item): Entry {
     if (!this.#entries.has(item.cid))
       this.#entries.set(item.cid, new Entry(item, this.cluster.setup['keep-removed'] !== undefined))
     return this.#entries.get(item.cid)!
   }
 
-  /** The cluster has no pins, names, owners or content any more. */
+  /** The cluster has no pins, names, owners, trees or content any more. */
   clear(): void {
     this.owners.clear()
+    this.trees.clear()
     this.names.clear()
     this.feed = undefined
     this.cluster.mirror?.orphan()

@@ -125,6 +125,7 @@ export const faultOperations: Operations = {
       else {
         world.names.clear()
         world.owners.clear()
+        world.trees.clear()
         cluster.mirror?.orphan()
         for (const entry of world.entries) entry.orphan()
       }

@@ -15,6 +15,7 @@ import { pinOperations } from './pins.ts'
 import { replaceOperations } from './replace.ts'
 import { restoreOperations } from './restore.ts'
 import { takedownOperations } from './takedown.ts'
+import { treeOperations } from './trees.ts'
 import { undoOperations } from './undo.ts'
 
 export const OPERATIONS: Operations = {
@@ -29,6 +30,7 @@ export const OPERATIONS: Operations = {
   ...ownerOperations,
   ...ownerReplaceOperations,
   ...takedownOperations,
+  ...treeOperations,
   ...peerOperations,
   ...faultOperations,
   'await-expiry': { run: (world) => untilExpired(world) }
@@ -47,6 +49,19 @@ export interface Feature {
 
 /** Every sequence has `add`, and most of these. */
 export const BASICS: Feature = { operations: ['add', 'rm', 'gc'], options: ['copies', 'if-new'] }
+
+/** Every third sequence also has this, and one of `TREE_FEATURES`. */
+export const TREES: Feature = {
+  operations: ['tree-write', 'tree-write', 'tree-cp', 'tree-mv', 'tree-rm', 'sync'],
+  options: ['offset', 'keep']
+}
+
+export const TREE_FEATURES: readonly Feature[] = [
+  { operations: ['snapshot', 'snapshot-rm', 'tree-unpin'], options: ['item'] },
+  { operations: ['tree-rm', 'tree-restore', 'tree-restore', 'tree-purge'], options: ['item'] },
+  { operations: ['tree-copies', 'tree-damage'], options: ['checksum'] },
+  { operations: ['owner-set', 'tree-restore', 'tree-purge', 'tree-copies'], options: ['tree-of', 'quota', 'item'] }
+]
 
 /** Each sequence combines two to five of these. Those that can delete content have more weight, and so have those that need an expensive layout. */
 export const FEATURES: Readonly<Record<string, Feature>> = {

@@ -136,9 +136,12 @@ export const ownerOperations: Operations = {
     { args: { owner: OWNER, at: PEER }, options: { 'purge-trash': FLAG } },
     async ({ world, owner }, args) => {
       const { cluster, entries } = world
+      const tree = world.trees.get(owner)
+      // The manual does not say whether removed files alone keep an owner.
+      if (tree?.outer !== undefined && tree.root === undefined) return false
       await allowShardsToStay(world)
       const keepsContent = entries.some(({ holdings }) => holdings.get(owner)?.claims.length)
-      const hasPins = usageOf(world, owner).pins > 0
+      const hasPins = usageOf(world, owner).pins > 0 || tree?.root !== undefined
       const isInUse = hasPins || (keepsContent && !args['purge-trash'])
       const options = { purgeTrash: args['purge-trash'] !== undefined, signal: AbortSignal.timeout(60_000) }
       const isRemoved = await world.request(false, () =>
@@ -151,7 +154,7 @@ export const ownerOperations: Operations = {
               error instanceof ApiError && error.code === 'owner-in-use' ? false : Promise.reject(error)
           )
       )
-      const what = hasPins ? 'its pins' : 'the content of its trash or its uploads'
+      const what = hasPins ? 'its pins or files' : 'the content of its trash or its uploads'
       demandNow(
         isRemoved === !isInUse,
         'owners',
@@ -159,6 +162,7 @@ export const ownerOperations: Operations = {
       )
       if (isInUse) return true
       world.owners.delete(owner)
+      world.trees.delete(owner)
       for (const entry of world.entries) entry.changeFor(owner, () => entry.holdings.delete(owner))
       return true
     }

@@ -113,7 +113,7 @@ export const pinOperations: Operations = {
     args: { at: PEER },
     options: { copies: COPIES.copies, expire: PIN_OPTIONS.expire, mark: PIN_OPTIONS.mark, merge: FLAG },
     async run(world, args) {
-      const { entries } = world
+      const entries = world.entries.filter(({ isOfTree }) => !isOfTree)
       if (entries.length === 0) return false
       const { options, claim } = pinOptions(world, args)
       const areThere = await Promise.all(entries.map((entry) => isObtainable(world, entry, ALL)))

@@ -9,6 +9,7 @@ import { ALL, type Entry, NOTHING } from '../model.ts'
 import type { Peer } from '../peer.ts'
 import type { Args } from '../script.ts'
 import { checkRefused, checkWiped } from '../takedown.ts'
+import { canChange } from '../trees.ts'
 import { demand, type World } from '../world.ts'
 import { FLAG, ITEM, type Operations, PEER } from './operation.ts'
 import { upload } from './pins.ts'
@@ -78,6 +79,8 @@ export const takedownOperations: Operations = {
       const lacksContent = !world.isComplete || world.entries.some(({ kept, owed }) => kept > owed)
       if (world.hadLostIndex && lacksContent) return false
       if (isProtected && (!cluster.isWhole || world.hadFault)) return false
+      const trees = [...world.trees.values()].filter(({ roots }) => roots.some((it) => hit.includes(it)))
+      if (!trees.every((tree) => canChange(world, tree))) return false
       const peer = cluster.peer(args.at, cluster.running)
       const erase = async (): Promise<ErasureReport> =>
         (await collect(cluster.client(args.at).denials.erase(cid, { variants }))).at(-1)!
@@ -87,9 +90,11 @@ export const takedownOperations: Operations = {
         return true
       }
 
+      for (const tree of trees) tree.erase(keys)
       const mayStay = new Set(world.entries.filter((it) => !hit.includes(it) && isNeeded(it)))
       const isUnneeded = ({ key }: typeof root): boolean =>
-        !mayStay.values().some(({ item }) => item.blocks.some((block) => block.key === key))
+        !mayStay.values().some(({ item }) => item.blocks.some((block) => block.key === key)) &&
+        !trees.some(({ stored }) => stored.values().some((file) => file.keys.has(key)))
       const isClear =
         entry.owed === ALL && !world.mayHaveLeftovers && !cluster.mayKeepGarbage && world.harmed.size === 0
       const wiped = isClear ? blocks.filter(isUnneeded) : [root]
@@ -99,7 +104,7 @@ export const takedownOperations: Operations = {
       if (!report && listed.filter(({ erased }) => erased).length < keys.size)
         report = await world.request(false, erase)
       for (const other of hit) other.erase()
-      world.takedown = { entry, erased: { blocks: wiped, entries: hit } }
+      world.takedown = { entry, erased: { blocks: wiped, entries: hit, trees } }
       if (report) {
         const { erasedAt, outstanding } = report
         await checkWiped(

@@ -1,0 +1,223 @@
+/** Changes of the operators' tree and of an owner's tree, and snapshots of the former. */
+
+import { mkdir, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { ApiError, type QuorateClient } from '@quorate/client'
+import { isObtainable } from '../copies.ts'
+import type { Item } from '../items.ts'
+import { ALL } from '../model.ts'
+import { checkOwners, usageOf } from '../owners.ts'
+import { removeFolder } from '../peer.ts'
+import type { Args } from '../script.ts'
+import type { Content, Tree } from '../tree.ts'
+import { canChange, clientFor, followTree } from '../trees.ts'
+import { demandNow, type World } from '../world.ts'
+import { faultOperations } from './faults.ts'
+import { COPIES, FLAG, ITEM, type Operation, type Operations, PEER, UNDER_GC } from './operation.ts'
+import { setLimits } from './owners.ts'
+import { pinOperations } from './pins.ts'
+
+const PATH = ['/p', '/p', '/q', '/d/r']
+/** More than the folders and the file roots that one change can add. */
+const FOLDER_BYTES = 5000
+
+interface Change {
+  /** The most bytes of content that it adds. Undefined if it only removes, which no quota may refuse. */
+  readonly bytes: number | undefined
+  /** The minimum number of copies afterwards, if it sets that. */
+  readonly copies?: number
+  send(files: QuorateClient['files']): Promise<unknown>
+  /** Changes the model. */
+  apply(): void
+}
+
+/** Chooses the change of a step. @returns undefined if none applies */
+type Plan = (world: World, tree: Tree, args: Args) => Promise<Change | undefined> | Change | undefined
+
+const overQuota = (): ApiError => new ApiError('over-quota', 'the quota is exceeded')
+
+function ofTree({ args, options, ...more }: Partial<Operation>, plan: Plan): Operation {
+  return {
+    usesClaims: true,
+    ...more,
+    args: { ...args, at: PEER },
+    options: { ...options, 'tree-of': ['x'], ...UNDER_GC },
+    async run(world, args) {
+      const { 'tree-of': owner } = args
+      if (owner !== undefined && !world.owners.has(owner)) await setLimits(world, { owner })
+      const tree = world.tree(owner)
+      const { quotaBytes = 0, maxCopies = 0 } = world.owners.get(owner ?? '') ?? {}
+      const change = await plan(world, tree, args)
+      const copies = change?.copies ?? tree.copies ?? (maxCopies > 0 ? 1 : Infinity)
+      if (change === undefined || !canChange(world, tree, copies)) return false
+      const before = usageOf(world, owner ?? '').most
+      const mayExceed = quotaBytes > 0 && before + (change.bytes ?? -Infinity) + FOLDER_BYTES > quotaBytes
+      const isAccepted = await world.request(false, () =>
+        change.send(clientFor(world, tree, args.at).files).then(
+          () => true,
+          (error: unknown) => {
+            if (!(error instanceof ApiError && error.code === 'over-quota')) throw error
+            demandNow(mayExceed, 'refused', `the change fits: ${error.message}`)
+            return false
+          }
+        )
+      )
+      if (isAccepted) {
+        change.apply()
+        tree.copies = copies
+      }
+      await followTree(world, tree)
+      if (owner === undefined) return true
+      const { least } = usageOf(world, owner)
+      const isWithin = quotaBytes === 0 || change.bytes === undefined || least <= Math.max(before, quotaBytes)
+      demandNow(isWithin, 'over-limit', `${tree.name} has grown to ${tree.bytes} bytes`)
+      await world.eventually(() => checkOwners(world))
+      return true
+    }
+  }
+}
+
+const contentOf = ({ cid, files }: Item): Content =>
+  new Map([...files].map(([path, bytes]) => [path.slice(cid.length), bytes]))
+
+const sizeOf = (content: Content): number => content.values().reduce((sum, { length }) => sum + length, 0)
+
+/** Bytes that no earlier step has written. */
+const fresh = (world: World): Buffer => Buffer.from(`change ${++world.treeChanges}`)
+
+/** A step names a path only roughly, so that most steps apply. */
+const existing = (among: ReadonlyMap<string, Content>, path = '/p'): string | undefined =>
+  among.has(path) ? path : among.keys().next().value
+
+/** Runs an operation on the root of the operators' tree, or on the latest snapshot of it. */
+function onRoot(which: 'root' | 'snapshot', operation: Operation, more: Partial<Operation>): Operation {
+  return {
+    usesClaims: true,
+    ...more,
+    async run(world, args) {
+      const snapshot = world.entries.findLast(({ isOfTree, claims }) => isOfTree && claims.size > 0)
+      const entry = which === 'root' ? world.trees.get(undefined)?.root : snapshot
+      return entry !== undefined && (await operation.run(world, { ...args, item: entry.item.name }))
+    }
+  }
+}
+
+export const treeOperations: Operations = {
+  /** Writes a few new bytes, or the first file of an item. With `offset`, the rest of an existing file stays. */
+  'tree-write': ofTree(
+    { args: { path: PATH }, options: { item: ITEM, offset: ['0', '3', '262140', 'end'] } },
+    async (world, tree, { path = '/p', item, offset }) => {
+      const old = tree.contents.get(path)
+      if (old !== undefined && !old.has('')) return undefined
+      const data = item === undefined ? fresh(world) : [...(await world.entry(item)).item.files.values()][0]!
+      const base = (offset === undefined ? undefined : old?.get('')) ?? Buffer.alloc(0)
+      const at = offset === 'end' ? base.length : Math.min(Number(offset ?? 0), base.length)
+      const bytes = Buffer.concat([base.subarray(0, at), data, base.subarray(at + data.length)])
+      return {
+        // The data may count once as it has arrived, and once as a part of the file.
+        bytes: data.length + bytes.length,
+        send: (files) => files.write(path, data, { create: true, parents: true, truncate: !offset, offset: at }),
+        apply: () => tree.put(path, new Map([['', bytes]]))
+      }
+    }
+  ),
+
+  /** Copies an item that the cluster has, usually as a pin. */
+  'tree-cp': ofTree({ args: { item: ITEM, path: PATH } }, async (world, tree, { path = '/p', item }) => {
+    const entry = await world.entry(item)
+    if (tree.contents.has(path) || !(await isObtainable(world, entry, ALL))) return undefined
+    return {
+      bytes: entry.bytes(ALL),
+      send: (files) => files.cp(`/ipfs/${entry.item.cid}`, path, { parents: true }),
+      apply: () => tree.put(path, contentOf(entry.item))
+    }
+  }),
+
+  /** With `keep`, it copies within the tree, so that two paths share their blocks. */
+  'tree-mv': ofTree({ args: { path: PATH }, options: { keep: FLAG } }, (_world, tree, { path, keep }) => {
+    const from = existing(tree.contents, path)
+    const to = ['/q', '/p'].find((other) => !tree.contents.has(other))
+    if (from === undefined || to === undefined) return undefined
+    return {
+      bytes: 0,
+      send: (files) => (keep ? files.cp(from, to) : files.mv(from, to)),
+      apply() {
+        tree.put(to, tree.contents.get(from))
+        if (!keep) tree.contents.delete(from)
+      }
+    }
+  }),
+
+  'tree-rm': ofTree({ args: { path: PATH } }, (_world, tree, args) => {
+    const path = existing(tree.contents, args.path)
+    if (path === undefined) return undefined
+    return {
+      bytes: undefined,
+      send: (files) => files.rm(path, { recursive: true }),
+      apply: () => tree.put(path, undefined)
+    }
+  }),
+
+  /** Brings back the newest removed version of a path. */
+  'tree-restore': ofTree({ args: { path: PATH } }, (_world, tree, args) => {
+    const path = existing(tree.removed, args.path)
+    if (path === undefined) return undefined
+    return {
+      bytes: 0,
+      send: (files) => files.restore(path, { force: true }),
+      apply() {
+        const content = tree.removed.get(path)
+        tree.removed.delete(path)
+        tree.put(path, content)
+      }
+    }
+  }),
+
+  'tree-purge': ofTree({}, (_world, tree) =>
+    tree.outer === undefined
+      ? undefined
+      : { bytes: undefined, send: (files) => files.purge('/'), apply: () => tree.removed.clear() }
+  ),
+
+  'tree-copies': ofTree({ args: { copies: [...COPIES.copies, 'all'] } }, (world, tree, { copies = '1' }) => {
+    const [min = -1, max = min] = copies === 'all' ? [] : copies.split('-').map(Number)
+    const limit = world.owners.get(tree.owner ?? '')?.maxCopies || Infinity
+    if ((max < 0 ? Infinity : max) > limit) return undefined
+    return {
+      bytes: 0,
+      copies: min < 0 ? Infinity : min,
+      send: (files) => files.setCopies(min, max),
+      apply: () => undefined
+    }
+  }),
+
+  /** Syncs a folder that has the files of an item, and a hidden file that differs each time. */
+  sync: ofTree(
+    { args: { item: ITEM, path: PATH }, options: { checksum: FLAG } },
+    async (world, tree, { path = '/p', item, checksum, at }) => {
+      if (tree.contents.get(path)?.has('')) return undefined
+      const { item: source } = await world.entry(item)
+      const content = new Map([...contentOf(source)].map(([rest, bytes]) => [rest || '/file', bytes]))
+      content.set('/.hidden', fresh(world))
+      const folder = join(world.folder, 'source')
+      async function send(): Promise<void> {
+        await removeFolder(folder)
+        for (const [rest, bytes] of content) {
+          await mkdir(dirname(folder + rest), { recursive: true })
+          await writeFile(folder + rest, bytes)
+        }
+        const { daemon } = world.cluster.peer(at, world.cluster.running)
+        const owner = tree.owner === undefined ? [] : ['--owner', tree.owner]
+        const { code, stderr } = await daemon.ctl(...owner, 'sync', ...(checksum ? ['--checksum'] : []), folder, path)
+        if (code !== 0) throw stderr.includes('quota') ? overQuota() : new Error(`sync ends with ${code}: ${stderr}`)
+      }
+      return { bytes: sizeOf(content), send, apply: () => tree.put(path, content) }
+    }
+  ),
+
+  snapshot: onRoot('root', pinOperations.pin!, { args: { at: PEER }, options: { copies: COPIES.copies } }),
+  'snapshot-rm': onRoot('snapshot', pinOperations.rm!, { args: { at: PEER } }),
+  /** `pin rm` of the current root ends a snapshot of it, and never the tree's own claim. */
+  'tree-unpin': onRoot('root', pinOperations.rm!, { args: { at: PEER } }),
+  'tree-damage': onRoot('root', faultOperations.damage!, { args: { peer: PEER, block: ['leaf', 'last', 'root'] } })
+}

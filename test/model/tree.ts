@@ -1,0 +1,86 @@
+/**
+ * What the manual promises for one tree of files. This knows nothing of the service. Each root of a tree is also an
+ * `Entry` with a claim, so the rules for copies, faults and reports apply to it as they do to any pin.
+ */
+
+import type { Entry } from './model.ts'
+
+/** The files at one path of a tree, by the rest of their paths. A single file has the key ''. */
+export type Content = ReadonlyMap<string, Buffer>
+
+export interface StoredFile {
+  readonly bytes: Buffer
+  /** The keys of its blocks, and those of the folders above it. */
+  readonly keys: ReadonlySet<string>
+}
+
+export class Tree {
+  /** Undefined for the operators' tree. */
+  readonly owner: string | undefined
+  /** By path. No path is below another one. */
+  readonly contents = new Map<string, Content>()
+  /** The newest version of each path that `keep_removed` must keep. */
+  readonly removed = new Map<string, Content>()
+  /** The minimum number of copies. `Infinity`: all peers. Undefined until the first change. */
+  copies: number | undefined
+  /** Undefined while the tree is the empty folder. */
+  root: Entry | undefined
+  /** The folder that has both the root and the removed files. */
+  outer: Entry | undefined
+  /** The files that were last found below the outermost root, by their paths in it. */
+  stored: ReadonlyMap<string, StoredFile> = new Map()
+  readonly #keepsRemoved: boolean
+
+  constructor(owner: string | undefined, keepsRemoved: boolean) {
+    this.owner = owner
+    this.#keepsRemoved = keepsRemoved
+  }
+
+  get name(): string {
+    return this.owner === undefined ? "the operators' tree" : `the tree of ${this.owner}`
+  }
+
+  get roots(): Entry[] {
+    return [this.root, this.outer].filter((entry) => entry !== undefined)
+  }
+
+  /** By their whole paths. */
+  get files(): Map<string, Buffer> {
+    return new Map(
+      [...this.contents].flatMap(([path, content]) =>
+        [...content].map(([rest, bytes]) => [path + rest, bytes] as const)
+      )
+    )
+  }
+
+  /** The size of its distinct blocks, including those of removed files. */
+  get bytes(): number {
+    return this.roots.at(-1)?.item.blocks.reduce((sum, { bytes }) => sum + bytes.length, 0) ?? 0
+  }
+
+  /** Replaces or deletes what is at a path. */
+  put(path: string, content: Content | undefined): void {
+    const old = this.contents.get(path)
+    if (content === undefined) this.contents.delete(path)
+    else this.contents.set(path, content)
+    if (old === undefined || !this.#keepsRemoved) return
+    // The manual does not say whether a version is kept if nothing of it was lost, as after an append.
+    const survives = ([rest, bytes]: [string, Buffer]) => content?.get(rest)?.subarray(0, bytes.length).equals(bytes)
+    if ([...old].every(survives)) this.removed.delete(path)
+    else this.removed.set(path, old)
+  }
+
+  /** Drops the files that have one of these blocks, or are in a folder that is one of them. */
+  erase(keys: ReadonlySet<string>): void {
+    const isHit = (file: StoredFile | undefined): boolean => file?.keys.isDisjointFrom(keys) === false
+    const prefix = this.outer === undefined ? '' : '/files'
+    for (const [path, content] of this.contents) {
+      const left = [...content].filter(([rest]) => !isHit(this.stored.get(prefix + path + rest)))
+      this.contents.set(path, new Map(left))
+    }
+    const erased = [...this.stored.values()].filter(isHit)
+    for (const [path, content] of this.removed)
+      if (content.values().some((bytes) => erased.some((file) => file.bytes.equals(bytes)))) this.removed.delete(path)
+    this.stored = new Map([...this.stored].filter(([, file]) => !isHit(file)))
+  }
+}

@@ -1,0 +1,147 @@
+/** Compares the trees of the cluster with the model, and removes them at the end of a sequence. */
+
+import type { QuorateClient } from '@quorate/client'
+import { multihashOf } from '../../packages/ipfs/test/blocks.ts'
+import { decodePlain } from '../../packages/ipfs/test/plain-unixfs.ts'
+import { EMPTY_FOLDER } from './cluster.ts'
+import type { Block } from './items.ts'
+import { ALL, type Entry, ONE_COPY } from './model.ts'
+import type { StoredFile, Tree } from './tree.ts'
+import { demand, demandNow, Undecided, type World } from './world.ts'
+
+export const clientFor = ({ cluster }: World, { owner }: Tree, at?: string): QuorateClient => cluster.client(at, owner)
+
+/** The copies that must exist when a change is acknowledged. */
+export const minimumOf = ({ cluster }: World, copies = Infinity): number =>
+  copies === Infinity ? Math.min(2, cluster.peers.length) : copies
+
+export const isOwed = ({ roots }: Tree): boolean => roots.every(({ owed }) => owed === ALL)
+
+/** Whether a change must succeed. It need not if a fault has destroyed a part of the tree, or has left too few peers. */
+export function canChange(world: World, tree: Tree, copies = tree.copies): boolean {
+  const { takers, peers } = world.cluster
+  return isOwed(tree) && takers.length >= minimumOf(world, copies) && peers.every(({ missingDisk }) => !missingDisk)
+}
+
+/**
+ * Reads the DAG below a root. Only blocks that the model has not seen are read from the peers, so that silent damage
+ * stays silent. Each of those must have `copies` copies.
+ */
+async function readDag(world: World, root: string, copies: number) {
+  const known = new Map(world.blocks.map(({ key, bytes }) => [key, bytes]))
+  const blocks = new Map<string, Block>()
+  const files = new Map<string, StoredFile>()
+  const folders = new Set<string>()
+
+  async function read(cid: string, key: string): Promise<Buffer> {
+    const found = (await Promise.all(world.cluster.running.map((peer) => peer.read(cid)))).filter((it) => !!it)
+    const message = `the new block ${cid} of an acknowledged tree has ${found.length} of ${copies} copies`
+    demandNow(found.length >= copies, 'few-copies', message)
+    known.set(key, found[0]!)
+    return found[0]!
+  }
+
+  /** @param path - undefined inside of a file @returns the content of a file */
+  async function visit(cid: string, path: string | undefined, keys: Set<string>): Promise<Buffer> {
+    const key = multihashOf(cid)
+    // Every peer has the empty folder without storing it.
+    if (key === multihashOf(EMPTY_FOLDER)) {
+      folders.add(path!)
+      return Buffer.alloc(0)
+    }
+    if (!blocks.has(key)) blocks.set(key, { cid, key, bytes: known.get(key) ?? (await read(cid, key)) })
+    keys.add(key)
+    const { isFolder, data, links } = decodePlain({ cid, bytes: blocks.get(key)!.bytes })
+    const parts = [data]
+    for (const link of links)
+      if (isFolder) await visit(link.cid, `${path}/${link.name}`, new Set(keys))
+      else parts.push(await visit(link.cid, undefined, keys))
+    const bytes = Buffer.concat(parts)
+    if (isFolder) folders.add(path!)
+    else if (path !== undefined) files.set(path, { bytes, keys })
+    return bytes
+  }
+
+  await visit(root, '', new Set())
+  return { blocks: [...blocks.values()], files, folders }
+}
+
+/** The tree's root, and its outer root if it has removed files. */
+async function readRoots(world: World, tree: Tree): Promise<{ root: string; outer: string | undefined }> {
+  const { root } = await world.eventually(() => clientFor(world, tree).files.status())
+  const mark = tree.owner === undefined ? 'outer' : `outer:${tree.owner}`
+  const outers = (await world.eventually(() => world.cluster.pins())).filter(
+    (it) => it.metadata['quorate-tree'] === mark
+  )
+  demand(outers.length <= 1, 'surplus', `${tree.name} has ${outers.length} outer roots`)
+  return { root, outer: outers[0]?.cid }
+}
+
+/**
+ * Call it after each request for a change, also if that was refused. It checks that the tree has exactly the files of
+ * the model, and moves the tree's claims to its new roots.
+ */
+export async function followTree(world: World, tree: Tree): Promise<void> {
+  const cids = await world.eventually(() => readRoots(world, tree))
+  const copies = minimumOf(world, tree.copies)
+  const inner = await readDag(world, cids.root, copies)
+  const outer = cids.outer === undefined ? undefined : await readDag(world, cids.outer, copies)
+  const { files } = tree
+  for (const path of new Set([...files.keys(), ...inner.files.keys()])) {
+    const [found, expected] = [inner.files.get(path)?.bytes, files.get(path)]
+    const message = `${path} of ${tree.name} has ${found?.length ?? 'no'} bytes, and not the ${expected?.length ?? 'no'} expected`
+    demandNow(found !== undefined && expected?.equals(found) === true, 'tree-differs', message)
+  }
+  const kept = [...(outer?.files ?? [])].flatMap(([path, { bytes }]) => (path.startsWith('/removed/') ? [bytes] : []))
+  for (const [path, content] of tree.removed) {
+    const isKept = content.values().every((bytes) => kept.some((other) => other.equals(bytes)))
+    demandNow(isKept, 'lost-kept', `${tree.name} does not keep the removed ${path}`)
+  }
+  // An erasure may leave a folder empty, or remove it.
+  for (const [path, { size }] of tree.contents) if (size === 0 && !inner.folders.has(path)) tree.contents.delete(path)
+
+  const old = tree.roots
+  const entryOf = (cid: string | undefined, dag: typeof outer): Entry | undefined =>
+    dag?.blocks.length ? world.entryOfTree(cid!, dag.blocks, dag === inner ? files : new Map()) : undefined
+  tree.root = entryOf(cids.root, inner)
+  tree.outer = entryOf(cids.outer, outer)
+  tree.stored = (outer ?? inner).files
+  for (const entry of tree.roots) {
+    entry.claimForTree(tree, { ...ONE_COPY, copies: tree.copies ?? Infinity })
+    entry.store(ALL)
+  }
+  for (const entry of old) if (!tree.roots.includes(entry)) entry.claimForTree(tree, undefined)
+}
+
+/** Every peer has the acknowledged root of each tree, and serves each of its files by its path. */
+export async function checkTrees(world: World): Promise<void> {
+  const { cluster, trees } = world
+  for (const tree of trees.values())
+    for (const at of cluster.running.keys()) {
+      const { files } = clientFor(world, tree, String(at + 1))
+      const { root } = await files.status()
+      const message = `${tree.name} has the root ${root}, which was not acknowledged`
+      demandNow(root === (tree.root?.item.cid ?? EMPTY_FOLDER), 'tree-differs', message)
+      if (!isOwed(tree)) continue
+      for (const [path, bytes] of tree.files) {
+        const found = Buffer.concat(await Array.fromAsync(files.read(path)))
+        demand(found.equals(bytes), 'wrong-bytes', `${path} of ${tree.name}`)
+      }
+    }
+}
+
+/** Empties all trees for good, and leaves the operators' tree with its default copies. */
+export async function emptyTrees(world: World): Promise<void> {
+  for (const tree of world.trees.values()) {
+    if (!isOwed(tree)) throw new Undecided(`a fault has destroyed a part of ${tree.name}, so it cannot be emptied`)
+    const { files } = clientFor(world, tree)
+    if (tree.copies === undefined) continue
+    const needsReset = tree.owner === undefined ? tree.copies !== Infinity : !canChange(world, tree)
+    const copies = tree.owner === undefined ? -1 : 1
+    if (needsReset) await world.request(false, () => files.setCopies(copies))
+    for (const path of ['/p', '/q', '/d']) await world.request(false, () => files.rm(path, { force: true }))
+    await world.request(false, () => files.purge('/'))
+    for (const entry of tree.roots) entry.claimForTree(tree, undefined)
+  }
+  world.trees.clear()
+}
