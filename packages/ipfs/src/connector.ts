@@ -14,7 +14,8 @@ export interface PinProgress {
   readonly blocks: number
   readonly bytes: number
   /**
-   * How many of `blocks` were already on disk and did not have to be read. Undefined if the node does not report this.
+   * How many of `blocks` were already on disk and did not have to be read. It is above 0 if a branch was skipped.
+   * Undefined if the node does not report this.
    */
   readonly unreadBlocks?: number
   /**
@@ -48,6 +49,11 @@ export interface IpfsPinOptions extends AbortOptions {
   readonly pinnedAtMs?: number | undefined
   /** An existing pin that shares most of its blocks with the new pin. */
   readonly updateFrom?: CidString | undefined
+  /**
+   * A name for the series of versions that this pin belongs to. The node then walks only what differs from the last
+   * version that it has fetched. Like `updateFrom`, this is a hint: a wrong value only costs time.
+   */
+  readonly lineage?: string | undefined
   /**
    * Called when the pin makes progress. Pinning has no timeout of its own, so the caller must cancel a pin that has
    * stalled.

@@ -36,7 +36,7 @@ const TURN_MS = 10
 export interface WalkInit {
   readonly root: CID
   /** The nodes that were already visited. Several walks may share this set. */
-  readonly seen: NodeSet
+  readonly seen: Pick<NodeSet, 'add'>
   /**
    * Visits a block. It resolves to the block's bytes, or to undefined to skip the block's links. If it rejects, the
    * walk fails.

@@ -32,6 +32,7 @@ import { NodeRouting } from './routing/node-routing.ts'
 import { Searches } from './searches.ts'
 import { BlockStore } from './store/block-store.ts'
 import { Collector } from './store/collector.ts'
+import { type CountLimits, CountTables } from './store/count-tables.ts'
 import { DeletionGate } from './store/deletion-gate.ts'
 import { diskRow } from './store/disk-rows.ts'
 import { Disks } from './store/disks.ts'
@@ -88,6 +89,7 @@ export class EmbeddedNode {
   readonly searches: Searches
   readonly blocks: BlockStore
   readonly pins: PinStore
+  readonly tables: CountTables
   readonly gate: DeletionGate
   readonly garbage: Garbage
   readonly collector: Collector
@@ -108,7 +110,7 @@ export class EmbeddedNode {
   #isIndexUnusable = false
   #denyList: DenyList
 
-  constructor(init: EmbeddedNodeInit, logger: Logger, embedder: NodeEmbedder) {
+  constructor(init: EmbeddedNodeInit, logger: Logger, embedder: NodeEmbedder, countLimits?: CountLimits) {
     this.#embedder = embedder
     this.#init = init
     this.#logger = logger
@@ -147,6 +149,10 @@ export class EmbeddedNode {
       },
       this.#stopped.signal
     )
+    this.tables = new CountTables(
+      { database: this.#database, blocks, pins, upkeep: this.#upkeep, denyList, logger, stopped: this.#stopped.signal },
+      countLimits
+    )
     this.gate = new DeletionGate(
       {
         blocks,
@@ -161,6 +167,7 @@ export class EmbeddedNode {
         blocks,
         gate: this.gate,
         isErased: (cid) => this.writer.isErased(cid),
+        beforeDeletion: () => this.tables.beforeDeletion(),
         restore: (cid, signal) => this.loader.restore(cid, signal)
       },
       { folder: init.folder }
@@ -198,8 +205,9 @@ export class EmbeddedNode {
       ...shared,
       loader: this.loader,
       fetcher,
+      tables: this.tables,
       rebuild: this.#rebuild,
-      onFetched: (pin) => this.routing.announcer?.add(pin),
+      onFetched: (pin, added) => this.routing.announcer?.add(pin, added),
       onPinsLost: () => embedder.onPinsLost(),
       stopped: this.#stopped.signal
     })
@@ -227,6 +235,7 @@ export class EmbeddedNode {
       if (await this.#rebuild.open(this.blocks, this.#database)) await noteLostPins(folder)
       await this.pins.open()
       await this.disks.start(this.#init.disks ?? [])
+      await this.tables.open()
       this.#upkeep.start(() => {
         this.#scrubber.start()
         this.#sealer.start()
@@ -311,7 +320,8 @@ export class EmbeddedNode {
     await this.routing.announcer?.stop()
     await this.#network?.stop()
     this.#served.close()
-    await collected
+    await Promise.all([collected, this.pinner.ended()])
+    await this.tables.settled()
     await this.blocks.close()
     await this.#database.close()
     await this.#reserve?.[Symbol.asyncDispose]()

@@ -1,6 +1,9 @@
 /**
  * Walks the DAG of a pin, and fetches the blocks that this node lacks. Called by `pinner.ts`, which then writes the
  * pin.
+ *
+ * With a table of reference counts (`store/count-tables.ts`), the walk counts each link and descends only to the DAG
+ * nodes that the table did not have. A second walk then removes the links of the previous version in the same way.
  */
 
 import type { Logger } from '@quorate/base'
@@ -13,7 +16,9 @@ import { assertCodecKnown, isLeafCodec, mayHaveLinks } from '../dag/links.ts'
 import { NodeSet } from '../dag/multihash-set.ts'
 import type { ReadBlock } from '../dag/unixfs.ts'
 import type { Bandwidth } from './bandwidth.ts'
+import { type BlockCounts, StaleTableError } from './store/block-counts.ts'
 import type { BlockStore } from './store/block-store.ts'
+import type { TableMove } from './store/count-tables.ts'
 import type { Garbage } from './store/garbage.ts'
 import { SizeCount } from './store/pin-sizes.ts'
 import type { StoredPin } from './store/pin-store.ts'
@@ -25,6 +30,17 @@ import type { StoredPin } from './store/pin-store.ts'
 const MAX_FETCHES = 320
 /** How often the progress of a pin is reported. */
 const PROGRESS_INTERVAL_MS = 50
+/** A version with more new DAG nodes than this is announced like an unrelated pin. */
+const MAX_ADDED_NODES = 50_000
+/** Makes a walk visit a DAG node once for each link to it, so that the links can be counted. */
+const EVERY_LINK = { add: () => true }
+
+export interface FetchedDag {
+  /** The size of the pin. */
+  readonly bytes: number
+  /** The DAG nodes that the previous version did not have. Undefined if there is no such version, or they are many. */
+  readonly added: NodeSet | undefined
+}
 
 export interface PinFetcherComponents {
   readonly blocks: BlockStore
@@ -55,16 +71,19 @@ export class PinFetcher {
    * durable yet.
    *
    * @param fetch - fetches one missing block and stores it
-   * @returns the size of the pin in bytes
+   * @param move - the table that says which branches can be skipped. Its counts are changed to those of this pin.
    */
   async fetchAll(
     { cid: root, mode }: StoredPin,
     fetch: ReadBlock,
     signal: AbortSignal,
-    onProgress: (progress: PinProgress) => void
-  ): Promise<number> {
+    onProgress: (progress: PinProgress) => void,
+    move?: Pick<TableMove, 'counts' | 'from'>
+  ): Promise<FetchedDag> {
     const { bandwidth } = this.#components
-    const size = new SizeCount()
+    const counts = move?.counts
+    const size = counts ?? new SizeCount()
+    let added = move?.from === undefined ? undefined : new NodeSet()
     let blocks = 0
     let bytes = 0
     let unreadBlocks = 0
@@ -72,10 +91,23 @@ export class PinFetcher {
     // processing a small block.
     let reporting: NodeJS.Timeout | undefined
     const report = () => {
+      clearTimeout(reporting)
       reporting = undefined
       onProgress({ blocks, bytes, unreadBlocks })
     }
+    const noteUnread = (): void => {
+      blocks++
+      unreadBlocks++
+      reporting ??= setTimeout(report, PROGRESS_INTERVAL_MS)
+    }
     const visit = async (cid: CID, visitSignal: AbortSignal): Promise<Uint8Array | undefined> => {
+      if (counts?.isFull === true) await counts.makeRoom()
+      if (counts?.up(cid) === false) {
+        // In a new table, only this walk can have counted the node. Otherwise the branch is skipped without a check.
+        if (move?.from !== undefined) noteUnread()
+        return undefined
+      }
+      if (added?.add(cid) === true && added.size > MAX_ADDED_NODES) added = undefined
       this.#components.assertNotErased(cid)
       const inline = inlineBytes(cid)
       if (inline !== undefined) return inline
@@ -116,13 +148,32 @@ export class PinFetcher {
             Math.max(CONCURRENT_VISITS, this.#components.usefulWants()),
             Math.ceil(Math.min(MAX_FETCHES, bandwidth.usefulWants) / this.#fetching)
           )
-        await walkDag({ root, seen: new NodeSet(), visit, reread, concurrency, signal })
+        const seen = counts === undefined ? new NodeSet() : EVERY_LINK
+        await walkDag({ root, seen, visit, reread, concurrency, signal })
       }
+      if (move?.from !== undefined) await this.#countDown(move.from, move.counts, signal, noteUnread)
       if (reporting !== undefined) report()
-      return size.bytes
+      return { bytes: size.bytes, added }
     } finally {
       this.#fetching--
       clearTimeout(reporting)
     }
+  }
+
+  /** Removes the links of the previous version from the counts. It reads only the blocks that have lost all links. */
+  async #countDown(root: CID, counts: BlockCounts, signal: AbortSignal, onRemoved: () => void): Promise<void> {
+    const { blocks } = this.#components
+    const read = async (cid: CID): Promise<Uint8Array> => {
+      const bytes = inlineBytes(cid) ?? (await blocks.read(cid, signal))
+      if (bytes === undefined) throw new StaleTableError(`block ${cid} of the previous version is missing`)
+      return bytes
+    }
+    const visit = async (cid: CID): Promise<Uint8Array | undefined> => {
+      if (counts.isFull) await counts.makeRoom()
+      if (!counts.down(cid)) return undefined
+      onRemoved()
+      return blocks.leaves.isLeaf(cid) ? undefined : await read(cid)
+    }
+    await walkDag({ root, seen: EVERY_LINK, visit, reread: read, concurrency: () => 1, signal })
   }
 }

@@ -4,20 +4,28 @@
  * When `pin` resolves, the pin and every block of its DAG are durable: they survive a power failure, and garbage
  * collection does not delete them until `unpin` is called. To guarantee this, the block store never writes a pin to
  * disk before the pin's blocks (`store/block-store.ts`).
+ *
+ * A new version of a large DAG is pinned by its difference from an earlier version (`store/count-tables.ts`). Whenever
+ * that is not possible or in doubt, the whole DAG is walked.
  */
 
 import type { CID } from 'multiformats/cid'
 import type { PinCheck, PinProgress } from '../connector.ts'
 import { assertHashKnown, parseCid } from '../dag/cids.ts'
 import { checkDag, requirePin } from '../dag/dag-check.ts'
-import { assertCodecKnown } from '../dag/links.ts'
+import { assertCodecKnown, isLeafCodec } from '../dag/links.ts'
+import type { NodeSet } from '../dag/multihash-set.ts'
 import { IpfsRequestError } from '../errors.ts'
 import type { CidString, MultiaddrString, PinMode, PinRoot } from '../types.ts'
 import type { BlockLoader } from './block-loader.ts'
+import { type FetchControl, LineageTurns } from './lineage-turns.ts'
 import type { Network } from './network.ts'
 import type { PinFetcher } from './pin-fetcher.ts'
+import { StaleTableError } from './store/block-counts.ts'
+import type { Change } from './store/block-index.ts'
 import type { BlockStore } from './store/block-store.ts'
 import type { Collector } from './store/collector.ts'
+import type { CountTables, TableHint, TableMove } from './store/count-tables.ts'
 import { despiteBusyDisks } from './store/disk-io.ts'
 import type { Garbage } from './store/garbage.ts'
 import type { IndexRebuild } from './store/index-rebuild.ts'
@@ -25,7 +33,7 @@ import { isComplete } from './store/pin-audit.ts'
 import { type PinLine, type PinStore, pinLine, type StoredPin } from './store/pin-store.ts'
 
 /** The fields of `IpfsPinOptions` that can be sent to the node's worker thread. */
-export interface NodePinOptions {
+export interface NodePinOptions extends TableHint {
   readonly mode: PinMode
   readonly origins?: readonly MultiaddrString[] | undefined
   readonly isAtRemote?: boolean | undefined
@@ -35,14 +43,19 @@ export interface NodePinOptions {
 export interface PinnerComponents {
   readonly blocks: BlockStore
   readonly pins: PinStore
+  readonly tables: CountTables
   readonly garbage: Garbage
   readonly collector: Collector
   readonly loader: BlockLoader
   readonly fetcher: PinFetcher
   readonly rebuild: IndexRebuild
   readonly network: () => Network
-  /** Called when all blocks of a pin are stored, just before the pin is written. */
-  readonly onFetched: (pin: StoredPin) => void
+  /**
+   * Called when all blocks of a pin are stored, just before the pin is written.
+   *
+   * @param added - the DAG nodes that the previous version did not have, if they are known
+   */
+  readonly onFetched: (pin: StoredPin, added: NodeSet | undefined) => void
   readonly onPinsLost: () => void
   /** Aborts when the node stops. */
   readonly stopped: AbortSignal
@@ -50,9 +63,11 @@ export interface PinnerComponents {
 
 export class Pinner {
   readonly #parts: PinnerComponents
+  readonly #turns: LineageTurns
 
   constructor(components: PinnerComponents) {
     this.#parts = components
+    this.#turns = new LineageTurns(components.stopped)
   }
 
   /**
@@ -65,7 +80,7 @@ export class Pinner {
     signal: AbortSignal,
     onProgress: (progress: PinProgress) => void
   ): Promise<void> {
-    const { blocks, pins, garbage, loader, fetcher, rebuild } = this.#parts
+    const { blocks, pins } = this.#parts
     const cid = parseCid(cidString)
     assertHashKnown(cid)
     if (options.mode === 'recursive') assertCodecKnown(cid)
@@ -77,15 +92,64 @@ export class Pinner {
       await blocks.commit().catch(() => undefined)
       if (pins.get(cid) === options.mode) return
     }
-    const { mark: since, losses } = blocks
     const pin = { cid, mode: options.mode }
+    const nextReport = addingUp((progress) => signal.aborted || onProgress(progress))
+    const { lineage, updateFrom } = options
+    if ((lineage ?? updateFrom) !== undefined && options.mode === 'recursive' && !isLeafCodec(cid)) {
+      const fetch = (control: FetchControl) => this.#pinByDifference(pin, options, control, signal)
+      const isDone = await (lineage === undefined
+        ? fetch({ signal, report: nextReport() })
+        : this.#turns.run(lineage, signal, nextReport, fetch))
+      signal.throwIfAborted()
+      if (isDone) return
+    }
+    await this.#fetchAndWrite(pin, options, { signal, report: nextReport() }, signal)
+  }
+
+  /** Resolves when the fetches that outlive their cancelled pins have ended. Call it after the node was told to stop. */
+  ended(): Promise<void> {
+    return this.#turns.ended()
+  }
+
+  /** Pins with the help of a table of reference counts. Returns false if the whole DAG must be walked instead. */
+  async #pinByDifference(
+    pin: StoredPin,
+    options: NodePinOptions,
+    control: FetchControl,
+    wanted: AbortSignal
+  ): Promise<boolean> {
+    using move = await this.#parts.tables.begin(pin.cid, options, control.signal)
+    if (move === undefined) return false
+    try {
+      await this.#fetchAndWrite(pin, options, control, wanted, move)
+      return true
+    } catch (error) {
+      if (!(error instanceof StaleTableError)) throw error
+      move.distrust()
+      return false
+    }
+  }
+
+  /** @param wanted - aborts when the pin is cancelled. A fetch that continues after that only moves the table. */
+  async #fetchAndWrite(
+    pin: StoredPin,
+    options: NodePinOptions,
+    control: FetchControl,
+    wanted: AbortSignal,
+    move?: TableMove
+  ): Promise<void> {
+    const { blocks, pins, garbage, loader, fetcher, rebuild } = this.#parts
+    const { cid } = pin
+    const { signal, onRequest } = control
+    const { mark: since, losses } = blocks
+    let isWritten = false
     await garbage.whilePinning(pin, async () => {
       const { origins = [], isAtRemote = false } = options
       const isRepair = pins.isIncomplete(cid)
       let progress: PinProgress = { blocks: 0, bytes: 0 }
       const report = (change: Partial<PinProgress>): void => {
         progress = { ...progress, ...change }
-        onProgress(progress)
+        control.report(progress)
       }
       using supply = this.#parts.network().supplyOf(
         {
@@ -97,14 +161,23 @@ export class Pinner {
         signal
       )
       const fetch = rebuild.before(
-        (block, fetchSignal) => loader.fetch(block, fetchSignal, isRepair ? 'repair' : 'pin', supply.ask),
+        (block, fetchSignal) => {
+          onRequest?.(1)
+          return loader.fetch(block, fetchSignal, isRepair ? 'repair' : 'pin', supply.ask).finally(() => onRequest?.(-1))
+        },
         { blocks, pinnedAtMs: options.pinnedAtMs, onWait: (isWaiting) => report({ isWaiting }) }
       )
-      const bytes = await fetcher.fetchAll(pin, fetch, signal, report)
+      const { bytes, added } = await fetcher.fetchAll(pin, fetch, signal, report, move)
       signal.throwIfAborted()
-      this.#parts.onFetched(pin)
-      await pins.put(cid, options.mode, since, bytes)
+      const write = (changes: readonly Change[]): Promise<void> => {
+        // The blocks of a cancelled version are announced too, because the next version will skip them.
+        this.#parts.onFetched(pin, added)
+        isWritten = !wanted.aborted
+        return isWritten ? pins.put(cid, pin.mode, since, bytes, changes) : blocks.commit(changes, since)
+      }
+      await (move === undefined ? write([]) : move.finish(write))
     })
+    if (!isWritten) return
     // When the store loses a block, it checks all stored pins for completeness. A pin that is still being fetched is
     // not stored yet, so that check misses it. If a block was lost during the fetch, this pin is therefore checked
     // here.
@@ -115,7 +188,9 @@ export class Pinner {
   }
 
   async unpin(cid: CidString): Promise<void> {
-    await this.#parts.pins.delete(parseCid(cid))
+    const root = parseCid(cid)
+    await this.#parts.pins.delete(root)
+    this.#parts.tables.unpinned(root)
     this.#parts.collector.noteGarbage()
   }
 
@@ -141,5 +216,20 @@ export class Pinner {
       await pins.markIncomplete(root).finally(onPinsLost)
     }
     return requirePin(check, mode, pins.get(root))
+  }
+}
+
+/**
+ * Combines the progress of the fetches that one pin waits for or runs, so that the numbers never go down. Each call of
+ * the result returns the function to which the next fetch reports.
+ */
+function addingUp(onProgress: (progress: PinProgress) => unknown): () => (progress: PinProgress) => void {
+  let total: PinProgress = { blocks: 0, bytes: 0 }
+  return () => {
+    const before = total
+    return (progress) => {
+      total = { ...progress, blocks: before.blocks + progress.blocks, bytes: before.bytes + progress.bytes }
+      onProgress(total)
+    }
   }
 }

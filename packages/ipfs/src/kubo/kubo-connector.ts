@@ -5,7 +5,7 @@
 
 import { multiaddr } from '@multiformats/multiaddr'
 import type { AbortOptions, Logger } from '@quorate/base'
-import { CallGroups, errorMessage } from '@quorate/base'
+import { BoundedMap, CallGroups, errorMessage } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type {
@@ -42,6 +42,8 @@ import { UploadPins } from './upload-pins.ts'
 
 /** Maximum number of a pin's origins that Kubo is told to connect to. */
 const MAX_ORIGINS = 10
+/** Maximum number of lineages whose last version is remembered. */
+const MAX_LINEAGES = 10_000
 const CONNECT_TIMEOUT_MS = 10_000
 /**
  * How long a pin runs before the connector stores the empty block in Kubo, in case the pin is waiting for it. Most pins
@@ -100,6 +102,8 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   readonly #stopped = new AbortController()
   /** For each CID that is being pinned, the controller that aborts its current call to Kubo. */
   readonly #attempts = new Map<CidString, AbortController>()
+  /** The root that was last pinned for each lineage. */
+  readonly #lastVersions = new BoundedMap<string, CidString>(MAX_LINEAGES)
   readonly #uploads: UploadPins
   readonly #shared: SharedPins
   /**
@@ -198,7 +202,9 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
         this.#attempts.set(cid, attempt)
         const either = signal === undefined ? attempt.signal : AbortSignal.any([signal, attempt.signal])
         try {
-          return await this.#fetchAndPin(cid, { ...options, signal: either })
+          await this.#fetchAndPin(cid, { ...options, signal: either })
+          if (options.lineage !== undefined) this.#lastVersions.set(options.lineage, cid)
+          return
         } catch (error) {
           if (!attempt.signal.aborted || signal?.aborted === true) throw error
         } finally {
@@ -252,13 +258,19 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   }
 
   async #fetchAndPin(cid: CidString, options: IpfsPinOptions): Promise<void> {
-    const { signal, mode, updateFrom, onProgress } = options
+    const { signal, mode, lineage, onProgress } = options
+    const updateFrom = (lineage === undefined ? undefined : this.#lastVersions.get(lineage)) ?? options.updateFrom
     if (
       mode === 'recursive' &&
       updateFrom !== undefined &&
       (await this.pinLsCid(updateFrom, options)) === 'recursive'
     ) {
-      return await updatePin(this.#rpc, updateFrom, cid, options)
+      try {
+        return await updatePin(this.#rpc, updateFrom, cid, options)
+      } catch (error) {
+        // The previous version may have been unpinned since the check above. The whole DAG is then walked.
+        if (signal?.aborted === true || (await this.pinLsCid(updateFrom, options)) === 'recursive') throw error
+      }
     }
     let blocks = 0
     let pinned = false

@@ -29,6 +29,11 @@ const MAX_WITHHELD = 20_000
 /** Receives each listed multihash, possibly more than once. It can stop the listing by throwing. */
 export type OnBlock = (multihash: Uint8Array) => void | Promise<void>
 
+interface ListingScope {
+  readonly seen?: NodeSet
+  readonly only?: NodeSet | undefined
+}
+
 export interface AnnouncedContentInit {
   readonly strategy: Exclude<AnnounceStrategy, 'none'>
   readonly blocks: Pick<BlockStore, 'multihashes' | 'read'>
@@ -93,7 +98,7 @@ export class AnnouncedContent {
       signal.throwIfAborted()
       if (this.isOffered(pin.cid)) await onBlock(pin.cid.multihash.bytes)
       if (seen.size > MAX_SHARED_NODES) seen = new NodeSet()
-      await this.listInside(pin, onBlock, signal, seen)
+      await this.listInside(pin, onBlock, signal, { seen })
     }
   }
 
@@ -104,13 +109,17 @@ export class AnnouncedContent {
   /**
    * Lists the blocks below the root of a pin. The strategy `entities` lists every block except the chunks of files. A
    * block that has to be read for its links is skipped if it is lost.
+   *
+   * @param scope - `seen` has the DAG nodes that were listed before. `only` limits the listing to these DAG nodes.
    */
-  async listInside(pin: StoredPin, onBlock: OnBlock, signal: AbortSignal, seen = new NodeSet()): Promise<void> {
+  async listInside(pin: StoredPin, onBlock: OnBlock, signal: AbortSignal, scope: ListingScope = {}): Promise<void> {
+    const { seen = new NodeSet(), only } = scope
     if (!this.mayHaveInside(pin)) return
     const { strategy, blocks } = this.#init
     const read = async (cid: CID): Promise<Uint8Array | undefined> =>
       inlineBytes(cid) ?? (await blocks.read(cid, signal))
     const visit = async (cid: CID): Promise<Uint8Array | undefined> => {
+      if (only?.has(cid) === false) return undefined
       const bytes = isLeafCodec(cid) ? undefined : await read(cid)
       if (bytes === undefined && !isLeafCodec(cid)) return undefined
       if (!cid.equals(pin.cid) && this.isOffered(cid)) await onBlock(cid.multihash.bytes)

@@ -17,6 +17,7 @@ import { setMaxListeners } from 'node:events'
 import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
 import { Activity, Backoff, errorMessage, pause, Tasks } from '@quorate/base'
 import type { AnnounceHealth, AnnounceStatus } from '../../connector.ts'
+import type { NodeSet } from '../../dag/multihash-set.ts'
 import type { StoredPin } from '../store/pin-store.ts'
 import { AddressUpkeep, type AddressUpkeepComponents } from './address-upkeep.ts'
 import type { AnnouncedContent } from './announced-content.ts'
@@ -50,6 +51,8 @@ const SHORT_CHECK_PAUSE_MS = 30_000
 const KEYS_IN_MEMORY = 50_000
 /** Maximum number of new pins that are waiting for their blocks to be listed. */
 const MAX_UNLISTED_PINS = 10_000
+/** Maximum number of new DAG nodes that those pins remember together, which take about 16 MB. */
+const MAX_UNLISTED_NODES = 400_000
 /**
  * Maximum number of new pins that are queued while the node has no public address. The limit is low because most such
  * nodes never get an address.
@@ -115,7 +118,8 @@ export class Announcer implements BackgroundWorker {
   readonly #newKeys: RecordQueue
   readonly #sweptKeys: RecordQueue
   readonly #addresses: AddressUpkeep
-  readonly #unlisted: { readonly pin: StoredPin; readonly rank: number }[] = []
+  readonly #unlisted: { readonly pin: StoredPin; readonly rank: number; readonly only: NodeSet | undefined }[] = []
+  #unlistedNodes = 0
   #listing: Promise<void> | undefined
   #state = NEVER_SWEPT
   #counts: AnnounceStatus = {
@@ -224,8 +228,10 @@ export class Announcer implements BackgroundWorker {
    * Announces a new pin in the background. Call this before the pin is written, so that the flag `hasWaitingPins`
    * reaches the disk first. If the node crashes before the pin is announced, that flag makes the next start run a
    * sweep.
+   *
+   * @param only - the DAG nodes that are new in this version of a DAG. The others have been announced before.
    */
-  add(pin: StoredPin): void {
+  add(pin: StoredPin, only?: NodeSet): void {
     if (this.#tasks.signal.aborted) return
     if (!this.#state.hasWaitingPins) void this.#save({ hasWaitingPins: true })
     const rank = 2 * ++this.#pinCount
@@ -235,8 +241,10 @@ export class Announcer implements BackgroundWorker {
     if (this.#newKeys.size >= maxKeys) this.#owe()
     else if (this.#components.content.isOffered(pin.cid)) this.#newKeys.add(pin.cid.multihash.bytes, rank + 1)
     if (!this.#components.content.mayHaveInside(pin)) return
-    if (this.#unlisted.push({ pin, rank }) > MAX_UNLISTED_PINS) {
-      this.#unlisted.shift()
+    this.#unlisted.push({ pin, rank, only })
+    this.#unlistedNodes += only?.size ?? 0
+    while (this.#unlisted.length > MAX_UNLISTED_PINS || this.#unlistedNodes > MAX_UNLISTED_NODES) {
+      this.#unlistedNodes -= this.#unlisted.shift()?.only?.size ?? 0
       this.#owe()
     }
     this.#startListing()
@@ -266,12 +274,13 @@ export class Announcer implements BackgroundWorker {
   /** Lists the blocks of the new pins, newest pin first, and queues them for announcement. Never rejects. */
   async #listNewPins(): Promise<void> {
     for (let next = this.#unlisted.pop(); next !== undefined; next = this.#unlisted.pop()) {
-      const { pin, rank } = next
+      const { pin, rank, only } = next
+      this.#unlistedNodes -= only?.size ?? 0
       const enqueue = (multihash: Uint8Array): void => {
         if (this.#newKeys.size >= this.#init.keysInMemory) throw new Error('too many blocks wait')
         this.#newKeys.add(multihash, rank)
       }
-      await this.#components.content.listInside(pin, enqueue, this.#tasks.signal).catch(() => this.#owe())
+      await this.#components.content.listInside(pin, enqueue, this.#tasks.signal, { only }).catch(() => this.#owe())
     }
     this.#listing = undefined
   }

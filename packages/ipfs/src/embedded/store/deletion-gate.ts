@@ -71,7 +71,7 @@ export interface Survey {
    * @throws if the stage is `finished`, and a block with links can be neither read nor fetched
    */
   mark(pin: StoredPin, stage: PinStage): Promise<void>
-  /** The pins that are being fetched. */
+  /** The pins that are being fetched, and the earlier versions on whose blocks such pins may rely. */
   running(): readonly StoredPin[]
   /**
    * True if, since the pass began, the block has not been marked as needed, has not been requested, and has not been

@@ -4,7 +4,7 @@
  * that are in use but belong to no finished pin yet:
  *
  * - the blocks of uploads (`Hold`)
- * - the blocks of pins that are being fetched
+ * - the blocks of pins that are being fetched, including the branches that they skip (`count-tables.ts`)
  * - every block that was requested or stored since the collection began. Such a block is *touched* (`touch`).
  *
  * A pin that is being fetched never loses a block to a collection. For any block B of that pin, there are three cases:
@@ -73,6 +73,8 @@ export interface GarbageComponents {
   readonly restore: (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
   readonly gate: DeletionGate
   readonly isErased: (cid: CID) => boolean
+  /** Called when a pass begins. Returns further roots whose stored blocks the pass must keep. */
+  readonly beforeDeletion?: () => readonly StoredPin[]
 }
 
 /**
@@ -304,6 +306,7 @@ export class Garbage {
     const marks = new Marks(new SpillingSet(scratch, markBytes), salt, range)
     this.#marks = marks
     try {
+      const reliedOn = this.#components.beforeDeletion?.() ?? []
       let marking: [StoredPin, PinStage]
       const add = (key: string): void => {
         marks.add(key)
@@ -315,7 +318,7 @@ export class Garbage {
           marking = [pin, stage]
           return marker.mark(pin, stage).catch((cause: unknown) => withAdvice(cause, pin))
         },
-        running: () => [...(deletion.spared ?? []), ...this.#pinning.values()],
+        running: () => [...(deletion.spared ?? []), ...reliedOn, ...this.#pinning.values()],
         isUnmarked: (multihash) => marks.isUnmarked(multihashKey(multihash)),
         isHeld: (multihash) => this.#isHeld(multihash)
       }

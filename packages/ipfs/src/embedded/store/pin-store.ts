@@ -1,7 +1,7 @@
 /**
  * Stores the pins of the embedded node: the root CID and the mode of each pin.
  *
- * There are no reference counts for blocks. Instead, garbage collection walks the DAG of each pin, because counts can
+ * No reference counts decide which blocks are kept. Garbage collection walks the DAG of each pin, because counts can
  * diverge from the pins. Helia, another IPFS implementation, shows the risk. If pins A and B share a block, the
  * sequence add A, add B, remove A, add A, remove B makes Helia delete that block although A needs it.
  *
@@ -125,15 +125,16 @@ export class PinStore {
    * @param since - the number of failed writes (`BlockStore.mark`) from before the caller first checked for a block of
    *   this pin
    * @param bytes - the size of the pin. If it is omitted, the pin is measured after the next start.
+   * @param others - further changes of the index, which are written in the same batch
    * @throws {IpfsRequestError} if another write has failed since then, because blocks of this pin may have been lost
    */
-  async put(cid: CID, mode: PinMode, since: number, bytes?: number): Promise<void> {
+  async put(cid: CID, mode: PinMode, since: number, bytes?: number, others: readonly Change[] = []): Promise<void> {
     const name = base32.encode(cid.bytes)
     const value = new Uint8Array(1 + cid.bytes.length)
     value[0] = mode === 'recursive' ? RECURSIVE : DIRECT
     value.set(cid.bytes, 1)
     const size = bytes === undefined ? [] : [putSize(sizeId(name, mode), bytes)]
-    await this.#commit(name, [{ type: 'put', key: PREFIX + name, value }, ...size], since)
+    await this.#commit(name, [{ type: 'put', key: PREFIX + name, value }, ...size, ...others], since)
   }
 
   /** Deletes a pin and its size. Resolves when the deletion is durable. */

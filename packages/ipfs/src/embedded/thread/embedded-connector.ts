@@ -89,8 +89,8 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     setEmbedder(embedder) {
       thread.embedder = embedder
     },
-    pin: (cid, { mode, origins, isAtRemote, pinnedAtMs, signal, onProgress }) =>
-      thread.call('pin', [cid, { mode, origins, isAtRemote, pinnedAtMs }], { signal, onProgress }),
+    pin: (cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom, signal, onProgress }) =>
+      thread.call('pin', [cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom }], { signal, onProgress }),
     async unpin(cid, options) {
       if (limits.unpinDisable)
         throw new IpfsRequestError('ipfs unpinning is disallowed by configuration on this peer', 'bad-request')

@@ -7,6 +7,7 @@ import { UnixFS, type UnixFSOptions } from 'ipfs-unixfs'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { sha256 } from 'multiformats/hashes/sha2'
+import { NodeSet } from '../../../src/dag/multihash-set.ts'
 import { DenyList } from '../../../src/deny/deny-list.ts'
 import { AnnouncedContent, type AnnouncedContentInit } from '../../../src/embedded/routing/announced-content.ts'
 import type { StoredPin } from '../../../src/embedded/store/pin-store.ts'
@@ -34,7 +35,12 @@ const inline = CID.createV1(0x55, identity.digest(Buffer.from('inline')))
 const root = await node('root', { type: 'directory' }, [lost, inline, await node('sharded', sharded, [shard])])
 const malformed = await store('malformed', Uint8Array.of(0xff), 0x70)
 
-async function listed(strategy: AnnouncedContentInit['strategy'], pins: readonly StoredPin[], inside?: StoredPin) {
+async function listed(
+  strategy: AnnouncedContentInit['strategy'],
+  pins: readonly StoredPin[],
+  inside?: StoredPin,
+  only?: NodeSet
+) {
   const content = new AnnouncedContent({
     strategy,
     blocks: { read: async (cid) => stored.get(textOf(cid.multihash.bytes))?.bytes, multihashes: () => assert.fail() },
@@ -47,11 +53,24 @@ async function listed(strategy: AnnouncedContentInit['strategy'], pins: readonly
   const names: (string | undefined)[] = []
   const onBlock = (multihash: Uint8Array): void => void names.push(stored.get(textOf(multihash))?.name)
   const { signal } = new AbortController()
-  await (inside === undefined ? content.listAll(onBlock, signal) : content.listInside(inside, onBlock, signal))
+  await (inside === undefined
+    ? content.listAll(onBlock, signal)
+    : content.listInside(inside, onBlock, signal, { only }))
   return names
 }
 
 const recursive = (cid: CID): StoredPin => ({ cid, mode: 'recursive' })
+
+it('lists only the new blocks of a version', async () => {
+  const chunk = await store('new chunk')
+  const file = await node('new file', { type: 'file', blockSizes: [9n, 5n] }, [chunk, await store('chunk')])
+  const version = await node('version', { type: 'directory' }, [shard, file])
+  const only = new NodeSet()
+  for (const cid of [version, file, chunk]) only.add(cid)
+  assert.deepEqual(await listed('all', [], recursive(version), only), ['new file', 'new chunk'])
+  assert.deepEqual(await listed('entities', [], recursive(version), only), ['new file'])
+  assert.deepEqual(await listed('roots', [], recursive(version), only), [])
+})
 
 it('lists each file and folder, also in shards, but no chunk and no block that is lost or inline', async () => {
   const names = await listed('entities', [recursive(malformed), recursive(root)])

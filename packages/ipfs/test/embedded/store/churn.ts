@@ -10,6 +10,7 @@ import type { IpfsBlock } from '../../../src/connector.ts'
 import { parseCid } from '../../../src/dag/cids.ts'
 import type { EmbeddedNodeInit } from '../../../src/embedded/init.ts'
 import { EmbeddedNode, type NodeEmbedder } from '../../../src/embedded/node.ts'
+import type { CountLimits } from '../../../src/embedded/store/count-tables.ts'
 import { collect, node, streamOf } from '../../blocks.ts'
 import { quiet } from '../embedded-node.ts'
 
@@ -47,6 +48,9 @@ export function forest(seed: number): readonly Root[] {
   return made.slice(50).map(({ block, below }) => ({ cid: block.cid, blocks: [...below] }))
 }
 
+/** Gives every DAG a table of reference counts, and makes many changes take several batches. */
+export const SMALL_TABLES: CountLimits = { minBlocks: 1, batchEntries: 16 }
+
 export type ChurnEvent = 'pinned' | 'unpinning' | 'unpinned' | 'collected'
 
 /** Runs four loops that pin and unpin different roots, and one that collects garbage, until the signal aborts. */
@@ -59,7 +63,7 @@ export async function churn(
 ): Promise<void> {
   const never = new AbortController().signal
   let holds = 0
-  const change = async (mine: readonly Root[], random: () => number): Promise<void> => {
+  const change = async (mine: readonly Root[], random: () => number, lineage: string | undefined): Promise<void> => {
     while (!signal.aborted) {
       const { cid, blocks } = mine[Math.floor(random() * mine.length)]!
       if (ipfs.pins.get(parseCid(cid)) !== undefined) {
@@ -70,7 +74,7 @@ export async function churn(
         const hold = holds++
         await ipfs.uploads.put(streamOf(blocks), hold, never)
         // The hold lasts until the pin is complete, because no other node could provide blocks that are deleted before.
-        await ipfs.pinner.pin(cid, { mode: 'recursive' }, never, () => undefined)
+        await ipfs.pinner.pin(cid, { mode: 'recursive', lineage }, never, () => undefined)
         ipfs.uploads.end(hold)
         onEvent('pinned', cid)
       }
@@ -86,7 +90,9 @@ export async function churn(
   const loops = [0, 1, 2, 3].map((loop) =>
     change(
       roots.filter((_root, i) => i % 4 === loop),
-      randomOf(seed + loop)
+      randomOf(seed + loop),
+      // Two of the loops pin by difference, if the node keeps tables for DAGs as small as these.
+      loop < 2 ? `loop ${loop}` : undefined
     )
   )
   await Promise.all([...loops, collectGarbage()])
@@ -97,7 +103,8 @@ export async function startNode(
   storageMaxBytes = 0,
   embedder: Partial<NodeEmbedder> = {},
   init: Partial<EmbeddedNodeInit> = {},
-  logger = quiet
+  logger = quiet,
+  countLimits: CountLimits = {}
 ): Promise<EmbeddedNode> {
   const ipfs = new EmbeddedNode(
     { folder, network: 'private', listenMultiaddrs: ['/ip4/127.0.0.1/tcp/0'], storageMaxBytes, ...init },
@@ -109,7 +116,8 @@ export async function startNode(
         throw error
       },
       ...embedder
-    }
+    },
+    countLimits
   )
   await ipfs.start()
   return ipfs

@@ -14,9 +14,9 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { parseCid } from '../../../src/dag/cids.ts'
 import type { EmbeddedNodeInit } from '../../../src/embedded/init.ts'
 import type { EmbeddedNode } from '../../../src/embedded/node.ts'
-import { collect } from '../../blocks.ts'
+import { collect, node, streamOf } from '../../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
-import { randomOf, startNode } from './churn.ts'
+import { randomOf, SMALL_TABLES, startNode } from './churn.ts'
 import type { Work } from './churn-until-killed.ts'
 import { OLD_FOLDER, oldPins, oldRoots } from './old-folder.ts'
 import { stopAfter } from './test-store.ts'
@@ -30,6 +30,7 @@ const KILLS: readonly (readonly [Work, moment: string, what: string])[] = [
   ['compaction', 'after append', 'waits for the locations of its copies'],
   ['compaction', 'before unlinkSync', 'is about to delete a pack'],
   ['compaction', 'after unlinkSync', 'has deleted a pack'],
+  ['counting', 'after write', 'has changed a table'],
   ['migration', 'halfway through writeSync', 'has written half of a table'],
   ['migration', 'after writeSync', 'has written a table that the index does not know'],
   ['emptying', 'after open', 'is copying a pack'],
@@ -50,6 +51,20 @@ async function assertStored(ipfs: EmbeddedNode, cids: Iterable<string>): Promise
       0,
       `${block.cid} differs`
     )
+}
+
+/** Pins a folder of all pinned roots in each lineage of `churn`, with whatever table the kill has left. */
+async function assertCountsExact(ipfs: EmbeddedNode, pinned: ReadonlySet<string>): Promise<void> {
+  for (const lineage of ['loop 0', 'loop 1']) {
+    const below = [...new Set([...pinned].flatMap((cid) => roots.get(cid)!.blocks))]
+    const folder = node(below.filter(({ cid }) => pinned.has(cid)))
+    const pin = { cid: folder.cid, mode: 'recursive', lineage } as const
+    await ipfs.uploads.put(streamOf([folder]), 0, never)
+    await ipfs.pinner.pin(pin.cid, pin, never, () => undefined)
+    ipfs.uploads.end(0)
+    const bytes = [...below, folder].reduce((sum, block) => sum + block.bytes.length, 0)
+    assert.deepEqual(await ipfs.sizes.get([pin]), [bytes])
+  }
 }
 
 /** Moves the packs to a disk of the node that is being emptied, and adds an empty disk. */
@@ -90,7 +105,7 @@ async function round(t: TestContext, work: Work, moment: string, count: number):
   const disks = work === 'emptying' ? await twoDisks(folder) : []
   const pinned = await runUntilKilled(t, [work, moment, count, SEED + count, folder, JSON.stringify(disks)])
   const withNode = async (check: (ipfs: EmbeddedNode) => Promise<void>): Promise<void> => {
-    const ipfs = await startNode(folder, 0, {}, { disks })
+    const ipfs = await startNode(folder, 0, {}, { disks }, undefined, SMALL_TABLES)
     await stopAfter(ipfs, check(ipfs))
   }
 
@@ -100,6 +115,7 @@ async function round(t: TestContext, work: Work, moment: string, count: number):
     for (const cid of pinned) assert.equal(ipfs.pins.get(parseCid(cid)), 'recursive', `${cid} is not pinned`)
     // Some pins were written, and not acknowledged. They must be whole too.
     for await (const { cid } of ipfs.pinner.list()) pinned.add(cid)
+    if (work === 'counting') await assertCountsExact(ipfs, pinned)
     if (work === 'emptying') {
       await eventually(t, () => ipfs.disks.statuses().some(({ state }) => state === 'drained'))
       assert.deepEqual(await readdir(join(folder, 'old')), ['quorate-disk'])

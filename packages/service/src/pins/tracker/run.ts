@@ -8,7 +8,7 @@ import type { CidString } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError, type PinProgress, type PinRoot } from '@quorate/ipfs'
 import { clusterClock, type KeptLookUp, type Retention } from '@quorate/ports'
 import type { TrackerClock } from '../../node/clock.ts'
-import { awaitsParts, MIRRORED_FROM } from '../../state/marks.ts'
+import { awaitsParts, lineageOf, MIRRORED_FROM } from '../../state/marks.ts'
 import type { KuboRepair } from './kubo-repair.ts'
 import { failedOperation, formatSeconds, type Operation, postponedOperation, type TrackerConfig } from './operation.ts'
 
@@ -251,12 +251,16 @@ export class Run {
     if (pin.mode === 'direct' && (await this.#staysRecursive())) return
     if (this.operation.isRepair === true)
       await this.#components.repairInKubo(pin, signal, (progress) => this.#progressed(progress))
+    const lineage = lineageOf(pin)
+    const source = pin.metadata[MIRRORED_FROM]
     await connector.pin(pin.cid, {
       signal,
       mode: pin.mode,
       origins: pin.origins.slice(0, MAX_ORIGINS),
       isAtRemote: MIRRORED_FROM in pin.metadata,
       updateFrom: pin.pinUpdate,
+      // The tree of a mirrored datacenter has the same mark as this cluster's tree, but is unrelated to it.
+      lineage: lineage === undefined || source === undefined ? lineage : `${lineage} from ${source}`,
       pinnedAtMs: pin.timestampMs - clusterClock.offsetMs(),
       onProgress: (progress) => this.#progressed(progress)
     })

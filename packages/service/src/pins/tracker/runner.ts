@@ -20,12 +20,15 @@
  * - A pin is *preferred*, which means tried before all others, if a caller is waiting for it or if
  *   `availability-probe.ts` has found its content.
  *
+ * New versions of trees have `TREE_SLOTS` further slots, because every write to a tree waits for its pins.
+ *
  * While the IPFS node is unavailable, no operation is started and no attempt is counted as failed. `ipfs-watch.ts`
  * polls the node until it responds.
  */
 
 import type { Logger } from '@quorate/base'
 import type { StalledPin } from '@quorate/client/api'
+import { lineageOf } from '../../state/marks.ts'
 import { IpfsWatch, isUnavailable } from './ipfs-watch.ts'
 import type { Attempt } from './next-step.ts'
 import { isDue, type Lane, type Operation, sameWork, type TrackerConfig } from './operation.ts'
@@ -34,6 +37,10 @@ import { graceMsOf, Run, type RunComponents, TRIAL_MS } from './run.ts'
 
 /** Maximum number of concurrent unpins. Unpins that run together share one disk sync. */
 const CONCURRENT_UNPINS = 16
+/** Maximum number of pins of trees that run in addition to `concurrentPins`. */
+const TREE_SLOTS = 8
+/** Maximum number of pins that wait for one of those slots. Further pins of trees only wait in the ordinary queue. */
+const MAX_WAITING_TREES = 10_000
 /**
  * How long the runner pauses after it has failed to write a result. Without the pause, the same operations would start
  * and fail again in a tight loop.
@@ -60,6 +67,9 @@ export class Runner {
   #newestNext = false
   /** IDs of the waiting pins that are tried before all others. */
   readonly #preferred = new Set<string>()
+  /** IDs of the pins of trees that wait for one of the `TREE_SLOTS`, and of those that run in one. */
+  readonly #waitingTrees = new Set<string>()
+  readonly #runningTrees = new Set<string>()
   #cancelWake: (() => void) | undefined
   /** No operation starts before this time, on the monotonic clock (`clock.elapsed()`). */
   #pausedUntilMs = Number.NEGATIVE_INFINITY
@@ -97,8 +107,8 @@ export class Runner {
 
   /** Returns the running pins that have stalled, longest stalled first. */
   stalled(): readonly StalledPin[] {
-    return this.#running('pin')
-      .filter((run) => run.ended === undefined && run.idleMs >= graceMsOf(this.#config))
+    return [...this.#runs.values()]
+      .filter((run) => run.operation.kind === 'pin' && run.ended === undefined && run.idleMs >= graceMsOf(this.#config))
       .map((run) => ({ cid: run.operation.pin.cid, idleMs: Math.round(run.idleMs) }))
       .sort((a, b) => b.idleMs - a.idleMs)
   }
@@ -138,9 +148,14 @@ export class Runner {
    * cannot overwrite the change.
    */
   changed(update: Update): void {
+    const { operation } = update.after
+    if (operation?.kind !== 'pin') {
+      this.#preferred.delete(update.id)
+      this.#waitingTrees.delete(update.id)
+    } else if (lineageOf(operation.pin) !== undefined && this.#waitingTrees.size < MAX_WAITING_TREES)
+      this.#waitingTrees.add(update.id)
     const run = this.#runs.get(update.id)
     if (run === undefined || run.ended !== undefined) return
-    const { operation } = update.after
     if (operation !== undefined && sameWork(run.operation, operation)) run.operation = operation
     else run.end('superseded')
   }
@@ -197,7 +212,7 @@ export class Runner {
     this.#cancelWake = undefined
     const pauseMs = (): number => this.#pausedUntilMs - this.#components.clock.elapsed()
     while (this.#active && this.#ipfs.error === undefined && pauseMs() <= 0) {
-      const started = (await this.#startUnpin()) || (await this.#startPin())
+      const started = (await this.#startTree()) || (await this.#startUnpin()) || (await this.#startPin())
       if (!started) break
     }
     if (!this.#active || this.#ipfs.error !== undefined) return
@@ -212,8 +227,26 @@ export class Runner {
     return this.#components.clock.now()
   }
 
+  /** Returns the attempts that take one of the ordinary slots. */
   #running(kind: Operation['kind']): Run[] {
-    return [...this.#runs.values()].filter((run) => run.operation.kind === kind)
+    return [...this.#runs.values()].filter((run) => run.operation.kind === kind && !this.#runningTrees.has(run.id))
+  }
+
+  async #startTree(): Promise<boolean> {
+    for (const id of this.#waitingTrees) {
+      if (this.#runningTrees.size >= TREE_SLOTS) break
+      // An aborted attempt for the same CID may still be running. The pin then starts when that attempt has ended.
+      if (this.#runs.has(id)) continue
+      this.#waitingTrees.delete(id)
+      const operation = await this.#components.store.get(id)
+      if (operation?.kind !== 'pin' || !isDue(operation.dueAtMs, this.#config, this.#now())) continue
+      if (!this.#active || operation.isErased === true) continue
+      this.#preferred.delete(id)
+      this.#runningTrees.add(id)
+      this.#begin(id, operation, false)
+      return true
+    }
+    return false
   }
 
   async #startUnpin(): Promise<boolean> {
@@ -354,6 +387,7 @@ export class Runner {
       .finally(() => {
         run.cancelTimer()
         this.#runs.delete(id)
+        this.#runningTrees.delete(id)
         this.#ended.delete(ended)
         this.poke()
       })

@@ -7,7 +7,7 @@ import { IpfsRequestError } from '@quorate/ipfs'
 import type { TrackerConfig } from '../../../src/pins/tracker/operation.ts'
 import { LocalPinTracker } from '../../../src/pins/tracker/tracker.ts'
 import { openLevelStore } from '../../../src/state/level-store.ts'
-import { PARTS_UNTIL } from '../../../src/state/marks.ts'
+import { LINEAGE, PARTS_UNTIL } from '../../../src/state/marks.ts'
 import { cidFromBytes } from '../../../src/state/pin-codec.ts'
 import { collect, temporaryFolder, testCid, testPin } from '../../state/fixtures.ts'
 import { FakeClock, FakeIpfs, FakeLogger, FakePinset } from './fakes.ts'
@@ -958,4 +958,23 @@ describe('recover', () => {
     assert.equal((await peer.tracker.recover(fine)).status, 'pinned')
     await assert.rejects(peer.tracker.recover(testCid(50)), { name: 'PinNotFoundError' })
   })
+})
+
+it('runs the versions of a tree beside the other pins, with their lineage, and forgets superseded ones', async (t) => {
+  const peer = await Peer.start(t, { concurrentPins: 1 })
+  for (let number = 1; number <= 30; number++) peer.ipfs.hangs.add(testCid(number))
+  for (const number of [1, 2, 3]) peer.pin(number)
+  await peer.settle()
+  const versions = Array.from({ length: 20 }, (_, at) => peer.pin(10 + at, { metadata: { [LINEAGE]: 'files' } }))
+  await peer.settle()
+  assert.equal(peer.ipfs.calls.length, 1 + 8)
+  const newest = versions.pop()!
+  for (const cid of versions) peer.unpin(cid)
+  await peer.settle()
+  assert.equal(peer.ipfs.calls.length, 2)
+  assert.equal(peer.ipfs.pending(newest)?.options.lineage, 'files')
+  peer.ipfs.pending(newest)!.resolve()
+  await peer.settle()
+  assert.equal(await peer.statusOf(newest), 'pinned')
+  assert.equal(peer.tracker.queuedPinCount(), 3)
 })

@@ -22,6 +22,7 @@ import { type ChangeOptions, clusterClock, type Follows, type Names, ownerIn } f
 import type { FollowState, Series } from '../../../state/series.ts'
 import { lackOfRoom } from '../../../state/stored-name.ts'
 import {
+  asSuccessor,
   checkLasting,
   checkSeriesOptions,
   emptySeries,
@@ -245,7 +246,8 @@ export class LocalFollows implements Follows {
     const owner = ownerIn(series.id)
     // The content was not measured, because the follow changed during the lookup. The next lookup measures it.
     if (owner !== undefined && bytes === undefined) return undefined
-    const pin = await this.#parts.writer.pinFor(cid, optionsOf(series.follow), 'follow', owner)
+    const claim = await this.#parts.writer.pinFor(cid, optionsOf(series.follow), 'follow', owner)
+    const pin = asSuccessor(claim, series, owner)
     const sharedBytes = shared?.replaces === series.versions[0]?.cid ? shared?.sharedBytes : 0
     return { series: replaced(series, { pending: [{ cid, atMs: clusterClock.now() }] }), pin, bytes, sharedBytes }
   }

@@ -29,7 +29,14 @@ import { MAX_BY_LENGTH } from '../../../state/removed-pin.ts'
 import { cidsOf, isNamed, pointsInto, type Series } from '../../../state/series.ts'
 import type { NameOperation } from '../../../state/stored-name.ts'
 import { ownedId } from '../own/labels.ts'
-import { checkLasting, checkSeriesOptions, emptySeries, replaced, type SeriesWriter } from './series-writer.ts'
+import {
+  asSuccessor,
+  checkLasting,
+  checkSeriesOptions,
+  emptySeries,
+  replaced,
+  type SeriesWriter
+} from './series-writer.ts'
 
 /**
  * Maximum number of pending versions of a name. Staging another one evicts the oldest, so that failed deployments
@@ -69,12 +76,13 @@ export class LocalVersions implements VersionStore {
           `the name "${label}" is an owner's, and the peer that was asked has not measured the content. Upgrade that peer, or ask another`
         )
       const series = this.#seriesOf(ownedId({ id, label }))
-      const pin = await this.#writer.pinFor(
+      const claim = await this.#writer.pinFor(
         cid,
         { ...options, name: options.name || withoutOwner(label) },
         'publish',
         owner
       )
+      const pin = asSuccessor(claim, series, owner)
       const pending = [{ cid, atMs: clusterClock.now() }, ...series.pending.filter((other) => other.cid !== cid)]
       return { series: replaced(series, { pending: pending.slice(0, MAX_PENDING) }), pin, bytes }
     }, call)

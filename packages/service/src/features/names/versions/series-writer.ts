@@ -57,6 +57,15 @@ export function replaced(series: Series, next: Partial<Pick<Series, 'versions' |
 }
 
 /**
+ * Names the current version of a series as the predecessor of a new version's pin, so that the holders only walk what
+ * differs. An owner's pin is left as it is, because the holders do not see an owner's options.
+ */
+export function asSuccessor(pin: Pin, { versions }: Series, owner: string | undefined): Pin {
+  const previous = versions[0]?.cid
+  return owner !== undefined || previous === undefined || previous === pin.cid ? pin : { ...pin, pinUpdate: previous }
+}
+
+/**
  * Refuses pin options that conflict with the automatic removal of old versions.
  *
  * @throws {BadRequestError}
