@@ -6,7 +6,7 @@ import { create, type KuboRPCClient } from 'kubo-rpc-client'
 import { Daemon, freePort, run } from '../e2e/support/daemon.ts'
 import { Kubo, withoutKubo } from '../e2e/support/kubo.ts'
 import { outsideProgram } from '../e2e/support/outside-programs.ts'
-import { must } from './support/rpc.ts'
+import { linesOf, must } from './support/rpc.ts'
 
 const port = await freePort()
 const address = `/ip4/127.0.0.1/tcp/${port}`
@@ -62,6 +62,49 @@ describe('the requests of ipfshttpclient', () => {
   it('verify the pins although they name a path', async () => {
     const port = Number(address.split('/').at(-1))
     await must(port, { command: 'pin/verify', args: ['bafkqaaa'], options: { verbose: 'True' } })
+  })
+})
+
+describe('the requests of Kubo 0.42 and later', () => {
+  const json = async (command: string, args: string[], options = {}, content?: string | Buffer) =>
+    linesOf(await must(port, { command, args, options, ...(content && { parts: [{ path: 'a', content }] }) }))[0]!
+
+  it('name content by URIs', async () => {
+    const cid = String((await json('add', [], {}, 'by URI')).Hash)
+    for (const uri of [`ipfs://${cid}`, `IPFS:${cid}`, `ipld://${cid}/`]) {
+      assert.equal(String(await must(port, { command: 'cat', args: [uri] })), 'by URI')
+      assert.deepEqual((await json('pin/add', [uri])).Pins, [cid])
+    }
+    assert.equal((await json('resolve', [`ipfs://${cid}`])).Path, `/ipfs/${cid}`)
+    assert.equal((await json('files/stat', [`ipfs://${cid}`])).Hash, cid)
+    await assert.rejects(json('provide/once', [`ipfs://${cid}/below`]), /expected a single CID/)
+  })
+
+  it('export a part of a DAG, and import it without a pin', async () => {
+    const present = String((await json('block/put', [], {}, 'present')).Key)
+    const links = ['bafkreiaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa', present].map((cid) => ({ '/': cid }))
+    const root = ((await json('dag/put', [], {}, JSON.stringify(links))).Cid as { '/': string })['/']
+    const local = { 'local-only': 'true' }
+    await assert.rejects(json('dag/export', [root], { offline: 'true' }), /could not find/)
+    await assert.rejects(json('dag/export', [root], { ...local, offline: 'false' }), /cannot be combined/)
+    const car = await must(port, { command: 'dag/export', args: [root], options: local })
+    await assert.rejects(json('dag/import', [], { ...local, 'pin-roots': 'true' }, car), /cannot be combined/)
+    assert.match(JSON.stringify(await json('dag/import', [], { ...local, stats: 'true' }, car)), /"BlockCount":2,/)
+    await assert.rejects(json('pin/ls', [root]), /not pinned/)
+  })
+
+  it('check the health, and inspect a CID', async () => {
+    assert.equal(await json('diag/healthy', []), 'ok')
+    assert.deepEqual((await json('cid/inspect', ['bafkqaaa'])).multicodec, { code: 0x55, name: 'raw' })
+    assert.match(String((await json('cid/inspect', ['nonsense'])).errorMsg), /^invalid CID/)
+  })
+
+  it('are refused if ipfs sends an unknown option. For other clients, the answer names that option', async () => {
+    const ask = (query: string, agent: string) =>
+      fetch(`http://127.0.0.1:${port}/api/v0/pin/ls?${query}`, { method: 'POST', headers: { 'user-agent': agent } })
+    assert.match(await (await ask('later=true', 'go-ipfs-cmds/http')).text(), /option \\"later\\" is not supported/)
+    for (const answer of [await ask('later=false', 'go-ipfs-cmds/http'), await ask('later=true&t=direct', 'curl')])
+      assert.deepEqual([answer.status, answer.headers.get('x-ignored-options')], [200, 'later'])
   })
 })
 

@@ -3,13 +3,24 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { commandsOf } from '../../packages/kubo-api/src/ipfs-proxy.ts'
+import { namesOf } from '../../packages/kubo-api/src/options.ts'
 import { GLOBAL_OPTIONS } from '../../packages/kubo-api/src/read-call.ts'
+import { OF_COMMAND_LINE } from '../../packages/kubo-api/src/unknown-options.ts'
 import { Kubo, withoutKubo } from '../e2e/support/kubo.ts'
 
-/** Only the `ipfs` command reads these. */
-const OF_COMMAND_LINE = ['repo-dir', 'config-file', 'config', 'c', 'debug', 'D', 'help', 'h', 'api', 'api-auth']
-
-const namesOf = (options = {}) => Object.keys(options).flatMap((key) => key.split('|'))
+/** The commands and options that Kubo 0.42 has in its source, and that the Kubo of this test does not list yet. */
+const NEWER: Readonly<Record<string, readonly string[]>> = {
+  add: ['fast-provide-dag'],
+  'cid/inspect': [],
+  'dag/export': ['local-only'],
+  'dag/import': ['local-only', 'fast-provide-dag'],
+  'diag/healthy': [],
+  'object/patch/add-link': ['allow-non-unixfs'],
+  'object/patch/rm-link': ['allow-non-unixfs'],
+  'pin/add': ['fast-provide-root', 'fast-provide-dag', 'fast-provide-wait'],
+  'pin/update': ['fast-provide-root', 'fast-provide-dag', 'fast-provide-wait'],
+  'provide/once': ['recursive', 'r']
+}
 
 interface Listed {
   Name: string
@@ -28,6 +39,7 @@ describe('the declarations of the proxy', { skip: withoutKubo }, () => {
   before(async () => {
     kubo = await Kubo.init()
     kubos = new Map(optionsByCommand(JSON.parse(await kubo.ipfs('commands', '--flags', '--enc=json'))))
+    for (const [name, options] of Object.entries(NEWER)) kubos.set(name, [...(kubos.get(name) ?? []), ...options])
   })
   after(() => kubo.remove())
 

@@ -7,6 +7,7 @@
 import { encode as encodeCbor } from '@ipld/dag-cbor'
 import { ByteWriter } from '@quorate/base'
 import { BadRequestError } from '@quorate/client/api'
+import { IpfsRequestError } from '@quorate/ipfs'
 import {
   BLOCK_WORK,
   inlineBytes,
@@ -65,6 +66,8 @@ export interface CarContent {
   readonly withInlined?: boolean
   /** Whether to read the next blocks while one is being sent. That is faster, but needs more memory. @default false */
   readonly readsAhead?: boolean
+  /** Whether to leave out a missing block below the root, with everything below it, instead of failing. @default false */
+  readonly skipsMissing?: boolean
 }
 
 export async function* carFile(content: CarContent, blocks: ReadableBlocks): AsyncGenerator<Uint8Array> {
@@ -102,7 +105,7 @@ export async function* carFile(content: CarContent, blocks: ReadableBlocks): Asy
 async function* blocksBelow(
   first: CID,
   next: LinkStack,
-  { links, hasDuplicates, readsAhead }: CarContent,
+  { links, hasDuplicates, readsAhead, skipsMissing }: CarContent,
   blocks: ReadableBlocks
 ): AsyncGenerator<readonly [CID, Uint8Array]> {
   const { read, allowance = unlimited } = blocks
@@ -114,7 +117,13 @@ async function* blocksBelow(
       if (++skipCount % SKIPS_PER_TURN === 0) await allowance.turn((SKIPS_PER_TURN / SKIPS_PER_BLOCK) * BLOCK_WORK)
       continue
     }
-    const bytes = await (reading ?? read(cid))
+    let bytes: Uint8Array
+    try {
+      bytes = await (reading ?? read(cid))
+    } catch (error) {
+      if (skipsMissing && error instanceof IpfsRequestError && error.code === 'not-found') continue
+      throw error
+    }
     // The block may have been denied since it was read.
     if (reading !== undefined) blocks.guard?.check(cid)
     // Decode the links before yielding the block, so that decoding happens in the same event loop turn as the read. If

@@ -3,7 +3,7 @@
 import { describeShortfall, NotEnoughAllocationsError } from '@quorate/client/api'
 import { readUpload, withRootWarning } from '@quorate/http'
 import type { FileStat } from '@quorate/ipfs'
-import { ADD_OPTIONS, addOptionsOf } from './add-options.ts'
+import { ADD_OPTIONS, addOptionsOf, CLUSTER_ADD_OPTIONS } from './add-options.ts'
 import { type CommandParts, type Commands, command, FOR_PINNERS } from './commands.ts'
 
 /**
@@ -18,6 +18,7 @@ export const addCommands = ({ peer }: CommandParts): Commands => ({
     args: ['?...'],
     file: 'path',
     options: ADD_OPTIONS,
+    clusterOptions: CLUSTER_ADD_OPTIONS,
     async *run({ options, query, request, signal, cidText }) {
       const outputs = withRootWarning((warn) =>
         peer.content.add(readUpload(request, signal), addOptionsOf(options, query), { signal, warn })

@@ -5,7 +5,18 @@
 
 import { type AddOptions, BadRequestError, readAddOptions, usesRawLeaves } from '@quorate/client/api'
 import { readOnClusterTime } from '@quorate/http'
-import { flag, integer, noEffect, type Option, quoted, refused, text, type Values } from './options.ts'
+import {
+  FAST_PROVIDE,
+  flag,
+  integer,
+  namesOf,
+  noEffect,
+  type Option,
+  quoted,
+  refused,
+  text,
+  type Values
+} from './options.ts'
 
 /**
  * Parses `--mode`, the Unix file mode. As in Go, a leading 0 means octal. The cluster's API uses `mode=recursive` for
@@ -57,15 +68,17 @@ export const ADD_OPTIONS = {
   mode: fileMode,
   mtime: integer(0),
   'mtime-nsecs': integer(0),
-  // These options are ignored, because each holder announces its own copy.
-  'fast-provide-root': noEffect,
-  'fast-provide-wait': noEffect,
+  ...FAST_PROVIDE,
   // In `add`, `local` is the cluster's option, which `readAddOptions` parses. It is not Kubo's old name for
   // `--offline`.
   local: noEffect
 }
 
-const KUBO_NAMES = new Set(Object.keys(ADD_OPTIONS).flatMap((key) => (key === 'local' ? [] : key.split('|'))))
+/** The parameters that `readAddOptions` parses and that Kubo does not have. */
+export const CLUSTER_ADD_OPTIONS =
+  /^(?:replication(?:-min|-max)?|(?:auto-)?name|shard(?:-size)?|user-allocations|expire-(?:at|in)|meta-.*|origins|protected|pin-update|profile|layout|format|no-pin|file-mode)$/
+
+const KUBO_NAMES = new Set(namesOf(ADD_OPTIONS).filter((name) => name !== 'local'))
 
 /**
  * Builds the upload options from Kubo's options and the cluster's own parameters.

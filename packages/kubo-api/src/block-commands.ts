@@ -1,8 +1,8 @@
-/** Implements Kubo's `block/*` commands and `refs/local` for the embedded node. */
+/** Implements Kubo's `block/*` commands, `refs/local` and `diag/healthy` for the embedded node. */
 
 import { BadRequestError } from '@quorate/client/api'
 import type { BlockRemoval } from '@quorate/ipfs'
-import { DAG_PB, inlineBytes, SHA2_256 } from '@quorate/ipfs/dag'
+import { DAG_PB, inlineBytes, parseCid, SHA2_256 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { codecNamed, hashNamed } from './codec-names.ts'
 import { type CommandParts, type Commands, command, FOR_READERS, type ProxyCall } from './commands.ts'
@@ -19,6 +19,8 @@ const FORMATS = new Map([
   ['protobuf', 'dag-pb'],
   ['cbor', 'dag-cbor']
 ])
+
+const EMPTY_FOLDER = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
 
 const RM_OPTIONS = { 'force|f': flag(false), 'quiet|q': flag(false) }
 
@@ -38,7 +40,7 @@ export function blockCommands(parts: CommandParts): Commands {
       ...reading,
       async run(call) {
         const { cid } = await pathEnd(connector, call, call.args[0]!)
-        return { Key: cid.toString(), Size: (await blocksOf(connector, call).read(cid)).length }
+        return { Key: call.cidText(cid), Size: (await blocksOf(connector, call).read(cid)).length }
       }
     }),
     'block/put': command({
@@ -48,7 +50,7 @@ export function blockCommands(parts: CommandParts): Commands {
         for await (const bytes of uploadedFiles(call, BLOCK_LIMIT)) {
           const cid = cidFor(bytes)
           await storeBlock(parts, { cid, bytes }, call.options.pin, call.signal)
-          yield { Key: cid.toString(), Size: bytes.length }
+          yield { Key: call.cidText(cid), Size: bytes.length }
         }
       }
     }),
@@ -58,11 +60,19 @@ export function blockCommands(parts: CommandParts): Commands {
       options: RM_OPTIONS,
       run: (call) => removeBlocks(parts, call)
     }),
+    // Kubo's container image uses this command as its health check.
+    'diag/healthy': command({
+      ...FOR_READERS,
+      async run(call) {
+        await blocksOf(connector, { ...call, isOffline: true }).read(parseCid(EMPTY_FOLDER))
+        return { json: only('"ok"\n') }
+      }
+    }),
     'refs/local': command({
       role: 'admin',
       args: [],
-      async *run({ signal }) {
-        for await (const { cid } of connector.embedded!.listBlocks!({ signal })) yield { Ref: cid, Err: '' }
+      async *run({ signal, cidText }) {
+        for await (const { cid } of connector.embedded!.listBlocks!({ signal })) yield { Ref: cidText(cid), Err: '' }
       }
     })
   }
@@ -87,7 +97,7 @@ async function* removeBlocks(
   const removals = (unpinned.length === 0 ? [] : await connector.embedded!.removeBlocks!(unpinned, { signal })).values()
   for (const { cid, mode } of blocks) {
     const error = mode === undefined ? refusalOf(cid, removals.next().value!, options.force) : `pinned: ${mode}`
-    if (error !== undefined || !options.quiet) yield { Hash: cid.toString(), Error: error }
+    if (error !== undefined || !options.quiet) yield { Hash: call.cidText(cid), Error: error }
   }
 }
 

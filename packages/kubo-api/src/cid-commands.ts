@@ -3,7 +3,7 @@
  * need no IPFS node.
  */
 
-import { errorMessage } from '@quorate/base'
+import { errorMessage, orUndefined } from '@quorate/base'
 import { BadRequestError } from '@quorate/client/api'
 import { DAG_PB, hashFunctions, isDocumentCodec, parseCid } from '@quorate/ipfs/dag'
 import { base58btc } from 'multiformats/bases/base58'
@@ -36,6 +36,7 @@ export const cidCommands: Commands = {
     ...converting,
     run: (call) => formatAll(call, { f: '%s', v: '1', mc: undefined, b: 'base32' })
   }),
+  'cid/inspect': command({ ...converting, args: ['cid'], run: async ({ args }) => inspect(args[0]!) }),
   'cid/bases': command({
     ...FOR_READERS,
     options: { prefix: noEffect, numeric: noEffect },
@@ -55,6 +56,34 @@ export const cidCommands: Commands = {
 
 const bare = (base: Base, bytes: Uint8Array): string => base.encode(bytes).slice(base.prefix.length)
 const hashName = ({ multihash: { code } }: CID): string => hashOf(code)?.name ?? `Code(${code})`
+
+/** Describes the parts of a CID. As in Kubo, an invalid CID is reported in the answer, and is not an error. */
+function inspect(given: string): Record<string, unknown> {
+  let cid: CID
+  try {
+    if (given.length > 8 * MAX_CHARACTERS) throw new Error(`it has more than ${8 * MAX_CHARACTERS} characters`)
+    cid = parseCid(given)
+  } catch (error) {
+    return { cid: given.toWellFormed(), errorMsg: `invalid CID: ${errorMessage(error)}` }
+  }
+  const { code, size, digest } = cid.multihash
+  const { prefix, name } = Object.values(bases).find((base) => given.startsWith(base.prefix)) ?? base58btc
+  const codec = nameOfCodec(cid.code).replace(/^Code\(.*/, 'unknown')
+  return {
+    cid: given,
+    version: cid.version,
+    multibase: { prefix, name },
+    multicodec: { code: cid.code, name: codec },
+    multihash: {
+      code,
+      name: hashOf(code)?.name ?? 'unknown',
+      length: size,
+      digest: Buffer.from(digest).toString('hex')
+    },
+    cidV0: orUndefined(() => cid.toV0().toString()),
+    cidV1: (codec === 'libp2p-key' ? bases.base36 : bases.base32).encode(cid.toV1().bytes)
+  }
+}
 
 /** The placeholders of `cid/format`, by the letter that follows `%`. */
 const PLACEHOLDERS: Readonly<Record<string, (cid: CID, base: Base) => string | number>> = {

@@ -34,8 +34,8 @@ export interface ProxyCall<Given = unknown> extends RawCall {
   /** Whether `--offline` was given. If so, nothing may be fetched from outside the cluster. */
   readonly isOffline: boolean
   /**
-   * Formats a CID for the response, in the base that `--cid-base` requests. The commands `block/*` and `dag/*` do not
-   * use it, because Kubo ignores the option in their answers.
+   * Formats a CID for the response, in the base that `--cid-base` requests. As in Kubo, it does not apply to a link of
+   * the form `{"/": …}`, which the `ipfs` program converts by itself.
    */
   readonly cidText: CidWriter
 }
@@ -64,6 +64,8 @@ export interface Declared<Own extends Options = Options, Given = never> extends 
    * one.
    */
   readonly options?: Own
+  /** Matches the names of further parameters that the command reads, which IPFS Cluster or Quorate have added. */
+  readonly clusterOptions?: RegExp
   /** Whether the command returns raw bytes instead of JSON. `--encoding` is then ignored. */
   readonly answersBytes?: boolean
   readonly run: (call: ProxyCall<Given>) => Promise<CommandAnswer> | AsyncIterable<object>

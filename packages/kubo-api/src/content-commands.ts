@@ -13,7 +13,7 @@ import { bases } from 'multiformats/basics'
 import type { CID } from 'multiformats/cid'
 import { type BytesAnswer, type CommandParts, type Commands, command, FOR_READERS, type ProxyCall } from './commands.ts'
 import { flag, integer, noEffect, quoted } from './options.ts'
-import { blocksOf, entryOf, ipfsPath, resolve, resolveWithRest } from './reading.ts'
+import { blocksOf, entryOf, ipfsPath, resolve, resolveWithRest, withoutScheme } from './reading.ts'
 import { walkMembers } from './walk-members.ts'
 
 const CAT_OPTIONS = { 'offset|o': integer(0), 'length|l': integer(), 'progress|p': noEffect }
@@ -63,7 +63,9 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
         const entry = await entryOf(connector, call, path)
         // With `--compress` but without `--archive`, a single file is sent as plain gzip, without a TAR archive.
         const isPlain = compress && !archive && entry.type !== 'directory' && entry.type !== 'object'
-        const name = call.args[0]!.split('/').findLast((part) => part !== '')!
+        const name = withoutScheme(call.args[0]!)
+          .split('/')
+          .findLast((part) => part !== '')!
         const bytes = isPlain
           ? contentOf(entry, { signal })
           : tarFile(entry, /^\.\.?$/.test(name) ? path.split('/').at(-1)! : name, blocksOf(connector, call), signal)
@@ -76,7 +78,7 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
       readsStdin: true,
       options: RESOLVE_OPTIONS,
       async run(call) {
-        const path = call.args[0]!
+        const path = withoutScheme(call.args[0]!)
         if (path.startsWith('/ipns/') && !call.options.recursive)
           throw new BadRequestError('--recursive=false is not supported: a name is followed to its end')
         const { cid, rest } = await resolveWithRest(connector, call, path)

@@ -90,10 +90,15 @@ export function dagCommands(parts: CommandParts): Commands {
       readsStdin: true,
       args: ['root'],
       answersBytes: true,
-      options: { 'progress|p': noEffect },
-      async run(call) {
+      options: { 'progress|p': noEffect, 'local-only': flag(false) },
+      async run(given) {
+        const skipsMissing = given.options['local-only']
+        if (skipsMissing && given.query.has('offline') && !given.isOffline)
+          throw new BadRequestError('--local-only implies --offline and cannot be combined with --offline=false')
+        const call = { ...given, isOffline: given.isOffline || skipsMissing }
         const { cid: root } = await pathEnd(connector, call, call.args[0]!)
-        return { bytes: carFile({ root, above: [], links: 'all', withInlined: true }, blocksOf(connector, call)) }
+        const content = { root, above: [], links: 'all', withInlined: true, skipsMissing } as const
+        return { bytes: carFile(content, blocksOf(connector, call)) }
       }
     }),
     'dag/import': command({ ...DAG_IMPORT, run: (call) => importDag(peer, call) })
@@ -123,7 +128,7 @@ async function* dagStat(connector: IpfsConnector, call: ProxyCall<{ progress: bo
   for (const path of call.args) {
     const { cid: root, rest } = await pathEnd(connector, call, path)
     if (rest.length > 0) throw new BadRequestError('cannot return size for anything other than a DAG with a root CID')
-    const stat: (typeof stats)[number] = { Cid: root.toString(), Size: undefined, NumBlocks: 0 }
+    const stat: (typeof stats)[number] = { Cid: call.cidText(root), Size: undefined, NumBlocks: 0 }
     stats.push(stat)
     const next = new LinkStack(allowance)
     for (let cid: CID | undefined = root; cid !== undefined; cid = next.pop()) {

@@ -3,30 +3,41 @@
  * Used by `dag-commands.ts` and `kubo-commands.ts`.
  */
 
-import { defaultAddOptions } from '@quorate/client/api'
+import { BadRequestError, defaultAddOptions } from '@quorate/client/api'
 import { readUpload } from '@quorate/http'
 import type { ClusterPeer } from '@quorate/ports'
 import { FOR_PINNERS, type ProxyCall } from './commands.ts'
-import { flag, noEffect, type Values } from './options.ts'
+import { FAST_PROVIDE, flag, noEffect, type Values } from './options.ts'
 
 export const DAG_IMPORT = {
   ...FOR_PINNERS,
   file: 'path',
   options: {
-    'pin-roots': flag(true),
+    'pin-roots': flag(),
+    'local-only': flag(false),
     stats: flag(false),
     'allow-big-block': flag(false),
     silent: noEffect,
-    'fast-provide-root': noEffect,
-    'fast-provide-wait': noEffect
+    ...FAST_PROVIDE
   }
 } as const
+
+/**
+ * Whether the roots are to be pinned. `--local-only` announces a part of a DAG, which cannot be pinned.
+ *
+ * @throws {BadRequestError} if the options contradict each other
+ */
+export function pinsRoots(given: Values<typeof DAG_IMPORT.options>): boolean {
+  if (given['local-only'] && given['pin-roots'] === true)
+    throw new BadRequestError('--local-only implies --pin-roots=false and cannot be combined with --pin-roots=true')
+  return given['pin-roots'] ?? !given['local-only']
+}
 
 export async function* importDag(
   peer: ClusterPeer,
   { options: given, request, signal }: ProxyCall<Values<typeof DAG_IMPORT.options>>
 ): AsyncGenerator<object> {
-  const noPin = !given['pin-roots']
+  const noPin = !pinsRoots(given)
   const options = { ...defaultAddOptions, format: 'car' as const, noPin, needsNoRoot: true }
   const stats = { BlockCount: 0, BlockBytesCount: 0 }
   const onBlock = (bytes: number): void => {

@@ -5,6 +5,7 @@
 
 import { type DeniedPathsComponents, refuseWithTargets } from '@quorate/http'
 import type { ProxyCall } from './commands.ts'
+import { withoutScheme } from './reading.ts'
 
 /**
  * Matches the commands that read or pin content. The command name may be followed by a slash and its first argument.
@@ -29,7 +30,7 @@ export async function refuseArguments(
   // timeouts, and return no content.
   const names = isOfNames ? undefined : parts.names
   // Skip the first argument of `pin/update`, so that a denied version can still be replaced.
-  for (const arg of command.startsWith('pin/update') ? args.slice(1) : args) {
+  for (const arg of args.slice(command.startsWith('pin/update') ? 1 : 0).map(withoutScheme)) {
     const path = arg.startsWith('/') ? arg : `/${isOfNames ? 'ipns' : 'ipfs'}/${arg}`
     await refuseWithTargets({ denyList: parts.denyList, names }, path, { signal, isLocal: isOffline })
   }

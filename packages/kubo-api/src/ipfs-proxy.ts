@@ -62,6 +62,7 @@ import { argumentsOf, readCall, timeoutOf } from './read-call.ts'
 import { repoCommands } from './repo-commands.ts'
 import { routingCommands } from './routing-commands.ts'
 import { type ChooseCommand, sharedNames } from './shared-names.ts'
+import { unknownOptions } from './unknown-options.ts'
 import { versionCommand } from './version-command.ts'
 
 const PREFIX = '/api/v0/'
@@ -164,7 +165,7 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
  * `pin`, and all others need `admin`.
  */
 const READING =
-  /^(?:id|version|resolve|name\/resolve|cat|get|ls|refs|swarm\/peers|block\/(?:get|stat)|dag\/(?:export|get|resolve|stat)|pin\/ls(?:\/.*)?|repo\/(?:stat|version)|files\/(?:ls|read|stat))$/
+  /^(?:id|version|diag\/healthy|resolve|name\/resolve|cat|get|ls|refs|swarm\/peers|block\/(?:get|stat)|dag\/(?:export|get|resolve|stat)|pin\/ls(?:\/.*)?|repo\/(?:stat|version)|files\/(?:ls|read|stat))$/
 const PINNING = /^(?:add|block\/put|dag\/(?:import|put)|pin\/(?:add|rm|update)(?:\/.*)?)$/
 
 function commandOf(request: IncomingMessage): string {
@@ -246,6 +247,7 @@ function register(
   answering: (sender: Sender | undefined) => Answering,
   parts: IpfsProxyComponents
 ): void {
+  const checkOptions = unknownOptions(parts.logger)
   // Disable Fastify's body parsing. Each command reads the body itself, because it may be a large upload.
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', (_request: unknown, _payload: unknown, done: (error: null) => void) => done(null))
@@ -274,7 +276,9 @@ function register(
         allowance.root = request.url
         if (readBudget.isShort) await readBudget.enter(allowance, signal)
         const guard = new ReadGuard(parts.denyList)
-        await run(found.found, { ...found, request: request.raw, signal, allowance, guard }, reply, parts)
+        const call = { ...found, request: request.raw, signal, allowance, guard }
+        reply.headers(checkOptions(commandOf(request.raw), found.found, call))
+        await run(found.found, call, reply, parts)
       } else if (forwarder !== undefined) {
         using watching = new DisposableStack()
         if (parts.denyList !== undefined && isAboutContent(request.raw)) {
@@ -335,6 +339,7 @@ const INSTEAD: Readonly<Record<string, string>> = {
     'It supports key/gen, key/import, key/ls, key/rename, key/rm, key/sign and key/verify. "quorate-ctl name export" exports a key',
   config: 'Its configuration is in service.json',
   'pin/remote': 'The cluster is a pinning service itself, on port 9097',
+  update: 'Upgrade Quorate instead of Kubo',
   'repo/ls': 'refs/local lists the blocks of this peer',
   'repo/verify': 'It verifies its blocks all the time; quorate-ctl status shows damage',
   shutdown: 'Stop quorate-service'

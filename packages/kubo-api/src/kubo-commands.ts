@@ -6,9 +6,10 @@
 import type { IncomingMessage } from 'node:http'
 import { type CidString, defaultPinOptions, maxLineBytes, splitLines } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
+import { parseCid } from '@quorate/ipfs/dag'
 import type { ClusterPeer } from '@quorate/ports'
 import { type Commands, command, type RawCall } from './commands.ts'
-import { DAG_IMPORT, importDag } from './dag-import.ts'
+import { DAG_IMPORT, importDag, pinsRoots } from './dag-import.ts'
 import type { KuboForwarder } from './forward.ts'
 import { BLOCK_PUT, DAG_PUT } from './storing.ts'
 
@@ -27,7 +28,7 @@ export function kuboCommands(peer: ClusterPeer, kubo: KuboForwarder): Commands {
         const line = JSON.parse(text) as StoredLine
         const cid = line.Key ?? line.Cid?.['/'] ?? line.Root?.Cid['/']
         if (cid !== undefined && isPinned && !line.Root?.PinErrorMsg)
-          await peer.pins.pin(cid, defaultPinOptions, { signal })
+          await peer.pins.pin(parseCid(cid).toString(), defaultPinOptions, { signal })
         yield line
       }
     }
@@ -41,10 +42,12 @@ export function kuboCommands(peer: ClusterPeer, kubo: KuboForwarder): Commands {
       ...DAG_IMPORT,
       // Normally import as a cluster upload, because Kubo would not keep a partial DAG. Forward to Kubo if nothing is
       // to be pinned, or for `--allow-big-block`, because only Kubo accepts blocks that are too large for the network.
-      run: (call) =>
-        !call.options['pin-roots'] || call.options['allow-big-block']
-          ? store(call, call.options['pin-roots'])
-          : importDag(peer, call)
+      run(call) {
+        const isPinned = pinsRoots(call.options)
+        // Kubo before 0.42 ignores `--local-only`, and would pin the roots.
+        if (!isPinned && call.options['pin-roots'] === undefined) call.request.url += '&pin-roots=false'
+        return !isPinned || call.options['allow-big-block'] ? store(call, isPinned) : importDag(peer, call)
+      }
     })
   }
 }

@@ -12,7 +12,7 @@ import type { Names, OwnNames } from '@quorate/ports'
 import { type Commands, command, FOR_PINNERS, FOR_READERS } from './commands.ts'
 import { IPNS_BASE, KEY, keyNamed, SELF, unless } from './key-lookup.ts'
 import { duration, flag, integer, noEffect, quoted, refused, text } from './options.ts'
-import { ipfsPath } from './reading.ts'
+import { ipfsPath, withoutScheme } from './reading.ts'
 
 /**
  * How long `name/publish` tries to verify that the published path exists. Without a timeout, the embedded node would
@@ -46,7 +46,10 @@ const RESOLVE_OPTIONS = {
 }
 
 /** Splits `/ipns/<name>/a/b` into the name followed by the path segments. The `/ipns/` prefix is optional. */
-export const splitName = (path: string): readonly string[] => path.replace(/^\/ipns\//, '').split('/')
+export const splitName = (path: string): readonly string[] =>
+  withoutScheme(path)
+    .replace(/^\/ipns\//, '')
+    .split('/')
 
 export function nameCommands(names: Names, own: OwnNames, connector: IpfsConnector): Commands {
   return {

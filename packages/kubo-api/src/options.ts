@@ -80,7 +80,17 @@ export function refused<T>(reason: string, option: Option<T>, ...harmless: reado
   }
 }
 
-/** Parses the declared options from a query. As in Kubo, undeclared parameters are ignored. */
+/** Returns the names and aliases of the declared options. */
+export const namesOf = (declared: Options = {}): string[] => Object.keys(declared).flatMap((key) => key.split('|'))
+
+/** The options that make Kubo announce new content at once. They have no effect, because each holder announces its copy. */
+export const FAST_PROVIDE = {
+  'fast-provide-root': noEffect,
+  'fast-provide-dag': noEffect,
+  'fast-provide-wait': noEffect
+}
+
+/** Parses the declared options from a query. `unknown-options.ts` handles the other parameters. */
 export function readOptions<Declared extends Options>(declared: Declared, query: URLSearchParams): Values<Declared> {
   const entries = Object.entries(declared).map(([key, option]) => {
     const names = key.split('|')

@@ -9,14 +9,14 @@ import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
 import { type ClusterPeer, refuseProtected } from '@quorate/ports'
 import { type CommandParts, type Commands, command, FOR_PINNERS, type ProxyCall } from './commands.ts'
-import { flag, noEffect, text } from './options.ts'
+import { FAST_PROVIDE, flag, noEffect, text } from './options.ts'
 import { absentBlock, blocksOf, inKubosWords, ipfsPath, resolve } from './reading.ts'
 import { walkMembers } from './walk-members.ts'
 
 /** `--progress` is ignored. Other peers fetch the content, so this peer has no progress to report. */
-const PIN_ADD_OPTIONS = { 'recursive|r': flag(true), 'name|n': text(''), progress: noEffect }
+const PIN_ADD_OPTIONS = { 'recursive|r': flag(true), 'name|n': text(''), progress: noEffect, ...FAST_PROVIDE }
 const PIN_RM_OPTIONS = { 'recursive|r': flag(true) }
-const PIN_UPDATE_OPTIONS = { unpin: flag(true) }
+const PIN_UPDATE_OPTIONS = { unpin: flag(true), ...FAST_PROVIDE }
 
 export function pinCommands({ peer, connector, owned }: CommandParts): Commands {
   /**
@@ -33,6 +33,7 @@ export function pinCommands({ peer, connector, owned }: CommandParts): Commands 
       args: ['ipfs-path...'],
       readsStdin: true,
       options: PIN_ADD_OPTIONS,
+      clusterOptions: /^type$/,
       async run(call) {
         const { options, signal } = call
         // `type=direct` is supported because IPFS Cluster's proxy supports it.

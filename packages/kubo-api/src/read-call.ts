@@ -11,7 +11,7 @@ import { isMultipart } from '@quorate/http'
 import { cidText, parseCid } from '@quorate/ipfs/dag'
 import { bases } from 'multiformats/basics'
 import type { CidWriter, Declared, ProxyCall, RawCall } from './commands.ts'
-import { duration, flag, noEffect, quoted, readOptions, text } from './options.ts'
+import { duration, flag, namesOf, noEffect, quoted, readOptions, text } from './options.ts'
 import { uploadedFiles } from './uploaded-files.ts'
 
 /** The options that Kubo has for every command. */
@@ -55,12 +55,13 @@ export async function readCall(declared: Declared, raw: RawCall): Promise<ProxyC
   const options = readOptions(declared.options ?? {}, query)
   // A command's own option hides a global option of the same name. For example, in `add`, `local` is the cluster's
   // option.
-  const own = new Set(Object.keys(declared.options ?? {}).flatMap((key) => key.split('|')))
+  const own = new Set(namesOf(declared.options))
   const global = readOptions(GLOBAL_OPTIONS, new URLSearchParams([...query].filter(([name]) => !own.has(name))))
   if (global.encoding.toLowerCase() !== 'json' && declared.answersBytes !== true)
     throw new BadRequestError(`--encoding=${global.encoding.slice(0, 40)} is not supported: the answers are JSON`)
   const [base, upgrades] = [global['cid-base'], global['upgrade-cidv0-in-output']]
-  const writeCid = cidWriter(base, upgrades ?? base !== undefined)
+  // A CIDv0 can only be written in base58btc, so any other base converts it to a CIDv1.
+  const writeCid = cidWriter(base, upgrades ?? (base !== undefined && baseNamed(base) !== bases.base58btc))
   if (declared.file !== undefined && !isMultipart(request))
     throw new BadRequestError(
       `file argument '${declared.file}' is required: request Content-Type isn't multipart/form-data`

@@ -9,19 +9,38 @@ import { localBlock, type ReadableBlocks, readableBlocks, resolveToBlock } from 
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import type { ProxyCall } from './commands.ts'
+import { quoted } from './options.ts'
 import { timeoutOf } from './read-call.ts'
 
+/** Rewrites a URI such as `ipfs://CID/a` or `ipns:name` as a path. Any other argument is returned unchanged. */
+export const withoutScheme = (argument: string): string =>
+  argument.replace(/^(ipfs|ipns|ipld):(?:\/\/)?/i, (_all, scheme: string) => `/${scheme.toLowerCase()}/`)
+
 /**
- * Normalizes an argument to a full content path. An argument without a leading slash gets the prefix `/ipfs/`.
+ * Normalizes an argument to a full content path. An argument that is no URI and has no leading slash gets the prefix
+ * `/ipfs/`.
  *
  * @throws {BadRequestError} if the argument is neither a CID nor a path
  */
-export function ipfsPath(path: string): string {
+export function ipfsPath(argument: string): string {
+  const path = withoutScheme(argument)
   try {
     return formatContentPath(parseContentPath(path.startsWith('/') ? path : `/ipfs/${path}`))
   } catch (cause) {
     throw new BadRequestError(errorMessage(cause), { cause })
   }
+}
+
+/**
+ * Returns the CID of an argument that is a CID, or a path or URI without further segments.
+ *
+ * @throws {BadRequestError} for any other argument
+ */
+export function cidArgument(argument: string): string {
+  const { namespace, root, segments } = parseContentPath(ipfsPath(argument))
+  if (namespace === 'ipns' || segments.length > 0)
+    throw new BadRequestError(`expected a single CID, but got the path ${quoted(argument)}`)
+  return root
 }
 
 /**

@@ -1,16 +1,16 @@
 /**
- * Implements Kubo's `routing/*` commands for the embedded node. If the node is private, it announces nothing and
+ * Implements Kubo's `routing/*` commands and `provide/once` for the embedded node. If the node is private, it announces nothing and
  * queries neither the DHT nor a delegated router.
  */
 
 import { orUndefined } from '@quorate/base'
 import { ApiError, BadRequestError, parsePeerId } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { parseCid } from '@quorate/ipfs/dag'
 import { MAX_RECORD_BYTES, type Names } from '@quorate/ports'
 import { type Commands, command } from './commands.ts'
 import { networkOf, refuseOffline } from './network-commands.ts'
 import { flag, integer, quoted, refused } from './options.ts'
+import { cidArgument } from './reading.ts'
 import { uploadedFile } from './uploaded-files.ts'
 
 /** The numbers that go-libp2p uses for the types of query event. */
@@ -42,7 +42,7 @@ export function routingCommands(names: Names, connector: IpfsConnector): Command
         const count = options['num-providers']
         if (count < 1) throw new BadRequestError('number of providers must be greater than 0')
         // Like Kubo, look up only the first argument.
-        const cid = parseCid(args[0]!).toString()
+        const cid = cidArgument(args[0]!)
         for (const { id, addresses } of await networkOf(connector).findProviders(cid, count, { signal }))
           yield event(PROVIDER, { Responses: [{ Addrs: addresses, ID: id }] })
       }
@@ -55,9 +55,22 @@ export function routingCommands(names: Names, connector: IpfsConnector): Command
       options: PROVIDE_OPTIONS,
       async run(call) {
         refuseOffline(call)
-        for (const cid of call.args.map((arg) => parseCid(arg).toString()))
+        for (const cid of call.args.map(cidArgument))
           await networkOf(connector).provide(cid, call.options.recursive, { signal: call.signal })
         return { json: (async function* (): AsyncGenerator<string> {})() }
+      }
+    }),
+    'provide/once': command({
+      role: 'pin',
+      args: ['cid...'],
+      readsStdin: true,
+      options: { 'recursive|r': flag(false) },
+      async *run(call) {
+        refuseOffline(call)
+        for (const cid of new Set(call.args.map(cidArgument))) {
+          await networkOf(connector).provide(cid, call.options.recursive, { signal: call.signal })
+          yield { Queued: cid }
+        }
       }
     }),
     'routing/get': command({

@@ -160,7 +160,7 @@ function refusedCalls(): Record<string, Omit<Call, 'command'>[]> {
 
 /** The commands that neither give nor take what is in a block. */
 const WITHOUT_CONTENT =
-  /^(?:(?:cid|key|name|repo|routing|stats|swarm)\/.*|id|version|block\/rm|refs\/local|pin\/verify)$/
+  /^(?:(?:cid|key|name|repo|routing|stats|swarm)\/.*|id|version|diag\/healthy|provide\/once|block\/rm|refs\/local|pin\/verify)$/
 
 before(async () => {
   kubo = withoutKubo ? undefined : await (await Kubo.init()).start()

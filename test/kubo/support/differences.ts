@@ -21,7 +21,7 @@ import {
   refusal,
   withEachArgument
 } from './outcomes.ts'
-import type { Call, Json, Part } from './rpc.ts'
+import { type Call, type Json, type Part, sorted } from './rpc.ts'
 
 export interface Comparison {
   readonly proxy: Outcome
@@ -131,6 +131,15 @@ async function pinsOfFirst(generated: Case, count: number, { askKubo }: Context)
 const isListing = ({ command }: Call, { error }: Outcome): boolean => command === 'pin/ls' && error === undefined
 
 export const DIFFERENCES: readonly Difference[] = [
+  {
+    reason: '--cid-base=base58btc leaves a CIDv0 as it is, as in Kubo 0.42. The Kubo of this test is older.',
+    example: ({ tree }) => request('refs', [tree], { 'cid-base': 'base58btc' }),
+    expect: ({ before, call, callOfKubo }, _kubo, { askKubo }) => {
+      const upgrade = 'upgrade-cidv0-in-output'
+      if (optionOf(call, 'cid-base') !== 'base58btc' || optionOf(call, upgrade) !== undefined) return undefined
+      return askKubo(changed({ before, call: callOfKubo ?? call }, { options: { [upgrade]: 'false' } }))
+    }
+  },
   {
     reason: 'The value of an option that changes no answer is not checked.',
     example: ({ tree }) => request('ls', [tree], { headers: 'nonsense' }),
@@ -429,6 +438,18 @@ export const DIFFERENCES: readonly Difference[] = [
     expect: ({ call }, kubo) => {
       const line = call.command === 'files/stat' ? linesIn(kubo)[0] : undefined
       return line?.WithLocality ? { ...kubo, result: [{ SizeLocal: 0, ...line }] } : undefined
+    }
+  },
+  {
+    reason: 'block/* and dag/stat obey --cid-base, as in Kubo 0.42. The Kubo of this test is older.',
+    example: ({ tree }) => request('block/stat', [tree], { 'cid-base': 'base36' }),
+    expect: ({ call }, kubo, { usesKubo }) => {
+      if (usesKubo || kubo.result === undefined || !/^(?:block\/(?:put|stat|rm)|dag\/stat)$/.test(call.command))
+        return undefined
+      const result = JSON.parse(JSON.stringify(kubo.result), (key, value) =>
+        ['Key', 'Hash', 'Cid'].includes(key) ? cidText(call, value) : value
+      )
+      return { ...kubo, result: call.command === 'block/rm' ? sorted(result) : result }
     }
   }
 ]

@@ -71,7 +71,7 @@ export const parseCid = (text: string): CID =>
 export function cidText(call: Call, text: string): string {
   const [cid, base] = [parseCid(text), optionOf(call, 'cid-base') as keyof typeof bases | undefined]
   const option = 'upgrade-cidv0-in-output'
-  const upgrades = optionOf(call, option) === undefined ? base !== undefined : isOn(call, option)
+  const upgrades = optionOf(call, option) === undefined ? (base ?? 'base58btc') !== 'base58btc' : isOn(call, option)
   return cid.version === 0 && !upgrades ? text : cid.toV1().toString(bases[base ?? 'base32'])
 }
 

@@ -113,7 +113,7 @@ function entriesOfTar(tar: Buffer): string[] {
   return entries
 }
 
-const sorted = (items: readonly unknown[]): unknown[] =>
+export const sorted = (items: readonly unknown[]): unknown[] =>
   items.toSorted((a, b) => JSON.stringify(a).localeCompare(JSON.stringify(b)))
 
 /** The result in the body, without reports of progress, and without an order that Kubo does not keep. */
