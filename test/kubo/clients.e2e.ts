@@ -47,6 +47,24 @@ describe('kubo-rpc-client', () => {
     assert.equal(await typeOf(inner.toString()), 'recursive')
   })
 
+  it('changes and reads the tree', async () => {
+    await client.files.mkdir('/js/inner', { parents: true })
+    await client.files.write('/js/a', 'alpha', { create: true })
+    await client.files.write('/js/a', 'beta', { offset: 5, length: 2 })
+    await client.files.cp((await client.add('linked')).cid, '/js/b')
+    await client.files.mv('/js/a', '/js/inner')
+    assert.equal(Buffer.concat(await Array.fromAsync(client.files.read('/js/inner/a'))).toString(), 'alphabe')
+    const entries = await Array.fromAsync(client.files.ls('/js'))
+    assert.deepEqual(
+      entries.map(({ name, type, size }) => `${name} ${type} ${size}`),
+      ['b file 6', 'inner directory 0']
+    )
+    assert.equal(await read(`/ipfs/${await client.files.flush('/js')}/b`), 'linked')
+    await assert.rejects(client.files.rm('/js'), /use -r to remove directories/)
+    await client.files.rm('/js', { recursive: true })
+    await assert.rejects(client.files.stat('/js'), { message: 'file does not exist' })
+  })
+
   it('publishes under a new key and under self', async () => {
     await client.key.gen('site', { type: 'ed25519' })
     for (const key of ['site', 'self']) {
@@ -85,7 +103,7 @@ describe('the requests of Kubo 0.42 and later', () => {
     const links = ['bafkreiaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa', present].map((cid) => ({ '/': cid }))
     const root = ((await json('dag/put', [], {}, JSON.stringify(links))).Cid as { '/': string })['/']
     const local = { 'local-only': 'true' }
-    await assert.rejects(json('dag/export', [root], { offline: 'true' }), /could not find/)
+    await assert.rejects(must(port, { command: 'dag/export', args: [root], options: { offline: 'true' } }))
     await assert.rejects(json('dag/export', [root], { ...local, offline: 'false' }), /cannot be combined/)
     const car = await must(port, { command: 'dag/export', args: [root], options: local })
     await assert.rejects(json('dag/import', [], { ...local, 'pin-roots': 'true' }, car), /cannot be combined/)
@@ -126,6 +144,23 @@ describe('ipfs --api', { skip: withoutKubo }, () => {
     const cids = await Promise.all(['1', '2', '3'].map((text) => ipfs('add -Q --pin=false', text)))
     await ipfs('pin add', cids.join('\n'))
     assert.deepEqual((await ipfs(`pin ls -q -t recursive ${cids.join(' ')}`)).split('\n').sort(), cids.sort())
+  })
+
+  it('changes and reads the tree', async () => {
+    await ipfs('files write -e -p /cli/a', 'alpha')
+    await ipfs('add -Q --pin=false --stdin-name=b --to-files=/cli/', 'beta')
+    await ipfs('files mkdir /cli/inner')
+    await ipfs('files cp /cli/a /cli/inner/')
+    await ipfs('files mv /cli/a /cli/c')
+    await ipfs('files chmod 640 /cli/c')
+    await ipfs('files touch --mtime=100 /cli/c')
+    assert.equal(await ipfs('files ls /cli'), 'b\nc\ninner')
+    assert.equal(await ipfs('files stat --format=<size>,<mode-octal>,<mtime-secs> /cli/c'), '5,0640,100')
+    assert.equal(await ipfs('files read /cli/c'), 'alpha')
+    assert.equal(await ipfs('files flush /cli').then(() => ipfs('files read -o 1 -n 2 /cli/b')), 'et')
+    await assert.rejects(ipfs('files rm /cli/b /cli/missing'), /can't remove some files/)
+    await assert.rejects(ipfs('files chcid --cid-version=1 /cli'), /does not support .*files\/mkdir/)
+    assert.equal(await ipfs('files ls /cli'), 'c\ninner')
   })
 
   it('stores, reads and publishes a DAG', async () => {

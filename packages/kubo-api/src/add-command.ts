@@ -4,7 +4,9 @@ import { describeShortfall, NotEnoughAllocationsError } from '@quorate/client/ap
 import { readUpload, withRootWarning } from '@quorate/http'
 import type { FileStat } from '@quorate/ipfs'
 import { ADD_OPTIONS, addOptionsOf, CLUSTER_ADD_OPTIONS } from './add-options.ts'
+import { addToFiles } from './add-to-files.ts'
 import { type CommandParts, type Commands, command, FOR_PINNERS } from './commands.ts'
+import type { KuboForwarder } from './forward.ts'
 
 /**
  * Up to this many output lines are buffered until the upload has ended. An error can then be sent as an HTTP status,
@@ -12,17 +14,20 @@ import { type CommandParts, type Commands, command, FOR_PINNERS } from './comman
  */
 const HELD_LINES = 1_000
 
-export const addCommands = ({ peer }: CommandParts): Commands => ({
+export const addCommands = ({ peer }: CommandParts, kubo?: KuboForwarder): Commands => ({
   add: command({
     ...FOR_PINNERS,
     args: ['?...'],
     file: 'path',
     options: ADD_OPTIONS,
     clusterOptions: CLUSTER_ADD_OPTIONS,
-    async *run({ options, query, request, signal, cidText }) {
-      const outputs = withRootWarning((warn) =>
-        peer.content.add(readUpload(request, signal), addOptionsOf(options, query), { signal, warn })
-      )
+    async *run(call) {
+      const { options, query, request, signal, cidText } = call
+      const outputs = withRootWarning((warn) => {
+        const upload = { files: readUpload(request, signal), options: addOptionsOf(options, query), warn }
+        if (query.has('to-files')) return addToFiles(peer, kubo, call, upload)
+        return peer.content.add(upload.files, upload.options, { signal, warn })
+      })
       const held: object[] = []
       let isStreaming = options.progress
       for await (const { name, cid, bytes, size, place, shortfall, warning: repinned } of outputs) {

@@ -50,7 +50,7 @@ export const ADD_OPTIONS = {
   'wrap-with-directory|w': flag(false),
   pin: flag(true),
   'pin-name': text(),
-  'to-files': refused('there is no mutable file system', text()),
+  'to-files': text(),
   'cid-version': integer(-1),
   hash: text(),
   'raw-leaves': flag(),

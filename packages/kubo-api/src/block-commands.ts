@@ -1,7 +1,7 @@
 /** Implements Kubo's `block/*` commands, `refs/local` and `diag/healthy` for the embedded node. */
 
 import { BadRequestError } from '@quorate/client/api'
-import type { BlockRemoval } from '@quorate/ipfs'
+import { type BlockRemoval, EMPTY_FOLDER } from '@quorate/ipfs'
 import { DAG_PB, inlineBytes, parseCid, SHA2_256 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { codecNamed, hashNamed } from './codec-names.ts'
@@ -19,8 +19,6 @@ const FORMATS = new Map([
   ['protobuf', 'dag-pb'],
   ['cbor', 'dag-cbor']
 ])
-
-const EMPTY_FOLDER = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
 
 const RM_OPTIONS = { 'force|f': flag(false), 'quiet|q': flag(false) }
 

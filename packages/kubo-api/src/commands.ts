@@ -68,7 +68,7 @@ export interface Declared<Own extends Options = Options, Given = never> extends 
   readonly clusterOptions?: RegExp
   /** Whether the command returns raw bytes instead of JSON. `--encoding` is then ignored. */
   readonly answersBytes?: boolean
-  readonly run: (call: ProxyCall<Given>) => Promise<CommandAnswer> | AsyncIterable<object>
+  readonly run: (call: ProxyCall<Given>) => Promise<CommandAnswer> | AsyncIterable<object | string>
 }
 
 /**
@@ -104,10 +104,14 @@ export interface JsonAnswer {
 }
 
 /**
- * What a command can return: a JSON object (whole or in parts), a stream of objects that is sent as one JSON line each,
+ * What a command can return: a JSON object (whole or in parts), a stream of values that is sent as one JSON line each,
  * or raw bytes.
  */
-export type CommandAnswer = Readonly<Record<string, unknown>> | JsonAnswer | AsyncIterable<object> | BytesAnswer
+export type CommandAnswer =
+  | Readonly<Record<string, unknown>>
+  | JsonAnswer
+  | AsyncIterable<object | string>
+  | BytesAnswer
 
 /** Commands by their path below `/api/v0/`, such as `pin/add`. */
 export type Commands = Readonly<Record<string, Declared>>

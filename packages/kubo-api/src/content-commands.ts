@@ -1,19 +1,20 @@
 /**
  * Implements the commands that read files from the embedded node: `cat`, `get`, `resolve`, `files/stat` and
- * `files/read`. The `files` commands support only paths below `/ipfs/`.
+ * `files/read`.
  */
 
 import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
-import { ApiError, BadRequestError } from '@quorate/client/api'
+import { BadRequestError } from '@quorate/client/api'
 import { tarFile } from '@quorate/gateway'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { type ContentRange, contentOf, type OpenFile, statOf, type UnixFsStat } from '@quorate/ipfs/dag'
 import { bases } from 'multiformats/basics'
 import type { CID } from 'multiformats/cid'
 import { type BytesAnswer, type CommandParts, type Commands, command, FOR_READERS, type ProxyCall } from './commands.ts'
-import { flag, integer, noEffect, quoted } from './options.ts'
-import { blocksOf, entryOf, ipfsPath, resolve, resolveWithRest, withoutScheme } from './reading.ts'
+import { flag, integer, noEffect } from './options.ts'
+import { blocksOf, entryOf, ipfsPath, resolveWithRest, withoutScheme } from './reading.ts'
+import { isContentPath, isValidContentPath, locate, NOT_EXIST } from './tree-paths.ts'
 import { walkMembers } from './walk-members.ts'
 
 const CAT_OPTIONS = { 'offset|o': integer(0), 'length|l': integer(), 'progress|p': noEffect }
@@ -38,7 +39,8 @@ const FILES_STAT_OPTIONS = {
 }
 const FILES_READ_OPTIONS = { 'offset|o': integer(0), 'count|n': integer(), 'flush|f': noEffect }
 
-export function contentCommands({ peer, connector }: CommandParts): Commands {
+export function contentCommands(parts: CommandParts): Commands {
+  const { peer, connector } = parts
   return {
     cat: command({
       ...FOR_READERS,
@@ -91,7 +93,7 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
       args: ['path'],
       options: FILES_STAT_OPTIONS,
       async run(call) {
-        const cid = await resolve(connector, call, immutablePath(call.args[0]))
+        const cid = await locate(parts, call, call.args[0]!, isContentPath)
         const stat = statOf(cid, await blocksOf(connector, call).read(cid))
         const locality = { WithLocality: true, Local: true as true | undefined, SizeLocal: 0 }
         if (call.options['with-local'])
@@ -124,24 +126,15 @@ export function contentCommands({ peer, connector }: CommandParts): Commands {
       async run(call) {
         const { offset, count } = call.options
         if (count !== undefined && count < 0) throw new BadRequestError("cannot specify negative 'count'")
-        const { cid, size } = await fileAt(connector, call, immutablePath(call.args[0]))
+        const path = call.args[0]!
+        const found = await locate(parts, call, path, isValidContentPath, `${path}: ${NOT_EXIST}`)
+        const notAFile = isValidContentPath(path) ? undefined : `${path} was not a file`
+        const { cid, size } = await fileAt(connector, call, found.toString(), notAFile)
         if (offset > size) throw new BadRequestError(`offset was past end of file (${offset} > ${size})`)
         return await concatenate(connector, call, [cid.toString()], offset, count)
       }
     })
   }
-}
-
-/**
- * Checks that a path of a `files` command is below `/ipfs/`, and returns it.
- *
- * @throws {ApiError} for any other path, because the embedded node has no mutable file system (MFS)
- */
-export function immutablePath(path = '/'): string {
-  if (path.startsWith('/ipfs/')) return path
-  if (!path.startsWith('/')) throw new BadRequestError(`paths must start with a leading slash: ${quoted(path)}`)
-  const reason = 'There is no mutable file system: use a path below /ipfs/, or add a new version, and pin/update'
-  throw new ApiError('route-not-found', `the embedded IPFS node does not support the path ${quoted(path)}. ${reason}`)
 }
 
 const [GO_DIRECTORY, GO_SYMLINK] = [2 ** 31, 2 ** 27]
@@ -165,9 +158,14 @@ function inBaseOf(path: string, cid: CID): string {
   return base?.encode(cid.toV1().bytes) ?? cid.toString()
 }
 
-async function fileAt(connector: IpfsConnector, call: ProxyCall, path: string): Promise<OpenFile> {
+async function fileAt(
+  connector: IpfsConnector,
+  call: ProxyCall,
+  path: string,
+  ofFolder = 'this dag node is a directory'
+): Promise<OpenFile> {
   const entry = await entryOf(connector, call, path)
-  if (entry.type === 'directory') throw new BadRequestError('this dag node is a directory')
+  if (entry.type === 'directory') throw new BadRequestError(ofFolder)
   if (entry.type === 'object') throw new BadRequestError(`unknown node type: ${entry.cid} is not a file`)
   return entry
 }

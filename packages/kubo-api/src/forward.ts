@@ -77,11 +77,16 @@ export class KuboForwarder {
    */
   async checkAccess(request: IncomingMessage, command: string, signal: AbortSignal): Promise<void> {
     if (this.#credentials.authorization === undefined || this.#getsCredentials(request)) return
-    const { authorization } = senderOf(request)?.name === '' ? request.headers : {}
     // Probe Kubo by sending the command without arguments. In that form, none of these commands changes anything.
-    const answer = await this.#post(`/api/v0/${command}`, signal, authorization === undefined ? {} : { authorization })
+    const answer = await this.askFor(request, command, signal)
     if (answer.resume().statusCode === 403)
       throw new ApiError('forbidden', `Kubo does not allow ${command} with these credentials`)
+  }
+
+  /** Sends a command without a body to Kubo. It has the caller's credentials for Kubo, and never the proxy's. */
+  askFor(request: IncomingMessage, command: string, signal: AbortSignal): Promise<IncomingMessage> {
+    const { authorization } = senderOf(request)?.name === '' ? request.headers : {}
+    return this.#post(`/api/v0/${command}`, signal, authorization === undefined ? {} : { authorization })
   }
 
   #post(path: string, signal: AbortSignal, headers = this.#credentials): Promise<IncomingMessage> {

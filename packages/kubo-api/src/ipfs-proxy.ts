@@ -47,6 +47,7 @@ import { contentCommands } from './content-commands.ts'
 import { dagCommands } from './dag-commands.ts'
 import { refuseArguments } from './denied-arguments.ts'
 import { ExtractedHeaders } from './extracted-headers.ts'
+import { filesCommands } from './files-commands.ts'
 import { KuboForwarder } from './forward.ts'
 import { keyCommands } from './key-commands.ts'
 import { kuboCommands } from './kubo-commands.ts'
@@ -105,6 +106,7 @@ export function commandsOf(
       ? {
           ...contentCommands(parts),
           ...linkCommands(parts),
+          ...filesCommands(parts),
           ...blockCommands(parts),
           ...dagCommands(parts),
           ...objectCommands(parts),
@@ -119,7 +121,7 @@ export function commandsOf(
   const commands = {
     ...ofNode,
     ...(version && versionCommand(version)),
-    ...addCommands(parts),
+    ...addCommands(parts, forwarder),
     ...pinCommands(parts),
     ...pinListCommands(parts),
     ...repoCommands(parts, parts.hasKubo)
@@ -137,7 +139,11 @@ export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySec
     name: 'the IPFS proxy',
     section: 'api.ipfsproxy',
     tokens: parts.tokens,
-    roleFor: ({ raw }: FastifyRequest) => findCommand(raw, commands)?.found.role ?? roleOf(commandOf(raw)),
+    roleFor: ({ raw }: FastifyRequest) =>
+      // A change of Kubo's own files needs the same role as its other `files` commands.
+      forwarder && argumentsOf(raw).query.has('to-files')
+        ? 'admin'
+        : (findCommand(raw, commands)?.found.role ?? roleOf(commandOf(raw))),
     ruleFor: ({ raw }: FastifyRequest) => findCommand(raw, ruled)?.found,
     errorResponse,
     register(app: FastifyInstance, context: EndpointContext) {
@@ -333,7 +339,8 @@ async function run(declared: Declared, raw: RawCall, reply: FastifyReply, parts:
 
 /** Hints that are added to the error for an unsupported Kubo command, by the prefix of the command name. */
 const INSTEAD: Readonly<Record<string, string>> = {
-  'files/': 'There is no mutable file system: add a new version, and pin/update',
+  'files/chcid': 'Choose the CID version and hash when you create the folder, with files/mkdir',
+  'files/chroot': 'Use files/rm and files/cp to replace what the tree contains',
   'name/': 'It supports name/publish and name/resolve. /routing/v1 of the gateway gets and puts records',
   'key/':
     'It supports key/gen, key/import, key/ls, key/rename, key/rm, key/sign and key/verify. "quorate-ctl name export" exports a key',
@@ -378,7 +385,7 @@ async function chosenCommand(request: IncomingMessage, choose: ChooseCommand, si
 
 const isBytes = (answer: CommandAnswer): answer is BytesAnswer => 'bytes' in answer
 const isJson = (answer: CommandAnswer): answer is JsonAnswer => 'json' in answer
-const isList = (answer: CommandAnswer): answer is AsyncIterable<object> => Symbol.asyncIterator in answer
+const isList = (answer: CommandAnswer): answer is AsyncIterable<object | string> => Symbol.asyncIterator in answer
 
 async function send(reply: FastifyReply, answer: CommandAnswer, signal: AbortSignal): Promise<void> {
   if (isBytes(answer)) {
@@ -399,6 +406,6 @@ async function send(reply: FastifyReply, answer: CommandAnswer, signal: AbortSig
   }
 }
 
-async function* linesOf(items: AsyncIterable<object>): AsyncGenerator<string> {
+async function* linesOf(items: AsyncIterable<object | string>): AsyncGenerator<string> {
   for await (const item of items) yield `${JSON.stringify(item)}\n`
 }

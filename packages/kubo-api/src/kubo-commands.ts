@@ -62,7 +62,10 @@ export async function accepted(
   request: IncomingMessage,
   signal: AbortSignal
 ): Promise<IncomingMessage> {
-  const answer = await kubo.ask(request, signal)
+  return await requireSuccess(await kubo.ask(request, signal))
+}
+
+export async function requireSuccess(answer: IncomingMessage): Promise<IncomingMessage> {
   if (answer.statusCode === 200) return answer
   let text = ''
   for await (const part of answer) if (text.length < 10_000) text += part

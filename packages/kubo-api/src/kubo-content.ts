@@ -12,6 +12,7 @@ import { codeOf, pathOf } from '@quorate/http'
 import { IpfsRequestError } from '@quorate/ipfs'
 import type { Commands, Declared } from './commands.ts'
 import type { KuboForwarder } from './forward.ts'
+import { isValidContentPath, NOT_EXIST } from './tree-paths.ts'
 
 /** Matches the commands that read or store content, including some that exist only in older versions of Kubo. */
 const CONTENT_COMMAND =
@@ -59,7 +60,7 @@ const withMutableFiles = (kubo: KuboForwarder, declared: Declared): Declared => 
   ...declared,
   async run(call) {
     const [path = '/'] = call.args
-    if (path.startsWith('/ipfs/') || !path.startsWith('/')) return await declared.run(call)
+    if (isValidContentPath(path) || !path.startsWith('/')) return await declared.run(call)
     const root = (await kubo.read('/api/v0/files/stat?arg=/', call.signal)) as { readonly Hash: string } | undefined
     if (root === undefined) throw new IpfsRequestError('Kubo does not tell the root of its mutable file system')
     try {
@@ -67,7 +68,7 @@ const withMutableFiles = (kubo: KuboForwarder, declared: Declared): Declared => 
     } catch (cause) {
       if (codeOf(cause) !== 'content-not-found') throw cause
       // This message is Kubo's, and programs match on its text.
-      throw new IpfsRequestError('file does not exist', 'not-found', { cause })
+      throw new IpfsRequestError(NOT_EXIST, 'not-found', { cause })
     }
   }
 })

@@ -1,8 +1,6 @@
-/**
- * Implements the commands that list links for the embedded node: `ls`, `refs` and `files/ls`. `files/ls` supports only
- * paths below `/ipfs/`.
- */
+/** Implements the commands that list links for the embedded node: `ls`, `refs` and `files/ls`. */
 
+import { posix } from 'node:path'
 import { nameOfBytes } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
 import { loadUnixfs } from '@quorate/gateway'
@@ -22,9 +20,10 @@ import {
 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { type CommandParts, type Commands, command, FOR_READERS, jsonOfItems, type ProxyCall } from './commands.ts'
-import { goMode, immutablePath, joined } from './content-commands.ts'
+import { goMode, joined } from './content-commands.ts'
 import { flag, integer, noEffect, text } from './options.ts'
 import { blocksOf, resolve } from './reading.ts'
+import { isValidContentPath, locate } from './tree-paths.ts'
 
 /** The numbers that Kubo uses for the types of directory entries. */
 const ENTRY_TYPES = { directory: 1, file: 2, symlink: 4 }
@@ -59,7 +58,8 @@ const REFS_OPTIONS = {
   'max-depth': integer(-1)
 }
 
-export function linkCommands({ connector }: CommandParts): Commands {
+export function linkCommands(parts: CommandParts): Commands {
+  const { connector } = parts
   const resolveAll = async (call: ProxyCall): Promise<CID[]> => {
     const cids: CID[] = []
     // Copy each CID by packing and unpacking it, because a `CID` object that was decoded from a block keeps the whole
@@ -121,11 +121,11 @@ export function linkCommands({ connector }: CommandParts): Commands {
       args: ['path?'],
       options: FILES_LS_OPTIONS,
       async run(call) {
-        const path = immutablePath(call.args[0])
+        const path = call.args[0] ?? '/'
         const blocks = blocksOf(connector, call)
-        const root = await resolve(connector, call, path)
+        const root = await locate(parts, call, path, isValidContentPath)
         const stat = async (cid: CID): Promise<UnixFsStat> => statOf(cid, await blocks.read(cid))
-        const name = path.split('/').findLast((part) => part !== '')!
+        const name = posix.basename(posix.normalize(path))
         const isDirectory = (await stat(root)).type === 'directory'
         const links = isDirectory ? linksOf(root, blocks, call.signal) : [{ name, packed: packCid(root) }]
         async function* entries(): AsyncGenerator<object> {

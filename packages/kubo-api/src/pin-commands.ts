@@ -18,15 +18,16 @@ const PIN_ADD_OPTIONS = { 'recursive|r': flag(true), 'name|n': text(''), progres
 const PIN_RM_OPTIONS = { 'recursive|r': flag(true) }
 const PIN_UPDATE_OPTIONS = { unpin: flag(true), ...FAST_PROVIDE }
 
+/**
+ * Throws unless the members already have every block of these DAGs. With `--offline`, a command must not make the
+ * cluster fetch anything.
+ */
+export async function requireHeld(peer: ClusterPeer, cids: readonly CidString[], call: ProxyCall): Promise<void> {
+  for await (const { cid, size } of walkMembers(peer, cids.map(parseCid), call, { readsAll: true }))
+    if (size === undefined) throw absentBlock(cid)
+}
+
 export function pinCommands({ peer, connector, owned }: CommandParts): Commands {
-  /**
-   * Throws unless the members already have every block of these DAGs. With `--offline`, a pin must not make the cluster
-   * fetch anything.
-   */
-  const requireHeld = async (cids: readonly CidString[], call: ProxyCall): Promise<void> => {
-    for await (const { cid, size } of walkMembers(peer, cids.map(parseCid), call, { readsAll: true }))
-      if (size === undefined) throw absentBlock(cid)
-  }
   return {
     'pin/add': command({
       ...FOR_PINNERS,
@@ -40,7 +41,7 @@ export function pinCommands({ peer, connector, owned }: CommandParts): Commands 
         const mode = options.recursive && call.query.get('type') !== 'direct' ? 'recursive' : 'direct'
         const cids = await cidsAt(connector, call)
         for (const cid of cids) call.guard?.check(parseCid(cid))
-        if (call.isOffline && mode === 'recursive') await requireHeld(cids, call)
+        if (call.isOffline && mode === 'recursive') await requireHeld(peer, cids, call)
         for (const cid of mode === 'direct' ? cids : []) {
           if ((await pinOf(peer, cid, signal))?.mode === 'recursive')
             throw new IpfsRequestError(`pin: ${cid} already pinned recursively`, 'bad-request')
@@ -94,7 +95,7 @@ export function pinCommands({ peer, connector, owned }: CommandParts): Commands 
           throw new IpfsRequestError("'from' cid was not recursively pinned already", 'not-found')
         if (cid !== old) {
           if (call.options.unpin) refuseProtected(pin)
-          if (call.isOffline) await requireHeld([cid], call)
+          if (call.isOffline) await requireHeld(peer, [cid], call)
           const replaces = call.options.unpin ? old : undefined
           const by = nameOfSender(call.request)
           await peer.pins.pin(cid, { ...defaultPinOptions, pinUpdate: old }, { signal, replaces, by })

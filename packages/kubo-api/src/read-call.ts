@@ -27,15 +27,18 @@ export const GLOBAL_OPTIONS = {
 /** Maximum size of the arguments in a request body. It is enough for 50,000 CIDs. */
 const MAX_BODY_BYTES = 4 * 1024 * 1024
 
-export function argumentsOf(request: IncomingMessage): Pick<RawCall, 'args' | 'query'> {
-  const { search, searchParams: query } = new URL(request.url ?? '/', 'http://localhost')
-  // Decode the arguments from the raw query string. `URLSearchParams` would corrupt file names that are not valid
-  // UTF-8.
-  const args = [...search.matchAll(/(?:^\?|&)arg(?:=([^&]*)|(?=&|$))/g)].map(([, value = '']) =>
+/** Returns the values of a query parameter. `URLSearchParams` would corrupt file names that are not valid UTF-8. */
+export function valuesOf(request: IncomingMessage, name: 'arg' | 'to-files'): string[] {
+  const { search } = new URL(request.url ?? '/', 'http://localhost')
+  return [...search.matchAll(new RegExp(`(?:^\\?|&)${name}(?:=([^&]*)|(?=&|$))`, 'g'))].map(([, value = '']) =>
     unescapeName(value.replaceAll('+', ' '))
   )
-  return { args, query }
 }
+
+export const argumentsOf = (request: IncomingMessage): Pick<RawCall, 'args' | 'query'> => ({
+  args: valuesOf(request, 'arg'),
+  query: new URL(request.url ?? '/', 'http://localhost').searchParams
+})
 
 /**
  * Returns the `--timeout` of a request in milliseconds, or 0 if it has none.

@@ -65,7 +65,7 @@ export async function makeContent(kubo: number, others: readonly number[]): Prom
   const cars = await Promise.all(roots.map((root) => must(kubo, { command: 'dag/export', args: [root] })))
   const parts = cars.map((content) => ({ path: '', content }))
   for (const port of others) await must(port, { command: 'dag/import', parts, options: { 'pin-roots': 'false' } })
-  await must(kubo, { command: 'files/mkdir', args: [COPIES] })
+  await must(kubo, { command: 'files/mkdir', args: [`${COPIES}empty`], options: { parents: 'true' } })
   for (const root of [...trees, file, raw])
     await must(kubo, { command: 'files/cp', args: [`/ipfs/${root}`, COPIES + root] })
 

@@ -387,14 +387,6 @@ export const DIFFERENCES: readonly Difference[] = [
     }
   },
   {
-    reason: 'files/ls needs a path, because there is no mutable file system.',
-    example: () => request('files/ls', []),
-    expect: ({ call }, kubo) =>
-      call.command === 'files/ls' && !call.args?.length && kubo.error === undefined
-        ? refusal('no mutable file system', kubo.pins)
-        : undefined
-  },
-  {
     reason: 'files/ls obeys --cid-base also for a folder, and has the order of the blocks. `ipfs` sorts by itself.',
     example: ({ tree }) =>
       inCopies(request('files/ls', [`/ipfs/${tree}`], { long: 'true', 'cid-base': 'base36' }).call),

@@ -278,6 +278,8 @@ export function generate(command: string, random: Random, content: Content): Cas
 
 /** The case for a command that Kubo can only run on the copies in its mutable folder. */
 export function inCopies(call: Call): Case {
-  const args = call.args?.map((path) => path.replace('/ipfs/', COPIES)) ?? []
+  // Without a path, `files/ls` lists the proxy's tree, which is empty.
+  const args =
+    call.args?.map((path) => path.replace('/ipfs/', COPIES)) ?? (call.command === 'files/ls' ? [`${COPIES}empty`] : [])
   return { before: [], call, callOfKubo: { ...call, args } }
 }

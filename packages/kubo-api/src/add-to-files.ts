@@ -1,0 +1,69 @@
+/**
+ * Implements `add --to-files`, which also links the uploaded files and folders into the caller's tree. If the IPFS node
+ * is Kubo, they are linked into Kubo's mutable file system instead. Used by `add-command.ts`.
+ */
+
+import { escapeName } from '@quorate/base/byte-names'
+import { type AddOptions, BadRequestError, type CidString } from '@quorate/client/api'
+import type { AddEntry } from '@quorate/ipfs'
+import type { ClusterPeer, FilesApi } from '@quorate/ports'
+import type { RawCall } from './commands.ts'
+import { placing, reworded } from './files-commands.ts'
+import type { KuboForwarder } from './forward.ts'
+import { requireSuccess } from './kubo-commands.ts'
+import { quoted } from './options.ts'
+import { valuesOf } from './read-call.ts'
+import { treePath } from './tree-paths.ts'
+
+interface TopEntry {
+  readonly name: string
+  readonly cid: CidString
+}
+
+/** Returns where each top-level entry goes. A destination that ends with a slash is a folder for all of them. */
+function placesOf(destination: string, top: readonly TopEntry[]) {
+  if (top.some(({ name }) => name === '')) throw new BadRequestError('to-files: cannot add unnamed files to MFS')
+  const isFolder = destination.endsWith('/')
+  if (!isFolder && top.length > 1)
+    throw new BadRequestError(
+      `to-files: MFS destination is a file: only one entry can be copied to ${quoted(destination)}`
+    )
+  return top.map(({ name, cid }) => ({ op: 'put', cid, path: isFolder ? destination + name : destination }) as const)
+}
+
+/**
+ * Like `ContentApi.add`, for a request that has the option `--to-files`.
+ *
+ * @param kubo - undefined if the entries go into a tree of the cluster
+ */
+export async function* addToFiles(
+  peer: ClusterPeer,
+  kubo: KuboForwarder | undefined,
+  { request, signal }: RawCall,
+  upload: {
+    readonly files: AsyncIterable<AddEntry>
+    readonly options: AddOptions
+    readonly warn: (text: string) => void
+  }
+): ReturnType<FilesApi['add']> {
+  const { files, options, warn } = upload
+  const destination = treePath(valuesOf(request, 'to-files')[0] || '/')
+  const other = options.onlyHash ? 'only-hash' : options.wrapWithDirectory ? 'wrap-with-directory' : undefined
+  if (other !== undefined) throw new BadRequestError(`${other} and to-files options are not compatible`)
+  if (kubo === undefined) {
+    try {
+      return yield* peer.files.add(files, options, (top) => placesOf(destination, top), { signal, warn })
+    } catch (error) {
+      throw reworded(error, placing('to-files', quoted(destination)))
+    }
+  }
+  const top: TopEntry[] = []
+  for await (const output of peer.content.add(files, options, { signal, warn })) {
+    if (output.cid !== undefined && !output.name.includes('/')) top.push({ name: output.name, cid: output.cid })
+    yield output
+  }
+  for (const { cid, path } of placesOf(destination, top)) {
+    const answer = await kubo.askFor(request, `files/cp?arg=/ipfs/${cid}&arg=${escapeName(path)}`, signal)
+    ;(await requireSuccess(answer)).resume()
+  }
+}

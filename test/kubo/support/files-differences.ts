@@ -1,0 +1,71 @@
+/**
+ * Where the proxy's `files` commands are meant to differ from those of Kubo. docs/reference/compatibility.md links to
+ * this list. Each entry says to which steps it applies, and what `files.e2e.ts` then demands instead of equal trees.
+ */
+
+import { posix } from 'node:path'
+import { isOn, optionOf } from './outcomes.ts'
+import type { Call, Json } from './rpc.ts'
+
+export interface Step {
+  readonly call: Call
+  /** The path that the step changes, cleaned and without a trailing slash. */
+  readonly target: string
+  /** Kubo's `files/stat` of `target` before the step. Undefined if it did not exist. */
+  readonly before: Json | undefined
+  /** Kubo's error, if the step has failed there. */
+  readonly error: string | undefined
+}
+
+export interface FilesDifference {
+  readonly reason: string
+  readonly applies: (step: Step) => boolean
+  /** The proxy fails with an error that contains this text, and changes nothing. */
+  readonly refusal?: string
+  /**
+   * The trees differ only in the entry at `target`, and only in these fields of its `files/stat`. A file has the same
+   * bytes as in Kubo, or the same bytes as before the step if `Size` is listed.
+   */
+  readonly fields?: readonly string[]
+}
+
+export const cleaned = (path: string): string => posix.normalize(`/${path}`).replace(/(.)\/$/, '$1')
+
+const LAYOUT = ['Hash', 'CumulativeSize', 'Blocks']
+const TIME = ['Hash', 'CumulativeSize', 'Mtime', 'MtimeNsecs']
+const has = ({ call, error }: Step, ...names: string[]): boolean =>
+  error === undefined && names.some((name) => call.command === `files/${name}`)
+
+export const FILES_DIFFERENCES: readonly FilesDifference[] = [
+  {
+    reason: 'A write at an offset, or over a part of a file, may arrange the blocks in another way.',
+    applies: (step) =>
+      has(step, 'write') &&
+      (Number(optionOf(step.call, 'offset') ?? 0) > 0 ||
+        (!isOn(step.call, 'truncate|t') && Number(step.before?.Size) > 0)),
+    fields: LAYOUT
+  },
+  {
+    reason: 'Each node uses its own clock for touch without a time, and for a write to a file that has a time.',
+    applies: (step) =>
+      (has(step, 'touch') && optionOf(step.call, 'mtime') === undefined) ||
+      (has(step, 'write') && step.before?.Mtime !== undefined),
+    fields: TIME
+  },
+  {
+    reason: 'chmod and touch keep the content and the CID version of a file, as in Kubo 0.42. Kubo 0.40 loses both.',
+    applies: (step) =>
+      has(step, 'chmod', 'touch') &&
+      step.before?.Type === 'file' &&
+      (Number(step.before.Blocks) > 0 || !/^(?:Qm|bafk)/.test(String(step.before.Hash))),
+    fields: [...LAYOUT, 'Size']
+  },
+  {
+    reason: 'mv refuses to move a folder into itself. Kubo deletes the folder.',
+    applies: (step) =>
+      has(step, 'mv') &&
+      step.before?.Type === 'directory' &&
+      `${cleaned(step.call.args![1]!)}/`.startsWith(`${step.target}/`),
+    refusal: 'into itself'
+  }
+]
