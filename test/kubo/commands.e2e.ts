@@ -153,6 +153,16 @@ describe('the proxy answers as Kubo does, and leaves the same pins', { skip: wit
     })
   }
 
+  it("for add --to-files, which changes Kubo's own files if Kubo is the connector", async () => {
+    const add = { command: 'add', parts: [{ path: 'é +', content: 'linked' }], options: { 'to-files': '/' } }
+    await must(connected, add)
+    assert.equal(String(await must(connected, { command: 'files/read', args: ['/é +'] })), 'linked')
+    await assert.rejects(must(connected, add), /already has entry/)
+    const pins = await pinsOf(connected)
+    await unpin(connected, pins)
+    assert.equal(pins.length, 1)
+  })
+
   for (const [command, { weight = 1 }] of Object.entries(COMMANDS)) {
     if (ONLY !== undefined && !ONLY.startsWith(`${command}:`)) continue
     it(`for ${command}`, () => compare(command, embedded, CASES * weight))

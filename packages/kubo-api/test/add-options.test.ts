@@ -11,7 +11,6 @@ function read(text: string) {
 describe("the options of Kubo's add", () => {
   it('are refused by name if they cannot be obeyed', () => {
     assert.throws(() => read('nocopy'), /--nocopy=true is not supported/)
-    assert.throws(() => read('to-files=/a'), /--to-files=\/a is not supported/)
     assert.throws(() => read('hash=sha3-256&cid-version=0'), { message: 'CIDv0 only supports sha2-256' })
     assert.throws(() => read('pin=false&pin-name=a'), /pin-name option requires pin/)
     for (const mode of ['099', '-1', 'rwx', '4294967296']) assert.throws(() => read(`mode=${mode}`), /"-mode"/)

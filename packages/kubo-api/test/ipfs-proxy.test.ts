@@ -214,8 +214,8 @@ describe('the IPFS proxy with the embedded node', () => {
     const { lines, headers } = await call('add?progress=false', upload('hello.txt', 'hello'))
     assert.deepEqual(lines(), [{ Name: 'hello.txt', Hash: cidV0, Size: '5' }])
     assert.equal(headers.get('x-chunked-output'), '1')
-    const other = await call('add?to-files=/a&inline=false', upload('hello.txt', 'hello'))
-    assert.match(other.text, /to-files=\/a is not supported/)
+    const other = await call('add?nocopy=true&inline=false', upload('hello.txt', 'hello'))
+    assert.match(other.text, /nocopy=true is not supported/)
   })
 
   it('adds files with another hash function in raw blocks, as Kubo does', async () => {

@@ -43,7 +43,9 @@ const inner = await folder({ leaf })
 const root = await folder({ a: inner, b: dated, c: inner })
 const broken = await folder({ absent })
 
-const peer = fakePeer({
+const tree = await folder({ broken, ipfs: root })
+
+const pinning = fakePeer({
   async pinPath(path, options) {
     const pin = { ...examplePin, ...options, cid: path.slice('/ipfs/'.length) }
     pins.set(pin.cid, pin)
@@ -66,6 +68,7 @@ const peer = fakePeer({
     }
   }
 })
+const peer = { ...pinning, files: { version: async () => ({ root: String(tree), revision: 1 }) } } as typeof pinning
 const connector = {
   resolve: async () => String(root),
   getBlock: async (cid: string) => blocks.get(cid) ?? Promise.reject(new IpfsRequestError('absent', 'not-found'))
@@ -140,10 +143,17 @@ describe("the proxy's commands for files and links", () => {
     assert.deepEqual([a.Mode, b.Mode, b.ModTime], [0, 0o640, '1970-01-01T00:01:40.000000005Z'])
   })
 
-  it('reads below /ipfs/ and /ipns/, and refuses mutable paths', async () => {
+  it('reads below /ipfs/ and /ipns/', async () => {
     assert.equal(await text(`files/read?arg=/ipfs/${root}/a/leaf&o=1&n=2`), 'ea')
     assert.equal(await text('cat?arg=/ipns/example.org/b'), 'hi')
-    await assert.rejects(text('files/ls'), /no mutable file system/)
+  })
+
+  it('reads the tree, and does not take an unreadable folder for a missing file', async () => {
+    assert.equal(await text('files/read?arg=/ipfs/./x/../a/leaf'), 'leaf')
+    await assert.rejects(text('files/stat?arg=/ipfs/missing'), /invalid path/)
+    await assert.rejects(text('files/ls?arg=/ipfs/missing'), { message: 'file does not exist' })
+    await assert.rejects(text('files/ls?arg=/ipfs/b/below'), /Not a directory/)
+    await assert.rejects(text('files/ls?arg=/broken/absent/below'), { message: 'absent' })
   })
 
   it("names what is missing in Kubo's words", async () => {

@@ -94,6 +94,18 @@ const makesKey =
     await scene.rpc('key/rm', ['taken'])
   }
 
+/** The command changes the caller's tree, which has the file `/own` at first. Others have `/hidden` in their trees. */
+const changesTree =
+  (command: string, args: string[], file?: string): Case =>
+  async ({ rpc }) => {
+    await rpc('files/write', ['/own'], { create: 'true' }, 'own')
+    const before = await first(rpc('files/flush'))
+    await rpc(command, args, {}, file)
+    assert.notDeepEqual(await first(rpc('files/flush')), before)
+    await rpc('files/ls')
+    await rpc('files/rm', ['/own', '/new'], { force: 'true' })
+  }
+
 export const REFUSED = 'refused'
 
 export const commandCases: Readonly<Record<string, Case | typeof REFUSED>> = {
@@ -106,6 +118,14 @@ export const commandCases: Readonly<Record<string, Case | typeof REFUSED>> = {
     assert.equal((await first(rpc('files/stat', [`/ipfs/${theirs}`], { 'with-local': 'true' }))).Local, true),
   'files/read': reads('files/read', '/ipfs/CID/a', /^theirs/),
   'files/ls': reads('files/ls', '/ipfs/CID', /"Name":"a"/),
+  'files/mkdir': changesTree('files/mkdir', ['/new']),
+  'files/cp': changesTree('files/cp', ['/own', '/new']),
+  'files/mv': changesTree('files/mv', ['/own', '/new']),
+  'files/rm': changesTree('files/rm', ['/own']),
+  'files/write': changesTree('files/write', ['/own'], 'changed'),
+  'files/chmod': changesTree('files/chmod', ['600', '/own']),
+  'files/touch': changesTree('files/touch', ['/own']),
+  'files/flush': ({ rpc }) => assert.rejects(rpc('files/flush', ['/hidden']), /file does not exist/),
   'block/get': reads('block/get', 'CID/a', /theirs/),
   'block/stat': reads('block/stat', 'CID', /"Size":\d+/),
   'dag/get': reads('dag/get', 'CID', /"Links"/),

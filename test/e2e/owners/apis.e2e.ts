@@ -158,6 +158,7 @@ for (const where of places) {
     const ofOthers = async () => ({
       pins: await Promise.all([scene.shared, scene.theirs].map((cid) => othersClient().allocation(cid))),
       names: (await othersClient().names.list()).map(({ label, id, published }) => [label, id, published?.value]),
+      trees: [await first(other.rpc('files/flush')), (await site.daemon.client.files.state()).root],
       usage: await site.daemon.client.owner(other.name),
       // The cluster's pin has the time of its latest claim.
       operators: { ...(await site.daemon.client.allocation(scene.shared)).pin, timestampMs: 0 }
@@ -174,6 +175,7 @@ for (const where of places) {
       await client.pin(shared, { name: 'hidden too', protected: true })
       const theirKey = String((await first(other.rpc('key/gen', ['www']))).Id)
       await other.rpc('key/gen', ['taken'])
+      await other.rpc('files/mkdir', ['/hidden'])
       await other.rpc('name/publish', [theirs], { key: 'www' })
       await client.names.create(`of-${where}`)
       const foreignKeys = [theirKey, `${other.name}/www`, 'taken', `of-${where}`]
@@ -209,7 +211,8 @@ for (const where of places) {
       const { token } = await site.daemon.client.tokenCreate({ role: 'read', owner: other.name })
       const reader = callerAt(site, token)
       assert.equal((await pinsOf(reader)).length, 2)
-      const writes = /^(?:add|\w+\/(?:put|import|add|rm|update|gen|rename|sign|publish|patch\/.*))$/
+      const writes =
+        /^(?:add|\w+\/(?:put|import|add|rm|update|gen|rename|sign|publish|patch\/.*|mkdir|cp|mv|write|chmod|touch))$/
       for (const command of allCommands.filter((name) => writes.test(name)))
         await assert.rejects(reader.rpc(command), /needs the role pin|for the operators/, command)
       for (const { method, url } of Object.values(pinningRoutes)) {

@@ -143,6 +143,8 @@ function refusedCalls(): Record<string, Omit<Call, 'command'>[]> {
     ...Object.fromEntries(['files/ls', 'files/read', 'files/stat'].map((one) => [one, immutable])),
     ...Object.fromEntries(['get', 'dag/export', 'dag/stat'].map((one) => [one, [...all, { args: [site] }]])),
     refs: all,
+    'files/cp': immutable.map(({ args }) => ({ args: [...args, '/denied'] })),
+    'files/write': [{ ...upload(TEXT), args: ['/denied'], options: { create: 'true', 'raw-leaves': 'true' } }],
     'dag/get': [...all, { args: [`${cids.document}/field`] }],
     'object/diff': [{ args: [site, folder] }],
     'object/patch/add-link': [{ args: [site, 'new', text] }],
@@ -160,7 +162,7 @@ function refusedCalls(): Record<string, Omit<Call, 'command'>[]> {
 
 /** The commands that neither give nor take what is in a block. */
 const WITHOUT_CONTENT =
-  /^(?:(?:cid|key|name|repo|routing|stats|swarm)\/.*|id|version|diag\/healthy|provide\/once|block\/rm|refs\/local|pin\/verify)$/
+  /^(?:(?:cid|key|name|repo|routing|stats|swarm)\/.*|files\/(?:mkdir|mv|rm|flush|chmod|touch)|id|version|diag\/healthy|provide\/once|block\/rm|refs\/local|pin\/verify)$/
 
 before(async () => {
   kubo = withoutKubo ? undefined : await (await Kubo.init()).start()
@@ -233,8 +235,9 @@ describe('denied content', () => {
 
     it(`is refused by the proxy of the ${place}`, async () => {
       const { proxy } = peers[place]
+      // Kubo changes its own files, and does not know the deny list. The proxy refuses to read them.
       for (const [command, calls] of Object.entries(refusedCalls()))
-        for (const call of calls) {
+        for (const call of place === 'kubo' && /^files\/(?:cp|write)$/.test(command) ? [] : calls) {
           // A stream of bytes has no place for an error.
           const isCut = call.args?.[0] === site && /^(?:get|dag\/export)$/.test(command)
           if (isCut) await assert.rejects(send(proxy, { command, ...call }))

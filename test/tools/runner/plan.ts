@@ -101,6 +101,7 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'test/e2e/upgrade-datacenters.e2e.ts': ['release'],
   'test/e2e/uploads.e2e.ts': ['long', 'release'],
   'test/kubo/commands.e2e.ts': ['long', 'release'],
+  'test/kubo/files.e2e.ts': ['long', 'release'],
   'test/nemesis/nemesis.e2e.ts': ['long', 'release'],
   'test/nemesis/trees.e2e.ts': ['long', 'release']
 }
