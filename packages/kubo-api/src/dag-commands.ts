@@ -28,6 +28,7 @@ import { uploadedFiles } from './uploaded-files.ts'
 
 const GET_OPTIONS = { 'output-codec': text('dag-json') }
 const STAT_OPTIONS = { 'progress|p': flag(true) }
+const EXPORT_OPTIONS = { 'progress|p': noEffect, 'local-only': flag(false) }
 const DOCUMENT_LIMIT = {
   bytes: MAX_DOCUMENT_BYTES,
   refusal: () => new BadRequestError(`a document has at most ${MAX_DOCUMENT_BYTES} bytes`)
@@ -90,7 +91,7 @@ export function dagCommands(parts: CommandParts): Commands {
       readsStdin: true,
       args: ['root'],
       answersBytes: true,
-      options: { 'progress|p': noEffect, 'local-only': flag(false) },
+      options: EXPORT_OPTIONS,
       async run(given) {
         const skipsMissing = given.options['local-only']
         if (skipsMissing && given.query.has('offline') && !given.isOffline)

@@ -30,6 +30,7 @@ const FLUSH = { 'flush|f': flag(true) }
 const PARENTS = { 'parents|p': flag(false) }
 const CID_OPTIONS = { 'cid-version|cid-ver': integer(), hash: text() }
 const CP_OPTIONS = { ...FLUSH, ...PARENTS, force: flag(false) }
+const TOUCH_OPTIONS = { ...FLUSH, mtime: integer(0), 'mtime-nsecs': integer(0) }
 const RM_OPTIONS = {
   'flush|f': refused('files rm always flushes for safety', flag(true)),
   'recursive|r': flag(false),
@@ -117,7 +118,7 @@ export function filesCommands(parts: CommandParts): Commands {
     'files/touch': command({
       ...FOR_PINNERS,
       args: ['path'],
-      options: { ...FLUSH, mtime: integer(0), 'mtime-nsecs': integer(0) },
+      options: TOUCH_OPTIONS,
       run(call) {
         const { mtime, 'mtime-nsecs': fraction } = call.options
         const time = { seconds: mtime + Math.floor(fraction / 1e9), nanoseconds: fraction % 1e9 }

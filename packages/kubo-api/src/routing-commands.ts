@@ -20,6 +20,7 @@ const VALUE = 5
 const verbose = refused('the steps of a lookup are not reported', flag(false))
 const FIND_OPTIONS = { 'verbose|v': verbose, 'num-providers|n': integer(20) }
 const PROVIDE_OPTIONS = { 'verbose|v': verbose, 'recursive|r': flag(false) }
+const ONCE_OPTIONS = { 'recursive|r': flag(false) }
 const PUT_OPTIONS = { 'allow-offline': flag(false) }
 
 const event = (Type: number, fields: object) => ({ Extra: '', ID: '', Responses: null, Type, ...fields })
@@ -64,7 +65,7 @@ export function routingCommands(names: Names, connector: IpfsConnector): Command
       role: 'pin',
       args: ['cid...'],
       readsStdin: true,
-      options: { 'recursive|r': flag(false) },
+      options: ONCE_OPTIONS,
       async *run(call) {
         refuseOffline(call)
         for (const cid of new Set(call.args.map(cidArgument))) {

@@ -144,7 +144,7 @@ function refusedCalls(): Record<string, Omit<Call, 'command'>[]> {
     ...Object.fromEntries(['get', 'dag/export', 'dag/stat'].map((one) => [one, [...all, { args: [site] }]])),
     refs: all,
     'files/cp': immutable.map(({ args }) => ({ args: [...args, '/denied'] })),
-    'files/write': [{ ...upload(TEXT), args: ['/denied'], options: { create: 'true', 'raw-leaves': 'true' } }],
+    'files/write': [{ ...upload(DOCUMENT), args: ['/denied'], options: { create: 'true', 'raw-leaves': 'true' } }],
     'dag/get': [...all, { args: [`${cids.document}/field`] }],
     'object/diff': [{ args: [site, folder] }],
     'object/patch/add-link': [{ args: [site, 'new', text] }],
