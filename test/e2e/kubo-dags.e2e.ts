@@ -70,9 +70,20 @@ describe('blocks and DAGs', { skip: withoutKubo }, () => {
     peer = (await Daemon.init({ name: 'peer', env })).start()
     await Promise.all([kubo.start(), peer.ready()])
     ;[ours, theirs] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${kubo.api.split('/').at(-1)}`]
-    assert.equal(await same('block/put?format=v0', '\x0a\x02\x08\x01'), EMPTY)
   })
   after(() => Promise.all([kubo.remove(), peer.remove()]))
+
+  it('knows the empty folder without having stored it, and can pin it', async () => {
+    for (const cid of [EMPTY, 'bafybeiczsscdsbs7ffqz55asqdf3smv6klcw3gofszvwlyarci47bgf354']) {
+      for (const command of ['block/get', 'dag/get', 'ls', 'refs']) await same(`${command}?arg=${cid}&offline=true`)
+      assert.equal((await peer.ctl('ls', cid)).code, 0)
+    }
+    assert.equal((await peer.ctl('pin', 'add', '--wait', EMPTY)).code, 0)
+    assert.equal((await peer.ctl('pin', 'rm', EMPTY)).code, 0)
+    assert.equal((await peer.ctl('ipfs', 'gc')).code, 0)
+    assert.equal(await ask(ours, `block/get?arg=${EMPTY}`), '\x0a\x02\x08\x01')
+    assert.equal(await same('block/put?format=v0', '\x0a\x02\x08\x01'), EMPTY)
+  })
 
   it('stores and shows documents with the bytes of Kubo', async () => {
     for (const [input, documents] of Object.entries(DOCUMENTS))
@@ -129,6 +140,26 @@ describe('blocks and DAGs', { skip: withoutKubo }, () => {
         )
     for (const name of ['a/b', 'b', 'none']) await same(`object/patch/rm-link?arg=${roots.at(-1)}&arg=${name}`)
     for (const from of new Set(roots)) for (const to of new Set(roots)) await same(`object/diff?arg=${from}&arg=${to}`)
+  })
+
+  it('patches the entries of a sharded folder', async () => {
+    const add = async (names: readonly string[]): Promise<string> => {
+      const body = new FormData()
+      for (const name of names) body.append('file', new Blob(['leaf']), name)
+      const options = 'wrap-with-directory=true&raw-leaves=true&max-directory-links=1&max-hamt-fanout=8&pin=false'
+      const response = await fetch(`${ours}/api/v0/add?${options}`, { method: 'POST', body })
+      return JSON.parse((await response.text()).trim().split('\n').at(-1)!).Hash
+    }
+    const patch = async (command: string): Promise<string> =>
+      JSON.parse((await ask(ours, `object/patch/${command}`))!).Hash
+    const names = Array.from({ length: 30 }, (_, at) => `f${at}`)
+    const [sharded, leaf] = [await add(names), await same('block/put', 'leaf')]
+    assert.equal(await patch(`add-link?arg=${sharded}&arg=new&arg=${leaf}`), await add([...names, 'new']))
+    const nested = await patch(`add-link?arg=${EMPTY}&arg=d&arg=${sharded}`)
+    const listing = await ask(ours, `ls?arg=${await patch(`rm-link?arg=${nested}&arg=d/f0`)}/d`)
+    const left = JSON.parse(listing!).Objects[0].Links.map(({ Name }: { Name: string }) => Name)
+    assert.deepEqual(left.sort(), names.slice(1).sort())
+    assert.equal(await ask(ours, `object/patch/rm-link?arg=${sharded}&arg=none`), undefined)
   })
 
   it('converts CIDs', async () => {

@@ -2,7 +2,7 @@
 
 import { BadRequestError } from '@quorate/client/api'
 import { type BlockRemoval, EMPTY_FOLDER } from '@quorate/ipfs'
-import { DAG_PB, inlineBytes, parseCid, SHA2_256 } from '@quorate/ipfs/dag'
+import { DAG_PB, builtInBytes, parseCid, SHA2_256 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { codecNamed, hashNamed } from './codec-names.ts'
 import { type CommandParts, type Commands, command, FOR_READERS, type ProxyCall } from './commands.ts'
@@ -106,7 +106,7 @@ async function* removeBlocks(
 function refusalOf(cid: CID, { state, via }: BlockRemoval, isForced: boolean): string | undefined {
   if (via !== undefined) return `pinned via ${via}`
   if (state === 'kept') return 'pinned: an upload or a read is using the block'
-  return state === 'absent' && !isForced && inlineBytes(cid) === undefined ? `ipld: could not find ${cid}` : undefined
+  return state === 'absent' && !isForced && builtInBytes(cid) === undefined ? `ipld: could not find ${cid}` : undefined
 }
 
 function cidMaker({ format, mhtype, mhlen, ...options }: Values<typeof BLOCK_PUT.options>): (bytes: Uint8Array) => CID {

@@ -1,9 +1,10 @@
 /**
- * Implements `object/patch/*` and `object/diff`, which edit and compare DAG-PB nodes, for the embedded node. As in
- * Kubo, a sharded directory gets no special treatment.
+ * Implements `object/patch/*` and `object/diff`, which edit and compare DAG-PB nodes, for the embedded node. Kubo
+ * patches the root block of a sharded directory like any other node, which corrupts the directory. Here a patch changes
+ * the directory's entry of that name. `object/diff` compares shards as plain nodes, as Kubo does.
  */
 
-import { bytesOfName } from '@quorate/base/byte-names'
+import { bytesOfName, nameOfBytes } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import {
@@ -14,12 +15,15 @@ import {
   IpldLink,
   type IpldMap,
   type IpldValue,
+  isShard,
   PbNode,
   packCid,
+  parseCid,
   type ReadableBlocks,
   unlimited,
   unpackCid
 } from '@quorate/ipfs/dag'
+import type { ShardedFolder } from '@quorate/ipfs/edit'
 import type { CID } from 'multiformats/cid'
 import { hashNamed } from './codec-names.ts'
 import {
@@ -36,7 +40,8 @@ import { flag, noEffect } from './options.ts'
 import { blocksOf } from './reading.ts'
 import { cidOf, storeBlock } from './storing.ts'
 
-const PATCH_OPTIONS = { 'allow-big-block': flag(false) }
+/** Any DAG-PB node may be patched, with or without `allow-non-unixfs`, because programs for Kubo 0.40 rely on that. */
+const PATCH_OPTIONS = { 'allow-big-block': flag(false), 'allow-non-unixfs': noEffect }
 const ADD_OPTIONS = { ...PATCH_OPTIONS, 'create|p': flag(false) }
 const EMPTY_DIRECTORY = Uint8Array.of(0x0a, 2, 0x08, 1)
 /** Maximum depth for patching and diffing. Both keep all ancestors of the current node in memory. */
@@ -60,23 +65,40 @@ export function objectCommands(parts: CommandParts): Commands {
     if (names.length > MAX_DEPTH) throw new BadRequestError(`the name has more than ${MAX_DEPTH} parts`)
     if (child !== undefined && names.at(-1) === '') throw new BadRequestError('cannot create link with no name')
     const { read, allowance = unlimited } = blocksOf(connector, call)
+    let openShards: ((cid: CID) => Promise<ShardedFolder>) | undefined
+    /** Returns what the link that leads to `old` must point to after the patch, or undefined if it is removed. */
+    async function patched(old: CID | undefined, rest: readonly string[]): Promise<Block | undefined> {
+      if (old === undefined && (rest.length > 0 ? !creates : child === undefined))
+        throw new IpfsRequestError('no link by that name', 'not-found')
+      return rest.length > 0 ? await edit(old, rest) : child && { cid: child, bytes: await read(child) }
+    }
+    async function editShards(cid: CID, [latin1, ...rest]: readonly string[]): Promise<Block> {
+      const name = nameOfBytes(Buffer.from(latin1!, 'latin1'))
+      if (name === '') throw new BadRequestError('a sharded directory cannot have a link with no name')
+      const { shardPatcher } = await import('@quorate/ipfs/edit')
+      openShards ??= shardPatcher({ read: (text) => read(parseCid(text)), signal: call.signal })
+      const folder = await openShards(cid)
+      const below = await patched(await folder.get(name), rest)
+      const made = await folder.set(name, below && { cid: below.cid, dagBytes: dagBytesOf(below) })
+      const blocks = made.map(({ cid, bytes }) => ({ cid: parseCid(cid), bytes }))
+      for (const block of blocks) await storeBlock(parts, block, false, call.signal)
+      return blocks.at(-1)!
+    }
     /**
      * Applies the patch at the given path below a node, and stores and returns the new version of that node.
      *
      * @param cid - the node to edit, or undefined to start from an empty directory
      */
-    async function edit(cid: CID | undefined, [name, ...rest]: readonly string[]): Promise<Block> {
+    async function edit(cid: CID | undefined, path: readonly string[]): Promise<Block> {
       if (cid !== undefined && cid.code !== DAG_PB) throw new BadRequestError('expected protobuf dag node')
-      using document = await decodeDocument(DAG_PB, cid === undefined ? EMPTY_DIRECTORY : await read(cid), allowance)
+      const before = cid === undefined ? EMPTY_DIRECTORY : await read(cid)
+      if (isShard(before)) return await editShards(cid!, path)
+      const [name, ...rest] = path
+      using document = await decodeDocument(DAG_PB, before, allowance)
       const old = linksIn(document)
         .find((link) => (link.get('Name') ?? '') === name)
         ?.get('Hash') as IpldLink | undefined
-      if (old === undefined && (rest.length > 0 ? !creates : child === undefined))
-        throw new IpfsRequestError('no link by that name', 'not-found')
-      const below =
-        rest.length > 0
-          ? await edit(old && unpackCid(old.packed), rest)
-          : child && { cid: child, bytes: await read(child) }
+      const below = await patched(old && unpackCid(old.packed), rest)
       const links = linksIn(document).filter((link) => (link.get('Name') ?? '') !== name)
       if (below !== undefined) links.push(linkTo(below, name!))
       // Kubo writes a name and a size for every link, even if they are empty or zero.
@@ -87,7 +109,7 @@ export function objectCommands(parts: CommandParts): Commands {
       await storeBlock(parts, block, false, call.signal)
       return block
     }
-    return { Hash: (await edit(await cidAt(call, 0), names)).cid.toString() }
+    return { Hash: call.cidText((await edit(await cidAt(call, 0), names)).cid) }
   }
   return {
     'object/patch/add-link': command({
@@ -116,14 +138,18 @@ export function objectCommands(parts: CommandParts): Commands {
 
 const linksIn = ({ value }: IpldDocument): IpldMap[] => (value as IpldMap).get('Links') as IpldMap[]
 
-function linkTo({ cid, bytes }: Block, name: string): IpldMap {
+function dagBytesOf({ cid, bytes }: Block): number {
   const node = cid.code === DAG_PB ? new PbNode(bytes) : undefined
   let size = bytes.length
   for (let at = 0; at < (node?.linkCount ?? 0); at++) size += node!.size(at)
+  return Math.min(size, Number.MAX_SAFE_INTEGER)
+}
+
+function linkTo(block: Block, name: string): IpldMap {
   return new Map<string, IpldValue>([
-    ['Hash', new IpldLink(packCid(cid))],
+    ['Hash', new IpldLink(packCid(block.cid))],
     ['Name', name],
-    ['Tsize', BigInt(size)]
+    ['Tsize', BigInt(dagBytesOf(block))]
   ])
 }
 

@@ -12,7 +12,7 @@ import { BLOCK_WORK, unlimited } from './allowance.ts'
 import { LARGE_BLOCK_BYTES } from './block-buffers.ts'
 import type { ByteCache } from './byte-cache.ts'
 import { cidText } from './cid-text.ts'
-import { DAG_PB, inlineBytes, RAW } from './cids.ts'
+import { builtInBytes, DAG_PB, RAW } from './cids.ts'
 import { plainLeafData } from './pb-links.ts'
 import type { BlockSource, UnixFsNode } from './unixfs-node.ts'
 
@@ -78,7 +78,7 @@ export function readableBlocks(
   const read = async (cid: CID): Promise<Uint8Array> => {
     guard?.check(cid)
     const list = guard?.list()
-    const bytes = inlineBytes(cid) ?? (await load(cid))
+    const bytes = builtInBytes(cid) ?? (await load(cid))
     // Before a block with links is returned, the request waits for its share of processor time to decode that block.
     // Decoding a large directory takes 10 ms, so many requests whose blocks arrive at the same moment would otherwise
     // block the thread.

@@ -32,6 +32,7 @@ export interface UnixFsStat {
  */
 const TYPES = ['file', 'directory', 'file', 'file', 'symlink', 'directory'] as const
 const FILE_TYPE = 2
+const SHARD_TYPE = 5
 /** The protobuf tags of the fields of a UnixFS node (first line) and of its timestamp (second line). */
 const [TYPE, DATA, FILE_SIZE, BLOCK_SIZE, MODE, MTIME] = [0x08, 0x12, 0x18, 0x20, 0x38, 0x42]
 const [SECONDS, NANOSECONDS] = [0x08, 0x15]
@@ -113,4 +114,14 @@ export function* fieldsOf(message: Uint8Array = new Uint8Array()): Generator<[nu
     at += length
     yield [tag, message.subarray(at - length, at)]
   }
+}
+
+/** Whether a DAG-PB block is a shard of a large directory. */
+export function isShard(bytes: Uint8Array): boolean {
+  try {
+    for (const [tag, value] of fieldsOf(new PbNode(bytes).data)) if (tag === TYPE) return value === SHARD_TYPE
+  } catch {
+    // The block is not UnixFS.
+  }
+  return false
 }

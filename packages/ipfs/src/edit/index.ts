@@ -6,5 +6,6 @@
  */
 
 export { splitPath } from './paths.ts'
+export * from './shard-patcher.ts'
 export * from './tree-editor.ts'
 export * from './write-data.ts'

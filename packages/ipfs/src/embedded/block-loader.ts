@@ -6,7 +6,7 @@
 import type { Logger } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { isOnlyUse, LARGE_BLOCK_BYTES } from '../dag/block-buffers.ts'
-import { assertHashKnown, inlineBytes, parseCid, unpackCid } from '../dag/cids.ts'
+import { assertHashKnown, builtInBytes, parseCid, unpackCid } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import type { CidString } from '../types.ts'
 import type { BlockWriter } from './block-writer.ts'
@@ -44,7 +44,7 @@ export class BlockLoader {
     const cid = parseCid(cidString)
     if (!isLocal) return this.read(cid, signal)
     blocks.pace.noteUse()
-    const bytes = inlineBytes(cid) ?? (await blocks.read(cid, signal))
+    const bytes = builtInBytes(cid) ?? (await blocks.read(cid, signal))
     if (bytes === undefined) throw new IpfsRequestError(`block ${cid} is not on this node`, 'not-found')
     return bytes
   }
@@ -56,8 +56,8 @@ export class BlockLoader {
    */
   readonly read = async (cid: CID, signal: AbortSignal, supply?: AskStrangers): Promise<Uint8Array> => {
     const { blocks, garbage, served } = this.#parts
-    const inline = inlineBytes(cid)
-    if (inline !== undefined) return inline
+    const known = builtInBytes(cid)
+    if (known !== undefined) return known
     assertHashKnown(cid)
     blocks.pace.noteUse()
     garbage.touchForRead(cid)
@@ -90,7 +90,9 @@ export class BlockLoader {
     writer.assertNotErased(cid)
     const network = this.#parts.network()
     const ask = supply ?? network.supplyOfReads
-    const data = await network.exchange.want(cid, signal, isRepair ? ask : network.unlessDenied(ask))
+    // A pin stores the empty folder like any other block, so that nodes that do not know it can fetch it from here.
+    const data =
+      builtInBytes(cid) ?? (await network.exchange.want(cid, signal, isRepair ? ask : network.unlessDenied(ask)))
     const isCold = purpose === 'pin' || data.length >= LARGE_BLOCK_BYTES
     await (isRepair ? writer.put(cid, data, true) : writer.store(cid, data, isCold))
     return data
@@ -135,7 +137,7 @@ export class BlockLoader {
   async findNear(cids: readonly CidString[]): Promise<readonly CidString[]> {
     const isNear = async (text: CidString): Promise<boolean> => {
       const cid = parseCid(text)
-      return inlineBytes(cid) !== undefined || this.#parts.blocks.has(cid) || (await this.#parts.network().isNear(cid))
+      return builtInBytes(cid) !== undefined || this.#parts.blocks.has(cid) || (await this.#parts.network().isNear(cid))
     }
     const near = await Promise.all(cids.map(isNear))
     return cids.filter((_cid, at) => near[at])
@@ -147,6 +149,7 @@ export class BlockLoader {
    */
   async isOutOfReach(text: CidString): Promise<boolean> {
     const cid = parseCid(text)
+    if (builtInBytes(cid) !== undefined) return false
     return (await this.#parts.network().isOutOfReach(cid)) && !this.#parts.blocks.has(cid)
   }
 }

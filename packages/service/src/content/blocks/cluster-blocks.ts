@@ -11,7 +11,7 @@
 
 import { Deadline, errorMessage, type Logger, Semaphore } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
-import { inlineBytes, MAX_BLOCK_BYTES, matchesCid } from '@quorate/ipfs/dag'
+import { builtInBytes, MAX_BLOCK_BYTES, matchesCid } from '@quorate/ipfs/dag'
 import type { BlockAnswer, BlockReader, Member, Members, ReadPurpose } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
@@ -152,7 +152,7 @@ export class ClusterBlocks implements BlockReader {
   async *#readPage(cids: readonly CID[], lane: Lane, signal: AbortSignal): AsyncGenerator<BlockAnswer> {
     const asked: Wanted[] = []
     for (const cid of cids) {
-      const bytes = inlineBytes(cid)
+      const bytes = builtInBytes(cid)
       if (bytes === undefined) asked.push({ cid })
       else yield { cid, bytes }
     }
