@@ -10,7 +10,14 @@ import { packCid, parseCid, RAW, unpackCid } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import type { CidString, FileStat } from '../types.ts'
 import { type CidFormat, EditBlocks, formatOf, goModeOf, type Link, textOf, VERSION_0 } from './edit-blocks.ts'
-import { type RemovedEntry, type TreeEdit, TreeEditError, type TreeLink, type WriteOptions } from './edits.ts'
+import {
+  EMPTY_FOLDER,
+  type RemovedEntry,
+  type TreeEdit,
+  TreeEditError,
+  type TreeLink,
+  type WriteOptions
+} from './edits.ts'
 import { checkOffset, emptyFile, FileEditor, type FileNode, hasRawLeaves, sizeOf } from './file-edits.ts'
 import { Folder, type FolderContext, linkOf, type Slot } from './folder.ts'
 import { joinPath, splitPath } from './paths.ts'
@@ -291,7 +298,9 @@ export class TreeEditor {
   }
 
   #report(names: Names, { target }: Slot): void {
-    this.#removed.push({ path: joinPath(names), ...treeLinkOf(target) })
+    const link = treeLinkOf(target)
+    // The first content of a new tree replaces nothing.
+    if (names.length > 0 || link.cid !== EMPTY_FOLDER) this.#removed.push({ path: joinPath(names), ...link })
   }
 
   /** Sets or deletes the entry at a path whose parent exists, and marks the folders above it as changed. */
