@@ -145,7 +145,11 @@ export interface TreesApi {
    */
   rewrite(
     tree: string,
-    edits: { readonly files: readonly TreeEdit[]; readonly removed: readonly TreeEdit[] },
+    edits: {
+      readonly files: readonly TreeEdit[]
+      readonly removed: readonly TreeEdit[]
+      readonly copies?: TreeCopies | undefined
+    },
     call?: AbortOptions
   ): Promise<TreeVersion>
 }

@@ -12,6 +12,7 @@ import type {
   TrashOutcome,
   TrashSelection
 } from '@quorate/client/api'
+import type { IpfsBlock } from '@quorate/ipfs'
 import type { PageOptions, PinsetChange, ReadConsistency, RemovalOptions, WarnOptions } from './pins.ts'
 import type { TrashEntry } from './trash.ts'
 
@@ -41,6 +42,16 @@ export interface OwnersApi {
 export interface OwnerRemovalOptions extends AbortOptions {
   /** If true, the content in the owner's trash and the owner's unpinned uploads are deleted too. @default false */
   readonly purgeTrash?: boolean
+}
+
+/** Counts the blocks of an upload against an owner's quota. Disposing of it deletes the blocks that got no claim. */
+export interface OwnedUpload extends Disposable {
+  /** Must be awaited before each block is stored. */
+  admit(block: IpfsBlock): Promise<void>
+  /** Returns the size of a DAG that is complete on this peer. */
+  measure(root: CidString): Promise<number>
+  /** Runs `claim`, which must commit a claim on all blocks that were admitted since the last call. */
+  commit<T>(claim: () => Promise<T>): Promise<T>
 }
 
 /** One owner's view of a pinned CID. It reveals nothing about other claimants of the same CID. */

@@ -4,7 +4,7 @@
  * features, and `agent/` runs them. `docs/design/architecture.md` describes how to add a feature.
  */
 
-import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
+import type { AbortOptions, BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, PinOptions } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
 import type { IpfsConnector } from '@quorate/ipfs'
@@ -175,6 +175,8 @@ export interface ServerParts {
   readonly pins: LocalPins
   readonly shards: ShardClaims
   readonly founding: FoundingIdRecorder
+  /** `commonTime` returns the time on which the servers agree. Deletions at a deadline go by that time. */
+  readonly servers: { commonTime(options: AbortOptions): Promise<number> }
   readonly tokens: AccessTokens
   readonly allocate: AllocatePin
   /** Returns the number of members to which pins can be allocated. */

@@ -84,6 +84,11 @@ export interface CopiesComponents {
   readonly logger: Logger
 }
 
+export interface WaitOptions extends AbortOptions {
+  /** If this is set, missing the minimum is a failure. It creates the error, and gets the holders that have no copy. */
+  readonly ifShort?: (copies: number, causes: readonly string[], peers: readonly PeerIdString[]) => Error
+}
+
 export class Copies {
   readonly #components: CopiesComponents
   readonly #self: PeerIdString
@@ -126,7 +131,7 @@ export class Copies {
    * @throws {NotEnoughAllocationsError} if there is no copy at all. The upload must then fail, because this peer may
    *   delete the uploaded blocks unless it is a holder itself
    */
-  async wait(pin: Pin, call: AbortOptions): Promise<Shortfall | undefined> {
+  async wait(pin: Pin, { ifShort, ...call }: WaitOptions): Promise<Shortfall | undefined> {
     const { members, pins, blockerTo, logger } = this.#components
     const { cid } = pin
     if (pin.type === 'meta-pin') return await this.#waitForShards(cid, call)
@@ -180,6 +185,7 @@ export class Copies {
             .filter(({ id, status }) => missing.has(id) && (status === 'failed' || status === 'left'))
             .slice(0, MAX_CAUSES)
             .map(({ id, status }) => `${nameOfPeer(id)} ${status === 'left' ? 'is stopped' : 'does not answer'}`)
+    if (copies < count && ifShort !== undefined) throw ifShort(copies, causes, [...missing.keys()])
     if (copies === 0) {
       const message = `no peer has stored ${cid} yet. It stays pinned, but add it again to be safe`
       throw new NotEnoughAllocationsError([message, ...causes].join('. '))

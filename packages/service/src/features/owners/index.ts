@@ -29,8 +29,10 @@ import { OwnerEvents } from './view/owner-events.ts'
 import { ownerView } from './view/owner-view.ts'
 import { pinOfOwner } from './view/view-pins.ts'
 
-// Used by the backups feature.
+// Used by the features backups and files.
+export { measureDag } from './measure.ts'
 export { OwnerLog } from './owner-log.ts'
+export { refuseCopies } from './owner-request.ts'
 export * from './saved-owners.ts'
 
 /** How long the removal of an owner waits for the members to delete the owner's content. */

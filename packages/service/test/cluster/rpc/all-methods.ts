@@ -4,6 +4,7 @@ import { indexMethods } from '../../../src/cluster/rpc/method.ts'
 import { rpcMethods } from '../../../src/cluster/rpc/methods.ts'
 import type { backupMethods } from '../../../src/features/backups/calls.ts'
 import type { mirrorMethods } from '../../../src/features/datacenters/calls.ts'
+import type { treeMethods } from '../../../src/features/files/calls.ts'
 import { featureCalls } from '../../../src/features/index.ts'
 import type { migrationMethods } from '../../../src/features/move-in/calls.ts'
 import type { nameMethods, seriesMethods } from '../../../src/features/names/calls.ts'
@@ -22,6 +23,7 @@ export type AnyRpcMethod = Values<
   | typeof nameMethods
   | typeof seriesMethods
   | typeof ownerMethods
+  | typeof treeMethods
   | typeof denialMethods
   | typeof erasureMethods
   | typeof searchMethods

@@ -1,0 +1,49 @@
+/**
+ * Declares the calls with which peers read and change trees. `local-trees.ts` answers them. `remote-trees.ts` makes
+ * them on a client, and a server makes `change` to the leader.
+ */
+
+import * as z from 'zod'
+import { stream, unary } from '../../cluster/rpc/method.ts'
+import { cid, count, nothing, peerId } from '../../cluster/rpc/schemas.ts'
+import { MAX_CHANGE_LENGTH, verdict } from './change.ts'
+
+/** The name of an owner, or '' for the operators' tree. */
+const tree = z.string().regex(/^(?:[a-z0-9][a-z0-9_.-]{0,63})?$/)
+const peers = z.array(peerId).readonly()
+const factors = { replicationFactorMin: z.int(), replicationFactorMax: z.int() }
+const record = z.object({ tree, root: cid, outerRoot: cid.optional(), revision: count, bytes: count, ...factors })
+const placement = z.object({ holders: peers, minimum: count })
+const claim = z.object({ tree, cid, bytes: count, durationMs: count, placed: peers })
+
+/** What a server knows about the current version of a tree. */
+export type TreeRecord = z.infer<typeof record>
+/** The peers that are to hold some content, and how many of their copies an acknowledgement needs. */
+export type Placement = z.infer<typeof placement>
+/** A request for a temporary claim on the holders of a tree. `bytes` is what it counts for the quota of an owner. */
+export type TemporaryClaim = z.infer<typeof claim>
+
+export const treeMethods = {
+  read: unary('Trees.read', 'member', { tree, isLinearizable: z.boolean(), after: count }, { record, index: count }),
+  list: stream('Trees.list', 'member', { after: count }, record),
+  plan: unary('Trees.plan', 'member', { tree, after: count }, placement),
+  claim: unary('Trees.claim', 'member', { claim, after: count }, { placement, index: count }),
+  release: unary('Trees.release', 'member', { tree, cid, after: count }, nothing),
+  /**
+   * The last row has the verdict. The rows before it are heartbeats, because a change may wait for a new holder for a
+   * long time. A server that is not the leader refuses a request that `isForwarded`, and forwards any other.
+   */
+  change: stream(
+    'Trees.change',
+    'member',
+    {
+      tree,
+      id: z.string().max(64),
+      since: count,
+      isRepeat: z.boolean(),
+      change: z.string().max(MAX_CHANGE_LENGTH),
+      isForwarded: z.boolean()
+    },
+    { verdict: verdict.optional(), index: count }
+  )
+} as const

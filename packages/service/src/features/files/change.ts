@@ -1,0 +1,131 @@
+/**
+ * Defines a *change*, which is the atomic request that the leader applies to a tree, and the leader's answer. Both
+ * travel as JSON text, because a path may contain lone surrogates (`@quorate/base/byte-names`) that CBOR would replace.
+ */
+
+import { errorMessage } from '@quorate/base'
+import { ApiError, BadRequestError, type CidString, ConsensusUnavailableError } from '@quorate/client/api'
+import { codeOf } from '@quorate/http'
+import { type TreeEdit, TreeEditError } from '@quorate/ipfs'
+import type { TreeCopies, TreeVersion } from '@quorate/ports'
+import * as z from 'zod'
+import { asApiError } from '../../client-role/server-link.ts'
+import { cid, count, peerId } from '../../cluster/rpc/schemas.ts'
+import { switchLimits } from '../../state/tree-ops.ts'
+
+/** Maximum length of the JSON text of one change. */
+export const MAX_CHANGE_LENGTH = 1_000_000
+
+export interface Change {
+  readonly edits?: readonly TreeEdit[] | undefined
+  /** Edits of the folder of removed files (`removed-files.ts`). They are applied before `edits`. */
+  readonly removed?: readonly TreeEdit[] | undefined
+  /** New replication factors. 0 selects the default. */
+  readonly copies?: TreeCopies | undefined
+  /** The CIDs whose temporary claims end when the change commits. */
+  readonly releases?: readonly CidString[] | undefined
+  /** The peers that have received the content. They are preferred if the tree needs new holders. */
+  readonly placed?: readonly string[] | undefined
+  /** Set for the cluster's own changes, which keep no removed file and ignore the quota and the deny list. */
+  readonly isRewrite?: boolean | undefined
+}
+
+/** A change on its way to the leader. */
+export interface ChangeRequest {
+  /** The name of an owner, or '' for the operators' tree. */
+  readonly tree: string
+  /** A random ID, which is the same in every attempt. */
+  readonly id: string
+  /** A revision that the tree had before the first attempt. */
+  readonly since: number
+  /** Whether an earlier attempt may have reached a leader. */
+  readonly isRepeat: boolean
+  /** The `Change` as JSON. */
+  readonly change: string
+}
+
+/** The result of a successful change. `isCommitted` is false if there was nothing to change. */
+export type Changed = TreeVersion & { readonly isCommitted: boolean }
+
+/** The leader's final answer. Any other failure of a request says nothing about its earlier attempts. */
+export const verdict = z.union([
+  z.object({ root: cid, revision: count, isCommitted: z.boolean() }),
+  z.object({ isOfEdit: z.boolean(), code: z.string(), message: z.string() })
+])
+export type Verdict = z.infer<typeof verdict>
+
+const flag = z.boolean().optional()
+const at = { path: z.string(), ifCid: z.union([z.literal(''), cid]).optional() }
+const cidOptions = { cidVersion: z.literal([0, 1]).optional(), hash: z.string().optional() }
+const placement = { ...at, parents: flag, overwrite: z.enum(['file', 'any']).optional() }
+const edits = z.array(
+  z.discriminatedUnion('op', [
+    z.object({ op: z.literal('mkdir'), ...at, ...cidOptions, parents: flag }),
+    z.object({ op: z.literal('put'), ...placement, cid, dagBytes: z.number().nonnegative().optional() }),
+    z.object({ op: z.literal('cp'), ...placement, from: z.string() }),
+    z.object({ op: z.literal('mv'), ...at, from: z.string() }),
+    z.object({ op: z.literal('rm'), ...at, recursive: flag, force: flag }),
+    z.object({
+      op: z.literal('write'),
+      ...at,
+      ...cidOptions,
+      ...{ offset: z.number().optional(), create: flag, parents: flag, truncate: flag, rawLeaves: flag },
+      data: z.looseObject({ cid, dagBytes: count, fileBytes: count })
+    }),
+    z.object({ op: z.literal('chmod'), ...at, mode: z.number() }),
+    z.object({
+      op: z.literal('touch'),
+      ...at,
+      mtime: z.object({ seconds: z.number(), nanoseconds: z.number() }).optional()
+    })
+  ])
+)
+const change = z.object({
+  edits: edits.optional(),
+  removed: edits.optional(),
+  copies: z.object({ replicationFactorMin: z.int(), replicationFactorMax: z.int() }).optional(),
+  releases: z.array(cid).max(switchLimits.releases).optional(),
+  placed: z.array(peerId).optional(),
+  isRewrite: flag
+})
+
+/** @throws {ApiError} `too-large` */
+export function encodeChange(value: Change): string {
+  const text = JSON.stringify(value)
+  if (text.length <= MAX_CHANGE_LENGTH) return text
+  const message = `the edits of one request take ${text.length} bytes, and the limit is ${MAX_CHANGE_LENGTH}`
+  throw new ApiError('too-large', message)
+}
+
+/** @throws {BadRequestError} */
+export function decodeChange(text: string): Change {
+  try {
+    return change.parse(JSON.parse(text))
+  } catch (cause) {
+    const [issue] = cause instanceof z.ZodError ? cause.issues : []
+    const reason = issue === undefined ? errorMessage(cause) : `${issue.path.join('.')}: ${issue.message}`
+    throw new BadRequestError(`invalid change of a tree: ${reason}`, { cause })
+  }
+}
+
+/** Returns the CIDs that the edits bring into a tree. */
+export const broughtBy = (list: readonly TreeEdit[] = []): CidString[] =>
+  list.flatMap((edit) => (edit.op === 'put' ? edit.cid : edit.op === 'write' ? edit.data.cid : []))
+
+export const refusalFor = (error: unknown): Verdict => ({
+  isOfEdit: error instanceof TreeEditError,
+  code: error instanceof TreeEditError ? error.code : codeOf(error),
+  message: JSON.stringify(errorMessage(error))
+})
+
+/** Returns the result that a verdict reports, or throws its refusal. */
+export function resultOf(answer: Verdict): Changed {
+  if ('root' in answer) return answer
+  const message = String(JSON.parse(answer.message))
+  throw answer.isOfEdit
+    ? new TreeEditError(answer.code as TreeEditError['code'], message)
+    : asApiError(answer.code, message)
+}
+
+export const unknownOutcome = (reason: string, cause?: unknown): ApiError =>
+  new ConsensusUnavailableError(`the change of the tree may have been applied: ${reason}`, { cause })

@@ -1,0 +1,84 @@
+/** Builds the next version of a tree in memory, from the changes of one batch (`queue.ts`). */
+
+import type { CidString } from '@quorate/client/api'
+import { EMPTY_FOLDER, type IpfsConnector, type RemovedEntry } from '@quorate/ipfs'
+import type { DenyListSource } from '@quorate/ipfs/dag'
+import type { TreeEditor } from '@quorate/ipfs/edit'
+import { clusterClock } from '@quorate/ports'
+import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
+import type { StoredTree } from '../../state/stored-tree.ts'
+import type { Change } from './change.ts'
+import type { Built, Draft } from './queue.ts'
+import { forkRemoved, pruneAfter, removedRootOf, saveVersion } from './removed-files.ts'
+import { openEditor } from './tree-reader.ts'
+
+export interface DraftComponents {
+  readonly connector: IpfsConnector
+  readonly denyList: DenyListSource
+  /** How long deleted and overwritten files are kept, from `cluster.keep_removed`. */
+  readonly keepMs: number
+}
+
+export async function openDraft(parts: DraftComponents, { current }: StoredTree, signal: AbortSignal): Promise<Draft> {
+  const { connector, denyList, keepMs } = parts
+  let mayReadDenied = true
+  /** The roots after the last change that has succeeded. */
+  let roots = { files: current?.root ?? EMPTY_FOLDER, removed: EMPTY_FOLDER }
+  let files = openEditor(connector, roots.files, signal, (cid) => mayReadDenied || refuseDenied(denyList, cid))
+  roots.removed = await removedRootOf(files, current?.outer)
+  let removed = forkRemoved(files, roots.removed)
+  let freedBytes = 0
+  const rootOf = async (editor: TreeEditor): Promise<CidString> => (await editor.linkAt('/'))!.cid
+
+  /** @returns the entries that are gone for good */
+  async function edit({ edits = [], removed: ofRemoved = [], isRewrite = false }: Change): Promise<RemovedEntry[]> {
+    const gone = await removed.apply(ofRemoved)
+    await pruneAfter(removed, ofRemoved)
+    mayReadDenied = isRewrite
+    const replaced = await files.apply(edits).finally(() => {
+      mayReadDenied = true
+    })
+    if (keepMs === 0 || isRewrite || replaced.length === 0) return [...gone, ...replaced]
+    await clusterClock.whenKnown(signal)
+    const times = { nowMs: clusterClock.now(), untilMs: clusterClock.after(keepMs), keepMs }
+    for (const entry of replaced)
+      if (entry.cid !== EMPTY_FOLDER) gone.push(...(await saveVersion(removed, entry, times)))
+    return gone
+  }
+
+  return {
+    get isFull() {
+      return files.isFull
+    },
+
+    async apply(change) {
+      const before = roots
+      try {
+        const gone = await edit(change)
+        roots = { files: await rootOf(files), removed: await rootOf(removed) }
+        freedBytes = gone.reduce((sum, { dagBytes }) => Math.min(sum + dagBytes, Number.MAX_SAFE_INTEGER), freedBytes)
+      } catch (error) {
+        // Each editor undoes its own list of edits, but the other editor may have applied a list already.
+        files = files.fork(before.files)
+        removed = forkRemoved(files, before.removed)
+        throw error
+      }
+      return roots.files !== before.files || roots.removed !== before.removed
+    },
+
+    async finish(): Promise<Built> {
+      const root = (await files.linkAt('/'))!
+      if (roots.removed === EMPTY_FOLDER)
+        return { root: root.cid, blocks: files.finish().blocks, expiresAtMs: undefined, freedBytes }
+      const outer = files.fork(EMPTY_FOLDER)
+      await outer.apply([
+        { op: 'put', path: '/files', ...root },
+        { op: 'put', path: '/removed', ...(await removed.linkAt('/'))! }
+      ])
+      const expiries = (await removed.namesAt('/')).map(Number).filter(Number.isSafeInteger)
+      const expiresAtMs = expiries.length === 0 ? undefined : Math.min(...expiries)
+      const { root: top, blocks } = outer.finish()
+      return { root: root.cid, outer: top.cid, blocks, expiresAtMs, freedBytes }
+    }
+  }
+}

@@ -1,0 +1,127 @@
+/** Chooses the replication factors and the holders of a tree's next version, and measures that version. */
+
+import { type AbortOptions, Backoff, Deadline } from '@quorate/base'
+import { type CidString, defaultPinOptions, type PeerIdString } from '@quorate/client/api'
+import type { TreeCopies } from '@quorate/ports'
+import { rpcMethods } from '../../cluster/rpc/methods.ts'
+import { holdersIn } from '../../pins/holders.ts'
+import { isEverywhere, preparePin } from '../../pins/requests/pin-request.ts'
+import { checkFactors } from '../../state/replication-factors.ts'
+import type { StoredTree } from '../../state/stored-tree.ts'
+import type { PeerParts, ServerParts } from '../feature.ts'
+import { measureDag, refuseCopies } from '../owners/index.ts'
+import type { Placement } from './calls.ts'
+
+/** With the replication factor -1, a change needs this many copies. A tree stays writable if one of three peers is down. */
+const COPIES_OF_EVERYWHERE = 2
+/** How long the leader waits for an embedded node to report the size of a version, before it measures the DAG itself. */
+const SIZE_WAIT_MS = 10_000
+const SIZE_CALL_MS = 2000
+
+export type TreeHoldersComponents = Pick<PeerParts, 'id' | 'config' | 'members' | 'rpc' | 'connector'> &
+  Pick<ServerParts, 'state' | 'allocate' | 'isAlive'>
+
+export interface HolderChoice {
+  /** The peers to prefer if the tree needs new holders. */
+  readonly placed?: readonly PeerIdString[]
+  /** Peers that have just failed to make a copy. They are treated as if they were down. */
+  readonly failed?: ReadonlySet<PeerIdString>
+}
+
+export class TreeHolders {
+  readonly #parts: TreeHoldersComponents
+
+  constructor(components: TreeHoldersComponents) {
+    this.#parts = components
+  }
+
+  /**
+   * Returns the replication factors of a tree's next version. A new tree gets the cluster's defaults, within the limit
+   * of its owner.
+   *
+   * @param asked - the factors that a caller wants to set
+   * @throws {InvalidPinError} if `asked` is invalid, or states more copies than the owner may have
+   */
+  copiesOf({ id, current }: StoredTree, asked?: TreeCopies): TreeCopies {
+    if (asked === undefined && current !== undefined)
+      return { replicationFactorMin: current.replicationFactorMin, replicationFactorMax: current.replicationFactorMax }
+    const { config, state } = this.#parts
+    const { maxCopies = 0 } = state.owners.all.get(id) ?? {}
+    if (asked !== undefined) refuseCopies({ name: id, maxCopies }, asked)
+    const min = asked?.replicationFactorMin || config.cluster.replicationFactorMin
+    const max = asked?.replicationFactorMax || config.cluster.replicationFactorMax
+    checkFactors(min, max)
+    if (maxCopies === 0) return { replicationFactorMin: min, replicationFactorMax: max }
+    return {
+      replicationFactorMin: Math.min(maxCopies, min === -1 ? this.#minimumOfAll() : min),
+      replicationFactorMax: max === -1 ? maxCopies : Math.min(maxCopies, max)
+    }
+  }
+
+  #minimumOfAll(): number {
+    const counted = holdersIn(this.#parts.members).filter(({ storing }) => storing !== 'uncounted')
+    return Math.max(1, Math.min(COPIES_OF_EVERYWHERE, counted.length))
+  }
+
+  /**
+   * Chooses the holders. The tree keeps its holders, also those that are down, as long as enough of them are up to
+   * reach the minimum. Otherwise live peers take the places of those that are down.
+   *
+   * @returns the placement, and in `from` the allocations of the current root
+   * @throws {NotEnoughAllocationsError}
+   */
+  async place(
+    { current }: StoredTree,
+    copies: TreeCopies,
+    { placed = [], failed }: HolderChoice
+  ): Promise<Placement & { readonly from: readonly PeerIdString[] }> {
+    const { state, members, allocate, isAlive } = this.#parts
+    const existing = current && (await state.get(current.root))
+    const from = existing?.allocations ?? []
+    const all = holdersIn(members)
+    if (isEverywhere(copies)) return { holders: all.map(({ id }) => id), minimum: this.#minimumOfAll(), from }
+    const minimum = copies.replicationFactorMin
+    const request = { pin: preparePin('', defaultPinOptions, undefined, copies, 0), existing, userAllocations: placed }
+    const holders = allocate(request)
+    const down = all.filter(({ id, status }) => status !== 'alive' || !isAlive(id) || failed?.has(id))
+    const excluded = new Set(down.map(({ id }) => id))
+    const live = all.filter(({ id, storing }) => holders.includes(id) && !excluded.has(id) && storing !== 'uncounted')
+    // The copies of storing members are accepted only together with that of a full member (see `Copies.wait`).
+    if (live.length >= minimum && live.some(({ storing }) => storing === undefined)) return { holders, minimum, from }
+    try {
+      return { holders: allocate({ ...request, excluded }), minimum, from }
+    } catch {
+      // There is no replacement. The wait for the copies then succeeds if a holder returns, or reports what is wrong.
+      return { holders, minimum, from }
+    }
+  }
+
+  /** Returns the size of a version that has its copies. Storing members are not asked, because they could lie. */
+  async measure(cid: CidString, { holders }: Placement, { signal }: Required<AbortOptions>): Promise<number> {
+    const { members, connector, isAlive } = this.#parts
+    const asked = members.list().filter(({ id, storing }) => holders.includes(id) && !storing && isAlive(id))
+    const endMs = performance.now() + (connector.embedded === undefined || asked.length === 0 ? 0 : SIZE_WAIT_MS)
+    const backoff = new Backoff(2, 250)
+    do {
+      const bytes = await Promise.any(asked.map(({ id }) => this.#sizeAt(id, cid, signal))).catch(() => undefined)
+      if (bytes !== undefined) return bytes
+      await backoff.wait(signal)
+      signal.throwIfAborted()
+    } while (performance.now() < endMs)
+    const getBlock = connector.getBlock.bind(connector)
+    return await measureDag({ cid, mode: 'recursive' }, { signal, getBlock, count: () => undefined })
+  }
+
+  /** Rejects if the peer does not know the size. */
+  async #sizeAt(peer: PeerIdString, cid: CidString, outer: AbortSignal): Promise<number> {
+    const { id, rpc, connector } = this.#parts
+    const pins = [{ cid, mode: 'recursive' as const }]
+    using deadline = new Deadline(SIZE_CALL_MS, outer)
+    const call = { signal: deadline.signal }
+    const sizes =
+      peer === id
+        ? await connector.sizes?.get(pins, call)
+        : (await rpc.call(peer, rpcMethods.ipfs.sizes, { pins }, call)).bytes
+    return sizes?.[0] ?? (await Promise.reject(new Error(`${peer} has not measured ${cid}`)))
+  }
+}

@@ -1,0 +1,89 @@
+/**
+ * The files feature: replicated folders, called trees, in which single files can be changed (decision 0082).
+ *
+ * - `tree-files.ts` has the operations, and `upload.ts` brings their content to the holders.
+ * - `local-trees.ts` and `remote-trees.ts` take each change to the leader.
+ * - `queue.ts` commits the changes there. `draft.ts` applies their edits, and `holders.ts` chooses the holders.
+ * - `removed-files.ts` keeps deleted and overwritten files, and `upkeep.ts` deletes them when their time is up.
+ */
+
+import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
+import type { Feature, FeatureParts, PeerParts, ServerParts } from '../feature.ts'
+import { treeMethods } from './calls.ts'
+import { broughtBy } from './change.ts'
+import { awaitMinimum, copyTargets } from './copies.ts'
+import { openDraft } from './draft.ts'
+import { TreeHolders } from './holders.ts'
+import type { TreeLink } from './link.ts'
+import { LocalTrees } from './local-trees.ts'
+import { TreeQueue } from './queue.ts'
+import { remoteTrees } from './remote-trees.ts'
+import { fileRoutes } from './routes.ts'
+import { TreeFiles } from './tree-files.ts'
+import { Upkeep } from './upkeep.ts'
+
+export const files: Feature = {
+  calls: [treeMethods],
+  routes: fileRoutes,
+  onServer(peer, server) {
+    const holders = new TreeHolders({ ...peer, ...server })
+    const queue = createQueue(peer, server, holders)
+    const link = new LocalTrees({ ...peer, ...server, holders, queue })
+    // The worker's changes are the cluster's own, so a leader in follower mode makes them too.
+    const own = { ...peer, link, refuseIfReadOnly: () => undefined }
+    const upkeep = new Upkeep({
+      trees: () => server.state.trees(),
+      isLeader: server.isLeader,
+      queue,
+      connector: peer.connector,
+      send: (tree, change, call) => new TreeFiles(own, tree).send(change, call),
+      commonTime: (call) => server.servers.commonTime(call)
+    })
+    const stopWatching = server.raft.on('role', ({ role }) => {
+      if (role !== 'leader') queue.endTerm()
+      link.onLeader()
+    })
+    return {
+      ...onEveryPeer(peer, link),
+      workers: [upkeep],
+      start: () => link.answer(),
+      async stop() {
+        stopWatching()
+        await queue.stop()
+      }
+    }
+  },
+  onClient: (peer, client) => onEveryPeer(peer, remoteTrees(client))
+}
+
+function createQueue(peer: PeerParts, server: ServerParts, holders: TreeHolders): TreeQueue {
+  const { connector, denyList, config } = peer
+  return new TreeQueue({
+    trees: () => server.state.trees(),
+    consensus: server.consensus,
+    isLeader: server.isLeader,
+    holders,
+    draft: (tree, signal) => openDraft({ connector, denyList, keepMs: config.cluster.keepRemovedMs }, tree, signal),
+    refuseDenied({ edits, isRewrite }) {
+      if (isRewrite !== true) for (const cid of broughtBy(edits)) refuseDenied(denyList, cid)
+    },
+    store: (blocks, to, call) =>
+      connector.putBlocks(ReadableStream.from(blocks), { ...call, copyTo: copyTargets(peer, to) }),
+    awaitCopies: (cid, placement, call) => awaitMinimum(peer, cid, placement, call)
+  })
+}
+
+function onEveryPeer(peer: PeerParts, link: TreeLink): FeatureParts {
+  const parts = { ...peer, link }
+  return {
+    api: {
+      files: new TreeFiles(parts, ''),
+      trees: {
+        list: async (call = {}) => (await link.list(call)).map((tree) => ({ ...tree, outerRoot: tree.outerRoot })),
+        rewrite: (tree, { files: edits, removed, copies }, call = {}) =>
+          new TreeFiles(parts, tree).send({ edits, removed, copies, isRewrite: true }, call)
+      }
+    },
+    ofOwner: (owner) => ({ files: new TreeFiles(parts, owner) })
+  }
+}

@@ -1,0 +1,177 @@
+/**
+ * Trees on a server. It reads them from its own state, takes changes to the leader's queue (`queue.ts`), and answers
+ * the calls of clients and of other servers.
+ */
+
+import { type AbortOptions, Deadline, errorMessage, pause } from '@quorate/base'
+import { type CidString, defaultPinOptions, type PeerIdString } from '@quorate/client/api'
+import { clusterClock } from '@quorate/ports'
+import { NotLeaderError } from '@quorate/raft'
+import { asApiError } from '../../client-role/server-link.ts'
+import { classifyFailure, LeaderReplacedError } from '../../cluster/consensus/failures.ts'
+import { isEverywhere, preparePin } from '../../pins/requests/pin-request.ts'
+import { ownerClaimant, UPLOAD } from '../../state/claims.ts'
+import { encodePin } from '../../state/pin-codec.ts'
+import { EMPTY_ROOT, treeIn } from '../../state/stored-tree.ts'
+import type { PeerParts, ServerParts } from '../feature.ts'
+import { OwnerLog } from '../owners/index.ts'
+import { treeMethods as methods, type Placement, type TemporaryClaim, type TreeRecord } from './calls.ts'
+import { type ChangeRequest, unknownOutcome, type Verdict } from './change.ts'
+import type { TreeHolders } from './holders.ts'
+import { Admission, HEARTBEAT_MS, sendChange, type TreeLink } from './link.ts'
+import type { TreeQueue } from './queue.ts'
+
+export interface LocalTreesComponents
+  extends Pick<PeerParts, 'id' | 'rpc'>,
+    Pick<ServerParts, 'raft' | 'consensus' | 'state' | 'checks'> {
+  readonly holders: TreeHolders
+  readonly queue: TreeQueue
+}
+
+export class LocalTrees implements TreeLink {
+  readonly #parts: LocalTreesComponents
+  readonly #admission = new Admission()
+  /** The calls to the leader that are running, each with the leader that it has asked. */
+  readonly #forwarded = new Map<AbortController, PeerIdString>()
+
+  constructor(components: LocalTreesComponents) {
+    this.#parts = components
+  }
+
+  /** Registers the handlers of the calls. */
+  answer(): void {
+    const { rpc, checks } = this.#parts
+    const { handle, withIndex } = checks
+    handle(methods.read, async ({ tree, isLinearizable }, { signal }) =>
+      withIndex({ record: await this.read(tree, isLinearizable, { signal }) })
+    )
+    const list = this.list.bind(this)
+    checks.handleStream(methods.list, async function* (_request, { signal }) {
+      yield* await list({ signal })
+    })
+    handle(methods.plan, ({ tree }) => this.plan(tree))
+    handle(methods.claim, async ({ claim }, { signal }) =>
+      withIndex({ placement: await this.claim(claim, { signal }) })
+    )
+    handle(methods.release, ({ tree, cid }, { signal }) => this.release(tree, cid, { signal }))
+    rpc.handleStream(methods.change, (request, { signal }) => this.#answerChange(request, signal), 0)
+  }
+
+  /** Aborts the calls to a leader that has been replaced. If it hangs, they would otherwise wait until they time out. */
+  onLeader(): void {
+    const leader = this.#parts.consensus.leader()
+    for (const [call, asked] of this.#forwarded)
+      if (leader !== undefined && leader !== asked) call.abort(new LeaderReplacedError(asked, leader))
+  }
+
+  async *#answerChange({ isForwarded, ...request }: ChangeRequest & { isForwarded: boolean }, signal: AbortSignal) {
+    const { checks, queue } = this.#parts
+    const answer = isForwarded
+      ? this.#admission.run(request, () => queue.submit(request, signal))
+      : checks.ifReady(this).change(request, { signal })
+    const answered = new AbortController()
+    const stop = (): void => answered.abort(null)
+    answer.then(stop, stop)
+    while (await pause(HEARTBEAT_MS, answered.signal)) yield { index: 0 }
+    yield checks.withIndex({ verdict: await answer })
+  }
+
+  async read(tree: string, isLinearizable: boolean, call: AbortOptions): Promise<TreeRecord> {
+    if (isLinearizable) await this.#parts.consensus.readBarrier(call)
+    return this.#recordOf(tree)
+  }
+
+  async list(call: AbortOptions): Promise<readonly TreeRecord[]> {
+    const { consensus, state } = this.#parts
+    await consensus.readBarrier(call)
+    return [...state.trees().values()].flatMap(({ id, current }) => (current ? this.#recordOf(id) : []))
+  }
+
+  #recordOf(tree: string): TreeRecord {
+    const { state, holders } = this.#parts
+    const stored = treeIn(state.trees(), tree)
+    const { current, revision, bytes } = stored
+    const roots = { root: current?.root ?? EMPTY_ROOT, outerRoot: current?.outer }
+    return { tree, ...roots, revision, bytes, ...holders.copiesOf(stored) }
+  }
+
+  async plan(tree: string): Promise<Placement> {
+    const { state, holders, consensus } = this.#parts
+    consensus.requireTrees()
+    const stored = treeIn(state.trees(), tree)
+    const { holders: peers, minimum } = await holders.place(stored, holders.copiesOf(stored), {})
+    return { holders: peers, minimum }
+  }
+
+  async claim({ tree, cid, bytes, durationMs, placed }: TemporaryClaim, call: AbortOptions): Promise<Placement> {
+    const { state, holders, consensus } = this.#parts
+    consensus.requireTrees()
+    const stored = treeIn(state.trees(), tree)
+    const copies = holders.copiesOf(stored)
+    const { holders: peers, minimum } = await holders.place(stored, copies, { placed })
+    await clusterClock.whenKnown(call.signal)
+    const options = { ...defaultPinOptions, ...copies, name: 'upload', expireAtMs: clusterClock.after(durationMs) }
+    // If somebody has pinned the same CID, its holders must keep their copies.
+    const allocations = [...new Set([...((await state.get(cid))?.allocations ?? []), ...peers])]
+    const pin = {
+      ...preparePin(cid, options, undefined, copies, clusterClock.now()),
+      allocations: isEverywhere(copies) ? [] : allocations
+    }
+    if (tree === '') await consensus.logPins([encodePin(pin)], { ...call, claimant: UPLOAD })
+    else {
+      const [refusal] = await new OwnerLog(this.#parts).claim(tree, [{ pin, bytes, isUnpinned: true }], call)
+      if (refusal !== undefined) throw refusal
+    }
+    return { holders: peers, minimum }
+  }
+
+  release(tree: string, cid: CidString, call: AbortOptions): Promise<void> {
+    const claimant = tree === '' ? UPLOAD : ownerClaimant(tree, 'upload')
+    return this.#parts.consensus.logUnpins([cid], { ...call, claimant, by: 'upload' })
+  }
+
+  change(request: ChangeRequest, call: AbortOptions): Promise<Verdict> {
+    const { id, consensus, queue } = this.#parts
+    const { signal = new AbortController().signal } = call
+    consensus.requireTrees()
+    return this.#admission.run(request, async (inTurn) => {
+      let { isRepeat } = request
+      // The deadline of `withLeader` limits only the search for a leader. A leader that works on the change may take
+      // longer, so the attempts do not use the signal of that deadline.
+      const attempt = async (leader: PeerIdString): Promise<Verdict> => {
+        try {
+          if (leader === id) return await queue.submit({ ...request, isRepeat }, signal)
+          return await inTurn(() => this.#forward(leader, { ...request, isRepeat }, signal))
+        } catch (error) {
+          isRepeat ||= classifyFailure(error) === 'outcome-unknown'
+          throw error
+        }
+      }
+      try {
+        return await consensus.withLeader('change a tree', call, attempt)
+      } catch (error) {
+        signal.throwIfAborted()
+        if (isRepeat) throw unknownOutcome(errorMessage(error), error)
+        const { name, code } = error as { name?: unknown; code?: unknown }
+        throw name === 'RpcRemoteError' ? asApiError(String(code), errorMessage(error), error) : error
+      }
+    })
+  }
+
+  async #forward(leader: PeerIdString, request: ChangeRequest, signal: AbortSignal): Promise<Verdict> {
+    const { rpc, raft, consensus } = this.#parts
+    if (consensus.leader() !== leader) throw new NotLeaderError(undefined)
+    const replaced = new AbortController()
+    this.#forwarded.set(replaced, leader)
+    try {
+      const either = AbortSignal.any([signal, replaced.signal])
+      const { verdict, index } = await sendChange(rpc, leader, { ...request, isForwarded: true }, either)
+      // The verdict stands even if this server is slow to apply it. Reads of a tree have their own barrier.
+      using deadline = new Deadline(HEARTBEAT_MS, signal)
+      await raft.waitApplied(index, { signal: deadline.signal }).catch(() => undefined)
+      return verdict
+    } finally {
+      this.#forwarded.delete(replaced)
+    }
+  }
+}

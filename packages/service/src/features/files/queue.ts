@@ -1,0 +1,358 @@
+/**
+ * The leader's queue of changes, which is the only writer of every tree (decision 0082). For each tree it takes all
+ * waiting changes as one *batch*, applies them in order to the current version, stores the new blocks, stages the new
+ * roots, waits for their copies, and switches to them. Trees do not wait for each other's copies.
+ *
+ * A change gets its verdict only from a state that a read barrier has confirmed, or from a switch that has committed.
+ */
+
+import { type AbortOptions, BoundedMap, errorMessage, Semaphore, Tasks, untilAborted } from '@quorate/base'
+import { ApiError, type CidString, type PeerIdString } from '@quorate/client/api'
+import { codeOf } from '@quorate/http'
+import type { IpfsBlock } from '@quorate/ipfs'
+import { clusterClock, type TreeCopies } from '@quorate/ports'
+import { NotLeaderError, OutcomeUnknownError } from '@quorate/raft'
+import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
+import { hasSameFactors, isEverywhere } from '../../pins/requests/pin-request.ts'
+import {
+  EMPTY_ROOT,
+  rootsOf,
+  type StoredTree,
+  type StoredTrees,
+  type TreeRoots,
+  treeIn,
+  wasApplied
+} from '../../state/stored-tree.ts'
+import { switchLimits } from '../../state/tree-ops.ts'
+import type { Placement } from './calls.ts'
+import { type Change, type ChangeRequest, decodeChange, refusalFor, unknownOutcome, type Verdict } from './change.ts'
+import { MissingCopiesError } from './copies.ts'
+import type { TreeHolders } from './holders.ts'
+
+/** The next version of a tree while it is being built. Implemented in `draft.ts`. */
+export interface Draft {
+  /** Whether the draft has so many new blocks that further changes should wait for the next batch. */
+  readonly isFull: boolean
+  /** Applies all edits of a change, or throws and applies none. @returns whether anything has changed */
+  apply(change: Change): Promise<boolean>
+  finish(): Promise<Built>
+}
+
+export interface Built extends TreeRoots {
+  readonly blocks: readonly IpfsBlock[]
+  readonly expiresAtMs: number | undefined
+  readonly freedBytes: number
+}
+
+export interface TreeQueueComponents {
+  readonly trees: () => StoredTrees
+  readonly consensus: Pick<RaftConsensus, 'readBarrier' | 'logTree'>
+  readonly isLeader: () => boolean
+  readonly holders: Pick<TreeHolders, 'copiesOf' | 'place' | 'measure'>
+  readonly draft: (tree: StoredTree, signal: AbortSignal) => Promise<Draft>
+  /** @throws if the change brings in content that is denied */
+  readonly refuseDenied: (change: Change) => void
+  /** Stores blocks and sends them to the holders. They are protected from garbage collection until `release`. */
+  readonly store: (blocks: readonly IpfsBlock[], to: Placement, call: AbortOptions) => Promise<{ release(): void }>
+  /** @throws {MissingCopiesError} */
+  readonly awaitCopies: (cid: CidString, placement: Placement, call: AbortOptions) => Promise<void>
+}
+
+/** The drafts of this many owners are built and stored at a time, which limits their memory. */
+const CONCURRENT_DRAFTS = 2
+/** How often a batch is built again because its staging was cancelled, or because a holder has failed. */
+const MAX_RETRIES = 3
+const REMEMBERED_VERDICTS = 1024
+/**
+ * A removal can make a tree larger: it may copy a folder that was linked twice, and it adds to the removed files. So
+ * that an owner cannot fill the disks in this way, its removals may add only this much without regard to the quota.
+ */
+const MAX_GROWTH_BY_REMOVALS = 256e6
+/** Refusals of a version for which a single change of the batch may be to blame. */
+const OF_ONE_CHANGE: ReadonlySet<string> = new Set([
+  'over-quota',
+  'content-denied',
+  'invalid-pin',
+  'too-large',
+  'not-enough-allocations'
+])
+
+interface Waiting extends Omit<ChangeRequest, 'change'> {
+  readonly change: Change
+  readonly signal: AbortSignal
+  readonly answer: PromiseWithResolvers<Verdict>
+}
+
+/** One try to commit some changes. */
+interface Attempt {
+  readonly tree: StoredTree
+  /** Aborts when this server stops leading. */
+  readonly term: AbortSignal
+  /** The changes that have altered the draft, in order. */
+  readonly changing: Waiting[]
+  /** The answers that depend on earlier changes of the batch, and so hold only if it commits. */
+  readonly dependent: Map<Waiting, Verdict | 'unchanged'>
+  /** Peers that have failed to make a copy for this batch. */
+  readonly failed: Set<PeerIdString>
+  copies?: TreeCopies
+  placement?: Placement
+}
+
+const isUncertain = (error: unknown): boolean =>
+  !(error instanceof ApiError) || error.code === 'no-leader' || error.code === 'consensus-unavailable'
+
+const onlyRemoves = ({ edits = [], removed = [], copies }: Change): boolean =>
+  copies === undefined && [...edits, ...removed].every(({ op }) => op === 'rm')
+
+/** Marks a failure of consensus, after which the sender repeats its change. It is no verdict. */
+class Interrupted extends Error {}
+
+export class TreeQueue {
+  readonly #parts: TreeQueueComponents
+  readonly #tasks = new Tasks()
+  /** The unanswered changes in order of arrival. A tree has an entry exactly while its loop runs. */
+  readonly #waiting = new Map<string, Set<Waiting>>()
+  readonly #drafts = new Semaphore(CONCURRENT_DRAFTS)
+  /** Recent verdicts by ID. They keep an attempt that was delayed on its way from undoing a refusal. */
+  readonly #verdicts = new BoundedMap<string, Verdict>(REMEMBERED_VERDICTS)
+  /** By how much each owner's tree has grown through removals since it last passed a check of the quota. */
+  readonly #grown = new Map<string, number>()
+  #term = new AbortController()
+
+  constructor(components: TreeQueueComponents) {
+    this.#parts = components
+  }
+
+  /**
+   * Queues a change. It is dropped if the signal aborts before the switch is proposed.
+   *
+   * @throws {NotLeaderError | ConsensusUnavailableError} if this attempt has changed nothing
+   * @throws {OutcomeUnknownError} if the switch may still commit
+   */
+  async submit(request: ChangeRequest, signal: AbortSignal): Promise<Verdict> {
+    if (!this.#parts.isLeader() || this.#tasks.signal.aborted) throw new NotLeaderError(undefined)
+    signal.throwIfAborted()
+    let change: Change
+    try {
+      change = decodeChange(request.change)
+    } catch (error) {
+      return refusalFor(error)
+    }
+    const one = { ...request, change, signal, answer: Promise.withResolvers<Verdict>() }
+    const waiting = this.#open(request.tree).add(one)
+    return await untilAborted(one.answer.promise, signal).finally(() => waiting.delete(one))
+  }
+
+  /** Cancels the staged version of a tree, unless a batch is working on it. An earlier leader may have left it. */
+  tidy(tree: string): void {
+    this.#open(tree)
+  }
+
+  /**
+   * Interrupts all batches. Call it as soon as this server stops leading. Its commands would otherwise be forwarded to
+   * the next leader, and could commit after that leader has refused the repeated changes.
+   */
+  endTerm(): void {
+    this.#term.abort(new NotLeaderError(undefined))
+    this.#term = new AbortController()
+  }
+
+  async stop(): Promise<void> {
+    const stopped = this.#tasks.stop()
+    this.#term.abort(new NotLeaderError(undefined))
+    await stopped
+  }
+
+  #open(id: string): Set<Waiting> {
+    const known = this.#waiting.get(id)
+    if (known !== undefined) return known
+    const waiting = new Set<Waiting>()
+    this.#waiting.set(id, waiting)
+    this.#tasks.run(async () => {
+      await Promise.resolve()
+      do await this.#runBatch(id, waiting)
+      while (waiting.size > 0)
+      this.#waiting.delete(id)
+    })
+    return waiting
+  }
+
+  /** Answers the changes that are waiting now, and leaves nothing staged. It never rejects. */
+  async #runBatch(id: string, waiting: Set<Waiting>): Promise<void> {
+    const term = this.#term.signal
+    const batch = [...waiting.values().take(switchLimits.edits)]
+    const open = (): Waiting[] => batch.filter((one) => waiting.has(one) && !one.signal.aborted)
+    const failed = new Set<PeerIdString>()
+    let [most, retries] = [batch.length, 0]
+    try {
+      for (;;) {
+        const tree = await this.#settled(id, term)
+        if (open().length === 0) break
+        const attempt: Attempt = { tree, term, failed, changing: [], dependent: new Map() }
+        try {
+          if (await this.#attempt(attempt, open(), most)) {
+            if (open().length === 0) break
+          } else if (++retries > MAX_RETRIES)
+            throw new ApiError('not-ready', 'nothing was changed, because the new version was cancelled. Try again')
+        } catch (error) {
+          term.throwIfAborted()
+          if (error instanceof Interrupted) throw error
+          const { changing } = attempt
+          if (changing.some(({ signal }) => signal.aborted)) continue
+          const isShort = error instanceof MissingCopiesError
+          if (isShort && retries++ < MAX_RETRIES && (await this.#hasOtherHolders(attempt, error))) continue
+          const isOfOne = isShort ? changing.some(({ change }) => change.copies) : OF_ONE_CHANGE.has(codeOf(error))
+          if (isOfOne && changing.length > 1) most = 1
+          else for (const one of changing.length > 0 ? changing : open()) this.#answer(one, refusalFor(error))
+        }
+      }
+    } catch (error) {
+      for (const one of batch) one.answer.reject(error instanceof Interrupted ? error.cause : error)
+    }
+    for (const one of batch) waiting.delete(one)
+  }
+
+  /**
+   * Returns the current record of a tree. A staged version is cancelled first, because a switch to it may still be on
+   * its way through the log.
+   */
+  async #settled(id: string, signal: AbortSignal): Promise<StoredTree> {
+    const { consensus, trees, isLeader } = this.#parts
+    for (;;) {
+      signal.throwIfAborted()
+      if (!isLeader()) throw new NotLeaderError(undefined)
+      await consensus.readBarrier({ signal })
+      const tree = treeIn(trees(), id)
+      if (tree.staged === undefined) return tree
+      await consensus.logTree({ kind: 'tree-stage', tree: id, revision: tree.revision }, { signal })
+    }
+  }
+
+  #answer(one: Waiting, verdict: Verdict): void {
+    this.#waiting.get(one.tree)?.delete(one)
+    if (!('message' in verdict) || verdict.message.length < 1024) this.#verdicts.set(one.id, verdict)
+    one.answer.resolve(verdict)
+  }
+
+  /** Whether a batch that got too few copies would get other holders if it were tried again. */
+  async #hasOtherHolders(
+    { tree, copies, placement, failed }: Attempt,
+    { peers }: MissingCopiesError
+  ): Promise<boolean> {
+    // `erase` cancels staged versions. The holders are then not to blame.
+    if (treeIn(this.#parts.trees(), tree.id).staged === undefined) return true
+    for (const peer of peers) failed.add(peer)
+    const next = await this.#parts.holders.place(tree, copies!, { failed }).catch(() => undefined)
+    return next?.holders.some((peer) => !placement!.holders.includes(peer)) === true
+  }
+
+  /**
+   * Tries to commit changes from the front of `candidates`, and answers those that it settles.
+   *
+   * @param most - the maximum number of changes that may alter the tree
+   * @returns false if the tree was changed or its staged version was cancelled meanwhile
+   */
+  async #attempt(attempt: Attempt, candidates: readonly Waiting[], most: number): Promise<boolean> {
+    const { holders, consensus, awaitCopies, refuseDenied } = this.#parts
+    const { tree, term, changing, dependent } = attempt
+    const build = () => this.#build(attempt, candidates, most)
+    const version = await (tree.id === '' ? build() : this.#drafts.run(build))
+    if (version === undefined) return true
+    using _hold = { [Symbol.dispose]: version.release }
+    const { root, outer, placement, signal } = version
+    const copies = attempt.copies!
+    const { revision } = tree
+    const allocations = isEverywhere(copies) ? [] : placement.holders
+    const staged = { root, outer, ...copies, timestampMs: clusterClock.now(), allocations, from: placement.from }
+    const isStaged = await consensus
+      .logTree({ kind: 'tree-stage', tree: tree.id, revision, staged }, { signal: term })
+      .catch((cause: unknown) => Promise.reject(isUncertain(cause) ? new Interrupted('', { cause }) : cause))
+    if (!isStaged) return false
+    const waits = await Promise.allSettled(rootsOf(staged).map((cid) => awaitCopies(cid, placement, { signal })))
+    for (const wait of waits) if (wait.status === 'rejected') throw wait.reason
+    const bytes = tree.id === '' ? 0 : await holders.measure(outer ?? root, placement, { signal })
+
+    // Check the rights again, now that the changes commit. Revoking a token aborts the signals of its requests.
+    signal.throwIfAborted()
+    for (const { change } of changing) refuseDenied(change)
+    const grown = Math.max(0, (this.#grown.get(tree.id) ?? 0) + bytes - tree.bytes)
+    const mayRemove = grown <= MAX_GROWTH_BY_REMOVALS || bytes <= tree.bytes
+    const isUnlimited = changing.every(({ change }) => change.isRewrite || (mayRemove && onlyRemoves(change)))
+    const { expiresAtMs, freedBytes } = version
+    const editIds = changing.map(({ id }) => id)
+    const releases = changing.flatMap(({ change }) => change.releases ?? [])
+    const result = { root, outer, bytes, freedBytes, expiresAtMs, editIds, releases, isUnlimited }
+    const isSwitched = await consensus
+      .logTree({ kind: 'tree-switch', tree: tree.id, revision, ...result }, { signal: term })
+      .catch((cause: unknown) => {
+        if (!isUncertain(cause) && !term.aborted) throw cause
+        const unknown = new OutcomeUnknownError(errorMessage(cause), { cause })
+        for (const one of changing) one.answer.reject(unknown)
+        throw new Interrupted('', { cause: new NotLeaderError(undefined) })
+      })
+    if (!isSwitched) return false
+    if (isUnlimited && grown > 0 && changing.every(({ change }) => !change.isRewrite)) this.#grown.set(tree.id, grown)
+    else this.#grown.delete(tree.id)
+    const done = { root, revision: revision + 1 }
+    for (const one of changing) this.#answer(one, { ...done, isCommitted: true })
+    for (const [one, verdict] of dependent)
+      this.#answer(one, verdict === 'unchanged' ? { ...done, isCommitted: false } : verdict)
+    return true
+  }
+
+  /** Builds the next version and stores its blocks. Returns undefined if no change has altered the tree. */
+  async #build(attempt: Attempt, candidates: readonly Waiting[], most: number) {
+    const { holders, store } = this.#parts
+    const { tree, term, changing, dependent, failed } = attempt
+    const draft = await this.#parts.draft(tree, term)
+    const present = { root: tree.current?.root ?? EMPTY_ROOT, revision: tree.revision }
+    let releases = 0
+    for (const one of candidates) {
+      releases += one.change.releases?.length ?? 0
+      // A second attempt at the same change waits until the first has its verdict.
+      const isTwin = [...changing, ...dependent.keys()].some(({ id }) => id === one.id)
+      if (changing.length > 0 && (changing.length >= most || draft.isFull || releases > switchLimits.releases)) break
+      if (isTwin || one.signal.aborted) continue
+      const earlier = this.#earlierVerdict(one, tree, present)
+      const outcome = earlier ?? (await this.#apply(attempt, draft, one.change).catch(refusalFor))
+      term.throwIfAborted()
+      if (outcome === true) changing.push(one)
+      else if (earlier === undefined && changing.length > 0) dependent.set(one, outcome || 'unchanged')
+      else this.#answer(one, outcome || { ...present, isCommitted: false })
+    }
+    if (changing.length === 0) return undefined
+    const signal = AbortSignal.any([term, ...changing.map((one) => one.signal)])
+    const { blocks, ...built } = await draft.finish()
+    attempt.copies ??= holders.copiesOf(tree)
+    const placed = changing.flatMap(({ change }) => change.placed ?? [])
+    const placement = await holders.place(tree, attempt.copies, { placed, failed })
+    attempt.placement = placement
+    const held = await store(blocks, placement, { signal })
+    return { ...built, placement, signal, release: () => held.release() }
+  }
+
+  /** Returns the verdict that an earlier attempt at the same change has settled, if there is one. */
+  #earlierVerdict(
+    { id, since, isRepeat }: Waiting,
+    tree: StoredTree,
+    present: { readonly root: CidString; readonly revision: number }
+  ): Verdict | undefined {
+    const isApplied = wasApplied(tree, id, since)
+    if (isApplied === true) return { ...present, isCommitted: true }
+    if (isApplied === undefined && isRepeat)
+      return refusalFor(unknownOutcome('the leader has changed, and too many other changes have followed'))
+    return this.#verdicts.get(id)
+  }
+
+  async #apply(attempt: Attempt, draft: Draft, change: Change): Promise<boolean> {
+    const { holders, refuseDenied } = this.#parts
+    const { tree } = attempt
+    refuseDenied(change)
+    const copies = change.copies && holders.copiesOf(tree, change.copies)
+    const isEdited = await draft.apply(change)
+    const before = attempt.copies ?? tree.current
+    if (copies === undefined || (before !== undefined && hasSameFactors(copies, before))) return isEdited
+    attempt.copies = copies
+    return true
+  }
+}

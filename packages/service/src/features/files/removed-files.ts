@@ -1,0 +1,127 @@
+/**
+ * The removed files of a tree. They are kept in the folder `removed` of the tree's outer root, as
+ * `/<expiry>/<escaped path>/<time of removal>`, with both times in milliseconds. The folder of one expiry is a *bucket*,
+ * and is deleted as a whole when that time has passed.
+ */
+
+import { escapeName, unescapeName } from '@quorate/base/byte-names'
+import type { CidString } from '@quorate/client/api'
+import { EMPTY_FOLDER, type IpfsConnector, type RemovedEntry, type TreeEdit } from '@quorate/ipfs'
+import { parseCid } from '@quorate/ipfs/dag'
+import { splitPath, type TreeEditor } from '@quorate/ipfs/edit'
+import { entriesAfter } from '@quorate/ipfs/unixfs'
+import type { RemovedFile } from '@quorate/ports'
+import { openEditor, readBlock } from './tree-reader.ts'
+
+/** A file is kept for the retention period, and for at most this fraction of that period longer. */
+const BUCKETS = 8
+const MIN_BUCKET_MS = 1000
+/** In each bucket, a path keeps its first version and this many of its newest versions. */
+const NEWEST_VERSIONS = 15
+/** Escaping can triple the 4,096 bytes of a path. */
+const MAX_PATH_BYTES = 13_000
+
+export const cleanPath = (path: string): string => `/${splitPath(path).join('/')}`
+
+/** Returns the path of the folder with the versions of a path, within the folder of removed files. */
+export const versionsOf = ({ untilMs, path }: Pick<RemovedFile, 'untilMs' | 'path'>): string =>
+  `/${untilMs}/${escapeName(path)}`
+
+/** Returns an editor of the folder of removed files that shares its new blocks with `editor`. */
+export const forkRemoved = (editor: TreeEditor, root: CidString): TreeEditor =>
+  editor.fork(root, { maxPathBytes: MAX_PATH_BYTES })
+
+export const removedRootOf = async (editor: TreeEditor, outer: CidString | undefined): Promise<CidString> =>
+  (outer && (await editor.fork(outer).linkAt('/removed'))?.cid) ?? EMPTY_FOLDER
+
+/**
+ * Saves a version of a path, and drops older versions if there are too many.
+ *
+ * @param untilMs - the earliest time at which the version may be deleted
+ * @returns the dropped versions
+ */
+export async function saveVersion(
+  removed: TreeEditor,
+  { path, cid, dagBytes }: RemovedEntry,
+  { nowMs, untilMs, keepMs }: { readonly nowMs: number; readonly untilMs: number; readonly keepMs: number }
+): Promise<RemovedEntry[]> {
+  const bucketMs = Math.max(MIN_BUCKET_MS, Math.ceil(keepMs / BUCKETS))
+  const folder = versionsOf({ untilMs: Math.ceil(untilMs / bucketMs) * bucketMs, path })
+  const names = (await removed.linkAt(folder)) === undefined ? [] : await removed.namesAt(folder)
+  const times = names.map(Number).sort((a, b) => a - b)
+  const atMs = Math.max(Math.floor(nowMs), (times.at(-1) ?? 0) + 1)
+  const dropped = [...times, atMs].slice(1, -NEWEST_VERSIONS)
+  return await removed.apply([
+    { op: 'put', path: `${folder}/${atMs}`, cid, dagBytes, parents: true },
+    ...dropped.map((time): TreeEdit => ({ op: 'rm', path: `${folder}/${time}`, force: true }))
+  ])
+}
+
+/** Deletes the folders of versions and the buckets that these edits have left empty. */
+export async function pruneAfter(removed: TreeEditor, edits: readonly TreeEdit[]): Promise<void> {
+  const paths = edits.map(({ path }) => splitPath(path, MAX_PATH_BYTES))
+  for (const depth of [2, 1])
+    for (const path of new Set(paths.map((names) => `/${names.slice(0, depth).join('/')}`)))
+      if (path !== '/' && (await removed.linkAt(path))?.cid === EMPTY_FOLDER)
+        await removed.apply([{ op: 'rm', path, force: true }])
+}
+
+/** Reads the removed files of one version of a tree. */
+export class RemovedFiles {
+  readonly #connector: IpfsConnector
+  readonly #outer: CidString | undefined
+  readonly #signal: AbortSignal
+
+  constructor(connector: IpfsConnector, outer: CidString | undefined, signal: AbortSignal) {
+    this.#connector = connector
+    this.#outer = outer
+    this.#signal = signal
+  }
+
+  #editor(): TreeEditor {
+    return openEditor(this.#connector, EMPTY_FOLDER, this.#signal)
+  }
+
+  async *#entries(folder: CidString): AsyncGenerator<{ readonly name: string; readonly cid: CidString }> {
+    if (folder === EMPTY_FOLDER) return
+    const [connector, signal] = [this.#connector, this.#signal]
+    const blocks = {
+      async *get(cid: unknown) {
+        yield await readBlock(connector, String(cid), signal)
+      }
+    }
+    for await (const { name, cid } of entriesAfter(parseCid(folder), [], blocks, signal))
+      yield { name, cid: cid.toString() }
+  }
+
+  /** Returns the buckets, starting with the one that expires first. */
+  async buckets(): Promise<{ readonly untilMs: number; readonly cid: CidString }[]> {
+    const root = await removedRootOf(this.#editor(), this.#outer)
+    const all = await Array.fromAsync(this.#entries(root), ({ name, cid }) => ({ untilMs: Number(name), cid }))
+    return all.sort((a, b) => a.untilMs - b.untilMs)
+  }
+
+  #versions(folder: CidString, at: Pick<RemovedFile, 'path' | 'untilMs'>): Promise<RemovedFile[]> {
+    return Array.fromAsync(this.#entries(folder), ({ name, cid }) => ({ ...at, cid, removedAtMs: Number(name) }))
+  }
+
+  /** Yields the versions at or below a clean path. Each array has the versions of one path in one bucket. */
+  async *below(top: string): AsyncGenerator<readonly RemovedFile[]> {
+    for (const { untilMs, cid: bucket } of await this.buckets())
+      for await (const { name, cid } of this.#entries(bucket)) {
+        const path = unescapeName(name)
+        if (top === '/' || path === top || path.startsWith(`${top}/`))
+          yield await this.#versions(cid, { path, untilMs })
+      }
+  }
+
+  /** Returns the versions of exactly this clean path, newest first. */
+  async of(path: string): Promise<RemovedFile[]> {
+    const found: RemovedFile[] = []
+    for (const { untilMs, cid } of await this.buckets()) {
+      const folder = await forkRemoved(this.#editor(), cid).linkAt(`/${escapeName(path)}`)
+      if (folder !== undefined) found.push(...(await this.#versions(folder.cid, { path, untilMs })))
+    }
+    return found.sort((a, b) => b.removedAtMs - a.removedAtMs)
+  }
+}

@@ -1,0 +1,314 @@
+/** Implements the operations on one tree, in the same way on servers and clients. `link.ts` hides the difference. */
+
+import { randomUUID } from 'node:crypto'
+import { type AbortOptions, Semaphore } from '@quorate/base'
+import { type AddedOutput, type AddOptions, ApiError, BadRequestError, type CidString } from '@quorate/client/api'
+import { type AddEntry, type TreeEdit, TreeEditError, type WriteOptions } from '@quorate/ipfs'
+import { DeniedBlockError, inlineBytes, isLeafCodec, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
+import { importWriteData, splitPath } from '@quorate/ipfs/edit'
+import { addFiles, BlockQueue, isTopEntry } from '@quorate/ipfs/import'
+import type {
+  EditsFor,
+  FilesApi,
+  OwnedContent,
+  RemovedFile,
+  RestoreFileOptions,
+  TreeCopies,
+  TreeState,
+  TreeVersion
+} from '@quorate/ports'
+import { holderIds, holdersOf } from '../../pins/holders.ts'
+import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
+import { resolvePath } from '../../pins/requests/resolve-path.ts'
+import { rootsOf } from '../../state/stored-tree.ts'
+import type { PeerParts } from '../feature.ts'
+import { broughtBy, type Change, type Changed, encodeChange, resultOf } from './change.ts'
+import type { TreeLink } from './link.ts'
+import { cleanPath, RemovedFiles, versionsOf } from './removed-files.ts'
+import { openEditor, readBlock } from './tree-reader.ts'
+import { Upload } from './upload.ts'
+
+/** The edits of one step of a purge take about this many bytes. */
+const PURGE_BYTES = 100_000
+/** How long the operators' copy waits for a block of its source, which may have to be found on the public network. */
+const SOURCE_MS = 60_000
+const REPAIR_ATTEMPTS = 3
+/** Limits the memory of the editors with which this peer looks into the trees of owners. */
+const lookUpsOfOwners = new Semaphore(2)
+
+export interface TreeFilesComponents extends PeerParts {
+  readonly link: TreeLink
+}
+
+type AddCall = NonNullable<Parameters<FilesApi['add']>[3]>
+type AddOutput = ReturnType<FilesApi['add']> extends AsyncIterable<infer Output> ? Output : never
+
+const signalOf = ({ signal }: AbortOptions): AbortSignal => signal ?? new AbortController().signal
+const versionOf = ({ root, revision }: TreeVersion): TreeVersion => ({ root, revision })
+
+export class TreeFiles implements FilesApi {
+  readonly #parts: TreeFilesComponents
+  readonly #tree: string
+
+  /** @param tree - the name of an owner, or '' for the operators' tree */
+  constructor(components: TreeFilesComponents, tree: string) {
+    this.#parts = components
+    this.#tree = tree
+  }
+
+  get #owned(): OwnedContent | undefined {
+    return this.#tree === '' ? undefined : this.#parts.api.ofOwner(this.#tree).content.owned
+  }
+
+  /** Takes a change to the leader, and returns its result. */
+  async send(change: Change, call: AbortOptions): Promise<Changed> {
+    const { link, refuseIfReadOnly } = this.#parts
+    refuseIfReadOnly()
+    const request = { tree: this.#tree, id: randomUUID(), isRepeat: false, change: encodeChange(change) }
+    const { revision: since } = await link.read(this.#tree, false, call)
+    return resultOf(await link.change({ ...request, since }, call))
+  }
+
+  async version(call: AbortOptions = {}): Promise<TreeVersion> {
+    return versionOf(await this.#parts.link.read(this.#tree, true, call))
+  }
+
+  async state(call: AbortOptions = {}): Promise<TreeState> {
+    const { link, pins, members, api } = this.#parts
+    const { tree, outerRoot, ...record } = await link.read(this.#tree, true, call)
+    if (record.revision === 0) return { ...record, holders: [] }
+    const pin = await pins.get(record.root)
+    // If the root has been replaced meanwhile, its pin is gone. The holders of the next version are then the best answer.
+    const all = pin ? holdersOf(pin, holderIds(members)) : (await link.plan(tree, call)).holders
+    if (tree !== '') {
+      // Further holders would reveal that somebody else has pinned the same CID.
+      return { ...record, holders: record.replicationFactorMax < 0 ? all : all.slice(0, record.replicationFactorMax) }
+    }
+    const sizes = await Array.fromAsync(api.sizes.list({ cids: [outerRoot ?? record.root], filter: undefined }, call))
+    return { ...record, holders: all, bytes: sizes.flat()[0]?.bytes }
+  }
+
+  async resolve(path: string, call: AbortOptions = {}): Promise<string> {
+    const names = splitPath(path)
+    return ['/ipfs', (await this.version(call)).root, ...names].join('/')
+  }
+
+  async edit(edits: readonly TreeEdit[], call: AbortOptions = {}): Promise<TreeVersion> {
+    const [cid] = broughtBy(edits)
+    if (cid !== undefined) throw new BadRequestError(`an edit cannot link ${cid} without fetching it: copy it instead`)
+    return versionOf(await this.send({ edits }, call))
+  }
+
+  async setCopies({ replicationFactorMin, replicationFactorMax }: TreeCopies, call: AbortOptions = {}) {
+    return versionOf(await this.send({ copies: { replicationFactorMin, replicationFactorMax } }, call))
+  }
+
+  upload(call: AbortOptions = {}): Promise<Upload> {
+    return this.#upload(this.#owned, call)
+  }
+
+  /** @param owned - counts the blocks that are passed to the upload's `put` */
+  async #upload(owned: OwnedContent | undefined, call: AbortOptions): Promise<Upload> {
+    const [tree, signal] = [this.#tree, signalOf(call)]
+    this.#parts.refuseIfReadOnly()
+    const placement = await this.#parts.link.plan(tree, { signal })
+    const send = (change: Change): Promise<Changed> => this.send(change, { signal })
+    if (owned !== undefined) throw new ApiError('not-ready', 'owners cannot upload into a tree yet')
+    return new Upload(this.#parts, { tree, placement, owned: undefined, send, signal })
+  }
+
+  #lookUp<T>(work: () => Promise<T>): Promise<T> {
+    return this.#tree === '' ? work() : lookUpsOfOwners.run(work)
+  }
+
+  async write(
+    content: AsyncIterable<Uint8Array>,
+    options: WriteOptions,
+    { after = [], ...call }: AbortOptions & { readonly after?: readonly TreeEdit[] } = {}
+  ): Promise<TreeVersion> {
+    const { connector, denyList } = this.#parts
+    using upload = await this.upload(call)
+    const { root } = await this.version(call)
+    const format = await this.#lookUp(() =>
+      openEditor(connector, root, signalOf(call), (cid) => refuseDenied(denyList, cid)).writeFormat(options)
+    )
+    const blocks = new BlockQueue()
+    const putting = upload.put(blocks)
+    putting.catch((error: unknown) => blocks.fail(error))
+    const importing = importWriteData(content, format, (block) => blocks.push(block)).finally(() => blocks.end())
+    // Both must end before the upload is disposed of.
+    await Promise.allSettled([putting, importing])
+    const [, data] = await Promise.all([putting, importing])
+    return await upload.commitImport([data.cid], [{ ...options, op: 'write', data }, ...after])
+  }
+
+  async copy(source: string, editsFor: EditsFor, call: AbortOptions = {}): Promise<TreeVersion & { cid: CidString }> {
+    const { refusing, denyList } = this.#parts
+    const owned = this.#owned
+    using upload = await this.#upload(undefined, call)
+    const cid = await (owned?.resolve(source, call) ?? resolvePath(refusing, source, call))
+    refuseDenied(denyList, cid)
+    const edits = editsFor(cid)
+    await using open = new AsyncDisposableStack()
+    const claim = async (bytes: number) => open.use(await upload.claim([cid], bytes)).list
+    // What an owner has added without a pin counts for its quota already. That claim ends with the copy.
+    const isCounted = owned !== undefined && (await upload.isKept(cid))
+    if (owned === undefined) await this.#checkSource(cid, signalOf(call))
+    const list =
+      owned === undefined || isCounted
+        ? await claim(0)
+        : open.use(await owned.measure({ cid, mode: 'recursive' }, claim, call)).value
+    return { ...(await upload.commitKept(list, edits, isCounted ? [cid] : [])), cid }
+  }
+
+  /** Checks that the root of the operators' content can be fetched, and that no block below it is denied. */
+  async #checkSource(root: CidString, signal: AbortSignal): Promise<void> {
+    const { connector, denyList } = this.#parts
+    const read = async (cid: ReturnType<typeof parseCid>, own: AbortSignal): Promise<Uint8Array> =>
+      inlineBytes(cid) ?? (await readBlock(connector, cid.toString(), own, SOURCE_MS))
+    await read(parseCid(root), signal)
+    if (denyList.get().isEmpty) return
+    const visit: Parameters<typeof walkDag>[0]['visit'] = async (cid, own) => {
+      refuseDenied(denyList, cid.toString())
+      return isLeafCodec(cid) ? undefined : await read(cid, own)
+    }
+    await walkDag({ root: parseCid(root), seen: new NodeSet(), visit, reread: read, signal })
+  }
+
+  async *add(
+    entries: AsyncIterable<AddEntry>,
+    options: AddOptions,
+    editsFor: Parameters<FilesApi['add']>[2],
+    call: AddCall = {}
+  ): AsyncGenerator<AddOutput> {
+    const { onlyHash, shard, nocopy, format, noPin } = options
+    const unfit = { 'only-hash': onlyHash === true, shard, nocopy, 'format=car': format === 'car' }
+    const [name] = Object.entries(unfit).find(([, isSet]) => isSet) ?? []
+    if (name !== undefined) throw new BadRequestError(`an upload with ${name} cannot be added to a tree`)
+    const { api } = this.#parts
+    using upload = await this.#upload(noPin ? this.#owned : undefined, call)
+    const { content } = this.#tree === '' ? api : api.ofOwner(this.#tree)
+    const top: { name: string; cid: CidString }[] = []
+    let last: AddOutput | undefined
+    for await (const output of noPin
+      ? this.#import(upload, entries, options, call)
+      : content.add(entries, options, call)) {
+      if (last !== undefined) yield last
+      last = output
+      if (isTopEntry(output)) top.push({ name: output.name, cid: output.cid! })
+    }
+    const [roots, edits] = [top.map(({ cid }) => cid), editsFor(top)]
+    if (noPin) await upload.commitImport(roots, edits)
+    else {
+      // The pins count for the quota already, but their holders need not be those of the tree.
+      await using claim = await upload.claim(roots, 0)
+      await upload.commitKept(claim.list, edits)
+    }
+    if (last !== undefined) yield last
+  }
+
+  async *#import(
+    upload: Upload,
+    entries: AsyncIterable<AddEntry>,
+    options: AddOptions,
+    { onBlock, ...call }: AddCall
+  ): AsyncGenerator<AddedOutput> {
+    const { denyList, features } = this.#parts
+    const outputs = addFiles({
+      entries,
+      options,
+      denyList,
+      signal: signalOf(call),
+      onBlock: onBlock && (({ bytes }) => onBlock(bytes.length)),
+      // The upload protects the blocks until it is disposed of.
+      connector: { putBlocks: (blocks, own) => upload.put(blocks, own).then(() => ({ release: () => undefined })) }
+    })
+    try {
+      for await (const output of outputs) yield { ...output, allocations: [] }
+    } catch (error) {
+      if (error instanceof DeniedBlockError) features.hooks.onRefused({ cid: error.cid.toString(), bytes: error.bytes })
+      throw error
+    }
+  }
+
+  async repair(call: AbortOptions = {}): Promise<readonly string[]> {
+    const { link, copies, refuseIfReadOnly } = this.#parts
+    refuseIfReadOnly()
+    for (let attempt = 1; attempt <= REPAIR_ATTEMPTS; attempt++) {
+      const { root, outerRoot, revision } = await link.read(this.#tree, true, call)
+      if (revision === 0) return []
+      const repair = await copies.repairer(rootsOf({ root, outer: outerRoot }).slice(-1), call)
+      const causes = (await repair())?.causes ?? []
+      // A version that is replaced during the check is unpinned, and its result then says nothing.
+      if ((await this.version(call)).revision === revision) return causes
+    }
+    throw new ApiError('not-ready', 'the tree has changed during each check of its copies. Try again when it is idle')
+  }
+
+  async #removedFiles(call: AbortOptions): Promise<RemovedFiles> {
+    const { link, connector } = this.#parts
+    return new RemovedFiles(connector, (await link.read(this.#tree, true, call)).outerRoot, signalOf(call))
+  }
+
+  async *removed(path: string, call: AbortOptions = {}): AsyncGenerator<RemovedFile> {
+    const top = cleanPath(path)
+    for await (const versions of (await this.#removedFiles(call)).below(top)) yield* versions
+  }
+
+  async restore(path: string, options: RestoreFileOptions, call: AbortOptions = {}): Promise<RemovedFile> {
+    const { removedAtMs, to = path, overwrite } = options
+    const { version, cid } = await this.#lookUp(() => this.#findRemoved(splitPath(path), removedAtMs, call))
+    const saved = { path: `${versionsOf(version)}/${version.removedAtMs}`, ifCid: version.cid }
+    // A removed folder stays if only something in it is restored. Putting it in its own place checks that it still exists.
+    const taken: TreeEdit =
+      version.path === cleanPath(path)
+        ? { op: 'rm', ...saved, force: true }
+        : { op: 'put', ...saved, cid: version.cid, overwrite: 'any' }
+    const put: TreeEdit = {
+      op: 'put',
+      path: cleanPath(to),
+      cid,
+      parents: true,
+      overwrite: overwrite ? 'any' : undefined
+    }
+    await this.send({ removed: [taken], edits: [put] }, call)
+    return { ...version, path: cleanPath(path), cid }
+  }
+
+  /** Finds a version of a path. If the path itself has none, it looks into the removed folders above it. */
+  async #findRemoved(names: readonly string[], atMs: number | undefined, call: AbortOptions) {
+    const { connector, denyList } = this.#parts
+    const files = await this.#removedFiles(call)
+    for (let depth = names.length; depth >= 0; depth--)
+      for (const version of await files.of(`/${names.slice(0, depth).join('/')}`)) {
+        if (atMs !== undefined && version.removedAtMs !== atMs) continue
+        if (depth === names.length) return { version, cid: version.cid }
+        refuseDenied(denyList, version.cid)
+        const folder = openEditor(connector, version.cid, signalOf(call), (cid) => refuseDenied(denyList, cid))
+        const link = await folder.linkAt(`/${names.slice(depth).join('/')}`).catch((error: unknown) => {
+          if (!(error instanceof TreeEditError)) throw error
+        })
+        if (link) return { version, cid: link.cid }
+      }
+    const when = atMs === undefined ? '' : ` of the time ${new Date(atMs).toJSON()}`
+    throw new TreeEditError('not-found', `/${names.join('/')} has no removed version${when}`)
+  }
+
+  /** It purges in steps, and names each version, so that files which are removed meanwhile are kept. */
+  async purge(path: string, call: AbortOptions = {}): Promise<number> {
+    this.#parts.refuseIfReadOnly()
+    let [count, bytes] = [0, 0]
+    const removed: TreeEdit[] = []
+    for await (const version of this.removed(path, call)) {
+      const edit = { op: 'rm', path: `${versionsOf(version)}/${version.removedAtMs}`, force: true } as const
+      removed.push(edit)
+      count++
+      bytes += edit.path.length + 40
+      if (bytes < PURGE_BYTES) continue
+      await this.send({ removed: removed.splice(0) }, call)
+      bytes = 0
+    }
+    if (removed.length > 0) await this.send({ removed }, call)
+    return count
+  }
+}

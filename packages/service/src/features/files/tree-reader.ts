@@ -1,0 +1,46 @@
+/** Reads the blocks of a tree for the editor. A peer that is no holder fetches the few folders that it needs. */
+
+import { Deadline } from '@quorate/base'
+import { ApiError, type CidString } from '@quorate/client/api'
+import type { IpfsConnector } from '@quorate/ipfs'
+import { parseCid } from '@quorate/ipfs/dag'
+import { TreeEditor } from '@quorate/ipfs/edit'
+import { clusterClock } from '@quorate/ports'
+
+/** Some member has every block of a tree, so a read that takes this long means that its holders are down. */
+const READ_MS = 15_000
+
+export async function readBlock(
+  connector: IpfsConnector,
+  cid: CidString,
+  signal: AbortSignal,
+  limitMs = READ_MS
+): Promise<Uint8Array> {
+  const stored = await connector.embedded?.readStored(parseCid(cid), { signal })
+  if (stored !== undefined) return stored
+  const late = () => new ApiError('ipfs-timeout', `no peer has sent the block ${cid} within ${limitMs / 1000} seconds`)
+  using deadline = new Deadline(limitMs, signal, late)
+  return await connector.getBlock(cid, { signal: deadline.signal }).catch((error: unknown) => {
+    deadline.signal.throwIfAborted()
+    throw error
+  })
+}
+
+/**
+ * Opens an editor.
+ *
+ * @param refuse - throws for a block that the edits may not read. This keeps `touch` or `write` from giving denied
+ *   content a new CID. It is not called for the root, so that the denial of a snapshot cannot block the whole tree
+ */
+export function openEditor(
+  connector: IpfsConnector,
+  root: CidString,
+  signal: AbortSignal,
+  refuse?: (cid: CidString) => void
+): TreeEditor {
+  const read = async (cid: CidString): Promise<Uint8Array> => {
+    if (cid !== root) refuse?.(cid)
+    return await readBlock(connector, cid, signal)
+  }
+  return new TreeEditor(root, { read, signal, now: () => clusterClock.now() })
+}

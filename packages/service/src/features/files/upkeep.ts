@@ -1,0 +1,69 @@
+/**
+ * The background worker `trees`. On the leader, it deletes removed files whose retention period has passed, and cancels
+ * versions that an earlier leader has left staged.
+ */
+
+import { type AbortOptions, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
+import type { IpfsConnector, TreeEdit } from '@quorate/ipfs'
+import { clusterClock } from '@quorate/ports'
+import type { StoredTree, StoredTrees } from '../../state/stored-tree.ts'
+import type { Change } from './change.ts'
+import type { TreeQueue } from './queue.ts'
+import { RemovedFiles } from './removed-files.ts'
+
+const INTERVAL_MS = 1000
+/** After a failure, the removed files of that tree are left alone for this long. */
+const RETRY_MS = 30_000
+
+export interface UpkeepComponents {
+  readonly trees: () => StoredTrees
+  readonly isLeader: () => boolean
+  readonly queue: Pick<TreeQueue, 'tidy'>
+  readonly connector: IpfsConnector
+  readonly send: (tree: string, change: Change, call: AbortOptions) => Promise<unknown>
+  /** Returns the time on which the servers agree. The leader's own clock could be far ahead. */
+  readonly commonTime: (call: AbortOptions) => Promise<number>
+}
+
+export class Upkeep extends LoopWorker {
+  readonly #parts: UpkeepComponents
+  /** The trees whose removed files are being deleted, or whose last attempt has just failed. */
+  readonly #busy = new Set<string>()
+
+  constructor(components: UpkeepComponents) {
+    super('trees')
+    this.#parts = components
+  }
+
+  protected async run(signal: AbortSignal): Promise<void> {
+    const { trees, isLeader, queue } = this.#parts
+    while (await pause(INTERVAL_MS, signal, { ref: false }))
+      for (const tree of isLeader() ? trees().values() : []) {
+        if (tree.staged !== undefined) queue.tidy(tree.id)
+        if (this.#busy.has(tree.id) || !clusterClock.hasPassed(tree.expiresAtMs ?? Infinity)) continue
+        this.#busy.add(tree.id)
+        this.tasks.run(() => this.#expire(tree, signal).finally(() => this.#busy.delete(tree.id)))
+      }
+  }
+
+  async #expire({ id, current }: StoredTree, signal: AbortSignal): Promise<void> {
+    const { connector, commonTime, send } = this.#parts
+    try {
+      const nowMs = await commonTime({ signal })
+      const buckets = await new RemovedFiles(connector, current?.outer, signal).buckets()
+      const removed = buckets.flatMap(({ untilMs }): TreeEdit[] =>
+        untilMs <= nowMs ? [{ op: 'rm', path: `/${untilMs}`, force: true }] : []
+      )
+      await send(id, { removed, isRewrite: true }, { signal })
+      this.activity.finish()
+    } catch (error) {
+      this.activity.fail(error)
+      await pause(RETRY_MS, signal, { ref: false })
+    }
+  }
+
+  override status(): WorkerStatus {
+    const status = this.activity.status()
+    return this.#parts.isLeader() ? status : { ...status, state: 'standby', detail: 'the leader does this' }
+  }
+}

@@ -1,0 +1,188 @@
+/**
+ * Brings content to the holders of a tree before the edit that links it is queued, so that nothing slow blocks the
+ * leader's queue. A small upload is only protected on this peer, and sent to the holders while it arrives. Anything
+ * larger first gets a temporary claim, whose copies are awaited here.
+ */
+
+import { randomUUID } from 'node:crypto'
+import { type AbortOptions, Deadline } from '@quorate/base'
+import type { CidString } from '@quorate/client/api'
+import type { IpfsBlock, TreeEdit } from '@quorate/ipfs'
+import { parseCid } from '@quorate/ipfs/dag'
+import type { OwnedUpload, TreeUpload, TreeVersion } from '@quorate/ports'
+import { blockOf } from '../../content/upload/car-parts.ts'
+import type { PeerParts } from '../feature.ts'
+import type { Placement } from './calls.ts'
+import type { Change, Changed } from './change.ts'
+import { awaitMinimum, copyTargets } from './copies.ts'
+import type { TreeLink } from './link.ts'
+
+/** An upload beyond either limit gets its copies before its edit is queued. */
+const SMALL = { bytes: 4 * 1024 * 1024, blocks: 256 } as const
+const DAY_MS = 86_400_000
+/**
+ * If a peer dies during a request, the request's temporary claim stays until it expires. An owner's claim takes up its
+ * quota meanwhile, so it lasts only an hour, plus the time to copy its content at this speed.
+ */
+const OWNER_CLAIM = { ms: 3_600_000, bytesPerMs: 1000 } as const
+const RELEASE_MS = 5000
+
+export interface UploadComponents
+  extends Pick<PeerParts, 'id' | 'members' | 'ipfsNodeOf' | 'copies' | 'pins' | 'refusing'> {
+  readonly link: TreeLink
+}
+
+export interface UploadInit {
+  readonly tree: string
+  readonly placement: Placement
+  /** Counts the blocks of an owner. */
+  readonly owned: OwnedUpload | undefined
+  readonly send: (change: Change) => Promise<Changed>
+  readonly signal: AbortSignal
+}
+
+export class Upload implements TreeUpload {
+  readonly #parts: UploadComponents
+  readonly #init: UploadInit
+  /** It releases the blocks before it closes the owner's room, which deletes the blocks that have no claim. */
+  readonly #open = new DisposableStack()
+  readonly #kept: CidString[] = []
+  /** The lists whose claims have ended with a change. */
+  readonly #ended = new Set<CidString>()
+  readonly #count = { bytes: 0, blocks: 0 }
+  #placement: Placement
+
+  constructor(components: UploadComponents, init: UploadInit) {
+    this.#parts = components
+    this.#init = init
+    this.#placement = init.placement
+    this.#open.use(init.owned)
+  }
+
+  async put(blocks: AsyncIterable<IpfsBlock>, call: AbortOptions = this.#init): Promise<void> {
+    const { owned } = this.#init
+    const count = this.#count
+    let failure: { readonly error: unknown } | undefined
+    async function* counted(): AsyncGenerator<IpfsBlock> {
+      try {
+        for await (const block of blocks) {
+          await owned?.admit(block)
+          count.bytes += block.bytes.length
+          count.blocks++
+          yield block
+        }
+      } catch (error) {
+        failure = { error }
+        throw error
+      }
+    }
+    // A connector may wrap the error of its input in an error of its own.
+    await this.#store(counted(), call).catch((error: unknown) => Promise.reject(failure ? failure.error : error))
+  }
+
+  async #store(blocks: AsyncIterable<IpfsBlock>, { signal = this.#init.signal }: AbortOptions): Promise<void> {
+    const copyTo = copyTargets(this.#parts, this.#placement)
+    const held = await this.#parts.refusing.putBlocks(blocks, { signal, copyTo })
+    if (this.#open.disposed) held.release()
+    else this.#open.defer(() => held.release())
+  }
+
+  async keep(root: CidString): Promise<void> {
+    const bytes = (await this.#init.owned?.measure(root)) ?? 0
+    await this.#asClaimed(() => this.#claim(root, bytes, DAY_MS))
+    this.#kept.push(root)
+    await awaitMinimum(this.#parts, root, this.#placement, { signal: this.#init.signal })
+  }
+
+  async #claim(cid: CidString, bytes: number, durationMs: number): Promise<void> {
+    const { tree, signal } = this.#init
+    const claim = { tree, cid, bytes, durationMs, placed: this.#placement.holders }
+    this.#placement = await this.#parts.link.claim(claim, { signal })
+  }
+
+  #asClaimed<T>(claim: () => Promise<T>): Promise<T> {
+    return this.#init.owned?.commit(claim) ?? claim()
+  }
+
+  async isKept(root: CidString): Promise<boolean> {
+    const { tree, signal } = this.#init
+    const { claims } = await this.#parts.pins.claims(root, { signal }).catch((error: unknown) => {
+      if ((error as { code?: unknown }).code !== 'pin-not-found') throw error
+      return { claims: [] }
+    })
+    const holder = tree === '' ? 'upload' : 'owner-upload'
+    return claims.some((claim) => claim.holder === holder && claim.id === tree && claim.pin.mode === 'recursive')
+  }
+
+  async commit(edits: readonly TreeEdit[], releases: readonly CidString[] = []): Promise<TreeVersion> {
+    const all = [...new Set([...releases, ...this.#kept])]
+    const change = { edits, releases: all, placed: this.#placement.holders }
+    const { root, revision, isCommitted } = await this.#asClaimed(() => this.#init.send(change))
+    if (!isCommitted) await this.#release(all)
+    return { root, revision }
+  }
+
+  /** Commits edits that bring in the DAGs of `roots`, whose blocks have all been passed to `put`. */
+  async commitImport(roots: readonly CidString[], edits: readonly TreeEdit[]): Promise<TreeVersion> {
+    const { bytes, blocks } = this.#count
+    if (bytes <= SMALL.bytes && blocks <= SMALL.blocks) return await this.commit(edits)
+    const list = await this.#listOf(roots)
+    const measured = (await this.#init.owned?.measure(list)) ?? 0
+    await using _claim = await this.#asClaimed(() => this.#claimList(list, measured))
+    return await this.commitKept(list, edits)
+  }
+
+  /**
+   * Gives DAGs a temporary claim that ends when the result is disposed of, unless a change has ended it already.
+   *
+   * @param bytes - what the claim counts for the quota of an owner
+   */
+  async claim(roots: readonly CidString[], bytes: number): Promise<AsyncDisposable & { readonly list: CidString }> {
+    return await this.#claimList(await this.#listOf(roots), bytes)
+  }
+
+  /** Waits for the copies of a list that `claim` has returned, and then commits the edits. */
+  async commitKept(
+    list: CidString,
+    edits: readonly TreeEdit[],
+    releases: readonly CidString[] = []
+  ): Promise<TreeVersion> {
+    await awaitMinimum(this.#parts, list, this.#placement, { signal: this.#init.signal })
+    const version = await this.commit(edits, [list, ...releases])
+    this.#ended.add(list)
+    return version
+  }
+
+  /**
+   * Stores a block that links to the roots, and that no other request has. The temporary claim is on this block. A claim
+   * on the content itself would be shared with concurrent requests for the same content, which could end it too early.
+   */
+  async #listOf(roots: readonly CidString[]): Promise<CidString> {
+    const block = blockOf([randomUUID(), ...roots.map(parseCid)])
+    await this.#store(ReadableStream.from([block]), {})
+    return block.cid
+  }
+
+  async #claimList(list: CidString, bytes: number): Promise<AsyncDisposable & { readonly list: CidString }> {
+    const { ms, bytesPerMs } = OWNER_CLAIM
+    const release = (): Promise<void> => this.#release(this.#ended.has(list) ? [] : [list])
+    try {
+      await this.#claim(list, bytes, this.#init.tree === '' ? DAY_MS : ms + Math.ceil(bytes / bytesPerMs))
+    } catch (error) {
+      if (this.#init.signal.aborted) await release()
+      throw error
+    }
+    return { list, [Symbol.asyncDispose]: release }
+  }
+
+  /** Ends temporary claims, even if the request was aborted. A claim that cannot be ended now expires later. */
+  async #release(cids: readonly CidString[]): Promise<void> {
+    using deadline = new Deadline(RELEASE_MS, undefined)
+    const { signal } = deadline
+    for (const cid of cids) await this.#parts.link.release(this.#init.tree, cid, { signal }).catch(() => undefined)
+  }
+
+  [Symbol.dispose](): void {
+    this.#open.dispose()
+  }
+}
