@@ -55,11 +55,13 @@ async function untilComplete(daemons: readonly Daemon[]): Promise<void> {
 async function fill(daemons: readonly Daemon[], count: number): Promise<void> {
   const { root, pieces } = generate(count)
   const startMs = performance.now()
-  const { files } = createClient({ baseUrl: daemons[0]!.api, timeoutMs: FILL_MS })
-  await collect(files.add('/data', [{ path: 'data.car', content: new Blob(pieces) }], { format: 'car' }))
-  assert.equal(await files.flush('/data'), root)
+  const client = createClient({ baseUrl: daemons[0]!.api, timeoutMs: FILL_MS })
+  await collect(client.add([{ path: 'data.car', content: new Blob(pieces) }], { format: 'car' }))
+  console.log(`  ${count} files are added after ${seconds(startMs)}, with peaks of ${await peaksOf(daemons)}`)
+  await client.files.cp(`/ipfs/${root}`, '/data')
+  await client.unpin(root)
   await untilComplete(daemons)
-  console.log(`  ${count} files are on three peers after ${seconds(startMs)}, with peaks of ${await peaksOf(daemons)}`)
+  console.log(`  they are in the tree on all peers after ${seconds(startMs)}, with peaks of ${await peaksOf(daemons)}`)
 }
 
 async function peaksOf(daemons: readonly Daemon[]): Promise<string> {

@@ -10,7 +10,7 @@ import { checkOwners, usageOf } from '../owners.ts'
 import { removeFolder } from '../peer.ts'
 import type { Args } from '../script.ts'
 import type { Content, Tree } from '../tree.ts'
-import { canChange, clientFor, followTree } from '../trees.ts'
+import { canChange, clientFor, followTree, minimumOf } from '../trees.ts'
 import { demandNow, type World } from '../world.ts'
 import { faultOperations } from './faults.ts'
 import { COPIES, FLAG, ITEM, type Operation, type Operations, PEER, UNDER_GC } from './operation.ts'
@@ -48,7 +48,7 @@ function ofTree({ args, options, ...more }: Partial<Operation>, plan: Plan): Ope
       const tree = world.tree(owner)
       const { quotaBytes = 0, maxCopies = 0 } = world.owners.get(owner ?? '') ?? {}
       const change = await plan(world, tree, args)
-      const copies = change?.copies ?? tree.copies ?? (maxCopies > 0 ? 1 : Infinity)
+      const copies = change?.copies ?? tree.copies ?? (maxCopies > 0 ? Math.min(maxCopies, minimumOf(world)) : Infinity)
       if (change === undefined || !canChange(world, tree, copies)) return false
       const before = usageOf(world, owner ?? '').most
       const mayExceed = quotaBytes > 0 && before + (change.bytes ?? -Infinity) + FOLDER_BYTES > quotaBytes
