@@ -176,7 +176,17 @@ export function blockKey(cid: CID): string {
  */
 export const packCid = (cid: CID): string => Buffer.from(cid.bytes).toString('latin1')
 
-export const unpackCid = (packed: string): CID => CID.decode(Buffer.from(packed, 'latin1'))
+export function unpackCid(packed: string): CID {
+  const bytes = Buffer.from(packed, 'latin1')
+  // Nearly every CID is a SHA-256 hash, either alone (version 0) or after the version and a codec of one byte. Building
+  // these directly is several times as fast as the general decoder.
+  const at = bytes.length === 36 && bytes[0] === 1 && bytes[1]! < 0x80 ? 2 : 0
+  if (bytes.length !== at + 34 || bytes[at] !== SHA2_256 || bytes[at + 1] !== 32) return CID.decode(bytes)
+  const view = (start: number): Uint8Array<ArrayBuffer> =>
+    new Uint8Array(bytes.buffer, bytes.byteOffset + start, bytes.length - start)
+  const digest = new Digest.Digest(SHA2_256, 32, view(at + 2), view(at))
+  return at === 0 ? new CID(0, DAG_PB, digest, digest.bytes) : new CID(1, bytes[1]!, digest, view(0))
+}
 
 /**
  * Returns the CID with the codec `raw` for a multihash. Stored blocks are listed in this form, because the store does
