@@ -10,7 +10,11 @@ import { clientsShape } from './api.ts'
 
 export const statelessShape = {
   maxPinQueueSize: integer(1_000_000, 'The queue is on disk, and has no limit.', { min: 1, omit: true, inert: true }),
-  concurrentPins: integer(32, 'Maximum number of pins that this peer processes at the same time.', { min: 1 }),
+  concurrentPins: integer(
+    32,
+    'Maximum number of pins that this peer processes at the same time. Up to eight new versions of trees are pinned in addition.',
+    { min: 1 }
+  ),
   priorityPinMaxAgeMs: duration('24h0m0s', 'Pins younger than this are processed before older ones.'),
   priorityPinMaxRetries: integer(5, 'Pins that failed more often than this are processed after the others.', { min: 1 })
 } as const

@@ -106,7 +106,7 @@ export class Pinner {
     await this.#fetchAndWrite(pin, options, { signal, report: nextReport() }, signal)
   }
 
-  /** Resolves when the fetches that outlive their cancelled pins have ended. Call it after the node was told to stop. */
+  /** Resolves when the fetches that outlive their cancelled pins have ended. Call it after `stopped` has aborted. */
   ended(): Promise<void> {
     return this.#turns.ended()
   }

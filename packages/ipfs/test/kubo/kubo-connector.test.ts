@@ -90,6 +90,24 @@ describe('createKuboConnector', () => {
     await connector.stop()
   })
 
+  it('updates the last version of a lineage instead of walking the next one', async () => {
+    const [first, second] = [randomBlock().cid, randomBlock().cid]
+    const answers = {
+      'pin/ls': notPinned as { status?: number; body: string },
+      'pin/add': { body: `{"Pins":["${first}"]}` },
+      'pin/update': { body: `{"Pins":["${first}","${second}"]}` }
+    }
+    const connector = createKuboConnector({ nodeMultiaddress: await daemon(answers), logger: quiet })
+    const pinned = { body: `{"Keys":{"${first}":{"Type":"recursive"}}}` }
+    await connector.pin(first, { mode: 'recursive', lineage: 'files' })
+    server!.prependListener('request', ({ url }) => {
+      answers['pin/ls'] = url!.includes(first) ? pinned : notPinned
+    })
+    await connector.pin(second, { mode: 'recursive', lineage: 'files' })
+    assert.match(requests.at(-1)!, new RegExp(`pin/update.*arg=${first}&arg=${second}`))
+    await connector.stop()
+  })
+
   it('keeps a recursive pin that others may have made, when a direct one is asked for', async () => {
     const nodeMultiaddress = await daemon({ 'pin/ls': { body: '{"Keys":{}}' }, 'pin/rm': { body: '{}' } })
     const connector = createKuboConnector({ nodeMultiaddress, logger: quiet })

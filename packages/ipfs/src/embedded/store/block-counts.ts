@@ -14,6 +14,8 @@ import type { BlockIndex, Change } from './block-index.ts'
 
 /** Maximum number of changed entries in memory, where they take about 5 MB. Larger changes take several batches. */
 const BATCH_ENTRIES = 16_384
+/** The batches of a new table, and all but the first of a large change, are this many times smaller to save memory. */
+const LATER_BATCH_DIVISOR = 8
 /** A longer multihash, which only an inlined CID can have, is replaced by its hash in the key of its entry. */
 const MAX_KEY_BYTES = 80
 
@@ -53,9 +55,11 @@ export class BlockCounts implements Totals {
   /** The previous batch of entries, which may not be in the index yet. */
   #previous = new Map<string, Entry>()
   #writing: Promise<void> | undefined
+  #isInParts: boolean
 
   constructor(init: BlockCountsInit) {
     this.#init = init
+    this.#isInParts = init.totals === undefined
     this.blocks = init.totals?.blocks ?? 0
     this.bytes = init.totals?.bytes ?? 0
   }
@@ -89,12 +93,14 @@ export class BlockCounts implements Totals {
 
   /** Whether the caller must await `makeRoom` before it counts more links. */
   get isFull(): boolean {
-    return this.#changed.size >= (this.#init.batchEntries ?? BATCH_ENTRIES)
+    const { batchEntries = BATCH_ENTRIES } = this.#init
+    return this.#changed.size >= (this.#isInParts ? batchEntries / LATER_BATCH_DIVISOR : batchEntries)
   }
 
   /** Writes the changed entries to the index. After a failure, every further call fails too. */
   async makeRoom(): Promise<void> {
     while (this.isFull) {
+      this.#isInParts = true
       this.#writing ??= this.#init.writePart(this.take()).then(() => {
         this.#writing = undefined
       })
@@ -148,7 +154,10 @@ export class BlockCounts implements Totals {
 
   #stored(name: string): string {
     const { index, prefix } = this.#init
-    return this.#previous.get(name)?.value ?? Buffer.from(index.get(prefix + name) ?? []).toString('latin1')
+    const known = this.#previous.get(name)
+    if (known !== undefined) return known.value
+    const value = index.get(prefix + name)
+    return value === undefined ? '' : Buffer.from(value).toString('latin1')
   }
 }
 

@@ -7,9 +7,9 @@
  *
  * 1. **The counts are those of the anchor.** The entries and the head change in one batch. A change that is too large
  *    for one batch empties the head first, and a table with an empty head is deleted at the next start.
- * 2. **All blocks of the anchor are stored.** This is only known in memory. At the start, it is known only for an anchor
- *    that is pinned, so it does not matter what an older release has deleted in between. A loss of any block drops all
- *    tables. Before a deletion, each table is either dropped or has its blocks protected (`beforeDeletion`).
+ * 2. **All blocks of the anchor are stored.** This is only known in memory. At the start, it is known only for a pinned
+ *    anchor, so it does not matter what an older release has deleted in between. A loss of any block drops all tables.
+ *    Before a deletion, each table is either dropped or has its blocks protected (`beforeDeletion`).
  */
 
 import { randomBytes } from 'node:crypto'
@@ -33,7 +33,7 @@ const MIN_BLOCKS = 512
 const MAX_TABLES = 4096
 const MAX_UNPINNED_TABLES = 16
 /** For this long after the start, a pin waits for the check of the store instead of walking its whole DAG. */
-const CHECK_WAIT_MS = 30_000
+const CHECK_WAIT_MS = 90_000
 const DELETED_AT_A_TIME = 1024
 
 export interface CountTablesComponents {

@@ -266,7 +266,8 @@ for (const event of ['a collection', 'a loss'] as const) {
     const root = holder.folder([shared[0]!, slow])
     const pinning = holder.pin(root)
     await asked
-    await (event === 'a loss' ? holder.lose(holder.file(' 0 0').cid) : holder.collect())
+    if (event === 'a loss') await holder.lose(holder.file(' 0 0').cid)
+    else assert.deepEqual(await holder.collect(), [])
     send()
     await pinning
     await holder.assertPinned(root)
