@@ -21,7 +21,7 @@ const SEED = Number(process.env.QUORATE_SEED ?? 1)
 const SERIES = Number(process.env.QUORATE_CASES ?? (tier === 'release' ? 100 : 5))
 const STEPS = 30
 const ONLY = process.env.QUORATE_CASE
-/** Each series works in this folder, so that it can be replaced as a whole in Kubo. */
+/** Each series works in this folder, because Kubo's root cannot be replaced after a change of its mode or time. */
 const HOME = '/home'
 
 /** The parts of Kubo's errors that clients look for. The other wording may differ. */
@@ -78,12 +78,12 @@ describe('the files commands of the proxy agree with those of Kubo', { skip: wit
     return found
   }
 
-  /** Gives Kubo the proxy's version of the folder, so that the series can go on after an intended difference. */
+  /** Gives Kubo the proxy's tree, so that the series can go on after an intended difference. */
   async function copyToKubo(root: string): Promise<void> {
     const car = await must(proxy, { command: 'dag/export', args: [root] })
     await must(kubo, { command: 'dag/import', parts: [{ path: '', content: car }], options: { 'pin-roots': 'false' } })
-    await files(kubo, 'rm', [HOME], { force: 'true' })
-    await files(kubo, 'cp', [`/ipfs/${root}${HOME}`, HOME])
+    for (const { Name } of await entriesOf(kubo, '/', false)) await files(kubo, 'rm', [`/${Name}`], { force: 'true' })
+    for (const { Name } of await entriesOf(proxy, '/', false)) await files(kubo, 'cp', [`/ipfs/${root}/${Name}`, '/'])
     assert.equal(await rootOf(kubo), root)
   }
 

@@ -158,7 +158,7 @@ for (const where of places) {
     const ofOthers = async () => ({
       pins: await Promise.all([scene.shared, scene.theirs].map((cid) => othersClient().allocation(cid))),
       names: (await othersClient().names.list()).map(({ label, id, published }) => [label, id, published?.value]),
-      trees: [await first(other.rpc('files/flush')), (await site.daemon.client.files.state()).root],
+      trees: [await first(other.rpc('files/flush')), await site.daemon.client.files.flush()],
       usage: await site.daemon.client.owner(other.name),
       // The cluster's pin has the time of its latest claim.
       operators: { ...(await site.daemon.client.allocation(scene.shared)).pin, timestampMs: 0 }

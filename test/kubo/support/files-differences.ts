@@ -36,6 +36,10 @@ const TIME = ['Hash', 'CumulativeSize', 'Mtime', 'MtimeNsecs']
 const has = ({ call, error }: Step, ...names: string[]): boolean =>
   error === undefined && names.some((name) => call.command === `files/${name}`)
 
+/** A destination that ends with a slash gets the name of the source. */
+const destinationOf = ({ call, target }: Step): string =>
+  cleaned(call.args![1]!.replace(/\/$/, () => `/${posix.basename(target)}`))
+
 export const FILES_DIFFERENCES: readonly FilesDifference[] = [
   {
     reason: 'A write at an offset, or over a part of a file, may arrange the blocks in another way.',
@@ -65,7 +69,7 @@ export const FILES_DIFFERENCES: readonly FilesDifference[] = [
     applies: (step) =>
       has(step, 'mv') &&
       step.before?.Type === 'directory' &&
-      `${cleaned(step.call.args![1]!)}/`.startsWith(`${step.target}/`),
+      `${destinationOf(step)}/`.startsWith(`${step.target}/`),
     refusal: 'into itself'
   }
 ]
