@@ -34,6 +34,7 @@ import { runSnapshotBench, shortSnapshot } from './peers/snapshot.ts'
 import { runCommitsBench, shortCommits } from './raft/commits.ts'
 import { runReadsBench, shortReads } from './raft/reads.ts'
 import { runStoreBench, storeNames } from './store/run.ts'
+import { runSyncBench } from './sync.ts'
 import { runTreeWritesBench } from './tree-writes.ts'
 
 const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>> = {
@@ -45,6 +46,8 @@ const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>>
   import: (short) => runImportBench(short ? 10_000 : undefined),
   owners: (short) => (short ? runOwnersBench(100, 10) : runOwnersBench()),
   'tree-writes': (short) => (short ? runTreeWritesBench(3_000, 3) : runTreeWritesBench(init.files)),
+  sync: () => runSyncBench(init),
+  'sync-large': () => runSyncBench(init, 200_000),
   membership: (short) => runMembershipBench(short ? shortMembership : {}),
   'ctl-start': async (short) => runCtlStartBench(short ? 3 : undefined),
   clients: (short) => runClientsBench(short ? shortClients : {}),

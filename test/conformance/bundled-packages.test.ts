@@ -91,7 +91,7 @@ it('reaches the IPFS package from ctl and from backups only by its narrow entry'
   )
 })
 
-it('keeps ctl at 13 outside packages, none of which belongs to an IPFS node', () => {
+it('keeps ctl at 14 outside packages, none of which belongs to an IPFS node', () => {
   assert.deepEqual(
     Object.keys(installedWith(ctl)).filter((name) => !name.startsWith('@quorate/')),
     [
@@ -101,6 +101,8 @@ it('keeps ctl at 13 outside packages, none of which belongs to an IPFS node', ()
       '@libp2p/tcp',
       '@libp2p/yamux',
       '@multiformats/multiaddr',
+      // `sync` and `publish` compute CIDs themselves, and this hash places the entries of a sharded folder.
+      '@multiformats/murmur3',
       '@noble/hashes',
       'age-encryption',
       'aws4fetch',

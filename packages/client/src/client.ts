@@ -27,6 +27,7 @@ import { encodePins, type PinManyItem } from './payloads.ts'
 import { readEvents } from './read-events.ts'
 import { type AbortOptions, pause, type QuorateClientInit, Requester } from './requester.ts'
 import { SizeCalls } from './size-calls.ts'
+import { DifferenceCalls } from './sync-calls.ts'
 import { TransportError } from './transport.ts'
 import { type AddCallOptions, upload } from './upload.ts'
 import { FollowCalls, VersionCalls } from './version-calls.ts'
@@ -79,6 +80,8 @@ export class QuorateClient {
   readonly content: ContentCalls
   /** Reads and changes the tree, which is the replicated folder in which single files can be changed. */
   readonly files: FileCalls
+  /** Sends only the changes of a folder, as `quorate-ctl sync` does. */
+  readonly differences: DifferenceCalls
   /** Manages the cluster's own IPNS names. */
   readonly names: NameCalls
   /** Publishes and rolls back the versions of a name, as `quorate-ctl publish` does. */
@@ -95,6 +98,7 @@ export class QuorateClient {
     this.#send = new Requester(init)
     this.content = new ContentCalls(this.#send)
     this.files = new FileCalls(this.#send)
+    this.differences = new DifferenceCalls(this.#send)
     this.denials = new DenialCalls(this.#send)
     this.sizes = new SizeCalls(this.#send)
     this.versions = new VersionCalls(this.#send)

@@ -27,6 +27,11 @@ const table: readonly (Subject | CommandEntry)[] = [
   lazy('cat', 'Print a stored file', () => import('./commands/cat.ts')),
   lazy('get', 'Download a file or folder, and verify it', () => import('./commands/get.ts')),
   lazy('link', 'Print a link to a file or folder that works without a token', () => import('./commands/link.ts')),
+  lazy(
+    'sync',
+    'Make a folder in the tree equal to a local one, sending only changes',
+    () => import('./commands/sync.ts')
+  ),
   lazy('publish', 'Add a folder, wait for its copies, and switch a name to it', () => import('./commands/publish.ts')),
   { group: 'pin', describe: 'The pinset.', file: () => import('./commands/pin.ts') },
   { group: 'name', describe: 'IPNS names, whose keys the cluster keeps.', file: () => import('./commands/name.ts') },

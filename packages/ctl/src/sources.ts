@@ -47,12 +47,12 @@ export function isOpenFile(path: string): boolean {
 }
 
 /** Converts a path for use in file system calls. A path that is not valid UTF-8 is passed as its original bytes. */
-const onDisk = (path: string): string | Buffer => (path.isWellFormed() ? path : bytesOfName(path))
+export const onDisk = (path: string): string | Buffer => (path.isWellFormed() ? path : bytesOfName(path))
 
 type Kind = Pick<Dirent, 'isFile' | 'isDirectory' | 'isSymbolicLink'>
 
 /** Lists a directory. Reading names as raw bytes is slower, so it is done only if a name is not valid UTF-8. */
-function listFolder(path: string): { name: string; kind: Kind }[] {
+export function listFolder(path: string): { name: string; kind: Kind }[] {
   const entries = path.isWellFormed() ? readdirSync(path, { withFileTypes: true }) : undefined
   if (entries?.every(({ name }) => !name.includes('\uFFFD'))) return entries.map((kind) => ({ name: kind.name, kind }))
   return readdirSync(bytesOfName(path), { withFileTypes: true, encoding: 'buffer' }).map((kind) => ({
@@ -174,13 +174,17 @@ export function* openSources(paths: readonly string[], options: WalkOptions): Ge
   }
 }
 
+/** Splits nanoseconds since 1970 into seconds and a fraction, which is not negative even for times before 1970. */
+export function splitTime(mtimeNs: bigint): { mtime: number; mtimeNsecs: number } {
+  const second = 1_000_000_000n
+  const fraction = ((mtimeNs % second) + second) % second
+  return { mtime: Number((mtimeNs - fraction) / second), mtimeNsecs: Number(fraction) }
+}
+
 function statOf(path: string): Pick<AddSource, 'mode' | 'mtime' | 'mtimeNsecs'> {
   try {
     const { mode, mtimeNs } = lstatSync(onDisk(path), { bigint: true })
-    const second = 1_000_000_000n
-    // Keep the nanoseconds non-negative, even for times before 1970.
-    const fraction = ((mtimeNs % second) + second) % second
-    return { mode: Number(mode), mtime: Number((mtimeNs - fraction) / second), mtimeNsecs: Number(fraction) }
+    return { mode: Number(mode), ...splitTime(mtimeNs) }
   } catch (error) {
     throw readError(path, error)
   }
@@ -228,7 +232,7 @@ async function* read(path: string): AsyncGenerator<Uint8Array> {
   }
 }
 
-const readError = (path: string, cause: unknown): CtlError =>
+export const readError = (path: string, cause: unknown): CtlError =>
   new CtlError(`cannot read ${JSON.stringify(path)}: ${(cause as Error).message}`, { cause })
 
 /** Returns the name that a path or URL from the command line gets in the upload. */

@@ -24,7 +24,20 @@ export interface PublicNode {
   readonly addresses: readonly MultiaddrString[]
 }
 
+/** The blocks that a new version of some content has in addition to its previous version, the *base*. */
+export interface ContentDifference {
+  readonly base: CidString | undefined
+  /** The root of the new version. It is known once `read` has ended. */
+  readonly root: CidString
+  /** Yields the new blocks. It fails unless they and the base together contain the whole new version. */
+  read(): AsyncIterable<IpfsBlock>
+  /** Reads a block of the base from another member, without storing it. */
+  readonly elsewhere: NonNullable<CatCall['elsewhere']>
+}
+
 export interface AddCall extends WarnOptions {
+  /** If this is given, its blocks are stored, and the files of the upload are not read. */
+  readonly difference?: ContentDifference
   /** Called with the size of each uploaded block. It is not called for a sharded upload. */
   readonly onBlock?: (bytes: number) => void
   /**

@@ -16,6 +16,7 @@ import type {
   PublishVersionQuery
 } from '@quorate/client/api'
 import type { AddEntry } from '@quorate/ipfs'
+import type { AddCall } from './content.ts'
 
 /** `by` names who requests the change. It is recorded in the list of versions and in the trash. */
 export type ChangeOptions = AbortOptions & { readonly by?: string | undefined }
@@ -84,7 +85,7 @@ export interface VersionsApi extends Pick<VersionStore, 'list'> {
     which: string,
     entries: AsyncIterable<AddEntry>,
     add: AddOptions,
-    options?: ChangeOptions
+    options?: ChangeOptions & Pick<AddCall, 'difference'>
   ): AsyncIterable<AddedOutput>
   publish(which: string, cid: CidString, request: PublishVersionQuery, options?: SwitchOptions): Promise<NameVersions>
   /**

@@ -100,6 +100,7 @@ export {
 export * from './saved-denials.ts'
 export * from './status.ts'
 export * from './status-codec.ts'
+export * from './sync-codec.ts'
 export * from './text-encoding.ts'
 export * from './times.ts'
 export * from './token-text.ts'

@@ -16,6 +16,7 @@ import { nodeRoutes } from './routes/node.ts'
 import { ownerRoutes } from './routes/owners.ts'
 import { peerRoutes } from './routes/peers.ts'
 import { pinRoutes } from './routes/pins.ts'
+import { syncRoutes } from './routes/sync.ts'
 import { tokenRoutes } from './routes/tokens.ts'
 
 /** The routes by name, in the order of the table in `docs/reference/http-api.md`. */
@@ -31,7 +32,8 @@ export const routes = {
   ...nameRoutes,
   ...backupRoutes,
   ...contentRoutes,
-  ...fileRoutes
+  ...fileRoutes,
+  ...syncRoutes
 }
 
 export type Routes = Readonly<typeof routes>

@@ -26,9 +26,7 @@ import { isOpenFile, measureSources, openSources } from '../sources.ts'
 
 const defaultHash = 'sha2-256'
 
-/** Options that peers up to release 0.9 do not support. Such a peer rejects any request that uses one of them. */
-const newerFlags: Record<string, Options> = {
-  'only-hash': { type: 'boolean', describe: 'Only compute the CIDs. Nothing is stored or pinned' },
+const newerShapeFlags: Record<string, Options> = {
   inline: { type: 'boolean', describe: 'Put small blocks into their CIDs' },
   'inline-limit': { type: 'string', describe: 'With --inline: the largest such block, up to 128 bytes. Default: 32' },
   'max-file-links': { type: 'string', describe: 'Links of a node in a file. Without a profile: 174' },
@@ -45,12 +43,34 @@ const newerFlags: Record<string, Options> = {
   'mtime-nsecs': { type: 'string', describe: 'With --mtime: its nanoseconds' }
 }
 
-/**
- * Converts the command-line options to the options of the add request.
- *
- * @throws {CtlError} if an option is invalid
- */
-function readAddFlags(args: Arguments): Partial<AddOptions> {
+/** Options that peers up to release 0.9 do not support. Such a peer rejects any request that uses one of them. */
+const newerFlags: Record<string, Options> = {
+  'only-hash': { type: 'boolean', describe: 'Only compute the CIDs. Nothing is stored or pinned' },
+  ...newerShapeFlags
+}
+
+/** The options that determine the CIDs of files and folders. `sync` has them too. */
+export const shapeFlags: Record<string, Options> = {
+  layout: { type: 'string', default: '', describe: 'Layout of the DAG: balanced or trickle' },
+  chunker: {
+    alias: 's',
+    type: 'string',
+    default: '',
+    describe: 'size-<bytes> or rabin-<min>-<avg>-<max>. Without a profile: size-262144'
+  },
+  'raw-leaves': { type: 'boolean', describe: 'Store file content in raw blocks. Implied by --cid-version 1' },
+  'cid-version': { type: 'string', default: '', describe: '0 or 1. Without a profile: 0' },
+  profile: { type: 'string', default: '', describe: 'unixfs-v1-2025 gives the CIDs of that profile of IPIP-499' },
+  hash: {
+    type: 'string',
+    default: defaultHash,
+    describe: 'Hash function. All except sha2-256 imply --cid-version 1'
+  },
+  ...newerShapeFlags
+}
+
+/** @throws {CtlError} if an option in `shapeFlags` is invalid */
+export function readShapeFlags(args: Arguments): Partial<AddOptions> {
   const hash = args.text('hash').toLowerCase()
   const profile = args.text('profile') ? args.choice('profile', ['unixfs-v0-2015', 'unixfs-v1-2025']) : undefined
   const defaults = addDefaultsOf(profile)
@@ -58,27 +78,40 @@ function readAddFlags(args: Arguments): Partial<AddOptions> {
   // Version 0 CIDs support only SHA2-256.
   const cidVersion = hash === defaultHash ? askedVersion : 1
   if (cidVersion !== 0 && cidVersion !== 1) throw new CtlError(`option --cid-version must be 0 or 1, not ${cidVersion}`)
-  const format = args.choice('format', ['unixfs', 'car'], 'unixfs')
   const layout = args.choice('layout', ['balanced', 'trickle'], 'balanced')
-  const wrapWithDirectory = args.flag('wrap-with-directory') || args.operands.length > 1
-  if (format === 'car' && wrapWithDirectory) throw new CtlError('a CAR file cannot be wrapped with a directory')
   const newer = readNewerFlags(args)
   return {
-    ...readPinFlags(args),
-    // Standard input and pipes have no name that would mean anything.
-    autoName: !args.has('name') && !args.operands.every(isOpenFile),
     ...newer,
     layout,
     profile,
     chunker: withPlainSizes(args.text('chunker')) || defaults.chunker,
     hash,
+    cidVersion,
+    rawLeaves: args.flag('raw-leaves') || usesRawLeaves({ ...newer, profile, cidVersion })
+  }
+}
+
+/**
+ * Converts the command-line options to the options of the add request.
+ *
+ * @throws {CtlError} if an option is invalid
+ */
+function readAddFlags(args: Arguments): Partial<AddOptions> {
+  const shape = readShapeFlags(args)
+  const format = args.choice('format', ['unixfs', 'car'], 'unixfs')
+  const wrapWithDirectory = args.flag('wrap-with-directory') || args.operands.length > 1
+  if (format === 'car' && wrapWithDirectory) throw new CtlError('a CAR file cannot be wrapped with a directory')
+  return {
+    ...readPinFlags(args),
+    // Standard input and pipes have no name that would mean anything.
+    autoName: !args.has('name') && !args.operands.every(isOpenFile),
+    ...shape,
+    onlyHash: args.has('only-hash') ? args.flag('only-hash') : undefined,
     format,
     local: args.flag('local'),
     recursive: args.flag('recursive'),
     hidden: args.flag('hidden'),
     wrapWithDirectory,
-    cidVersion,
-    rawLeaves: args.flag('raw-leaves') || usesRawLeaves({ ...newer, profile, cidVersion }),
     streamChannels: !args.flag('no-stream'),
     noPin: args.flag('no-pin'),
     ...(args.flag('shard') ? { shard: true, shardSizeBytes: args.size('shard-size') } : {})
@@ -97,14 +130,13 @@ function parseMtime(text: string): number {
   return Math.floor(parseMoment(text, Date.now()) / 1000)
 }
 
-/** Reads the options in `newerFlags`. An option that was not given is left undefined. */
+/** Reads the options in `newerShapeFlags`. An option that was not given is left undefined. */
 function readNewerFlags(args: Arguments): Partial<AddOptions> {
   const flag = (name: string) => (args.has(name) ? args.flag(name) : undefined)
   const integer = (name: string) => (args.has(name) ? args.integer(name) : undefined)
   const mode = args.text('mode')
   if (!/^0?[0-7]{0,3}$/.test(mode)) throw new CtlError(`option --mode must be an octal number up to 777, not ${mode}`)
   return {
-    onlyHash: flag('only-hash'),
     inline: flag('inline'),
     inlineLimitBytes: args.has('inline-limit') ? args.size('inline-limit') : undefined,
     maxFileLinks: integer('max-file-links'),
@@ -138,22 +170,8 @@ export const command: Command = {
     'wait-timeout': waitFlags['wait-timeout'] as object,
     'wrap-with-directory': { alias: 'w', type: 'boolean', describe: 'Wrap the added files in a directory' },
     format: { type: 'string', default: 'unixfs', describe: 'unixfs for files, or car for the blocks of a CAR file' },
-    layout: { type: 'string', default: '', describe: 'Layout of the DAG: balanced or trickle' },
     hidden: { alias: 'H', type: 'boolean', describe: 'Include hidden files in directories' },
-    chunker: {
-      alias: 's',
-      type: 'string',
-      default: '',
-      describe: 'size-<bytes> or rabin-<min>-<avg>-<max>. Without a profile: size-262144'
-    },
-    'raw-leaves': { type: 'boolean', describe: 'Store file content in raw blocks. Implied by --cid-version 1' },
-    'cid-version': { type: 'string', default: '', describe: '0 or 1. Without a profile: 0' },
-    profile: { type: 'string', default: '', describe: 'unixfs-v1-2025 gives the CIDs of that profile of IPIP-499' },
-    hash: {
-      type: 'string',
-      default: defaultHash,
-      describe: 'Hash function. All except sha2-256 imply --cid-version 1'
-    },
+    ...shapeFlags,
     ...newerFlags,
     shard: {
       type: 'boolean',

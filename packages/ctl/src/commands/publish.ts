@@ -4,11 +4,21 @@
  */
 
 import { readdirSync, realpathSync } from 'node:fs'
-import { formatTime, type NameVersions, nameVersionsCodec, versionLimits } from '@quorate/client'
+import {
+  ApiError,
+  defaultAddOptions,
+  formatTime,
+  type NameVersions,
+  nameVersionsCodec,
+  type PinOptions,
+  versionLimits
+} from '@quorate/client'
 import type { Command } from '../command.ts'
+import type { Context } from '../context.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'
 import { pinFlags, readPinFlags, readWaitTimeout } from '../pin-flags.ts'
+import type { ProgressBar } from '../progress.ts'
 import { SkippedFiles } from '../skipped-files.ts'
 import { measureSources, openSources } from '../sources.ts'
 import { openBar } from './add.ts'
@@ -54,8 +64,10 @@ export const command: Command = {
     try {
       const call = { signal, onUpload: (sentBytes: number) => bar?.update(sentBytes) }
       const add = { ...pin, recursive: true, cidVersion: 1 } as const
-      for await (const output of client.versions.upload(name, openSources([folder], walk), add, call))
-        cid = output.cid ?? cid
+      cid = await sendChanges(context, { source: folder, name, pin, hidden: walk.hidden, bar })
+      if (cid === '')
+        for await (const output of client.versions.upload(name, openSources([folder], walk), add, call))
+          cid = output.cid ?? cid
     } finally {
       bar?.clear()
     }
@@ -67,6 +79,44 @@ export const command: Command = {
       throw new CtlError(message, { exitCode: exitCodes.timedOut, cause })
     })
     await context.print(nameVersionsCodec, versions, quiet ? () => cid : layoutCurrent)
+  }
+}
+
+/**
+ * The errors after which the whole folder is uploaded. An older peer does not know the routes, and says `forbidden` to
+ * a token that is limited to names. The others mean that the current version is gone, or that its copies are incomplete.
+ */
+const NEEDS_WHOLE: readonly string[] = [
+  'route-not-found',
+  'forbidden',
+  'name-changed',
+  'content-not-found',
+  'not-enough-allocations'
+]
+
+/**
+ * Sends what differs from the current version of a name, as a pending version.
+ *
+ * @returns its CID, or an empty string if the whole folder must be uploaded
+ */
+async function sendChanges(
+  context: Context,
+  {
+    hidden,
+    ...request
+  }: { source: string; name: string; pin: Partial<PinOptions>; hidden: boolean; bar: ProgressBar | undefined }
+): Promise<string> {
+  try {
+    const { versions } = await context.client.versions.list(request.name, { signal: context.signal })
+    const base = (versions.find(({ isCurrent }) => isCurrent) ?? versions[0])?.cid
+    if (base === undefined) return ''
+    const { sendVersion } = await import('../sync/sync-folder.ts')
+    const options = { ...defaultAddOptions, cidVersion: 1, rawLeaves: true, hidden } as const
+    const { cid, problems } = await sendVersion(context, { ...request, base, options })
+    return problems.length === 0 ? cid : ''
+  } catch (error) {
+    if (error instanceof ApiError && NEEDS_WHOLE.includes(error.code)) return ''
+    throw error
   }
 }
 

@@ -8,3 +8,6 @@
 export { DAG_PB, hashFunctionOf, IDENTITY, inlineBytes, MAX_BLOCK_BYTES, matchesCid, RAW, unpackCid } from './cids.ts'
 export { isLeafCodec, linksOf } from './links.ts'
 export { PbNode } from './pb-node.ts'
+
+/** Loads the encoder of files and folders. Only `sync` and `publish` need it, so other commands do not wait for it. */
+export const loadEncoder = () => import('../import/encoder.ts')

@@ -8,7 +8,7 @@ import type { BlockCopies, IpfsBlock, IpfsConnector } from '../connector.ts'
 import type { AddEntry, CidString, ImportOptions, ImportOutput } from '../types.ts'
 import { BlockQueue } from './block-queue.ts'
 import { AddError } from './errors.ts'
-import { type ImportCall, importFiles, isTopEntry } from './import-files.ts'
+import { type ImportCall, type ImportEvent, importFiles, isTopEntry } from './import-files.ts'
 
 /**
  * Maximum number of top-level entries in an upload. Each becomes a separate pin, and is kept in memory until the upload
@@ -24,6 +24,8 @@ const BLOCKS_PER_TURN = 128
 export interface AddFilesInit extends ImportCall {
   readonly entries: AsyncIterable<AddEntry>
   readonly options: ImportOptions
+  /** Blocks that the sender has encoded. They are stored in place of `entries`. The root is known after the last one. */
+  readonly encoded?: { read(): AsyncIterable<IpfsBlock>; readonly root: CidString } | undefined
   readonly connector: Pick<IpfsConnector, 'putBlocks'>
   readonly copyTo?: BlockCopies | undefined
   /**
@@ -59,6 +61,7 @@ export interface AddedFiles {
 export async function* addFiles({
   entries,
   options,
+  encoded,
   connector,
   copyTo,
   onBlock,
@@ -74,7 +77,7 @@ export async function* addFiles({
   const top = new Set<CidString>()
   let finished = false
   let blocks = 0
-  const importing = importFiles(entries, options, { denyList, ...(signal && { signal }) })
+  const importing = encoded ? eventsOf(encoded) : importFiles(entries, options, { denyList, ...(signal && { signal }) })
   try {
     for (;;) {
       const step = await importing.next()
@@ -112,4 +115,10 @@ export async function* addFiles({
       )
     }
   }
+}
+
+async function* eventsOf(encoded: NonNullable<AddFilesInit['encoded']>): AsyncGenerator<ImportEvent, CidString> {
+  for await (const block of encoded.read()) yield { block }
+  yield { output: { name: '', cid: encoded.root, bytes: 0, size: 0 } }
+  return encoded.root
 }

@@ -20,7 +20,7 @@ import { Directory } from './directory.ts'
 import { AddError } from './errors.ts'
 import { handOff } from './hand-off.ts'
 import { type ImportEvent, refuseBlocks } from './refuse-blocks.ts'
-import { type DagNode, UnixfsWriter } from './unixfs.ts'
+import { type DagNode, storedStat, UnixfsWriter } from './unixfs.ts'
 
 /** Progress is reported after this many bytes. */
 const PROGRESS_BYTES = 256 * 1024
@@ -143,17 +143,6 @@ class Importer {
     else throw new AddError('invalid-content', `the upload has "${entry.path}" as a file and as a directory`)
   }
 
-  /**
-   * Returns the mode and modification time to store with an entry. The options override the values that were sent with
-   * the entry.
-   */
-  #statOf(sent: FileStat | undefined): FileStat | undefined {
-    const { fileMode, mtime, preserveMode, preserveMtime } = this.#options
-    const mode = fileMode || (preserveMode === true ? sent?.mode : undefined)
-    const time = mtime ? this.#options : preserveMtime === true ? sent : undefined
-    return mode || time ? { mode, mtime: time?.mtime, mtimeNsecs: time?.mtimeNsecs } : undefined
-  }
-
   async #discard({ content }: AddEntry): Promise<void> {
     for await (const _piece of content) this.#signal?.throwIfAborted()
   }
@@ -164,7 +153,7 @@ class Importer {
    */
   #smallFile({ type, path, bytes, stat }: AddEntry, place: ImportPlace) {
     if (type !== 'file' || bytes === undefined) return undefined
-    const small = this.#writer.smallFile(bytes, this.#statOf(stat))
+    const small = this.#writer.smallFile(bytes, storedStat(this.#options, stat))
     if (small === undefined) return undefined
     const { node, block } = small
     const events: ImportEvent[] = [{ block }]
@@ -191,7 +180,7 @@ class Importer {
         this.#abortable(entry.content),
         (block) => emit({ block }),
         onRead,
-        this.#statOf(entry.stat)
+        storedStat(this.#options, entry.stat)
       )
       if (this.#options.progress && bytes !== reportedBytes) await report()
       return node
@@ -207,7 +196,7 @@ class Importer {
         throw new AddError('invalid-content', `the target of symbolic link "${entry.path}" is too long`)
       parts.push(part)
     }
-    const { node, block } = this.#writer.symlink(Buffer.concat(parts), this.#statOf(entry.stat))
+    const { node, block } = this.#writer.symlink(Buffer.concat(parts), storedStat(this.#options, entry.stat))
     yield { block }
     return node
   }
@@ -220,7 +209,11 @@ class Importer {
     const name = this.#tree?.name ?? ''
     const top = this.#treeOf(name)
     const make = (entries: readonly NamedNode[], path: string, stat: FileStat | undefined) =>
-      this.#directory(entries, path, this.#statOf(stat), { isDirectory: true, isTop: path === name, topStat: top.stat })
+      this.#directory(entries, path, storedStat(this.#options, stat), {
+        isDirectory: true,
+        isTop: path === name,
+        topStat: top.stat
+      })
     this.#root = yield* top.make<ImportEvent>(name, make, this.#options.emptyDirs ?? true)
     this.#tree = undefined
   }

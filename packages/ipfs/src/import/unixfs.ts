@@ -82,6 +82,17 @@ export interface SingleBlock {
 /** Receives each block, children before parents. The next block is only created after the returned promise resolves. */
 export type PutBlock = (block: IpfsBlock) => Promise<void>
 
+/**
+ * Returns the mode and modification time to store with an entry. The options override the values that were sent with
+ * the entry.
+ */
+export function storedStat(options: UnixfsOptions, sent: FileStat | undefined): FileStat | undefined {
+  const { fileMode, mtime, preserveMode, preserveMtime } = options
+  const mode = fileMode || (preserveMode === true ? sent?.mode : undefined)
+  const time = mtime ? options : preserveMtime === true ? sent : undefined
+  return mode || time ? { mode, mtime: time?.mtime, mtimeNsecs: time?.mtimeNsecs } : undefined
+}
+
 export class UnixfsWriter {
   readonly #options: UnixfsOptions
   readonly #chunker: Chunker
@@ -175,6 +186,11 @@ export class UnixfsWriter {
     const bytes = encodeDirectory(entries, stat)
     if (profile === 'unixfs-v1-2025' && bytes.length > SHARDING_THRESHOLD_BYTES) return undefined
     return this.#node(bytes, entries)
+  }
+
+  /** Encodes a directory as a single block, even if `flatDirectory` would demand shards. */
+  listOf(entries: readonly NamedNode[]): IpfsBlock {
+    return this.#node(encodeDirectory(entries), entries).block
   }
 
   async shardedDirectory(

@@ -117,7 +117,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   async *#add(
     entries: AsyncIterable<AddEntry>,
     asked: AddOptions,
-    { onBlock: watch, pinRoot, handler, warn, ...call }: AddCall
+    { onBlock: watch, pinRoot, handler, warn, difference, ...call }: AddCall
   ): AsyncIterable<AddedOutput> {
     if (asked.nocopy) throw new InvalidPinError('nocopy=true: content is always copied into the IPFS node')
     if (asked.onlyHash === true) return yield* hashOnly(inTurns(entries), asked, call)
@@ -132,7 +132,9 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       yield* this.#parts.sharded.add(files, options, { ...call, denyList }, names)
       return
     }
-    const plan = options.noPin ? undefined : await copies.plan(options, call, handler?.maxCopies)
+    const plan = options.noPin
+      ? undefined
+      : await copies.plan(await this.#beside(difference?.base, options), call, handler?.maxCopies)
     const car = plan !== undefined && handler === undefined && options.format === 'car' ? new CarBlocks() : undefined
     const onBlock =
       (car ?? watch ?? handler) &&
@@ -141,7 +143,16 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
         watch?.(block.bytes.length)
         return handler?.admit(block)
       })
-    const added = addFiles({ entries: files, options, connector, copyTo: plan?.copyTo, onBlock, denyList, ...call })
+    const added = addFiles({
+      entries: files,
+      options,
+      encoded: difference,
+      connector,
+      copyTo: plan?.copyTo,
+      onBlock,
+      denyList,
+      ...call
+    })
     const allocations = plan?.holders ?? [this.#init.id]
     let last: AddedOutput | undefined
     try {
@@ -164,6 +175,12 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     } finally {
       await added.return?.(undefined as never)
     }
+  }
+
+  /** Prefers the holders of a previous version, because any other peer would have to fetch the unchanged content. */
+  async #beside(base: CidString | undefined, options: AddOptions): Promise<AddOptions> {
+    const holders = base && options.userAllocations.length === 0 && (await this.#parts.pins.get(base))?.allocations
+    return holders ? { ...options, userAllocations: holders } : options
   }
 
   /**

@@ -5,7 +5,7 @@
 
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { errorMessage, freeBytes, threadTurns } from '@quorate/base'
+import { errorMessage, threadTurns } from '@quorate/base'
 import {
   ApiError,
   BadRequestError,
@@ -13,10 +13,8 @@ import {
   backupLimits,
   blockFramesType,
   cidFromBytes,
-  DecodeError,
   encodeFrames,
   encodeLine,
-  FrameDecoder,
   parseOwnerName,
   pinsetHeadCodec,
   routes,
@@ -25,7 +23,6 @@ import {
 import {
   answerLines,
   checkStillAdmitted,
-  chunkGroups,
   codeOf,
   confirmAdmitted,
   headersOf,
@@ -38,6 +35,7 @@ import {
 import { markOnlyUse, ReadGuard, returnPiece } from '@quorate/ipfs/dag'
 import type { BackupApi } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
+import { readFrames } from '../../api/rest/frames.ts'
 import type { RestApiComponents } from '../../api/rest/rest-api.ts'
 import { restoreNames, saveNames } from './saved-names.ts'
 
@@ -182,22 +180,6 @@ async function send(response: ServerResponse, part: Uint8Array, signal: AbortSig
 
 /** Drains the rest of a request body. Otherwise the caller would block while sending it. */
 const discardRest = (request: IncomingMessage): void => void request.resume()
-
-async function* readFrames(request: IncomingMessage, sender: Sender | undefined): AsyncGenerator<BlockFrame> {
-  const type = request.headers['content-type']
-  if (type?.split(';')[0]?.trim().toLowerCase() !== blockFramesType)
-    throw new BadRequestError(`request Content-Type isn't ${blockFramesType}: ${type?.slice(0, 80) ?? 'there is none'}`)
-  try {
-    const decoder = new FrameDecoder(freeBytes, Buffer.allocUnsafeSlow)
-    for await (const chunks of threadTurns.pace(chunkGroups(request))) {
-      checkStillAdmitted(sender)
-      for (const chunk of chunks) for (const frame of decoder.push(chunk)) yield frame
-    }
-    decoder.end()
-  } catch (error) {
-    throw error instanceof DecodeError ? new BadRequestError(error.message, { cause: error }) : error
-  }
-}
 
 function readCid<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
   try {

@@ -38,9 +38,9 @@ export { SeriesWriter } from './versions/series-writer.ts'
 
 export const names: Feature = {
   calls: [nameMethods, seriesMethods],
-  routes(server, parts) {
+  routes(server, parts, reader) {
     nameRoutes(server, parts.peer)
-    versionRoutes(server, parts.peer, parts)
+    versionRoutes(server, parts.peer, parts, reader)
   },
   onServer(peer, server) {
     const { state, checks } = server

@@ -94,12 +94,13 @@ export function versionOperations(components: VersionOperationsComponents): Vers
           'shard, no-pin, only-hash and format=car cannot be used for a version. Add the content, and publish its CID'
         )
       // Look up the name first, so that a wrong name is reported before the upload is read.
-      const { name, key } = await store.list(which, call)
+      const { difference, ...change } = call
+      const { name, key } = await store.list(which, change)
       const view = viewFor(name)
       if (view !== undefined) return yield* view.upload(key, entries, add, call)
       yield* content.add(entries, add, {
         ...call,
-        pinRoot: (root, options, bytes) => store.stage(key, root, options, { ...call, bytes })
+        pinRoot: (root, options, bytes) => store.stage(key, root, options, { ...change, bytes })
       })
     },
     async publish(which, cid, { keep, pin }, call = {}) {

@@ -1,6 +1,13 @@
 /** The REST routes for the versions of a name and for follows, under `/versions` and `/follows`. */
 
-import { routes } from '@quorate/client/api'
+import {
+  ApiError,
+  type BlockFrame,
+  type CidString,
+  defaultAddOptions,
+  describeShortfall,
+  routes
+} from '@quorate/client/api'
 import {
   allowedName,
   type Call,
@@ -11,9 +18,17 @@ import {
   refuseWithTargets
 } from '@quorate/http'
 import type { ClusterPeer, VersionsApi } from '@quorate/ports'
+import type { ContentReader } from '../../../api/rest/content-reader.ts'
+import { framesRoute } from '../../../api/rest/frames.ts'
 import { uploadRoute } from '../../../api/rest/routes/add.ts'
+import { Difference } from '../../../content/upload/difference.ts'
 
-export function versionRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedPathsComponents): void {
+export function versionRoutes(
+  server: RouteServer,
+  peer: ClusterPeer,
+  rules: DeniedPathsComponents,
+  reader: ContentReader
+): void {
   /**
    * Returns the operations on versions for the request's sender, and the name in the request. Throws if the sender may
    * not use that name.
@@ -33,6 +48,47 @@ export function versionRoutes(server: RouteServer, peer: ClusterPeer, rules: Den
   uploadRoute(server, routes.uploadVersion, async function* (entries, call) {
     const [versions, which] = await allowed(call)
     yield* versions.upload(which, entries, call.query, { signal: call.signal, by: call.by })
+  })
+
+  /** The base may be any version that the name keeps, so that a concurrent publication does not disturb this one. */
+  async function differenceOf(
+    frames: AsyncIterable<BlockFrame>,
+    call: Call<{ readonly name: string }, { readonly base: CidString | undefined }, unknown>
+  ) {
+    const { query, signal } = call
+    const { base } = query
+    const [versions, which] = await allowed(call)
+    const checkBase = async (): Promise<void> => {
+      const { name, versions: kept } = await versions.list(which, { signal })
+      if (base !== undefined && !kept.some(({ cid }) => cid === base))
+        throw new ApiError('name-changed', `${base} is not a version of ${name}`)
+    }
+    await checkBase()
+    const difference = new Difference({ frames, base, blocks: peer.blocks, denyList: rules.denyList, signal })
+    return { versions, which, difference, checkBase }
+  }
+  framesRoute(server, routes.openVersion, async (frames, call) => (await differenceOf(frames, call)).difference.open())
+  framesRoute(server, routes.uploadDifference, async (frames, call) => {
+    const { query, signal, by } = call
+    const { versions, which, difference: proof, checkBase } = await differenceOf(frames, call)
+    const difference = {
+      base: query.base,
+      elsewhere: reader.elsewhere,
+      get root() {
+        return proof.root
+      },
+      async *read() {
+        yield* proof.read()
+        // The blocks that were not sent are only known to exist while the base is kept.
+        await checkBase()
+      }
+    }
+    const options = { ...defaultAddOptions, ...query.pin }
+    const outputs = await Array.fromAsync(
+      versions.upload(which, ReadableStream.from([]), options, { signal, by, difference })
+    )
+    const shortfall = outputs.at(-1)?.shortfall
+    return { cid: proof.root, problems: shortfall?.minimum === undefined ? [] : [describeShortfall(shortfall)] }
   })
   server.object(routes.publishVersion, async (call) => {
     const { params, query, sender, signal, by } = call

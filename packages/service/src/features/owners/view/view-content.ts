@@ -172,6 +172,7 @@ class OwnerUpload implements UploadHandler {
   readonly #isUnpinned: boolean
   readonly #pinRoot: AddCall['pinRoot']
   readonly #warn: AddCall['warn']
+  readonly #difference: AddCall['difference']
   readonly #call: AbortOptions
   readonly #blocks = new MultihashSet()
   /** The lengths of leaf blocks, keyed by `packCid`. */
@@ -190,7 +191,7 @@ class OwnerUpload implements UploadHandler {
     parts: OwnerViewComponents,
     room: Room,
     { noPin, format }: Pick<AddOptions, 'noPin' | 'format'>,
-    { pinRoot, signal, warn }: AddCall
+    { pinRoot, signal, warn, difference }: AddCall
   ) {
     this.#parts = parts
     this.#room = room
@@ -198,6 +199,7 @@ class OwnerUpload implements UploadHandler {
     this.#arrived = new ArrivedBlocks(format === 'car')
     this.#pinRoot = pinRoot
     this.#warn = warn
+    this.#difference = difference
     this.#call = signal === undefined ? {} : { signal }
     room.unclaimed = () => {
       const listed = this.#arrived.unclaimed(this.#mayBeClaimed)
@@ -283,8 +285,11 @@ class OwnerUpload implements UploadHandler {
         return this.#leaves.get(packCid(cid))
       },
       getBlock: (cid, call) =>
-        this.#parts.connector.getBlock(cid, { ...call, isLocal: true }).catch((cause: unknown) => {
+        this.#parts.connector.getBlock(cid, { ...call, isLocal: true }).catch(async (cause: unknown) => {
           if (!(cause instanceof IpfsRequestError) || cause.code === 'denied') throw cause
+          // The unchanged blocks of a new version may be only on the holders of the previous one.
+          const unchanged = call.signal && (await this.#difference?.elsewhere(cid, call.signal))
+          if (unchanged !== undefined) return unchanged
           const message = `the DAG of ${root.cid} lacks block ${cid}. An owner must send each DAG whole, in one upload`
           throw new MissingBlockError(message, { cause })
         }),

@@ -1,0 +1,62 @@
+/**
+ * The objects of the routes that receive a *difference*: only those blocks of a new version of a folder that its
+ * previous version, the *base*, lacks. `docs/reference/http-api.md` describes the protocol.
+ */
+
+import type { Codec } from './json.ts'
+import * as s from './shape.ts'
+
+export const syncLimits = {
+  /** Maximum number of parts that one difference may use. */
+  parts: 256,
+  /** Maximum number of blocks that one difference may contain, open or reach through the links of opened blocks. */
+  blocks: 3_000_000,
+  /** An answer with blocks of the base ends once it has this many bytes. The caller then asks again for the rest. */
+  answerBytes: 4 * 1024 * 1024
+} as const
+
+const syncBase = {
+  /** The content of the destination. Absent if the destination does not exist. */
+  cid: s.optional(s.cid),
+  /** Those parts of the request that the peer still keeps for the caller. */
+  parts: s.strings(s.cid),
+  /** How many bytes further parts may have within an owner's quota. Absent if there is no limit. */
+  roomBytes: s.optional(s.integer)
+}
+/** What a new difference may build on. */
+export interface SyncBase extends s.Shape<typeof syncBase> {}
+export const syncBaseCodec: Codec<SyncBase> = s.object('base', syncBase)
+
+const syncNote = {
+  /** The parts that the request builds on. Only the first frame may have this field. */
+  parts: s.optional(s.strings(s.cid)),
+  /** The file to which the following blocks belong. It is used only in error messages. */
+  file: s.optional(s.text),
+  /** The root of the new version. It ends the request. */
+  root: s.optional(s.cid)
+}
+/** The JSON in a text frame of a difference. */
+export interface SyncNote extends s.Shape<typeof syncNote> {}
+export const syncNoteCodec: Codec<SyncNote> = s.object('a text frame', syncNote)
+
+const storedDifference = {
+  cid: s.cid,
+  /** After a check, a sentence for each holder without an intact copy. For a name, why it has too few copies. */
+  problems: s.omitEmpty(s.strings())
+}
+export interface StoredDifference extends s.Shape<typeof storedDifference> {}
+export const storedDifferenceCodec: Codec<StoredDifference> = s.object('the difference', storedDifference)
+
+const syncReport = {
+  cid: s.cid,
+  /** Number of files and symbolic links in the source. `readFiles` is the number of those that were read. */
+  files: s.integer,
+  readFiles: s.integer,
+  sentBlocks: s.integer,
+  sentBytes: s.integer,
+  /** Only in a dry run. The path of a folder ends with a slash. */
+  changes: s.optional(s.list(s.object('a change', { change: s.oneOf(['added', 'changed', 'deleted']), path: s.text })))
+}
+/** What `quorate-ctl sync` prints as JSON. */
+export interface SyncReport extends s.Shape<typeof syncReport> {}
+export const syncReportCodec: Codec<SyncReport> = s.object('the report', syncReport)

@@ -1,0 +1,290 @@
+/**
+ * Converts a scanned folder into blocks. It uses the same encoder as a peer does for `add`, and so computes the same
+ * CIDs.
+ *
+ * `hash` computes the CIDs that the cache lacks, for the comparison with the previous version. `send` then reads the
+ * files that differ once more. It computes all CIDs above them from the bytes that it has read, so the DAG is
+ * consistent even if a file changes in between.
+ */
+
+import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync, readlinkSync, readSync } from 'node:fs'
+import { setImmediate } from 'node:timers/promises'
+import { type loadEncoder, PbNode, unpackCid } from '@quorate/backup/blocks'
+import type { AddOptions } from '@quorate/client'
+import { decodeNode } from '../content/unixfs.ts'
+import { CtlError } from '../io.ts'
+import { onDisk, readError, splitTime } from '../sources.ts'
+import { type Folder, isSameStamp, type Listing, MODE, MTIME, type Scan, STAMP_LENGTH, setStamp } from './scan.ts'
+
+export type Encoder = Awaited<ReturnType<typeof loadEncoder>>
+
+export interface Block {
+  /** In the encoding of `packCid`, like all CIDs in this folder. */
+  readonly cid: string
+  readonly bytes: Uint8Array
+  /** The path within the source of the file that the block belongs to. */
+  readonly file?: string
+}
+
+/** The blocks of one folder, children first. Only a sharded folder has more than one. */
+export interface FolderBlocks {
+  readonly cid: string
+  readonly size: number
+  readonly blocks: ReadonlyMap<string, Uint8Array>
+}
+
+type Put = (block: Block) => Promise<void>
+
+const READ_BYTES = 1024 * 1024
+/** Reading is synchronous, so it pauses this often to let a signal or an answer of the peer arrive. */
+const TURN_MS = 20
+const SECOND = 1_000_000_000n
+
+/**
+ * Whether a later change of a file is certain to change its times. File systems take the time from a clock that
+ * advances in steps: of up to 10 ms on Linux, and of up to 2 s where times have no fraction. A second write within the
+ * same step leaves the times as they are, so the CID of a file that was read during that step must not be cached.
+ */
+export function isSettled({ ctimeNs, mtimeNs }: Pick<BigIntStats, 'ctimeNs' | 'mtimeNs'>, readAtMs: number): boolean {
+  const stepMs = ctimeNs % SECOND === 0n ? 2100 : 30
+  const ageMs = (ns: bigint): number => readAtMs - Number(ns / 1_000_000n)
+  return ageMs(ctimeNs) > stepMs && Math.abs(ageMs(mtimeNs)) > stepMs
+}
+
+export class LocalFolder {
+  readonly scan: Scan
+  /** The paths of the files that were read, and of those that changed while they were last read. */
+  readonly read = new Set<string>()
+  readonly changing = new Set<string>()
+  /** Called with the number of further bytes of the source that `send` has dealt with. */
+  onProgress: (bytes: number) => void = () => {}
+  readonly #encoder: Encoder
+  readonly #options: AddOptions
+  readonly #writer: InstanceType<Encoder['UnixfsWriter']>
+  readonly #signal: AbortSignal
+  readonly #encoded = new Map<Folder, FolderBlocks>()
+  /** The paths of the files whose CIDs must not be cached. */
+  readonly #unsettled = new Set<string>()
+  #hasNews = false
+  #turnAtMs = 0
+
+  /** @throws if an option is invalid */
+  constructor(scan: Scan, encoder: Encoder, options: AddOptions, signal: AbortSignal) {
+    this.scan = scan
+    this.#encoder = encoder
+    this.#options = options
+    this.#writer = new encoder.UnixfsWriter(options)
+    this.#signal = signal
+  }
+
+  get root(): Folder {
+    return this.scan.top.folders.get(0)!
+  }
+
+  /** The CID of the source. It is known after `hash` or `send`. */
+  get cid(): string {
+    return this.scan.top.cids[0]!
+  }
+
+  /** Returns the path of an entry within the source. */
+  pathOf(folder: Folder, name: string): string {
+    return (folder.path + name).slice(this.root.path.length)
+  }
+
+  /** Returns the positions of a folder's entries, without the empty folders if the options leave them out. */
+  entriesOf(folder: Folder): number[] {
+    const all = [...folder.names.keys()]
+    return this.#options.emptyDirs === false ? all.filter((at) => folder.folders.get(at)?.names.length !== 0) : all
+  }
+
+  /** Returns what to cache, or undefined if nothing is new. */
+  takeListings(): Map<string, Listing> | undefined {
+    if (!this.#hasNews) return undefined
+    this.#hasNews = false
+    const settled = ({ path, names, cids }: Folder): string[] =>
+      this.#unsettled.size === 0 ? cids : cids.map((cid, at) => (this.#unsettled.has(path + names[at]) ? '' : cid))
+    return new Map(
+      this.scan.folders.map((folder) => {
+        const { path, names, stamps, sizes } = folder
+        return [path, { names, stamps, cids: settled(folder), sizes }]
+      })
+    )
+  }
+
+  /** Computes every CID that is not known yet. */
+  async hash(folder: Folder = this.scan.top): Promise<void> {
+    for (let at = 0; at < folder.names.length; at++) {
+      if (folder.cids[at] !== '') continue
+      const inner = folder.folders.get(at)
+      if (inner === undefined) await this.#readFile(folder, at)
+      else {
+        await this.hash(inner)
+        this.#setCid(folder, at, await this.encode(folder, at))
+      }
+    }
+  }
+
+  /**
+   * Passes the blocks of the source to `put`, children first.
+   *
+   * @param has - whether the destination has a CID. Nothing below such a CID is read
+   */
+  async send(has: (cid: string) => boolean, put: Put, parent: Folder = this.scan.top, at = 0): Promise<void> {
+    if (has(parent.cids[at]!)) return this.onProgress(parent.sizes[at]!)
+    const folder = parent.folders.get(at)
+    if (folder === undefined) return await this.#readFile(parent, at, put)
+    /** The shards of this folder that the destination has. */
+    const kept = new Set<string>()
+    let entries = this.entriesOf(folder)
+    if (parent.cids[at] !== '') {
+      const names = namesIn(await this.encode(parent, at), (shard) => has(shard) && Boolean(kept.add(shard)))
+      entries = entries.filter((entry) => names.has(folder.names[entry]!))
+    }
+    for (const entry of entries) await this.send(has, put, folder, entry)
+    const encoded = await this.encode(parent, at)
+    this.#setCid(parent, at, encoded)
+    const putShards = async (cid: string): Promise<void> => {
+      const bytes = encoded.blocks.get(cid)
+      if (bytes === undefined || kept.has(cid)) return
+      if (encoded.blocks.size > 1) for (const link of new PbNode(bytes).links()) await putShards(link)
+      await put({ cid, bytes })
+    }
+    await putShards(encoded.cid)
+  }
+
+  /** Encodes the folder at a position of its parent. The CIDs of its entries must be known. */
+  async encode(parent: Folder, at: number): Promise<FolderBlocks> {
+    const folder = parent.folders.get(at)!
+    const known = this.#encoded.get(folder)
+    if (known !== undefined) return known
+    const links = this.entriesOf(folder)
+      .map((entry) => {
+        const name = folder.names[entry]!
+        return { name, key: this.#encoder.utf8Of(name), packedCid: folder.cids[entry]!, dagBytes: folder.sizes[entry]! }
+      })
+      .sort((a, b) => (a.key < b.key ? -1 : 1))
+    const stat = this.#statOf(parent, at)
+    const blocks = new Map<string, Uint8Array>()
+    let cid = ''
+    const keep = async ({ packedCid, bytes }: { packedCid?: string | undefined; bytes: Uint8Array }): Promise<void> => {
+      cid = packedCid!
+      blocks.set(cid, bytes)
+    }
+    const flat = this.#writer.flatDirectory(links, stat)
+    if (flat !== undefined) await keep(flat.block)
+    const node = flat?.node ?? (await this.#writer.shardedDirectory(links, keep, this.#signal, stat))
+    const encoded = { cid, size: node.dagBytes, blocks }
+    this.#encoded.set(folder, encoded)
+    return encoded
+  }
+
+  #setCid(folder: Folder, at: number, { cid, size }: Pick<FolderBlocks, 'cid' | 'size'>): void {
+    if (folder.cids[at] === cid) return
+    folder.cids[at] = cid
+    folder.sizes[at] = size
+    this.#encoded.delete(folder)
+    this.#hasNews = true
+    // The CIDs above are unknown until they are computed again, also if this run fails and a new attempt begins.
+    if (folder.above !== undefined) this.#setCid(...folder.above, { cid: '', size: 0 })
+  }
+
+  /** Returns the mode and time to store with an entry. The mode has the format of Go, as in an upload. */
+  #statOf({ stamps }: Folder, at: number) {
+    const mode = Number(stamps[at * STAMP_LENGTH + MODE])
+    const inGo = (mode & 0o777) | ((mode & 0o6000) << 12) | ((mode & 0o1000) << 11)
+    return this.#encoder.storedStat(this.#options, { mode: inGo, ...splitTime(stamps[at * STAMP_LENGTH + MTIME]!) })
+  }
+
+  async #giveWay(): Promise<void> {
+    if (performance.now() < this.#turnAtMs) return
+    await setImmediate()
+    this.#signal.throwIfAborted()
+    this.#turnAtMs = performance.now() + TURN_MS
+  }
+
+  /** Imports a file or a symbolic link, and records its CID together with the stamp that it had before it was read. */
+  async #readFile(folder: Folder, at: number, put?: Put): Promise<void> {
+    await this.#giveWay()
+    const path = folder.path + folder.names[at]
+    const file = this.pathOf(folder, folder.names[at]!)
+    const attempt = <T>(call: () => T): T => {
+      try {
+        return call()
+      } catch (error) {
+        throw readError(path, error)
+      }
+    }
+    let cid = ''
+    const emit = async ({ packedCid, bytes }: { packedCid?: string | undefined; bytes: Uint8Array }): Promise<void> => {
+      cid = packedCid!
+      await put?.({ cid, bytes, file })
+    }
+    const isLink = (Number(folder.stamps[at * STAMP_LENGTH + MODE]) & constants.S_IFMT) === constants.S_IFLNK
+    // The flags matter if the file was replaced after the scan: a link is not followed, and a pipe does not block.
+    const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
+    const handle = isLink ? undefined : attempt(() => openSync(onDisk(path), flags))
+    const statNow = (): BigIntStats =>
+      attempt(() =>
+        handle === undefined ? lstatSync(onDisk(path), { bigint: true }) : fstatSync(handle, { bigint: true })
+      )
+    try {
+      const readAtMs = Date.now()
+      const before = statNow()
+      if (!isLink && !before.isFile()) throw new CtlError(`cannot read ${JSON.stringify(path)}: it is no longer a file`)
+      // If reading fails, the earlier CID must not be cached with the new stamp.
+      this.#unsettled.add(path)
+      setStamp(folder.stamps, at, before)
+      const stat = this.#statOf(folder, at)
+      let size: number
+      if (handle === undefined) {
+        const { node, block } = this.#writer.symlink(
+          attempt(() => readlinkSync(onDisk(path), 'buffer')),
+          stat
+        )
+        await emit(block)
+        size = node.dagBytes
+      } else {
+        const pieces = this.#pieces(Number(before.size), (buffer) => attempt(() => readSync(handle, buffer)), put)
+        size = (await this.#writer.file(pieces, emit, () => {}, stat)).dagBytes
+      }
+      const after = new BigInt64Array(STAMP_LENGTH)
+      setStamp(after, 0, statNow())
+      const isSame = isSameStamp(folder.stamps, at, after, 0)
+      this.changing[isSame ? 'delete' : 'add'](file)
+      if (isSame && isSettled(before, readAtMs)) this.#unsettled.delete(path)
+      this.read.add(file)
+      this.#hasNews = true
+      this.#setCid(folder, at, { cid, size })
+    } finally {
+      if (handle !== undefined) closeSync(handle)
+    }
+  }
+
+  /** Reads a file to its end. `size` only chooses the buffers, because the file may be growing or shrinking. */
+  async *#pieces(size: number, read: (buffer: Buffer) => number, put: Put | undefined): AsyncGenerator<Uint8Array> {
+    for (let left = size; ; ) {
+      const buffer = Buffer.allocUnsafe(left < 0 ? READ_BYTES : Math.min(left + 1, READ_BYTES))
+      const count = read(buffer)
+      if (count === 0) return
+      left -= count
+      if (put !== undefined) this.onProgress(count)
+      yield buffer.subarray(0, count)
+      await this.#giveWay()
+    }
+  }
+}
+
+/** Returns the names in a folder, without those below the shards for which `skips` returns true. */
+export function namesIn({ cid, blocks }: FolderBlocks, skips: (shard: string) => boolean): Set<string> {
+  const names = new Set<string>()
+  for (const shards = [cid]; shards.length > 0; ) {
+    const shard = shards.pop()!
+    const { links, digits } = decodeNode(unpackCid(shard), blocks.get(shard)!)
+    for (let at = 0; links !== undefined && at < links.linkCount; at++) {
+      const name = links.name(at)!.slice(digits)
+      if (name !== '') names.add(name)
+      else if (!skips(links.link(at))) shards.push(links.link(at))
+    }
+  }
+  return names
+}

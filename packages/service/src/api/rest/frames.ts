@@ -1,0 +1,73 @@
+/** Reads and answers requests whose bodies are frames (`packages/client/src/api/block-frames.ts`). */
+
+import type { IncomingMessage } from 'node:http'
+import { freeBytes, threadTurns } from '@quorate/base'
+import {
+  BadRequestError,
+  type BlockFrame,
+  type BytesAnswer,
+  blockFramesType,
+  DecodeError,
+  encodeFrames,
+  encodeLine,
+  FrameDecoder,
+  type ObjectAnswer,
+  type Route
+} from '@quorate/client/api'
+import {
+  type Call,
+  checkStillAdmitted,
+  chunkGroups,
+  confirmAdmitted,
+  headersOf,
+  type RouteServer,
+  type Sender
+} from '@quorate/http'
+import { reserveMemory } from '@quorate/ports'
+
+export async function* readFrames(request: IncomingMessage, sender: Sender | undefined): AsyncGenerator<BlockFrame> {
+  const type = request.headers['content-type']
+  if (type?.split(';')[0]?.trim().toLowerCase() !== blockFramesType)
+    throw new BadRequestError(`request Content-Type isn't ${blockFramesType}: ${type?.slice(0, 80) ?? 'there is none'}`)
+  try {
+    const decoder = new FrameDecoder(freeBytes, Buffer.allocUnsafeSlow)
+    for await (const chunks of threadTurns.pace(chunkGroups(request))) {
+      checkStillAdmitted(sender)
+      for (const chunk of chunks) for (const frame of decoder.push(chunk)) yield frame
+    }
+    decoder.end()
+  } catch (error) {
+    throw error instanceof DecodeError ? new BadRequestError(error.message, { cause: error }) : error
+  }
+}
+
+/** Registers a route that reads frames, and answers with one JSON object or with a short list of frames. */
+export function framesRoute<P, Q, A extends BytesAnswer | ObjectAnswer<unknown>>(
+  server: RouteServer,
+  route: Route<P, Q, undefined, A>,
+  handler: (
+    frames: AsyncIterable<BlockFrame>,
+    call: Call<P, Q, undefined>
+  ) => Promise<A extends ObjectAnswer<infer T> ? T : readonly BlockFrame[]>
+): void {
+  server.raw(route, async (call, { raw: request }, reply) => {
+    const { sender, signal } = call
+    const answer: BytesAnswer | ObjectAnswer<unknown> = route.answer
+    async function* frames(): AsyncGenerator<BlockFrame> {
+      await reserveMemory(answer.kind === 'object' ? 'fastUpload' : 'upload', signal)
+      yield* readFrames(request, sender)
+      if (answer.kind === 'object') await confirmAdmitted(sender, signal)
+    }
+    try {
+      const result = await handler(frames(), call)
+      const [type, body] =
+        answer.kind === 'object'
+          ? ['application/json', Buffer.from(encodeLine(answer.codec, result))]
+          : [blockFramesType, Buffer.concat(await Array.fromAsync(encodeFrames(result as readonly BlockFrame[])))]
+      reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': type, 'Content-Length': body.length }).end(body)
+    } finally {
+      // Discard the rest of the body, because the caller would otherwise block while sending it.
+      request.resume()
+    }
+  })
+}

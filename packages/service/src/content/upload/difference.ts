@@ -1,0 +1,267 @@
+/**
+ * Checks a *difference*: the blocks that a new version of a folder has in addition to its previous version. Used by the
+ * routes of `sync` and `publish`. `docs/reference/http-api.md` describes the frames.
+ *
+ * The new DAG is complete if every link of a new block leads to an earlier new block, or to content that the sender is
+ * known to have. The sender has the *roots* (its previous version and its parts), and every link of a block that it has
+ * and *opens*. So the peer reads only the opened blocks, however large the unchanged content is.
+ *
+ * Any other link is refused without looking for its target. The peer therefore fetches nothing on the sender's behalf,
+ * and its answer does not reveal what others store.
+ */
+
+import { threadTurns } from '@quorate/base'
+import {
+  ApiError,
+  BadRequestError,
+  type BlockFrame,
+  type CidString,
+  parseJson,
+  type SyncNote,
+  syncLimits,
+  syncNoteCodec
+} from '@quorate/client/api'
+import type { IpfsBlock } from '@quorate/ipfs'
+import {
+  cidText,
+  DAG_PB,
+  DeniedBlockError,
+  type DenyListSource,
+  isDenied,
+  matchesCid,
+  NodeSet,
+  PbNode,
+  packCid,
+  parseCid,
+  RAW
+} from '@quorate/ipfs/dag'
+import { type BlockReader, holdMemory } from '@quorate/ports'
+import { CID } from 'multiformats/cid'
+
+/** Maximum number of blocks that are opened with one read, and that one request may ask for. */
+const OPENS_AT_ONCE = 1024
+/** The memory for one CID in the sets, at their lowest load and while they grow. */
+const ENTRY_BYTES = 64
+/** The work of a request is counted in frames and links. After this many, it pays for memory and lets others run. */
+const STEPS_PER_TURN = 1024
+/** A link may be repeated, as in a file of zeros, so there may be more steps than distinct blocks. */
+const MAX_STEPS = 8 * syncLimits.blocks
+const MAX_NOTE_BYTES = 64 * 1024
+const NO_BYTES = new Uint8Array()
+
+export interface DifferenceInit {
+  readonly frames: AsyncIterable<BlockFrame>
+  readonly base: CidString | undefined
+  /** Throws unless the sender has all of these parts. Without this function, a request must name no parts. */
+  readonly checkParts?: (parts: readonly CidString[]) => Promise<void>
+  readonly blocks: BlockReader
+  readonly denyList?: DenyListSource | undefined
+  readonly signal: AbortSignal
+}
+
+export class Difference {
+  /** The parts that the request builds on. */
+  parts: readonly CidString[] = []
+  readonly #init: DifferenceInit
+  /** What the sender is known to have. The sets contain the exact bytes of CIDs, so a codec cannot be swapped. */
+  readonly #old = new NodeSet()
+  readonly #opened = new NodeSet()
+  /** The blocks of the request, and those of them to which a later block links. */
+  readonly #fresh = new NodeSet()
+  readonly #linked = new NodeSet()
+  #toOpen: CID[] = []
+  #root: CidString | undefined
+  #steps = 0
+  #paidEntries = 0
+
+  constructor(init: DifferenceInit) {
+    this.#init = init
+    if (init.base !== undefined) this.#old.addBytes(parseCid(init.base).bytes)
+  }
+
+  /** The root of the new DAG. It is known, and proved complete, once `read` has ended. */
+  get root(): CidString {
+    if (this.#root === undefined) throw new BadRequestError('the body ends without a text frame that names the root')
+    return this.#root
+  }
+
+  /**
+   * Answers a request to open blocks. A block that has links, or is a folder, is returned whole. The answer for any
+   * other block is empty, and for a block that no member has, it is absent.
+   */
+  async open(): Promise<BlockFrame[]> {
+    const { blocks, denyList, signal } = this.#init
+    const wanted: CID[] = []
+    for await (const frame of this.#frames()) {
+      if (!('cid' in frame) || (frame.bytes?.length ?? 0) > 0)
+        throw new BadRequestError('this route takes only CIDs, and parts in the first frame')
+      if (frame.bytes === undefined) await this.#open(frame.cid)
+      else if (wanted.push(await this.#ifOld(frame.cid)) > OPENS_AT_ONCE)
+        throw new ApiError('too-large', `a request may ask for ${OPENS_AT_ONCE} blocks`)
+    }
+    const answers: BlockFrame[] = []
+    let totalBytes = 0
+    await holdMemory(wanted.length > 1 ? syncLimits.answerBytes : 0, signal)
+    for await (const { cid, bytes } of blocks.read('walk', wanted, signal)) {
+      const isHidden = denyList !== undefined && isDenied(denyList.get(), cid)
+      // Copy the block, because the reader may reuse its buffer.
+      const shown = isHidden ? NO_BYTES : bytes && (isStructure(cid, bytes) ? Uint8Array.from(bytes) : NO_BYTES)
+      answers.push({ cid: cid.bytes, bytes: shown })
+      totalBytes += shown?.length ?? 0
+      if (totalBytes >= syncLimits.answerBytes) break
+    }
+    return answers
+  }
+
+  /**
+   * Yields the new blocks, each after it has been checked. It ends without an error only if the root is complete, and
+   * reaches every new block.
+   *
+   * @throws {BadRequestError} if the difference is malformed
+   * @throws {ApiError} `forbidden` if it links to content that the sender is not known to have
+   */
+  async *read(): AsyncGenerator<IpfsBlock, void> {
+    const { denyList } = this.#init
+    let file = ''
+    let root: CidString | undefined
+    for await (const frame of this.#frames()) {
+      if (root !== undefined) throw new BadRequestError('a frame follows the text frame that names the root')
+      if (!('cid' in frame)) {
+        file = frame.file ?? file
+        root = frame.root
+        continue
+      }
+      const { cid, bytes } = frame
+      if (bytes === undefined) {
+        await this.#open(cid)
+        continue
+      }
+      if (!matchesCid(cid, bytes)) throw new BadRequestError(`the bytes of the block ${cid} do not hash to it`)
+      if (denyList !== undefined && isDenied(denyList.get(), cid))
+        throw new DeniedBlockError(cid, file, Uint8Array.from(bytes))
+      for (const link of linksOfNew(cid, bytes)) await this.#link(Buffer.from(link, 'latin1'))
+      if (!this.#fresh.addBytes(cid.bytes)) throw new BadRequestError(`the block ${cid} was sent twice`)
+      yield { cid: cidText(cid), packedCid: packCid(cid), bytes, isHashed: true }
+    }
+    if (root === undefined) return void this.root
+    await this.#link(parseCid(root).bytes)
+    // Links cannot form a circle. So if every new block has a new parent or is the root, the root reaches them all.
+    const strays = this.#fresh.size - this.#linked.size
+    if (strays > 0) throw new BadRequestError(`the root ${root} does not reach ${strays} of the blocks that were sent`)
+    this.#root = root
+  }
+
+  /** Decodes the frames, and takes the parts from the first one. */
+  async *#frames(): AsyncGenerator<SyncNote | { readonly cid: CID; readonly bytes: Uint8Array | undefined }> {
+    let isFirst = true
+    let notes = 0
+    for await (const { cid, bytes } of this.#init.frames) {
+      await this.#step()
+      notes = cid.length === 0 ? notes + 1 : 0
+      if (notes > 2) throw new BadRequestError('more than two text frames follow each other')
+      const frame = cid.length === 0 ? noteOf(bytes) : { cid: cidOf(cid), bytes }
+      if ('cid' in frame || frame.parts === undefined) yield frame
+      else if (!isFirst || frame.root !== undefined)
+        throw new BadRequestError('parts must be named alone, in the first frame')
+      else await this.#useParts(frame.parts)
+      isFirst = false
+    }
+  }
+
+  async #useParts(parts: readonly CidString[]): Promise<void> {
+    const { checkParts } = this.#init
+    const most = checkParts === undefined ? 0 : syncLimits.parts
+    if (parts.length > most) throw new BadRequestError(`this request may name ${most} parts, not ${parts.length}`)
+    if (parts.length > 0) await checkParts?.(parts)
+    for (const part of parts) this.#old.addBytes(parseCid(part).bytes)
+    this.parts = [...new Set(parts)]
+  }
+
+  async #link(cid: Uint8Array): Promise<void> {
+    const pause = this.#step()
+    if (pause !== undefined) await pause
+    if (this.#fresh.hasBytes(cid)) this.#linked.addBytes(cid)
+    else if (!this.#old.hasBytes(cid)) await this.#ifOld(cidOf(cid))
+  }
+
+  /** Returns the CID if the sender has it. Blocks are opened only now, so that many of them share one read. */
+  async #ifOld(cid: CID): Promise<CID> {
+    if (!this.#old.hasBytes(cid.bytes)) await this.#readOpened()
+    if (this.#old.hasBytes(cid.bytes)) return cid
+    throw new ApiError('forbidden', `${cid} was not sent, and is not in an opened block of the base or of a part`)
+  }
+
+  async #open(cid: CID): Promise<void> {
+    await this.#ifOld(cid)
+    if (this.#opened.addBytes(cid.bytes) && this.#toOpen.push(cid) === OPENS_AT_ONCE) await this.#readOpened()
+  }
+
+  async #readOpened(): Promise<void> {
+    const { blocks, denyList, signal } = this.#init
+    const cids = this.#toOpen
+    this.#toOpen = []
+    if (cids.length === 0) return
+    for await (const { cid, bytes } of blocks.read('walk', cids, signal)) {
+      if (denyList !== undefined && isDenied(denyList.get(), cid)) throw new DeniedBlockError(cid)
+      if (bytes === undefined) throw new ApiError('content-not-found', `no peer has the block ${cid} of the base`)
+      for (const link of pbNodeOf(cid, bytes)?.links() ?? []) {
+        this.#old.addBytes(Buffer.from(link, 'latin1'))
+        const pause = this.#step()
+        if (pause !== undefined) await pause
+      }
+    }
+  }
+
+  #step(): Promise<void> | undefined {
+    return ++this.#steps % STEPS_PER_TURN === 0 ? this.#giveWay() : undefined
+  }
+
+  async #giveWay(): Promise<void> {
+    const { signal } = this.#init
+    if (this.#old.size + this.#fresh.size > syncLimits.blocks || this.#steps > MAX_STEPS)
+      throw new ApiError('too-large', `a difference may involve ${syncLimits.blocks} blocks. Send it folder by folder`)
+    const entries = this.#old.size + this.#opened.size + this.#fresh.size + this.#linked.size
+    await holdMemory(ENTRY_BYTES * (entries - this.#paidEntries), signal)
+    this.#paidEntries = entries
+    await threadTurns.next()
+    signal.throwIfAborted()
+  }
+}
+
+function cidOf(bytes: Uint8Array): CID {
+  try {
+    return CID.decode(bytes)
+  } catch (cause) {
+    const hex = Buffer.from(bytes.subarray(0, 40)).toString('hex')
+    throw new BadRequestError(`the bytes "${hex}" are not a CID`, { cause })
+  }
+}
+
+function noteOf(bytes: Uint8Array = NO_BYTES): SyncNote {
+  if (bytes.length > MAX_NOTE_BYTES) throw new ApiError('too-large', `a text frame may have ${MAX_NOTE_BYTES} bytes`)
+  try {
+    return syncNoteCodec.decode(parseJson(new TextDecoder().decode(bytes), 'a text frame'))
+  } catch (cause) {
+    throw new BadRequestError((cause as Error).message, { cause })
+  }
+}
+
+function pbNodeOf(cid: CID, bytes: Uint8Array): PbNode | undefined {
+  try {
+    return cid.code === DAG_PB ? new PbNode(bytes) : undefined
+  } catch {
+    return undefined
+  }
+}
+
+function linksOfNew(cid: CID, bytes: Uint8Array): string[] {
+  const links = cid.code === RAW ? [] : pbNodeOf(cid, bytes)?.links()
+  if (links === undefined) throw new BadRequestError(`the block ${cid} is neither raw nor valid DAG-PB`)
+  return links
+}
+
+/** The UnixFS data of a folder begins with the tag of its type, 0x08, and the type 1. */
+function isStructure(cid: CID, bytes: Uint8Array): boolean {
+  const node = pbNodeOf(cid, bytes)
+  return node !== undefined && (node.linkCount > 0 || (node.data?.[0] === 0x08 && node.data[1] === 1))
+}

@@ -1,0 +1,110 @@
+/** The REST routes under `/sync`, which replace a folder of a tree and receive only the blocks that differ. */
+
+import { ApiError, BadRequestError, type BlockFrame, type CidString, routes, syncLimits } from '@quorate/client/api'
+import { type Call, peerFor, type RouteServer } from '@quorate/http'
+import { cidText, parseCid } from '@quorate/ipfs/dag'
+import type { FilesApi, TreeUpload } from '@quorate/ports'
+import { framesRoute } from '../../api/rest/frames.ts'
+import type { RestApiComponents } from '../../api/rest/rest-api.ts'
+import { Difference } from '../../content/upload/difference.ts'
+
+type AnyCall<Query = unknown> = Call<unknown, Query, unknown>
+type Target = { readonly path: string; readonly base: CidString | undefined }
+
+export function syncRoutes(
+  server: RouteServer,
+  { peer, denyList }: Pick<RestApiComponents, 'peer' | 'denyList'>
+): void {
+  const filesOf = ({ sender }: AnyCall): FilesApi => peerFor(peer, sender).files
+
+  /** Returns the current link at a path, and the path in its clean form. It reads only the folders above the path. */
+  async function lookUp(call: AnyCall<{ readonly path: string }>) {
+    const { signal } = call
+    const { TreeEditor, splitPath } = await import('@quorate/ipfs/edit')
+    const names = splitPath(call.query.path)
+    const editor = new TreeEditor((await filesOf(call).version({ signal })).root, {
+      signal,
+      async read(cid) {
+        for await (const { bytes } of peer.blocks.read('walk', [parseCid(cid)], signal))
+          if (bytes !== undefined) return Uint8Array.from(bytes)
+        throw new ApiError('content-not-found', `no peer has the block ${cid} of a folder above ${call.query.path}`)
+      }
+    })
+    const path = `/${names.join('/')}`
+    const link = await editor.linkAt(path)
+    // Refuse a file in place of a parent folder now, and not only after the whole upload.
+    if (link === undefined) await editor.apply([{ op: 'mkdir', path, parents: true }])
+    return { path, link }
+  }
+
+  /** @throws {ApiError} `file-changed` unless the path has the base that the request names */
+  async function checkBase(call: AnyCall<Target>): ReturnType<typeof lookUp> {
+    const found = await lookUp(call)
+    const { base } = call.query
+    if (found.link?.cid === (base && cidText(parseCid(base)))) return found
+    throw new ApiError('file-changed', `${found.path} was changed meanwhile. Compare it again`)
+  }
+
+  async function keptOf(upload: TreeUpload, parts: readonly CidString[]): Promise<CidString[]> {
+    const isKept = await Promise.all(parts.map((part) => upload.isKept(part)))
+    return parts.filter((_part, at) => isKept[at])
+  }
+
+  async function checkParts(upload: TreeUpload, parts: readonly CidString[]): Promise<void> {
+    const kept = await keptOf(upload, parts)
+    const missing = parts.find((part) => !kept.includes(part))
+    if (missing !== undefined) throw new ApiError('file-changed', `the part ${missing} is not kept for this tree`)
+  }
+
+  const differenceOf = (
+    frames: AsyncIterable<BlockFrame>,
+    { query: { base }, signal }: AnyCall<Target>,
+    check: (parts: readonly CidString[]) => Promise<void>
+  ) => new Difference({ frames, base, checkParts: check, blocks: peer.blocks, denyList, signal })
+
+  server.object(routes.syncBase, async (call) => {
+    const { body, sender, signal } = call
+    const { parts = [] } = body ?? {}
+    if (parts.length > syncLimits.parts)
+      throw new BadRequestError(`this request may name ${syncLimits.parts} parts, not ${parts.length}`)
+    const { link } = await lookUp(call)
+    const owner = sender?.owner === undefined ? undefined : await peer.owners.get(sender.owner, { signal })
+    using upload = parts.length === 0 ? undefined : await filesOf(call).upload({ signal })
+    return {
+      ...(link && { cid: link.cid }),
+      parts: upload === undefined ? [] : await keptOf(upload, parts),
+      ...(owner?.quotaBytes ? { roomBytes: Math.max(0, owner.quotaBytes - owner.bytes) } : {})
+    }
+  })
+
+  framesRoute(server, routes.syncOpen, async (frames, call) => {
+    await checkBase(call)
+    return await differenceOf(frames, call, async (parts) => {
+      using upload = await filesOf(call).upload({ signal: call.signal })
+      await checkParts(upload, parts)
+    }).open()
+  })
+
+  framesRoute(server, routes.syncPart, async (frames, call) => {
+    const { signal } = call
+    using upload = await filesOf(call).upload({ signal })
+    const part = new Difference({ frames, base: undefined, blocks: peer.blocks, denyList, signal })
+    await upload.put(part.read())
+    await upload.keep(part.root)
+    return { cid: part.root, problems: [] }
+  })
+
+  framesRoute(server, routes.sync, async (frames, call) => {
+    const { query, signal } = call
+    const files = filesOf(call)
+    const { path, link } = await checkBase(call)
+    using upload = await files.upload({ signal })
+    const difference = differenceOf(frames, call, (parts) => checkParts(upload, parts))
+    await upload.put(difference.read())
+    const { root: cid, parts } = difference
+    // The condition keeps the proof true: the blocks that were not sent are still in the tree.
+    await upload.commit([{ op: 'put', path, cid, parents: true, overwrite: 'any', ifCid: link?.cid ?? '' }], parts)
+    // The upload is still open, so a holder can fetch the blocks that were sent because every copy had lost them.
+    return { cid, problems: query.check ? await files.repair({ signal }) : [] }
+  })
+}

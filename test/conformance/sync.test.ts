@@ -1,0 +1,410 @@
+/**
+ * `sync` of `quorate-ctl` against the peer's check of a difference, in one process. The CID must be that of a fresh
+ * `add`, only what has changed may be sent, and a hostile difference must be refused.
+ */
+
+import assert from 'node:assert/strict'
+import { createCipheriv, hash } from 'node:crypto'
+import * as fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { after, describe, it } from 'node:test'
+import {
+  type AddOptions,
+  ApiError,
+  type BlockFrame,
+  type DifferenceTarget,
+  defaultAddOptions,
+  textFrame
+} from '@quorate/client'
+import type { AddEntry } from '@quorate/ipfs'
+import { linksOf, parseCid } from '@quorate/ipfs/dag'
+import { importFiles } from '@quorate/ipfs/import'
+import type { BlockReader } from '@quorate/ports'
+import { CID } from 'multiformats/cid'
+import type { Io } from '../../packages/ctl/src/io.ts'
+import { isSettled } from '../../packages/ctl/src/sync/local-folder.ts'
+import { type SyncRequest, syncFolder } from '../../packages/ctl/src/sync/sync-folder.ts'
+import { Difference } from '../../packages/service/src/content/upload/difference.ts'
+import { until } from '../e2e/support/daemon.ts'
+
+type Frames = Iterable<BlockFrame> | AsyncIterable<BlockFrame>
+
+const scratch = fs.mkdtempSync(join(tmpdir(), 'quorate-sync-'))
+after(() => fs.rmSync(scratch, { recursive: true }))
+const { signal } = new AbortController()
+const SMALL = {
+  ...defaultAddOptions,
+  hidden: true,
+  chunker: 'size-1024',
+  maxFileLinks: 4,
+  maxDirectoryLinks: 5,
+  maxHamtFanout: 8
+}
+
+function seeded(seed: unknown) {
+  const cipher = createCipheriv('aes-256-ctr', hash('sha256', String(seed), 'buffer'), Buffer.alloc(16))
+  const bytes = (count: number): Buffer => cipher.update(Buffer.alloc(count))
+  return { bytes, below: (limit: number): number => bytes(4).readUInt32BE() % limit }
+}
+
+/** One destination, which keeps only the blocks that it or a part reaches. */
+class Destination {
+  root: string | undefined
+  parts: string[] = []
+  blocks = new Map<string, Uint8Array>()
+  sent: string[] = []
+  read: string[] = []
+  warnings: string[] = []
+  beforeStoring: () => unknown = () => {}
+  readonly folder = fs.mkdtempSync(join(scratch, 'case-'))
+  readonly source = join(this.folder, 'source')
+
+  constructor() {
+    fs.mkdirSync(this.source)
+  }
+
+  write(path: string, content: string | Uint8Array): void {
+    fs.mkdirSync(dirname(join(this.source, path)), { recursive: true })
+    fs.writeFileSync(join(this.source, path), content)
+  }
+
+  /** Waits until the files are old enough for their CIDs to be cached. */
+  async settle(): Promise<void> {
+    this.write('../clock', '')
+    const stats = fs.statSync(join(this.folder, 'clock'), { bigint: true })
+    await until('the times have settled', () => isSettled(stats, Date.now()), 10_000, 5)
+  }
+
+  /** @throws if a block is missing */
+  reachable(roots: readonly string[]): Map<string, Uint8Array> {
+    const found = new Map<string, Uint8Array>()
+    const cids = new Set(roots)
+    for (const cid of cids) {
+      found.set(cid, this.blocks.get(cid) ?? assert.fail(`the destination lacks ${cid}`))
+      for (const link of linksOf(parseCid(cid), found.get(cid)!)) cids.add(link.toString())
+    }
+    return found
+  }
+
+  differenceOf(base: string | undefined, frames: Frames): Difference {
+    const read: BlockReader['read'] = (_purpose, cids) => {
+      this.read.push(...cids.map(String))
+      return ReadableStream.from(cids.toReversed().map((cid) => ({ cid, bytes: this.blocks.get(cid.toString()) })))
+    }
+    const checkParts = async (parts: readonly string[]) => assert.ok(parts.every((part) => this.parts.includes(part)))
+    return new Difference({ frames: ReadableStream.from(frames), base, checkParts, blocks: { read }, signal })
+  }
+
+  async store(base: string | undefined, frames: Frames): Promise<Difference> {
+    const difference = this.differenceOf(base, frames)
+    for (const { cid, bytes } of await Array.fromAsync(difference.read())) {
+      this.blocks.set(cid, bytes)
+      this.sent.push(cid)
+    }
+    return difference
+  }
+
+  sync(request: Partial<SyncRequest> = {}) {
+    const checked = ({ base }: DifferenceTarget): string | undefined => {
+      if (base !== this.root) throw new ApiError('file-changed', 'the destination has changed')
+      return base
+    }
+    const differences = {
+      base: async (_path: string, parts: readonly string[]) => ({
+        cid: this.root,
+        parts: this.parts.filter((part) => parts.includes(part))
+      }),
+      open: async (target: DifferenceTarget, frames: Frames) => await this.differenceOf(checked(target), frames).open(),
+      part: async (frames: Frames) => {
+        await this.beforeStoring()
+        const { root } = await this.store(undefined, frames)
+        this.parts.push(root)
+        return { cid: root, problems: [] }
+      },
+      send: async (target: DifferenceTarget, frames: Frames) => {
+        await this.beforeStoring()
+        const { root, parts } = await this.store(checked(target), frames)
+        this.root = root
+        this.parts = this.parts.filter((part) => !parts.includes(part))
+        this.blocks = this.reachable([root, ...this.parts])
+        return { cid: root, problems: [] }
+      }
+    }
+    this.sent = []
+    this.read = []
+    const io = { env: { XDG_CACHE_HOME: join(this.folder, 'cache') } } as unknown as Io
+    const context = { client: { differences }, io, signal, warn: async (text: string) => void this.warnings.push(text) }
+    return syncFolder(context, { source: this.source, path: '/mirror', options: SMALL, tree: [], ...request })
+  }
+}
+
+/** Imports a folder as a peer does for `add -r --hidden`. */
+async function added(folder: string, options: AddOptions = SMALL): Promise<string> {
+  async function* entries(): AsyncGenerator<AddEntry> {
+    for (const name of ['', ...fs.readdirSync(folder, { recursive: true, encoding: 'utf8' })]) {
+      const path = join(folder, name)
+      const stats = fs.lstatSync(path, { bigint: true })
+      const type = stats.isDirectory() ? 'directory' : stats.isFile() ? 'file' : 'symlink'
+      const content =
+        type === 'directory' ? [] : [type === 'file' ? fs.readFileSync(path) : fs.readlinkSync(path, 'buffer')]
+      const [mtime, mtimeNsecs] = [Number(stats.mtimeNs / 1_000_000_000n), Number(stats.mtimeNs % 1_000_000_000n)]
+      const stat = { mode: Number(stats.mode) & 0o777, mtime, mtimeNsecs }
+      yield { path: join('top', name), type, content: ReadableStream.from(content), stat }
+    }
+  }
+  const events = await Array.fromAsync(importFiles(entries(), options))
+  return events.flatMap((event) => ('output' in event ? event.output.cid! : [])).at(-1)!
+}
+
+describe('sync', () => {
+  const shapes: readonly Partial<AddOptions>[] = [
+    {},
+    { cidVersion: 1, rawLeaves: true, emptyDirs: false },
+    { layout: 'trickle', inline: true, preserveMode: true, preserveMtime: true },
+    { hash: 'sha2-512', cidVersion: 1, chunker: 'rabin-256-1024-2048' }
+  ]
+  for (const [seed, shape] of shapes.entries()) {
+    it(`gives the CID of a fresh add after random changes, and sends little else (${JSON.stringify(shape)})`, async () => {
+      const { bytes, below } = seeded(seed)
+      const [peer, options] = [new Destination(), { ...SMALL, ...shape }]
+      const pick = <T>(items: readonly T[]): T => items[below(items.length)]!
+      const all = () => fs.readdirSync(peer.source, { recursive: true, withFileTypes: true })
+      const pathOf = ({ parentPath, name }: fs.Dirent) => join(parentPath, name)
+      const newPath = () => {
+        const folder = pick([
+          peer.source,
+          peer.source,
+          ...all()
+            .filter((entry) => entry.isDirectory())
+            .map(pathOf)
+        ])
+        return join(folder, `${pick(['a', '.b', 'ä', '😀', '\uff5e'])}${below(1e9)}`)
+      }
+      const create = () => fs.writeFileSync(newPath(), bytes(pick([0, 20, 1024, 9000, 30_000])))
+      const changes = [
+        create,
+        create,
+        () => fs.mkdirSync(newPath()),
+        () => fs.symlinkSync(`target${below(9)}`, newPath()),
+        () => fs.rmSync(pathOf(pick(all())), { recursive: true }),
+        () => fs.appendFileSync(pathOf(pick(all().filter((entry) => entry.isFile()))), bytes(below(3000))),
+        () => fs.writeFileSync(pathOf(pick(all().filter((entry) => entry.isFile()))), bytes(2), { flag: 'r+' }),
+        () => {
+          const [from, to] = [pathOf(pick(all())), newPath()]
+          if (!to.startsWith(`${from}/`)) fs.renameSync(from, to)
+        },
+        () => {
+          const entry = pick(all())
+          fs.rmSync(pathOf(entry), { recursive: true })
+          if (entry.isDirectory()) fs.writeFileSync(pathOf(entry), bytes(9))
+          else fs.mkdirSync(pathOf(entry))
+        }
+      ]
+      for (let count = 0; count < 30; count++) create()
+      for (let round = 0; round < 25; round++) {
+        for (let count = below(4); count > 0; count--) pick(changes)()
+        if (round % 5 === 0) await peer.settle()
+        const before = peer.blocks
+        const had = new Set(before.keys())
+        const { cid } = await peer.sync({ options, partBytes: pick([8192, 1e9]) })
+        assert.equal(cid, await added(peer.source, options), `round ${round}`)
+        assert.deepEqual([peer.root, peer.parts], [cid, []])
+        // A small block that also exists in an unchanged folder, such as an empty file, may be sent again.
+        const again = peer.sent.filter((sent) => had.has(sent) && before.get(sent)!.length > 200)
+        assert.deepEqual(again, [], `round ${round}`)
+      }
+    })
+  }
+
+  async function synced(): Promise<Destination> {
+    const peer = new Destination()
+    for (let at = 0; at < 60; at++) peer.write(`folder${at % 3}/file${at}`, `content ${at}`)
+    peer.write('large', seeded('large').bytes(100_000))
+    await peer.settle()
+    await peer.sync()
+    return peer
+  }
+
+  it('reads only changed files, also if their size and mtime are as before, and opens only their paths', async () => {
+    const peer = await synced()
+    assert.partialDeepStrictEqual(await peer.sync(), { files: 61, readFiles: 0, sentBlocks: 0 })
+    const path = join(peer.source, 'folder1/file1')
+    for (const text of ['content A', 'content B']) {
+      fs.writeFileSync(path, text)
+      fs.utimesSync(path, 1e9, 1e9)
+      await peer.settle()
+      assert.partialDeepStrictEqual(await peer.sync(), { readFiles: 1, cid: await added(peer.source) })
+      assert.ok(peer.sent.length <= 6 && new Set(peer.read).size <= 5, `${peer.sent} ${peer.read}`)
+    }
+    assert.equal((await peer.sync({ checksum: true })).readFiles, 61)
+  })
+
+  it('does not trust the times of a file that was read just after it was written', () => {
+    const at = (ms: number) => ({ ctimeNs: BigInt(ms) * 1_000_000n, mtimeNs: BigInt(ms) * 1_000_000n })
+    const settled = [
+      isSettled(at(5001), 5010),
+      isSettled(at(5001), 5100),
+      isSettled(at(5000), 6900),
+      isSettled(at(9001), 5000)
+    ]
+    assert.deepEqual(settled, [false, true, false, false])
+  })
+
+  it('sends cached files that the destination has lost, and survives a damaged cache', async () => {
+    const peer = await synced()
+    const { root } = peer
+    Object.assign(peer, { root: undefined, blocks: new Map() })
+    assert.partialDeepStrictEqual(await peer.sync(), { cid: root, readFiles: 61 })
+    const folder = join(peer.folder, 'cache/quorate/sync')
+    const [cache, ...others] = fs.readdirSync(folder).map((name) => join(folder, name))
+    assert.deepEqual([fs.statSync(cache!).mode & 0o777, others], [0o600, []])
+    fs.writeFileSync(cache!, 'x', { flag: 'a' })
+    assert.partialDeepStrictEqual(await peer.sync(), { cid: root, readFiles: 61, sentBlocks: 0 })
+  })
+
+  it('lists the changes in a dry run, and changes nothing', async () => {
+    const peer = await synced()
+    peer.write('folder0/file0', 'other')
+    peer.write('new/.hidden', '')
+    fs.rmSync(join(peer.source, 'large'))
+    const { changes, cid } = await peer.sync({ dryRun: true })
+    const expected = ['changed folder0/file0', 'deleted large', 'added new/', 'added new/.hidden']
+    assert.deepEqual([changes?.map(({ change, path }) => `${change} ${path}`), peer.sent], [expected, []])
+    assert.equal((await peer.sync()).cid, cid)
+  })
+
+  it('continues inside a file after an interruption', async () => {
+    const peer = new Destination()
+    peer.write('huge', seeded('huge').bytes(200_000))
+    peer.beforeStoring = () => assert.ok(peer.parts.length < 5, 'interrupted')
+    await assert.rejects(peer.sync({ partBytes: 16_384 }), /interrupted/)
+    const first = new Set(peer.sent)
+    peer.beforeStoring = () => {}
+    assert.equal((await peer.sync({ partBytes: 16_384 })).cid, await added(peer.source))
+    assert.deepEqual([first.size > 80, peer.sent.filter((cid) => first.has(cid)), peer.parts], [true, [], []])
+  })
+
+  it('sends a lost block again with --checksum', async () => {
+    const peer = await synced()
+    const [lost] = [...peer.blocks].findLast(([, bytes]) => bytes.length > 1000)!
+    peer.blocks.delete(lost)
+    await peer.sync({ checksum: true })
+    assert.ok(peer.sent.includes(lost) && peer.sent.length < 10, String(peer.sent))
+  })
+
+  it('starts over if the destination changes meanwhile', async () => {
+    const peer = await synced()
+    peer.write('large', 'small')
+    peer.beforeStoring = () => Object.assign(peer, { root: undefined, blocks: new Map(), beforeStoring: () => {} })
+    assert.equal((await peer.sync()).cid, await added(peer.source))
+  })
+
+  it('warns of a file that changes while it is read, and reads it again the next time', async () => {
+    const peer = new Destination()
+    peer.write('busy', seeded('busy').bytes(50_000))
+    await peer.settle()
+    peer.beforeStoring = () => fs.writeFileSync(join(peer.source, 'busy'), 'new', { flag: 'r+' })
+    await peer.sync({ partBytes: 16_384 })
+    assert.match(peer.warnings.join(), /changed while being read.*: busy/)
+    peer.beforeStoring = () => {}
+    assert.equal((await peer.sync()).cid, await added(peer.source))
+  })
+
+  it('deletes nothing because of an empty source or an unreadable folder', async () => {
+    const peer = await synced()
+    const { root } = peer
+    // The superuser can read every folder.
+    if (process.getuid?.() !== 0) {
+      fs.chmodSync(join(peer.source, 'folder1'), 0)
+      await assert.rejects(peer.sync(), /cannot read ".*folder1": EACCES/)
+      fs.chmodSync(join(peer.source, 'folder1'), 0o700)
+    }
+    fs.rmSync(peer.source, { recursive: true })
+    await assert.rejects(peer.sync(), /cannot read ".*source": ENOENT/)
+    fs.mkdirSync(peer.source)
+    await assert.rejects(peer.sync(), /is empty.*--force/)
+    assert.equal(peer.root, root)
+    assert.equal((await peer.sync({ force: true })).cid, 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn')
+  })
+})
+
+describe('the check of a difference', () => {
+  const note = (json: object) => textFrame(JSON.stringify(json))
+  const open = (cid: string): BlockFrame => ({ cid: parseCid(cid).bytes, bytes: undefined })
+
+  async function framesOf(files: Record<string, string>) {
+    const sender = new Destination()
+    for (const [path, content] of Object.entries(files)) sender.write(path, content)
+    const { cid: root } = await sender.sync()
+    const frames = sender.sent.map((cid) => ({ cid: parseCid(cid).bytes, bytes: sender.blocks.get(cid)! }))
+    return { sender, root, frames, end: note({ root }) }
+  }
+
+  it('refuses a link to other content in the same way whether or not it is stored, and reads nothing', async () => {
+    const { sender, root, frames, end } = await framesOf({ secret: 'of somebody else' })
+    const [leaf, folder] = frames as [BlockFrame, BlockFrame]
+    const asRaw = { ...folder, cid: CID.createV1(0x55, parseCid(root).multihash).bytes }
+    const hostile = [[folder, end], [end], [open(root), folder, end], [leaf, open(sender.sent[0]!)], [asRaw, end]]
+    for (const body of hostile) {
+      const answers = await Array.fromAsync([sender, new Destination()], async (peer) => {
+        peer.read = []
+        const error = await peer.store(undefined, body).catch((error: unknown) => error)
+        assert.ok(error instanceof ApiError)
+        return [error.code, error.message, peer.read]
+      })
+      assert.deepEqual(answers[0], answers[1])
+      assert.deepEqual([answers[0]![0], answers[0]![2]], ['forbidden', []])
+    }
+    await assert.rejects(sender.differenceOf(undefined, [{ ...leaf, bytes: new Uint8Array() }]).open(), {
+      code: 'forbidden'
+    })
+  })
+
+  it('refuses false, repeated and unreachable blocks, and a body without an end', async () => {
+    const { frames, end } = await framesOf({ a: 'one' })
+    const [leaf, folder] = frames as [BlockFrame, BlockFrame]
+    const [stray] = (await framesOf({ b: 'two' })).frames as [BlockFrame]
+    const cases = new Map<RegExp, BlockFrame[]>([
+      [/do not hash/, [{ ...leaf, bytes: stray.bytes }, folder, end]],
+      [/sent twice/, [leaf, leaf, folder, end]],
+      [/does not reach 1 /, [stray, leaf, folder, end]],
+      [/ends without/, [leaf, folder]],
+      [/follows the text frame/, [leaf, folder, end, stray]],
+      [/first frame/, [leaf, note({ parts: [] }), folder, end]],
+      [/not a CID/, [{ ...leaf, cid: Uint8Array.of(9) }]],
+      [/text frame/, [textFrame('{')]]
+    ])
+    for (const [message, body] of cases)
+      await assert.rejects(new Destination().store(undefined, body), { code: 'bad-request', message })
+  })
+
+  it('accepts a damaged list of frames only if its root is complete', async () => {
+    const { frames, end } = await framesOf({ 'a/b': 'x'.repeat(5000), 'a/c': 'y', d: 'z' })
+    const { below } = seeded('damage')
+    const peer = new Destination()
+    let refused = 0
+    for (let round = 0; round < 200; round++) {
+      const body = [...frames, end]
+      const taken = body.splice(below(body.length), 1)[0]!
+      if (below(3) > 0) body.splice(below(body.length), 0, below(4) > 0 ? taken : { ...taken, bytes: undefined })
+      peer.blocks.clear()
+      const outcome = await peer.store(undefined, body).catch((error: unknown) => error)
+      if (outcome instanceof Difference) assert.equal(peer.reachable([outcome.root]).size, peer.blocks.size)
+      else if (outcome instanceof ApiError) refused++
+      else throw outcome
+    }
+    assert.ok(refused > 0 && refused < 200)
+  })
+
+  it('does not return the content of a file', async () => {
+    const { sender, root, frames } = await framesOf({ a: 'private' })
+    const answers = await sender
+      .differenceOf(root, [open(root), { cid: frames[0]!.cid, bytes: new Uint8Array() }])
+      .open()
+    assert.deepEqual(
+      answers.map(({ bytes }) => bytes?.length),
+      [0]
+    )
+  })
+})
