@@ -35,6 +35,7 @@ import { listingOf } from '../../api/rest/content-listing.ts'
 import type { ContentReader, OpenContent, ReadRequest } from '../../api/rest/content-reader.ts'
 import { uploadRoute } from '../../api/rest/routes/add.ts'
 import { isForm, plainBody } from '../../api/rest/routes/upload-urls.ts'
+import { syncRoutes } from './sync-routes.ts'
 
 type AnyCall<Query = unknown> = Call<unknown, Query, unknown>
 
@@ -44,6 +45,7 @@ export function fileRoutes(
   reader: ContentReader
 ): void {
   const filesOf = ({ sender }: AnyCall): FilesApi => peerFor(parts.peer, sender).files
+  syncRoutes(server, parts)
 
   async function open(
     call: AnyCall<{ readonly path: string }>,
