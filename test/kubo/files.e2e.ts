@@ -15,7 +15,18 @@ import { Random } from '../nemesis/random.ts'
 import { COPIES, type Content, FOLDER, makeContent } from './support/content.ts'
 import { cleaned, FILES_DIFFERENCES } from './support/files-differences.ts'
 import { type Existing, longName, MOST_UNSHARDED, stepIn, stepInLarge } from './support/files-steps.ts'
-import { type Answer, type Call, type Json, linesOf, must, resultOf, send, sorted, urlOf } from './support/rpc.ts'
+import {
+  type Answer,
+  type Call,
+  type Json,
+  linesOf,
+  must,
+  type Part,
+  resultOf,
+  send,
+  sorted,
+  urlOf
+} from './support/rpc.ts'
 
 const SEED = Number(process.env.QUORATE_SEED ?? 1)
 const SERIES = Number(process.env.QUORATE_CASES ?? (tier === 'release' ? 100 : 5))
@@ -105,7 +116,9 @@ describe('the files commands of the proxy agree with those of Kubo', { skip: wit
     if (ours.Type === 'directory') return assert.deepEqual(...(await onBoth((port) => entriesOf(port, target))))
     const read = { command: 'files/read', args: [target] }
     const expected = await must(kubo, fields.includes('Size') ? { command: 'cat', args: [oldRoot + target] } : read)
-    assert.ok((await must(proxy, read)).equals(expected), 'the bytes differ')
+    const actual = await must(proxy, read)
+    const start = (bytes: Buffer): string => `${bytes.length} bytes from ${bytes.toString('hex', 0, 12)}`
+    assert.ok(actual.equals(expected), `the proxy has ${start(actual)}, instead of ${start(expected)}`)
   }
 
   async function compare(call: Call): Promise<void> {
@@ -118,7 +131,8 @@ describe('the files commands of the proxy agree with those of Kubo', { skip: wit
     const differences = FILES_DIFFERENCES.filter(({ applies }) => applies(step))
     const refusal = differences.find((difference) => difference.refusal !== undefined)?.refusal
     const outcomes = `Kubo: ${theirs.error ?? 'succeeds'}; proxy: ${ours.error ?? 'succeeds'}`
-    if (refusal !== undefined || theirs.error !== undefined) {
+    if (differences.some(({ succeeds }) => succeeds)) assert.deepEqual([ours.error, ourRoot], [undefined, theirRoot])
+    else if (refusal !== undefined || theirs.error !== undefined) {
       const phrases =
         refusal === undefined ? PHRASES.filter((some) => String(theirs.body + theirs.error!).includes(some)) : [refusal]
       assert.ok(
@@ -172,6 +186,21 @@ describe('the files commands of the proxy agree with those of Kubo', { skip: wit
     const lines = ['ls /', 'stat /', 'read /', 'mkdir /', 'rm /', 'cp / /copy', 'cp /copy /', 'mv /copy /', 'rm /copy']
     for (const [name, ...args] of lines.map((line) => line.split(' ')))
       await compare({ command: `files/${name}`, args, options: name === 'rm' ? { recursive: 'true' } : {} })
+  })
+
+  // Kubo merges the shards of such a folder even when it only reads an entry, so generated series would not agree.
+  it('in a small folder that an option of add has sharded', async () => {
+    const parts: Part[] = [
+      { path: 's', type: FOLDER },
+      ...[...'abcdef'].map((name) => ({ path: `s/${name}`, content: name }))
+    ]
+    const add = { command: 'add', parts, options: { pin: 'false', 'max-directory-links': '2', 'max-hamt-fanout': '8' } }
+    const [sharded] = await onBoth(async (port) => String(linesOf(await must(port, add)).at(-1)!.Hash))
+    for (const [name, ...args] of ['rm /s/a', 'chmod 600 /s/a', 'mv /s/a /s/z'].map((line) => line.split(' '))) {
+      await compare({ command: 'files/cp', args: [`/ipfs/${sharded}`, '/s'] })
+      await compare({ command: `files/${name}`, args })
+      await compare({ command: 'files/rm', args: ['/s'], options: { force: 'true' } })
+    }
   })
 
   it('in small folders', () =>

@@ -125,12 +125,12 @@ export function contentCommands(parts: CommandParts): Commands {
       options: FILES_READ_OPTIONS,
       async run(call) {
         const { offset, count } = call.options
-        if (count !== undefined && count < 0) throw new BadRequestError("cannot specify negative 'count'")
         const path = call.args[0]!
         const found = await locate(parts, call, path, isValidContentPath, `${path}: ${NOT_EXIST}`)
         const notAFile = isValidContentPath(path) ? undefined : `${path} was not a file`
         const { cid, size } = await fileAt(connector, call, found.toString(), notAFile)
         if (offset > size) throw new BadRequestError(`offset was past end of file (${offset} > ${size})`)
+        if (count !== undefined && count < 0) throw new BadRequestError("cannot specify negative 'count'")
         return await concatenate(connector, call, [cid.toString()], offset, count)
       }
     })

@@ -22,6 +22,8 @@ export interface FilesDifference {
   readonly applies: (step: Step) => boolean
   /** The proxy fails with an error that contains this text, and changes nothing. */
   readonly refusal?: string
+  /** The proxy succeeds although Kubo reports an error. The trees are equal afterwards. */
+  readonly succeeds?: true
   /**
    * The trees differ only in the entry at `target`, and only in these fields of its `files/stat`. A file has the same
    * bytes as in Kubo, or the same bytes as before the step if `Size` is listed.
@@ -67,9 +69,42 @@ export const FILES_DIFFERENCES: readonly FilesDifference[] = [
   {
     reason: 'mv refuses to move a folder into itself. Kubo deletes the folder.',
     applies: (step) =>
-      has(step, 'mv') &&
+      step.call.command === 'files/mv' &&
+      (step.error?.includes('cannot flush') ?? true) &&
       step.before?.Type === 'directory' &&
       `${destinationOf(step)}/`.startsWith(`${step.target}/`),
     refusal: 'into itself'
+  },
+  {
+    reason: 'A file that is inlined in its CID gets a hashed CID when it is changed.',
+    applies: (step) => has(step, 'write') && /^baf(?:ya|kq)/.test(String(step.before?.Hash)),
+    fields: LAYOUT
+  },
+  {
+    reason: 'A symbolic link can be copied and flushed. Kubo copies it too, but then reports an error.',
+    applies: ({ call, error }) =>
+      /^files\/(?:cp|flush)$/.test(call.command) && error?.endsWith('symlinks not yet supported') === true,
+    succeeds: true
+  },
+  {
+    reason: 'If the parent of a written file is itself a file, the error says so. Kubo says that the file exists.',
+    applies: ({ call, error }) =>
+      call.command === 'files/write' && error === 'file already exists' && optionOf(call, 'count') !== '-1',
+    refusal: 'is not a directory'
+  },
+  {
+    reason: 'If both the path and the count of a write are wrong, the error is about the count.',
+    applies: ({ call, error = '' }) =>
+      call.command === 'files/write' && optionOf(call, 'count') === '-1' && /exist|not a file/.test(error),
+    refusal: 'negative byte count'
+  },
+  {
+    reason: 'If add --to-files gets several entries for one wrong path, the error is about their number.',
+    applies: ({ call, error = '' }) =>
+      call.command === 'add' &&
+      call.parts!.filter(({ path }) => !path.includes('/')).length > 1 &&
+      /^\/.*[^/]$/s.test(optionOf(call, 'to-files')!) &&
+      /exist|already/.test(error),
+    refusal: 'only one entry can be copied'
   }
 ]

@@ -76,6 +76,9 @@ export function stepIn(random: Random, { files, folders }: Existing, content: Co
       },
       [{ path: '', content: bytes() }]
     )
+  // The folders of `inlineTree` are small but sharded, and Kubo changes their CIDs when it reads their entries.
+  const whole = [...content.roots, ...content.folders].filter((one) => !one.startsWith(content.named.inlineTree))
+  const sources = random.pick([whole, whole, content.files])
   const uploads: Part[][] = [
     [{ path: random.pick(['a', 'é +%41']), content: bytes() }],
     [
@@ -102,15 +105,7 @@ export function stepIn(random: Random, { files, folders }: Existing, content: Co
         })
     ],
     [3, () => step('cp', [path(entries), destination()], { ...on(0.3, 'parents'), ...on(0.3, 'force') })],
-    [
-      3,
-      () =>
-        step(
-          'cp',
-          [`/ipfs/${random.pick(random.pick([content.roots, content.files, content.folders]))}`, destination()],
-          { ...on(0.3, 'p'), ...on(0.3, 'force') }
-        )
-    ],
+    [3, () => step('cp', [`/ipfs/${random.pick(sources)}`, destination()], { ...on(0.3, 'p'), ...on(0.3, 'force') })],
     [4, () => step('mv', [path(entries), destination()])],
     [
       3,
