@@ -13,7 +13,7 @@ import { Kubo, withoutKubo } from '../e2e/support/kubo.ts'
 import { tier } from '../e2e/support/tier.ts'
 import { Random } from '../nemesis/random.ts'
 import { COPIES, type Content, FOLDER, makeContent } from './support/content.ts'
-import { cleaned, FILES_DIFFERENCES } from './support/files-differences.ts'
+import { bytesAfter, callForKubo, cleaned, FILES_DIFFERENCES, type Step } from './support/files-differences.ts'
 import { type Existing, longName, MOST_UNSHARDED, stepIn, stepInLarge } from './support/files-steps.ts'
 import {
   type Answer,
@@ -99,7 +99,11 @@ describe('the files commands of the proxy agree with those of Kubo', { skip: wit
   }
 
   /** Checks that the trees differ only in some fields of one entry, and in the CIDs of the folders above it. */
-  async function differOnlyIn(target: string, fields: readonly string[], oldRoot: string): Promise<void> {
+  async function differOnlyIn(
+    { call, target, before }: Step,
+    fields: readonly string[],
+    oldRoot: string
+  ): Promise<void> {
     const names = target.split('/').slice(1)
     for (const [at, name] of names.entries()) {
       const folder = `/${names.slice(0, at).join('/')}`
@@ -111,28 +115,28 @@ describe('the files commands of the proxy agree with those of Kubo', { skip: wit
     }
     const [theirs, ours] = await onBoth((port) => files(port, 'stat', [target]))
     assert.deepEqual(without(ours, fields), without(theirs, fields))
-    if (fields.includes('Mtime'))
-      assert.ok(Math.abs(Number(ours.Mtime ?? 0) - Number(theirs.Mtime ?? 0)) < 60, 'the times differ')
+    const isCurrent = Math.abs(Number(ours.Mtime) - Date.now() / 1000) < 600
+    const isEmptyWrite = call.command === 'files/write' && ours.Hash === before?.Hash
+    if (fields.includes('Mtime')) assert.ok(isCurrent || isEmptyWrite, `the proxy has the old time ${ours.Mtime}`)
     if (ours.Type === 'directory') return assert.deepEqual(...(await onBoth((port) => entriesOf(port, target))))
     const read = { command: 'files/read', args: [target] }
-    const expected = await must(kubo, fields.includes('Size') ? { command: 'cat', args: [oldRoot + target] } : read)
+    const old = before === undefined ? Buffer.alloc(0) : await must(kubo, { command: 'cat', args: [oldRoot + target] })
     const actual = await must(proxy, read)
-    const start = (bytes: Buffer): string => `${bytes.length} bytes from ${bytes.toString('hex', 0, 12)}`
-    assert.ok(actual.equals(expected), `the proxy has ${start(actual)}, instead of ${start(expected)}`)
+    assert.ok(actual.equals(bytesAfter(call, old)), 'the proxy has wrong bytes')
+    if (!fields.includes('Size')) assert.ok(actual.equals(await must(kubo, read)), 'Kubo has other bytes')
   }
 
   async function compare(call: Call): Promise<void> {
     const target = cleaned(call.args?.[call.command === 'files/chmod' ? 1 : 0] ?? '')
     const stat = await send(kubo, { command: 'files/stat', args: [target] })
     const oldRoot = await rootOf(kubo)
-    const [theirs, ours] = await onBoth((port) => send(port, call))
+    const [theirs, ours] = await onBoth((port) => send(port, port === kubo ? callForKubo(call) : call))
     const [theirRoot, ourRoot] = await onBoth(rootOf)
     const step = { call, target, before: stat.error ? undefined : linesOf(stat.body)[0], error: theirs.error }
     const differences = FILES_DIFFERENCES.filter(({ applies }) => applies(step))
     const refusal = differences.find((difference) => difference.refusal !== undefined)?.refusal
     const outcomes = `Kubo: ${theirs.error ?? 'succeeds'}; proxy: ${ours.error ?? 'succeeds'}`
-    if (differences.some(({ succeeds }) => succeeds)) assert.deepEqual([ours.error, ourRoot], [undefined, theirRoot])
-    else if (refusal !== undefined || theirs.error !== undefined) {
+    if (refusal !== undefined || (theirs.error !== undefined && !differences.some(({ succeeds }) => succeeds))) {
       const phrases =
         refusal === undefined ? PHRASES.filter((some) => String(theirs.body + theirs.error!).includes(some)) : [refusal]
       assert.ok(
@@ -143,9 +147,9 @@ describe('the files commands of the proxy agree with those of Kubo', { skip: wit
       assert.equal(ourRoot, call.command === 'files/rm' ? theirRoot : oldRoot, `the root after a failure. ${outcomes}`)
     } else {
       assert.equal(ours.error, undefined, outcomes)
-      assert.deepEqual(comparable(call, ours), comparable(call, theirs))
+      if (theirs.error === undefined) assert.deepEqual(comparable(call, ours), comparable(call, theirs))
       const fields = differences.flatMap((difference) => difference.fields ?? [])
-      if (ourRoot !== theirRoot) await differOnlyIn(target, fields, oldRoot)
+      if (ourRoot !== theirRoot) await differOnlyIn(step, fields, oldRoot)
       if (fields.length === 0) assert.equal(ourRoot, theirRoot)
     }
     if (ourRoot !== theirRoot) await copyToKubo(ourRoot)

@@ -127,8 +127,12 @@ export function contentCommands(parts: CommandParts): Commands {
         const { offset, count } = call.options
         const path = call.args[0]!
         const found = await locate(parts, call, path, isValidContentPath, `${path}: ${NOT_EXIST}`)
-        const notAFile = isValidContentPath(path) ? undefined : `${path} was not a file`
-        const { cid, size } = await fileAt(connector, call, found.toString(), notAFile)
+        if (!isValidContentPath(path)) {
+          const { type } = statOf(found, await blocksOf(connector, call).read(found))
+          if (type !== 'file')
+            throw new BadRequestError(`${path} ${type === 'symlink' ? 'is a symbolic link' : 'was not a file'}`)
+        }
+        const { cid, size } = await fileAt(connector, call, found.toString())
         if (offset > size) throw new BadRequestError(`offset was past end of file (${offset} > ${size})`)
         if (count !== undefined && count < 0) throw new BadRequestError("cannot specify negative 'count'")
         return await concatenate(connector, call, [cid.toString()], offset, count)
@@ -158,14 +162,9 @@ function inBaseOf(path: string, cid: CID): string {
   return base?.encode(cid.toV1().bytes) ?? cid.toString()
 }
 
-async function fileAt(
-  connector: IpfsConnector,
-  call: ProxyCall,
-  path: string,
-  ofFolder = 'this dag node is a directory'
-): Promise<OpenFile> {
+async function fileAt(connector: IpfsConnector, call: ProxyCall, path: string): Promise<OpenFile> {
   const entry = await entryOf(connector, call, path)
-  if (entry.type === 'directory') throw new BadRequestError(ofFolder)
+  if (entry.type === 'directory') throw new BadRequestError('this dag node is a directory')
   if (entry.type === 'object') throw new BadRequestError(`unknown node type: ${entry.cid} is not a file`)
   return entry
 }

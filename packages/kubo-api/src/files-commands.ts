@@ -223,6 +223,8 @@ async function write({ peer }: CommandParts, call: ProxyCall<Values<typeof WRITE
   if (offset < 0) throw new BadRequestError('cannot have negative write offset')
   if (count < 0) throw new BadRequestError('cannot have negative byte count')
   const how = { path, offset, create, parents, truncate, rawLeaves: options['raw-leaves'], ...cidOptionsOf(options) }
+  const notAFile = `${path} was not a file`
+  const wording = { 'is-a-directory': notAFile, 'not-found': parents && path.endsWith('/') ? notAFile : NOT_EXIST }
   for await (const { type, content } of readUpload(request, signal)) {
     if (type !== 'file') break
     async function* data(): AsyncGenerator<Uint8Array> {
@@ -235,7 +237,7 @@ async function write({ peer }: CommandParts, call: ProxyCall<Values<typeof WRITE
       // The token may have been revoked during the upload.
       await confirmAdmitted(senderOf(request), signal)
     }
-    return await acknowledge(peer.files.write(data(), how, { signal }), { 'is-a-directory': `${path} was not a file` })
+    return await acknowledge(peer.files.write(data(), how, { signal }), wording)
   }
   throw new BadRequestError("file argument 'data' is required, and must be a file")
 }

@@ -22,16 +22,33 @@ export interface FilesDifference {
   readonly applies: (step: Step) => boolean
   /** The proxy fails with an error that contains this text, and changes nothing. */
   readonly refusal?: string
-  /** The proxy succeeds although Kubo reports an error. The trees are equal afterwards. */
+  /** The proxy succeeds although Kubo reports an error. Without `fields`, the trees are equal afterwards. */
   readonly succeeds?: true
   /**
    * The trees differ only in the entry at `target`, and only in these fields of its `files/stat`. A file has the same
-   * bytes as in Kubo, or the same bytes as before the step if `Size` is listed.
+   * bytes as in Kubo, unless `Size` is listed. It always has the bytes that `bytesAfter` returns.
    */
   readonly fields?: readonly string[]
 }
 
 export const cleaned = (path: string): string => posix.normalize(`/${path}`).replace(/(.)\/$/, '$1')
+
+/** `files/flush` resolves `.` and `..` like the other commands. Kubo's does not, so it gets the cleaned path. */
+export const callForKubo = (call: Call): Call =>
+  call.command === 'files/flush' ? { ...call, args: call.args!.map(cleaned) } : call
+
+/** The bytes that a file must have after a successful step. */
+export function bytesAfter(call: Call, before: Buffer): Buffer {
+  if (call.command !== 'files/write') return before
+  const data = Buffer.from(call.parts![0]!.content!).subarray(
+    0,
+    Number(optionOf(call, 'count') ?? Number.POSITIVE_INFINITY)
+  )
+  const [kept, offset] = [isOn(call, 'truncate|t') ? Buffer.alloc(0) : before, Number(optionOf(call, 'offset') ?? 0)]
+  const bytes = Buffer.concat([kept], Math.max(kept.length, offset + data.length))
+  data.copy(bytes, offset)
+  return bytes
+}
 
 const LAYOUT = ['Hash', 'CumulativeSize', 'Blocks']
 const TIME = ['Hash', 'CumulativeSize', 'Mtime', 'MtimeNsecs']
@@ -52,7 +69,7 @@ export const FILES_DIFFERENCES: readonly FilesDifference[] = [
     fields: LAYOUT
   },
   {
-    reason: 'Each node uses its own clock for touch without a time, and for a write to a file that has a time.',
+    reason: 'touch without a time, and a write to a file that has a time, use the clock. In Kubo, only some writes do.',
     applies: (step) =>
       (has(step, 'touch') && optionOf(step.call, 'mtime') === undefined) ||
       (has(step, 'write') && step.before?.Mtime !== undefined),
@@ -81,15 +98,35 @@ export const FILES_DIFFERENCES: readonly FilesDifference[] = [
     fields: LAYOUT
   },
   {
+    reason: 'Such a file can also grow beyond what fits into a CID. Kubo fails.',
+    applies: ({ call, error = '' }) => call.command === 'files/write' && error.startsWith('digest too large: identity'),
+    succeeds: true,
+    fields: [...LAYOUT, 'Size']
+  },
+  {
+    reason: 'A write that extends a file of one DAG-PB block keeps the bytes of that block. Kubo loses them.',
+    applies: (step) => {
+      const { Hash, Blocks, Size = 0 } = step.before ?? {}
+      const isInRoot = Blocks === 0 && Number(Size) > 0 && !String(Hash).startsWith('bafk')
+      return (
+        has(step, 'write') &&
+        isInRoot &&
+        !isOn(step.call, 'truncate|t') &&
+        bytesAfter(step.call, Buffer.alloc(0)).length > Number(Size)
+      )
+    },
+    fields: [...LAYOUT, 'Size']
+  },
+  {
     reason: 'A symbolic link can be copied and flushed. Kubo copies it too, but then reports an error.',
     applies: ({ call, error }) =>
       /^files\/(?:cp|flush)$/.test(call.command) && error?.endsWith('symlinks not yet supported') === true,
     succeeds: true
   },
   {
-    reason: 'If the parent of a written file is itself a file, the error says so. Kubo says that the file exists.',
+    reason: 'If the parent of a new entry is itself a file, the error says so. Kubo says that the file exists.',
     applies: ({ call, error }) =>
-      call.command === 'files/write' && error === 'file already exists' && optionOf(call, 'count') !== '-1',
+      /^files\/(?:cp|write)$/.test(call.command) && error === 'file already exists' && optionOf(call, 'count') !== '-1',
     refusal: 'is not a directory'
   },
   {

@@ -203,8 +203,8 @@ export class TreeEditor {
     if (edit.op === 'cp') link = linkOf((await this.#existing(from)).target)
     else if (edit.dagBytes !== undefined) link = linkTo(edit.cid, edit.dagBytes)
     else link = (await this.#context.blocks.open(linkTo(edit.cid, 0))).link
-    if (edit.parents) await this.#mkdir(names.slice(0, -1), true, undefined)
     const old = await this.#find(names)
+    if (edit.parents) await this.#mkdir(names.slice(0, -1), true, undefined)
     if (old !== undefined) {
       if (edit.overwrite === undefined) throw exists(names)
       if (edit.overwrite !== 'any' && (await this.#isFolder(old))) throw isADirectory(names)
@@ -229,7 +229,7 @@ export class TreeEditor {
     }
     if (from.every((name, at) => name === names[at])) {
       if (names.length === from.length) return
-      await this.#folders(from)
+      await this.#folders(names.slice(0, -1))
       throw new TreeEditError('invalid', `${joinPath(from)} cannot be moved into itself`)
     }
     if (old !== undefined && linkOf(old.target).packedCid !== link.packedCid) this.#report(names, old)
