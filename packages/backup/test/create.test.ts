@@ -43,6 +43,30 @@ describe('createBackup', () => {
     assert.deepEqual(new Set(await assertWhole(target)), new Set([first.backup.id, second.backup.id]))
   })
 
+  it('saves a later version of a tree whose blocks are collected meanwhile, and gives up on a damaged one', async () => {
+    const big = source.leaf('unchanged')
+    const write = (text: string): void => {
+      source.pins.clear()
+      source.pin(source.node(big, source.leaf(text)), { metadata: { 'quorate-tree': 'files' } })
+    }
+    const pinset = source.pinset.bind(source)
+    write('1')
+    source.pinset = async () => {
+      const snapshot = await pinset()
+      if (snapshot.index > 2) return snapshot
+      source.content.delete(blockKey(source.leaf(`${snapshot.index}`)))
+      write(`${snapshot.index + 1}`)
+      return snapshot
+    }
+    const { backup } = await create()
+    assert.deepEqual([backup.isComplete, backup.blockCount], [true, 3])
+    assert.equal(fetched().filter((cid) => cid === `${big}`).length, 1)
+    await assertWhole(target)
+    write('lost')
+    source.content.delete(blockKey(source.leaf('lost')))
+    assert.deepEqual([(await create()).backup.isComplete, source.index], [false, 5])
+  })
+
   it('fetches many pins in few requests, and does not read or write them again', async () => {
     for (let number = 0; number < 10_000; number++) source.pin(source.leaf(`${number}`))
     await create({})

@@ -20,11 +20,13 @@ export interface Retention {
 /**
  * Returns both the pin of a CID and the retention of its trash entry in one read. With two separate reads, a removal
  * between them could be missed.
+ *
+ * With the `lineage` of a tree of files (`service/src/state/marks.ts`), `latest` is the pin of that tree's current root.
  */
 export type KeptLookUp = (
   cid: CidString,
-  call?: AbortOptions
-) => Promise<{ readonly pin: Pin | undefined; readonly kept: Retention | undefined }>
+  call?: AbortOptions & { readonly lineage?: string | undefined }
+) => Promise<{ readonly pin: Pin | undefined; readonly kept: Retention | undefined; readonly latest?: Pin | undefined }>
 
 /**
  * Lists, restores and purges removed pins. Every method yields its results in batches, and throws the {@link ApiError}

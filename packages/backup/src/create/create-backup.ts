@@ -27,6 +27,9 @@ import type { BackupSource, ExtraKind, PinsetSnapshot, Target } from '../ports.t
 import { ContentWalk, UNREADABLE_LINKS } from './content-walk.ts'
 import { storePins } from './store-pins.ts'
 
+/** How often a backup reads the pins in order to get a complete version of each tree of files. */
+const TREE_ATTEMPTS = 10
+
 export interface CreateComponents {
   readonly source: BackupSource
   readonly target: Target
@@ -96,7 +99,6 @@ export async function createBackup(
   const before = await newestBackup(target, signal)
   const usable = (paths: Iterable<string>, pattern: RegExp): string[] =>
     [...paths].filter((path) => pattern.test(path) && !retired.has(path))
-  const cars = usable(sizes.keys(), CAR_PATH).sort()
   const extras: Partial<Record<ExtraKind | 'series' | 'owners', unknown>> = {}
   for (const kind of options.extras ?? []) extras[kind] = await source.extra(kind, signal)
   const series = (await source.series?.(signal)) ?? []
@@ -106,19 +108,28 @@ export async function createBackup(
   const owners = (await source.owners?.(signal)) ?? []
   if (owners.length > 0) extras.owners = owners
 
-  const timeMs = Date.now()
-  await using reading = new AsyncDisposableStack()
-  const snapshot = reading.use(await source.pinset(signal))
+  const save = async (earlier?: Run) => {
+    const timeMs = Date.now()
+    const cars = usable(sizes.keys(), CAR_PATH).sort()
+    await using reading = new AsyncDisposableStack()
+    const snapshot = reading.use(await source.pinset(signal))
+    const isUnchanged =
+      before?.isComplete === true &&
+      before.pinsetVersion === snapshot.version &&
+      before.carsChecksum === checksumOf(cars, usable(before.pinFiles, PINS_PATH), sizes)
+    const run = new Run(components, options, { totalPinCount: snapshot.count, sizes, earlier }, signal)
+    if (!isUnchanged) await run.readPins(snapshot, usable([...sizes.keys(), ...(before?.pinFiles ?? [])], PINS_PATH))
+    await reading.disposeAsync()
+    const content: Content = isUnchanged ? before : await run.storeContent(cars)
+    return { timeMs, snapshot, isUnchanged, run, content }
+  }
+  // The cluster keeps only the current version of a tree, so a garbage collection can delete blocks of the version that
+  // is being saved. The backup then starts again with the current pins, which needs only the blocks that have changed.
+  let saved = await save()
+  for (let attempt = 1; attempt < TREE_ATTEMPTS && saved.run.hasLostTree; attempt++) saved = await save(saved.run)
+  const { timeMs, snapshot, isUnchanged, run, content } = saved
   const { cluster, index, count: pinCount, version: pinsetVersion } = snapshot
-  const isUnchanged =
-    before?.isComplete === true &&
-    before.pinsetVersion === pinsetVersion &&
-    before.carsChecksum === checksumOf(cars, usable(before.pinFiles, PINS_PATH), sizes)
-  const run = new Run(components, options, { totalPinCount: pinCount, sizes }, signal)
-  if (!isUnchanged) await run.readPins(snapshot, usable([...sizes.keys(), ...(before?.pinFiles ?? [])], PINS_PATH))
-  await reading.disposeAsync()
   const namesLeftOut = hasNames ? 0 : ((await source.nameCount?.(signal)) ?? 0)
-  const content: Content = isUnchanged ? before : await run.storeContent(cars)
 
   const { blockCount, bytes, missing, missingCount, carsChecksum } = content
   const stored = { pinFiles: content.pinFiles, blockCount, bytes, missing, missingCount, carsChecksum }
@@ -175,7 +186,10 @@ async function commit(target: Target, lock: Lock, content: ManifestContent, sign
 /** Reads the pins and stores their content. Used when the previous backup cannot simply be reused. */
 class Run {
   progress: CreateProgress
-  readonly damage = new Map<string, Error>()
+  readonly damage: Map<string, Error>
+  /** Whether a version of a tree is incomplete, apart from the versions that an earlier run has already found so. */
+  hasLostTree = false
+  readonly #incompleteTrees: Set<string>
   readonly #onDamage = (path: string, error: Error): void => void this.damage.set(path, error)
   /** The stored size of each file in the target, by path. */
   readonly #sizes: Map<string, number>
@@ -191,14 +205,16 @@ class Run {
   constructor(
     components: CreateComponents,
     options: CreateOptions,
-    { totalPinCount, sizes }: { totalPinCount: number; sizes: Map<string, number> },
+    { totalPinCount, sizes, earlier }: { totalPinCount: number; sizes: Map<string, number>; earlier: Run | undefined },
     signal: AbortSignal
   ) {
     this.#sizes = sizes
     this.#parts = components
     this.#options = options
     this.#signal = signal
-    this.progress = { phase: 'pins', pinCount: 0, totalPinCount, newBlockCount: 0, newBytes: 0 }
+    this.damage = earlier?.damage ?? new Map()
+    this.#incompleteTrees = earlier === undefined ? new Set() : earlier.#incompleteTrees
+    this.progress = { newBlockCount: 0, newBytes: 0, ...earlier?.progress, phase: 'pins', pinCount: 0, totalPinCount }
   }
 
   #report(change: Partial<CreateProgress>): void {
@@ -264,6 +280,10 @@ class Run {
     }
     const note = (pin: PinRoot): void => {
       const lack = lackOf(pin)
+      if (lack !== undefined && pin.isTree && !this.#incompleteTrees.has(pin.cid)) {
+        this.#incompleteTrees.add(pin.cid)
+        this.hasLostTree = true
+      }
       if (lack !== undefined && ++missingCount <= MAX_NAMED_PINS)
         missing.push({ cid: pin.cid, name: pin.name, ...lack })
     }

@@ -16,6 +16,7 @@ import { storedLinks } from './block-index.ts'
 import { damaged, PINS_PATH, randomName, readFile, sha256 } from './layout.ts'
 
 const encoder = new TextEncoder()
+const TREE_MARK = 'quorate-tree'
 const LINE_FEED = 0x0a
 const AVERAGE_LINES = 2048
 /** Size at which a pin file is closed even if no CID has caused a split. */
@@ -36,6 +37,8 @@ export interface PinRoot {
   readonly part?: 'shard' | 'list' | undefined
   /** For sharded content, the CID of the next pin in the chain that leads from the root through its parts. */
   readonly reference?: string | undefined
+  /** True if the pin stands for a tree of files, and is restored as one. */
+  readonly isTree?: true
 }
 
 /**
@@ -44,7 +47,7 @@ export interface PinRoot {
  * @throws {SyntaxError} if the line does not describe a pin
  */
 export function pinRoot(line: string): PinRoot {
-  const { cid, name, type, max_depth, reference } = (JSON.parse(line) ?? {}) as Record<string, unknown>
+  const { cid, name, type, max_depth, reference, metadata } = (JSON.parse(line) ?? {}) as Record<string, unknown>
   if (typeof cid !== 'string') throw new SyntaxError(`a pin has no CID: ${line.slice(0, 100)}`)
   const needs = type === 'meta-pin' ? 'nothing' : max_depth === 0 ? 'block' : 'dag'
   return {
@@ -52,7 +55,8 @@ export function pinRoot(line: string): PinRoot {
     name: typeof name === 'string' ? name : '',
     needs,
     part: type === 'shard-pin' ? 'shard' : type === 'clusterdag-pin' ? 'list' : undefined,
-    reference: typeof reference === 'string' ? reference : undefined
+    reference: typeof reference === 'string' ? reference : undefined,
+    ...(typeof metadata === 'object' && metadata !== null && TREE_MARK in metadata && { isTree: true })
   }
 }
 

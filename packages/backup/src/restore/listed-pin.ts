@@ -18,7 +18,7 @@ export interface ListedPin extends PinRoot {
 }
 
 export function listedPin(line: string): ListedPin {
-  const { cid, name, needs, part, reference } = pinRoot(line)
+  const { cid, name, needs, part, reference, isTree } = pinRoot(line)
   const json = JSON.parse(line) as Record<string, unknown>
   return {
     cid,
@@ -28,6 +28,7 @@ export function listedPin(line: string): ListedPin {
     owner: json.type === 'owner-pin' && typeof json.owner === 'string' ? json.owner : undefined,
     part,
     reference,
+    ...(isTree && { isTree }),
     expireAtMs: typeof json.expire_at === 'string' && json.protected !== true ? parseTime(json.expire_at) : undefined
   }
 }

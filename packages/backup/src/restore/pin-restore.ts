@@ -133,7 +133,8 @@ export class PinRestore implements AsyncDisposable {
     const lines = wanted.map(({ line }) => line)
     const has = lines.length === 0 ? [] : await destination.has(lines, this.#signal)
     for (const [at, pin] of wanted.entries()) {
-      if (has[at] === true) {
+      // A pin of the same CID does not make a tree present. Only the cluster can compare the trees.
+      if (has[at] === true && !pin.isTree) {
         this.sender.succeed(pin, 'present')
         continue
       }

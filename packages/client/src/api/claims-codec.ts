@@ -15,13 +15,14 @@ const pinClaim = {
     | 'upload'
     | 'trash'
     | 'superseded'
+    | 'tree'
     | `owner${'' | '-series' | '-upload' | '-trash' | '-superseded'}`
     | (string & {})
   >,
   /**
    * Identifies the claimant. Depending on `holder`, it is the label of the name, the followed path, the source
    * datacenter, the CID of the sharded root, the CID of the replacing pin, the owner's name, or whoever removed the
-   * pin. Empty for other kinds.
+   * pin. Empty for other kinds, and for the operators' tree.
    */
   id: s.text,
   /**

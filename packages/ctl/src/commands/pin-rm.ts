@@ -18,7 +18,8 @@ import { describeClaimant } from './pin-why.ts'
 const claimsOf = ({ client, signal }: Context, cid: string): Promise<PinClaims | undefined> =>
   client.claims(cid, { signal }).catch(() => undefined)
 
-const isOfOwner = ({ holder }: PinClaim): boolean => holder.startsWith('owner')
+/** Whether a claim outlasts `pin rm`. */
+const stays = ({ holder }: PinClaim): boolean => holder.startsWith('owner') || holder === 'tree'
 
 async function warnOfOthers(context: Context, { cid, claims, names }: PinClaims): Promise<void> {
   for (const claim of claims) {
@@ -51,9 +52,9 @@ export const command: Command = {
     const before = namespace !== 'ipns' && segments.length === 0 ? await claimsOf(context, root) : undefined
     const pin = await context.client.unpin(path, { signal: context.signal })
     const claims = before ?? (await claimsOf(context, pin.cid))
-    // Check whether an owner's claim remains. If the caller is an owner, this finds nothing: an owner sees only its own
-    // claim, which was just removed.
-    const left = claims?.claims.some(isOfOwner) ? (await claimsOf(context, pin.cid))?.claims.find(isOfOwner) : undefined
+    // Check whether the claim of an owner or a tree remains. If the caller is an owner, this finds nothing: an owner sees
+    // only its own claim, which was just removed.
+    const left = claims?.claims.some(stays) ? (await claimsOf(context, pin.cid))?.claims.find(stays) : undefined
     if (claims !== undefined) await warnOfOthers(context, left === undefined ? claims : { ...claims, names: [] })
     if (left !== undefined) await context.warn(`the content stays pinned, because ${describeClaimant(left)} needs it`)
     await finishChange(args, context, pin, left === undefined ? 'unpinned' : 'pinned')

@@ -15,6 +15,7 @@ export function describeClaimant({ holder, id }: PinClaim): string {
     ['follow', `the follow of ${id}`],
     ['mirror', `the mirror of datacenter ${id}`],
     ['root', `the sharded root ${id}`],
+    ['tree', id === '' ? 'the tree of files' : `the tree of files of the owner ${id}`],
     ['upload', 'an upload that is not complete'],
     ['superseded', `the replacement by ${id}, which does not have its copies yet`],
     ['owner-superseded', `a replacement of the owner ${id}, whose new content does not have its copies yet`],

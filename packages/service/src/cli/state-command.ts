@@ -12,6 +12,7 @@ import { folderLayout } from '../node/data-folder/paths.ts'
 import { isIpfsClusterRaft } from '../node/data-folder/raft-folder.ts'
 import { loadCommandConfig, lockUnlessRunning } from '../node/terminal/command-config.ts'
 import type { CommandIo } from '../node/terminal/io.ts'
+import { isOuterLineage, lineageOf, withoutLineage } from '../state/marks.ts'
 import { withLockedFolder } from './locked-folder.ts'
 
 /** An export is written in chunks of about this many characters. */
@@ -33,12 +34,24 @@ export async function runStateExport(
   const config = await loadCommandConfig(folder, io)
   const lock = await lockUnlessRunning(folder)
   try {
-    const write = (pins: AsyncIterable<Pin>): Promise<number> => writePins(pins, file, io)
+    const write = (pins: AsyncIterable<Pin>): Promise<number> => writePins(treesAsPins(pins, io), file, io)
     const count = await (lock === undefined ? exportRunning : exportStopped)(config, io, write, withoutOwners)
     io.err(`${count} pins written to ${file ?? 'standard output'}\n`)
     return 0
   } finally {
     lock?.release()
+  }
+}
+
+/** An export cannot represent a tree of files, so its roots become ordinary pins, which keep the content. */
+async function* treesAsPins(pins: AsyncIterable<Pin>, io: CommandIo): AsyncGenerator<Pin> {
+  for await (const pin of pins) {
+    const lineage = lineageOf(pin)
+    if (lineage !== undefined)
+      io.err(
+        `The file will have the tree of files as the ordinary pin /ipfs/${pin.cid}${isOuterLineage(lineage) ? ', whose folder "files" is the tree' : ''}. To save it as a tree: quorate-ctl backup create\n`
+      )
+    yield withoutLineage(pin)
   }
 }
 

@@ -21,6 +21,7 @@ import { nameOfPeer } from '../cluster/peer-names.ts'
 import { rpcMethods } from '../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
 import type { LocalPins } from '../pins/requests/local-pins.ts'
+import { concerns } from '../pins/tracker/decide.ts'
 import { decodeTokenRecord, encodeTokenRecord } from '../state/access-token.ts'
 import { UPLOAD } from '../state/claims.ts'
 import type { OpResult } from '../state/ops.ts'
@@ -140,13 +141,16 @@ function answerFollows(components: AnswerClientsComponents, { caughtUp }: Client
 function answerPins(components: AnswerClientsComponents, checks: ClientChecks): void {
   const { rpc, pins } = components
   const { caughtUp, handle, handleStream, withIndex } = checks
-  handle(rpcMethods.pins.get, async ({ cid }) => {
-    const { pin, kept } = await components.trash.lookUp(cid)
-    if (pin === undefined) return { kept }
+  handle(rpcMethods.pins.get, async ({ cid, lineage }, { peer }) => {
+    // A storing member must not learn the roots of trees that it does not hold.
+    const isStoring = components.records.get(peer)?.storing !== undefined
+    const { pin, kept, latest } = await components.trash.lookUp(cid, { lineage })
+    const more = { kept, ...(latest && (!isStoring || concerns(latest, peer)) && { latest: encodePin(latest) }) }
+    if (pin === undefined) return more
     const shown = await pins.listed(cid)
     const [record, listed] = [encodePin(pin), shown && encodePin(shown)]
-    if (listed === undefined) return { pin: record, kept, isHidden: true }
-    return { pin: record, kept, ...(Buffer.compare(record, listed) !== 0 && { listed }) }
+    if (listed === undefined) return { pin: record, ...more, isHidden: true }
+    return { pin: record, ...more, ...(Buffer.compare(record, listed) !== 0 && { listed }) }
   })
   handleStream(rpcMethods.pins.replacements, async function* (_request, { peer, signal }) {
     // A storing member must not learn the names of owners.

@@ -23,9 +23,10 @@ export function remoteTrash({ link, seen }: Pick<RemotePinsComponents, 'link' | 
     after: seen.index
   })
   return {
-    async lookUp(cid, call = {}) {
-      const { pin, kept } = await link.call('read a pin', pins.get, () => ({ cid, after: seen.index }), call)
-      return { pin: pin && decodePin(pin).pin, kept }
+    async lookUp(cid, { lineage, ...call } = {}) {
+      const request = () => ({ cid, after: seen.index, ...(lineage && { lineage }) })
+      const { pin, kept, latest } = await link.call('read a pin', pins.get, request, call)
+      return { pin: pin && decodePin(pin).pin, kept, ...(latest && { latest: decodePin(latest).pin }) }
     },
     /** If the server fails, the next server continues after the last entry received. */
     async *list(selection, call = {}) {

@@ -101,8 +101,10 @@ export const isOfOperators = (claim: Pick<Claim, 'claimant'>): boolean =>
   !isOfOwner(claim) && !isSuperseded(claim) && !isOfTree(claim)
 
 /** Returns the ID in a claimant of the form `<kind>:<ID>`, or undefined if the claimant is of another kind. */
-export const idIn = (claimant: Claimant, kind: 'series' | 'mirror' | 'root' | 'superseded'): string | undefined =>
-  claimant.startsWith(`${kind}:`) ? claimant.slice(kind.length + 1) : undefined
+export const idIn = (
+  claimant: Claimant,
+  kind: 'series' | 'mirror' | 'root' | 'superseded' | 'tree'
+): string | undefined => (claimant.startsWith(`${kind}:`) ? claimant.slice(kind.length + 1) : undefined)
 
 /** A pin together with the claims from which it is derived. */
 export interface ClaimedPin {

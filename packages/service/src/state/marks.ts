@@ -4,6 +4,7 @@
  * removed. The exception is a pin that was stored before the cluster had claims (`stored-claims.ts`).
  */
 
+import { createHash } from 'node:crypto'
 import type { Pin } from '@quorate/client/api'
 import { clusterClock } from '@quorate/ports'
 
@@ -36,15 +37,25 @@ export const PARTS_UNTIL = 'car-parts-until'
 
 /**
  * Marks a root of a tree of mutable files. The value names the *lineage*, which is the same for all versions of that
- * root: `files` or `outer`, followed by `:<owner>` for the tree of an owner.
+ * root: `files` or `outer`, followed for the tree of an owner by a colon and a hash of the owner's name. The name
+ * itself is left out, because members that only store see the pin.
  */
 export const LINEAGE = 'quorate-tree'
 
 export const lineageFor = (tree: string, isOuter: boolean): string =>
-  `${isOuter ? 'outer' : 'files'}${tree === '' ? '' : `:${tree}`}`
+  `${isOuter ? 'outer' : 'files'}${tree === '' ? '' : `:${createHash('sha256').update(tree).digest('hex').slice(0, 24)}`}`
 
 /** Returns the lineage of a tree's root. It is only a hint, because callers can set the same key. */
-export const lineageOf = ({ metadata }: Pick<Pin, 'metadata'>): string | undefined => metadata[LINEAGE]
+export const lineageOf = ({ metadata }: Pick<Pin, 'metadata'>): string | undefined =>
+  /^(?:files|outer)(?::[0-9a-f]{24})?$/.exec(metadata[LINEAGE] ?? '')?.[0]
+
+export const isOuterLineage = (lineage: string | undefined): boolean => lineage?.startsWith('outer') === true
+
+/** Returns the pin without the mark of a tree, or the same object if it has none. */
+export function withoutLineage(pin: Pin): Pin {
+  const { [LINEAGE]: lineage, ...metadata } = pin.metadata
+  return lineage === undefined ? pin : { ...pin, metadata }
+}
 
 /**
  * Whether more CAR files are still expected for the DAG of this pin.

@@ -44,6 +44,11 @@ export interface Leftover {
   readonly bytes: number
   /** The log index at which the claim was removed. */
   readonly index: number
+  /**
+   * True for an old version of the owner's tree. It is not deleted at once, because a download or a backup may still
+   * be reading it. Requires feature level 11.
+   */
+  readonly isOfTree?: true
 }
 
 /** Everything that the state stores for one owner and one CID. */
@@ -78,6 +83,8 @@ const RECORD_VERSION = 1
  * and is written only if one of these fields is set.
  */
 const LINKED_VERSION = 2
+/** The byte that stands in place of the mode if a leftover is an old version of a tree. */
+const OF_TREE = 3
 /**
  * Estimated overhead in a record, not counting the texts: `PIN_BYTES` for each pin, and `ENTRY_BYTES` for each metadata
  * key, metadata value and origin.
@@ -137,7 +144,7 @@ export function ownedPinOf(content: OwnedContent, shared: Pin | undefined): Owne
  * it back.
  */
 export const isAbandoned = (content: OwnedContent): boolean =>
-  (content.left?.bytes ?? 0) > 0 && content.removed === undefined && !isPending(content)
+  (content.left?.bytes ?? 0) > 0 && !content.left!.isOfTree && content.removed === undefined && !isPending(content)
 
 /**
  * Returns how many bytes of this record count towards the owner's `recordBytes`. All servers must compute the same
@@ -237,7 +244,7 @@ export function encodeOwned(content: OwnedContent): Uint8Array | undefined {
     if (left === undefined) writer.u8(0)
     else
       writer
-        .u8(left.mode === 'direct' ? 1 : 2)
+        .u8(left.isOfTree ? OF_TREE : left.mode === 'direct' ? 1 : 2)
         .varint(left.bytes)
         .varint(left.index)
   }
@@ -274,8 +281,11 @@ export function decodeOwned(record: Uint8Array): OwnedContent {
 function readLinks(reader: ByteReader): Pick<OwnedContent, 'newer' | 'older' | 'left'> {
   const [cid, sharedBytes] = [readCid(reader), reader.varint()]
   const older = Array.from({ length: reader.count(1) }, () => cidFromBytes(reader.bytes()))
-  const mode = ([undefined, 'direct', 'recursive'] as const)[reader.u8()]
-  const left = mode && { left: { mode, bytes: reader.varint(), index: reader.varint() } }
+  const kind = reader.u8()
+  const mode = ([undefined, 'direct', 'recursive', 'recursive'] as const)[kind]
+  const left = mode && {
+    left: { mode, bytes: reader.varint(), index: reader.varint(), ...(kind === OF_TREE && { isOfTree: true as const }) }
+  }
   return { older, newer: cid === undefined ? undefined : { cid, sharedBytes }, ...left }
 }
 

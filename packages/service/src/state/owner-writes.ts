@@ -407,6 +407,11 @@ export class OwnerWrites {
     return undefined
   }
 
+  /** Records that members may still store `bytes` of content that only an old root of the owner's tree leads to. */
+  leave(index: number, name: string, cid: CidString, bytes: number, isOfTree: boolean): void {
+    this.#change({ index }, name, cid, { left: { mode: 'recursive', bytes, index, ...(isOfTree && { isOfTree }) } })
+  }
+
   has(name: string, claimant: Claimant, cid: CidString): boolean {
     return ownClaim(this.#read(name, cid), claimant) !== undefined
   }

@@ -26,6 +26,7 @@ import type { ClaimedPin } from './claims.ts'
 import { DenialsState } from './denials-state.ts'
 import { keepAsDamaged, makeCurrent, nextGeneration, openCurrentGeneration } from './generations.ts'
 import { scan, scanPages } from './level-store.ts'
+import { isOuterLineage, lineageFor } from './marks.ts'
 import type { OpResult } from './ops.ts'
 import { decodeOwned, type OwnedContent } from './owned-content.ts'
 import { OwnersState } from './owners-state.ts'
@@ -81,12 +82,13 @@ export interface PinAndEntry {
 /** A consistent view of the pinset and of the owners' records at one log index. */
 export interface StateView extends PinsetView {
   /**
-   * Like `pages`, but each pin is derived without the claims of owners. Pins that only owners claim are omitted, so a
-   * page may be empty.
+   * Like `pages`, but each pin is derived without the claims of owners and trees. Pins that have no other claims are
+   * omitted, so a page may be empty.
    */
   pagesWithoutOwners(options?: AbortOptions): AsyncIterable<readonly PinRecord[]>
   /** Yields the records of all owners, sorted by owner and then by CID. */
   ownedPages(options?: AbortOptions): AsyncIterable<readonly OwnedContent[]>
+  treePages(options?: AbortOptions): AsyncIterable<readonly StoredTree[]>
 }
 
 export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecordReader {
@@ -95,7 +97,7 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
   /**
    * Like `records`, but each pin is derived without the claims of owners.
    *
-   * @param withSuperseded - whether to include superseded claims. The default is true
+   * @param withSuperseded - whether to include superseded claims and the operators' tree. The default is true
    */
   recordsWithoutOwners(
     options?: AbortOptions,
@@ -132,6 +134,8 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
   series(): ReadonlyMap<string, Series>
   /** Returns the records of all trees by ID. The map is updated in place, and each change produces a new record. */
   trees(): StoredTrees
+  /** Returns the pin of the current root of the tree with this lineage (`marks.ts`), if there is such a tree. */
+  latestRoot(lineage: string): Promise<Pin | undefined>
   /**
    * Calls `listener` after each change of the names. The listener must not throw.
    *
@@ -227,6 +231,8 @@ class LevelPinsetState implements PinsetState {
   #names: StoredNames = new Map()
   #series: ReadonlyMap<string, Series> = new Map()
   #trees = new Map<string, StoredTree>()
+  /** The ID of each tree, by the lineage of its root. */
+  #lineages = new Map<string, string>()
   readonly #nameListeners = new Set<() => void>()
   readonly #tokenListeners = new Set<() => void>()
   /**
@@ -259,6 +265,19 @@ class LevelPinsetState implements PinsetState {
 
   trees(): StoredTrees {
     return this.#trees
+  }
+
+  async latestRoot(lineage: string): Promise<Pin | undefined> {
+    for (;;) {
+      const id = this.#lineages.get(lineage.replace(/^outer/, 'files'))
+      const version = id === undefined ? undefined : this.#trees.get(id)?.current
+      if (version === undefined) return undefined
+      const pin = await this.get((isOuterLineage(lineage) && version.outer) || version.root)
+      if (pin !== undefined) return pin
+      // A batch that replaces this root is being applied. The record of the tree changes when it has finished.
+      await this.#lock.run(async () => undefined)
+      if (this.#trees.get(id!)?.current === version) return undefined
+    }
   }
 
   watchNames(listener: () => void): () => void {
@@ -302,6 +321,7 @@ class LevelPinsetState implements PinsetState {
     this.#series = new Map(series.map((one) => [one.id, one]))
     const trees = await Array.fromAsync(scan(this.#store.store, TREE_PREFIX), ([, value]) => decodeTree(value))
     this.#trees = new Map(trees.map((tree) => [tree.id, tree]))
+    this.#lineages = new Map(trees.map(({ id }) => [lineageFor(id, false), id]))
     this.#setNames(names)
     await this.owners.load()
     await this.denials.load(this.#store)
@@ -397,7 +417,7 @@ class LevelPinsetState implements PinsetState {
       pagesWithoutOwners: async function* (options = {}) {
         for await (const page of scanPages(store.store, PIN_PREFIX, { ...options, snapshot })) {
           yield page.flatMap(([key, stored]) => {
-            const record = recordWithoutOwners(stored)
+            const record = recordWithoutOwners(stored, true, false)
             return record === undefined ? [] : { id: key.slice(PIN_PREFIX.length), record }
           })
         }
@@ -405,6 +425,10 @@ class LevelPinsetState implements PinsetState {
       ownedPages: async function* (options = {}) {
         for await (const page of scanPages(store.store, OWNED_PREFIX, { ...options, snapshot }))
           yield page.map(([, value]) => decodeOwned(value))
+      },
+      treePages: async function* (options = {}) {
+        for await (const page of scanPages(store.store, TREE_PREFIX, { ...options, snapshot }))
+          yield page.map(([, value]) => decodeTree(value))
       },
       close
     }
@@ -514,6 +538,8 @@ class LevelPinsetState implements PinsetState {
     this.#setTokens(batch.tokens)
     this.#series = pins.series
     for (const [id, tree] of pins.trees.changed) {
+      if (tree === undefined) this.#lineages.delete(lineageFor(id, false))
+      else if (!this.#trees.has(id)) this.#lineages.set(lineageFor(id, false), id)
       if (tree === undefined) this.#trees.delete(id)
       else this.#trees.set(id, tree)
     }

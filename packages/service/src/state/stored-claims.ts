@@ -30,11 +30,13 @@ import {
   idIn,
   isClaimant,
   isOfOwner,
+  isOfTree,
   isSuperseded,
   mirrorClaimant,
   OPERATORS,
   sharing,
   successorOf,
+  treeClaimant,
   UPLOAD,
   unlessHidden,
   withOnly
@@ -104,12 +106,19 @@ function decodeBare(record: Uint8Array, shared: Pin): Pin {
 
 /**
  * Returns the record of the pin as it would be without the claims of owners, or undefined if no other claim remains.
- * Superseded claims are included by default, because backups and exports save them as pins.
+ * Superseded claims and the operators' tree are included by default, because exports save them as pins.
  */
-export function recordWithoutOwners(stored: Uint8Array, withSuperseded = true): Uint8Array | undefined {
+export function recordWithoutOwners(
+  stored: Uint8Array,
+  withSuperseded = true,
+  withTree = withSuperseded
+): Uint8Array | undefined {
   if (!hasClaims(stored)) return stored
   const claimed = decodeClaims(stored, new Map())
-  const stays = (claim: Claim): boolean => !isOfOwner(claim) && (withSuperseded || !isSuperseded(claim))
+  const stays = (claim: Claim): boolean =>
+    isOfTree(claim)
+      ? withTree && claim.claimant === treeClaimant('')
+      : !isOfOwner(claim) && (withSuperseded || !isSuperseded(claim))
   if (claimed.claims.every(stays)) return recordIn(stored)
   const rest = withOnly(claimed, stays)
   return rest && encodePin(rest.pin)

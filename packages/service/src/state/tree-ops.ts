@@ -53,16 +53,15 @@ export type TreeOperation = { readonly tree: string } & (
       /** Ignores the owner's quota. It is set if the edits only remove files, or if they restore a backup. */
       readonly isUnlimited: boolean
     })
-  /** Deletes a tree with its removed files, whatever its revision. Used when its owner is removed by force. */
-  | { readonly kind: 'tree-remove' }
+  /** Deletes a tree with its removed files. Used when its owner is removed. */
+  | { readonly kind: 'tree-remove'; readonly revision: number }
 )
 
 export const TREE_KINDS = ['tree-stage', 'tree-switch', 'tree-remove'] as const
 
 export function writeTreeOperation(writer: ByteWriter, operation: TreeOperation): ByteWriter {
-  writeTreeId(writer, operation.tree)
+  writeTreeId(writer, operation.tree).varint(operation.revision)
   if (operation.kind === 'tree-remove') return writer
-  writer.varint(operation.revision)
   if (operation.kind === 'tree-stage') return writeStaged(writer, operation.staged)
   const { bytes, freedBytes = 0, expiresAtMs, editIds, releases, isUnlimited } = operation
   writeOptional(writeRoots(writer, operation).varint(bytes).varint(freedBytes), expiresAtMs).u8(Number(isUnlimited))
@@ -75,9 +74,8 @@ export function writeTreeOperation(writer: ByteWriter, operation: TreeOperation)
 
 /** @throws {MalformedError} */
 export function readTreeOperation(kind: TreeOperation['kind'], reader: ByteReader): TreeOperation {
-  const tree = readTreeId(reader)
-  if (kind === 'tree-remove') return { kind, tree }
-  const revision = reader.varint()
+  const [tree, revision] = [readTreeId(reader), reader.varint()]
+  if (kind === 'tree-remove') return { kind, tree, revision }
   if (kind === 'tree-stage') return { kind, tree, revision, staged: readStaged(reader) }
   const readList = <T>(what: keyof typeof switchLimits, read: () => T): T[] => {
     const length = reader.count(1)

@@ -48,6 +48,19 @@ export interface TreePins {
 
 type Command<Kind> = Extract<TreeOperation, { kind: Kind }>
 
+/**
+ * The number of old versions of owners' trees that have no leftover, after which the leader makes the members delete
+ * them (`features/owners/sweeper.ts`).
+ */
+export const UNRECORDED_VERSIONS = 1000
+
+/**
+ * Returns how many bytes one change of an owner's tree may free without leaving a leftover in the state. Small writes
+ * then cost no record, and all unrecorded versions together free no more than one quota.
+ */
+const unrecordedBytes = (quotaBytes: number): number =>
+  Math.min(2 ** 20, (quotaBytes || Infinity) / UNRECORDED_VERSIONS)
+
 export class TreeWrites {
   /** The trees that this batch has changed, by ID. The value is undefined for a tree that it has removed. */
   readonly changed = new Map<string, StoredTree | undefined>()
@@ -89,9 +102,9 @@ export class TreeWrites {
   #perform(index: number, command: TreeOperation): Refused | undefined {
     const tree = this.get(command.tree)
     if (tree.id !== '' && this.#owners.get(tree.id) === undefined) return missing(tree.id)
-    if (command.kind === 'tree-remove') return void this.remove(index, tree.id)
     if (command.revision !== tree.revision)
       return { code: 'TREE_CHANGED', message: `the tree has the revision ${tree.revision}, not ${command.revision}` }
+    if (command.kind === 'tree-remove') return void this.remove(index, tree.id)
     if (command.kind === 'tree-switch') return this.#switch(index, tree, command)
     const refused = command.staged && this.#checkStage(tree, command.staged)
     if (refused !== undefined) return refused
@@ -143,6 +156,9 @@ export class TreeWrites {
     if (id !== '') {
       const refused = this.#owners.resizeTree(index, id, bytes - before.bytes, releases, command.isUnlimited)
       if (refused !== undefined) return refused
+      const freedBytes = Math.min(before.bytes, Math.max(command.freedBytes ?? 0, before.bytes - bytes))
+      if (old !== undefined && freedBytes > unrecordedBytes(this.#owners.get(id)!.quotaBytes))
+        this.#owners.leave(index, id, old.outer ?? old.root, freedBytes, true)
     } else for (const cid of releases) this.#release(index, UPLOAD, cid)
     const revision = before.revision + 1
     const edits = withEdits(before.edits, command.editIds, revision)
@@ -172,9 +188,13 @@ export class TreeWrites {
 
   /** Deletes the record of a tree, and ends its claims. */
   remove(index: number, id: string): void {
-    const { bytes } = this.get(id)
+    const { current, bytes } = this.get(id)
     for (const cid of new Set(this.claimed(id))) this.#release(index, treeClaimant(id), cid)
-    if (id !== '' && bytes > 0) this.#owners.resizeTree(index, id, -bytes, [], true)
+    if (current !== undefined && this.#owners.get(id) !== undefined) {
+      this.#owners.resizeTree(index, id, -bytes, [], true)
+      // Even an empty tree leaves a leftover, which makes the leader delete the earlier versions too.
+      this.#owners.leave(index, id, current.outer ?? current.root, Math.max(1, bytes), false)
+    }
     this.#put(index, treeIn(new Map(), id))
   }
 
@@ -187,7 +207,7 @@ export class TreeWrites {
     const claimant = treeClaimant(id)
     const versions = [current, staged].flatMap((version) => (rootsOf(version).includes(cid) ? version! : []))
     const before = this.#pins.read(cid)
-    const { pin, claims } = withClaim(before, { claimant, pin: merge(versions.map((one) => pinOf(id, one, cid))) })
+    const { pin, claims } = withClaim(before, { claimant, pin: merge(versions.map((one) => pinOfTree(id, one, cid))) })
     const present = before?.pin.allocations ?? []
     const peers = [...new Set([...(claims.length > 1 || holders.length === 0 ? present : []), ...holders])]
     // No allocations mean that every peer holds the pin. It stays that way while too few holders are known.
@@ -215,12 +235,12 @@ export class TreeWrites {
 }
 
 /** Returns the claim of one version on one of its roots, without allocations. */
-function pinOf(id: string, version: TreeVersion, cid: CidString): Pin {
+export function pinOfTree(id: string, version: TreeVersion, cid: CidString): Pin {
   const isOuter = cid === version.outer
   return {
     cid,
     type: 'pin',
-    name: `files${id === '' ? '' : ` of ${id}`}${isOuter ? ', with removed files' : ''}`,
+    name: `files${id === '' ? '' : ' of an owner'}${isOuter ? ', with removed files' : ''}`,
     mode: 'recursive',
     maxDepth: -1,
     replicationFactorMin: version.replicationFactorMin,

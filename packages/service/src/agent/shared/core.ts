@@ -62,7 +62,7 @@ export function createCore(
   const onlyStores = (): boolean => storingIn(network, id) !== undefined
   const onRefused = (refusal: RefusedUpload): void => features.hooks.onRefused(refusal)
   const core = createClusterPeer(
-    { ...shared, health, directory, workers, onRefused, logger: logger('cluster') },
+    { ...shared, lookUp, health, directory, workers, onRefused, logger: logger('cluster') },
     {
       id,
       peername,

@@ -4,7 +4,7 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import type { CidString, PeerIdString, StoringCopies } from '@quorate/client/api'
+import type { CidString, PeerIdString, Pin, StoringCopies } from '@quorate/client/api'
 import { parseCid } from '@quorate/ipfs/dag'
 import type { Pins, Retention } from '@quorate/ports'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
@@ -49,10 +49,11 @@ export function createHolder(
   const keepsUnless = async (
     unchecked: CopiesConfirmedComponents['unchecked'],
     cid: CidString,
-    signal: AbortSignal
+    signal: AbortSignal,
+    removed?: Pin
   ): Promise<string | Retention | undefined> =>
     hooks.pausedFor() ??
-    (await reasonToKeep({ ...calls, id, holdsPins, lookUp, caughtUp, storingOf, unchecked }, cid, signal))
+    (await reasonToKeep({ ...calls, id, holdsPins, lookUp, caughtUp, storingOf, unchecked }, cid, signal, removed))
   // This is the rule for garbage collection, which never starts a check of other peers' copies. It keeps a copy until
   // the tracker has removed it, even if the IPFS node has lost the pin.
   const keepsCopy = (cid: CidString, signal: AbortSignal): Promise<string | Retention | undefined> =>
@@ -79,9 +80,14 @@ export function createHolder(
       folder: folders.tracker,
       logger: logger('pintracker'),
       ipfsId: () => swarm.id(),
-      reasonToKeep: (cid, signal, waitedMs) => {
+      reasonToKeep: (cid, signal, waitedMs, removed) => {
         const sinceMs = performance.now() - waitedMs
-        return keepsUnless((pin) => reasonToAwaitCheck({ ...calls, id, members }, pin, sinceMs, signal), cid, signal)
+        return keepsUnless(
+          (pin) => reasonToAwaitCheck({ ...calls, id, members }, pin, sinceMs, signal),
+          cid,
+          signal,
+          removed
+        )
       },
       lookUp: async (cid, options = {}) => {
         await caughtUp(options)

@@ -4,12 +4,15 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import type { CidString, PeerIdString, TrackerStatus } from '@quorate/client/api'
+import type { CidString, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { IpfsConnector, RepoGcOptions, RepoStat } from '@quorate/ipfs'
-import type { Pins, PinTracker } from '@quorate/ports'
+import type { KeptLookUp, Pins, PinTracker } from '@quorate/ports'
 import type { CallOptions } from '../../cluster/rpc/method.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { latestRoot } from '../../pins/placement/latest-root.ts'
+import { concerns } from '../../pins/tracker/decide.ts'
+import { decodePin } from '../../state/pin-codec.ts'
 import { dagBytes } from './dag-size.ts'
 
 /**
@@ -36,6 +39,7 @@ export interface HoldersComponents {
   readonly tracker: Pick<PinTracker, 'statusPages'>
   readonly connector: IpfsConnector
   readonly rpc: PeerRpc
+  readonly lookUp: KeptLookUp
 }
 
 export interface HoldersInit {
@@ -74,8 +78,18 @@ export class Holders {
     }
     await pins.allFollowed(call)
     let count = 0
-    for await (const page of tracker.statusPages(UNPINS, call)) count += page.length
+    for await (const page of tracker.statusPages(UNPINS, call))
+      for (const { record } of page) {
+        // A holder of a busy tree always has old versions to remove. They are not copies that have moved away.
+        const latest = await this.latestRoot(decodePin(record).pin, call)
+        if (latest === undefined || !concerns(latest, peer)) count++
+      }
     return count
+  }
+
+  /** Returns the pin of the current root of the tree that `pin` is a version of, or undefined for any other pin. */
+  latestRoot(pin: Pin, call: AbortOptions): Promise<Pin | undefined> {
+    return latestRoot(this.#parts.lookUp, pin, call)
   }
 
   /**

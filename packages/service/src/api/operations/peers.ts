@@ -181,6 +181,7 @@ async function* evenOut(
             return { peer, usedBytes: repoSizeBytes, totalBytes: storageMaxBytes }
           })
         ),
+      latestRoot: (pin, call) => holders.latestRoot(pin, call),
       sizesAt: (peer, cids, call) => holders.pinSizes(peer, cids, call),
       keptCopies: async (call) => {
         // Assume that a peer that does not respond still has a copy to remove.

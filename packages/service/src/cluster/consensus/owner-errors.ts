@@ -8,11 +8,15 @@ import type { Refused } from '../../state/ops.ts'
 export const keepsContent = (entry: TrashEntry | undefined): boolean => !clusterClock.hasPassed(entry?.keptUntilMs ?? 0)
 
 /**
- * Returns the error for removing an owner that has no pins, but still has content in its trash or an upload without a
- * pin.
+ * Returns the error for removing an owner that has no pins, but still has content in its trash, an upload without a
+ * pin, or removed files.
  */
-export function keptContentError(owner: string, cid: CidString, place: 'trash' | 'upload'): ApiError {
-  const what = place === 'trash' ? 'content that its trash keeps' : 'a recent upload without a pin'
+export function keptContentError(owner: string, cid: CidString, place: 'trash' | 'upload' | 'files'): ApiError {
+  const what = {
+    trash: 'content that its trash keeps',
+    upload: 'a recent upload without a pin',
+    files: 'removed files that its tree keeps'
+  }[place]
   return new ApiError(
     'owner-in-use',
     `the owner "${owner}" still has ${what}, such as ${cid}. To delete it with the owner, add --purge-trash (purge-trash=true in the API)`

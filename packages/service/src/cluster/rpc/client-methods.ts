@@ -48,9 +48,11 @@ export const clientMethods = {
     get: unary(
       'Pins.get',
       'member',
-      { cid, after },
+      { cid, after, lineage: z.string().max(64).optional() },
       {
         pin: pinRecord.optional(),
+        /** The pin of the current root of the tree that has the given `lineage`. */
+        latest: pinRecord.optional(),
         kept: z.object({ untilMs: count, mode: pinMode }).optional(),
         isHidden: z.boolean().optional(),
         /**

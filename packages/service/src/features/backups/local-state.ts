@@ -21,12 +21,13 @@ import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import type { ShardClaims } from '../../pins/shards/shard-claims.ts'
 import { type ClaimedPin, claimOf, merge, OPERATORS, withoutOwners } from '../../state/claims.ts'
 import { FEATURE_LEVELS } from '../../state/feature-levels.ts'
-import { SHARD_OF } from '../../state/marks.ts'
+import { LINEAGE, SHARD_OF, withoutLineage } from '../../state/marks.ts'
 import type { OpResult } from '../../state/ops.ts'
-import { encodePin } from '../../state/pin-codec.ts'
+import { decodePin, encodePin } from '../../state/pin-codec.ts'
 import type { PinsetState, StateView } from '../../state/pinset-state.ts'
 import { checkFactors } from '../../state/replication-factors.ts'
 import { isMarked } from '../../state/stored-claims.ts'
+import { pinOfTree } from '../../state/tree-writes.ts'
 import { restoreSeries, type SavedSeriesComponents, SeriesWriter, saveSeries } from '../names/index.ts'
 import {
   findClaimed,
@@ -44,7 +45,10 @@ const PINS_PER_TURN = 256
 export interface LocalBackupStateComponents {
   readonly raft: Pick<Raft<OpResult>, 'status'>
   readonly consensus: RaftConsensus
-  readonly state: Pick<PinsetState, 'view' | 'get' | 'claims' | 'tokens' | 'series' | 'names' | 'owners' | 'denials'>
+  readonly state: Pick<
+    PinsetState,
+    'view' | 'get' | 'claims' | 'tokens' | 'series' | 'names' | 'owners' | 'denials' | 'trees'
+  >
   readonly pins: Pick<Pins, 'refresh' | 'plan'>
   readonly shards: Pick<ShardClaims, 'isWhole' | 'finish'>
   readonly allocate: AllocatePin
@@ -262,13 +266,32 @@ function widened(own: Pin, saved: Pin): Pin {
   return { ...merge([own, saved]), type, reference, mode, maxDepth, metadata }
 }
 
-/** Lists the pin records of a view, followed by the claims of owners. It never yields an empty page. */
+const MARK = Buffer.from(LINEAGE)
+
+/** In a backup, the mark of a tree says that a pin is restored as a tree. So it is removed from all other pins. */
+const unmarked = (record: Uint8Array): Uint8Array =>
+  Buffer.from(record.buffer, record.byteOffset, record.length).includes(MARK)
+    ? encodePin(withoutLineage(decodePin(record).pin))
+    : record
+
+/**
+ * Lists the pin records of a view, followed by the claims of owners and by one pin for each tree. It never yields an
+ * empty page.
+ */
 async function* recordsOf(view: StateView, signal: AbortSignal): AsyncGenerator<readonly (Uint8Array | SavedClaim)[]> {
   for await (const page of view.pagesWithoutOwners({ signal }))
-    if (page.length > 0) yield page.map(({ record }) => record)
+    if (page.length > 0) yield page.map(({ record }) => unmarked(record))
   for await (const page of view.ownedPages({ signal })) {
     const claims = page.flatMap((content) => savedClaimOf(content) ?? [])
-    if (claims.length > 0) yield claims
+    if (claims.length > 0) yield claims.map((claim) => ({ ...claim, pin: withoutLineage(claim.pin) }))
+  }
+  for await (const page of view.treePages({ signal })) {
+    const trees = page.flatMap(({ id, current, bytes }): (Uint8Array | SavedClaim)[] => {
+      if (current === undefined) return []
+      const pin = { ...pinOfTree(id, current, current.outer ?? current.root), name: `files${id && ` of ${id}`}` }
+      return [id === '' ? encodePin(pin) : { owner: id, pin, bytes }]
+    })
+    if (trees.length > 0) yield trees
   }
 }
 

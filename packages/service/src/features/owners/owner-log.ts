@@ -21,6 +21,7 @@ import type { Operation, OpResult } from '../../state/ops.ts'
 import { type OwnedContent, ownClaim } from '../../state/owned-content.ts'
 import { MAX_ERROR_LENGTH, type NewClaim, type SweptLeftover } from '../../state/owner-ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
+import { EMPTY_ROOT } from '../../state/stored-tree.ts'
 
 /**
  * Maximum number of leftovers in one command. A leftover is content that its owner has stopped claiming but that
@@ -33,7 +34,7 @@ export interface OwnerLogComponents {
     RaftConsensus,
     'commit' | 'requireOwners' | 'logUnpins' | 'readBarrier' | 'removal' | 'hasSuperseded'
   >
-  readonly state: Pick<PinsetState, 'owners' | 'names'>
+  readonly state: Pick<PinsetState, 'owners' | 'names' | 'trees'>
   /**
    * How long the removal of an owner waits for the members to delete the owner's content.
    *
@@ -72,7 +73,8 @@ export class OwnerLog {
    * Removes an owner. Its trash entries and its uploads without a pin are removed first, in separate commands, because
    * there may be too many for one.
    *
-   * @param call - with `purgeTrash`, those entries and uploads are removed even if they are still keeping content
+   * @param call - with `purgeTrash`, those entries and uploads are removed even if they are still keeping content, and
+   *   so are the removed files of the owner's tree. Files in the tree keep the owner, as its pins do
    * @throws {ApiError} `owner-in-use`
    */
   async remove(
@@ -84,6 +86,7 @@ export class OwnerLog {
     await consensus.readBarrier(own)
     const isIdle = (): boolean =>
       state.owners.all.get(owner)?.pins === 0 &&
+      (state.trees().get(owner)?.current?.root ?? EMPTY_ROOT) === EMPTY_ROOT &&
       !state
         .names()
         .values()
@@ -96,7 +99,9 @@ export class OwnerLog {
         (upload !== undefined && !clusterClock.hasPassed(upload.expireAtMs ?? Infinity))
       )
     }
+    const tree = state.trees().get(owner)
     if (!purgeTrash && isIdle()) {
+      if (tree?.current?.outer !== undefined) throw keptContentError(owner, tree.current.outer, 'files')
       for await (const page of state.owners.contentPages(owner, own)) {
         const kept = page.find(isKept)
         if (kept !== undefined) throw keptContentError(owner, kept.cid, keepsContent(kept.removed) ? 'trash' : 'upload')
@@ -122,6 +127,9 @@ export class OwnerLog {
         for (const claim of claims.filter(successorOf))
           await consensus.logUnpins([cid], { ...own, claimant: claim.claimant })
     }
+    // This is refused if the owner has changed its tree since the checks above.
+    if (tree !== undefined && isIdle())
+      await consensus.commit({ kind: 'tree-remove', tree: owner, revision: tree.revision }, own)
     if (isIdle()) await this.#forgetLeftovers(owner, own)
     await this.#commit({ kind: 'owner-remove', owner }, call)
   }

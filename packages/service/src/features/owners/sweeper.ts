@@ -4,15 +4,20 @@
  *
  * The leader handles the leftovers that are recorded in the replicated state. In addition, every server handles the
  * blocks of refused uploads that are passed to its `discard` method.
+ *
+ * A small change of an owner's tree leaves no record (`state/tree-writes.ts`). Every server remembers the old roots of
+ * such trees instead, and the leader has them deleted in large groups.
  */
 
 import { type AbortOptions, backoffMs, Deadline, errorMessage, LoopWorker, pause } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { Discard, PinRoot } from '@quorate/ipfs'
-import type { Member, Members } from '@quorate/ports'
+import type { Member, Members, PinsetChange } from '@quorate/ports'
 import { DISCARD_MS, MAX_DISCARDED_BLOCKS, MAX_DISCARDED_ROOTS, MAX_SPARED_ROOTS } from '../../cluster/rpc/schemas.ts'
+import { lineageOf } from '../../state/marks.ts'
 import { isAbandoned, isPending, type Leftover, type OwnedContent } from '../../state/owned-content.ts'
 import type { StoredOwner } from '../../state/stored-owner.ts'
+import { UNRECORDED_VERSIONS } from '../../state/tree-writes.ts'
 import type { ServerParts } from '../feature.ts'
 import type { DiscardAt, Discarded } from './discard.ts'
 import type { OwnerLog } from './owner-log.ts'
@@ -33,9 +38,12 @@ const RECHECK_MS = { first: 2000, longest: 10 * 60_000 } as const
 /** The timeout for a storing member, which limits how long such a member can delay a round. */
 const STORING_MS = 30_000
 const MAX_QUEUED_BLOCKS = 20 * MAX_DISCARDED_BLOCKS
+/** This many of the most recent old versions of trees stay while the quota allows it, for those who still read them. */
+const SPARED_VERSIONS = 100
 
 export interface SweeperComponents extends Pick<ServerParts, 'state' | 'isLeader'> {
   readonly log: Pick<OwnerLog, 'canSweep' | 'sweep'>
+  readonly pins: Pick<ServerParts['pins'], 'follow'>
   readonly members: Pick<Members, 'list'>
   readonly discardAt: DiscardAt
 }
@@ -69,6 +77,8 @@ export class Sweeper extends LoopWorker {
   #rechecks = 0
   /** The IDs of the members that were alive at the last retry, joined with commas. */
   #alive = ''
+  /** The old roots of the trees of owners, oldest first. */
+  readonly #oldRoots: PinRoot[] = []
 
   constructor(components: SweeperComponents) {
     super('leftovers')
@@ -87,12 +97,19 @@ export class Sweeper extends LoopWorker {
   }
 
   protected async run(signal: AbortSignal): Promise<void> {
+    using listeners = new DisposableStack()
+    listeners.defer(this.#parts.pins.follow((change) => this.#onChange(change)))
     for (let pauseMs = LOOK_MS; await pause(pauseMs, signal, { ref: false }); ) {
       const beganMs = performance.now()
       await this.#round({ signal }).catch((error: unknown) => signal.aborted || this.activity.fail(error))
       pauseMs = Math.min(LONGEST_PAUSE_MS, Math.max(LOOK_MS, PAUSE_FACTOR * (performance.now() - beganMs)))
     }
     for (const { resolve } of this.#queue.splice(0)) resolve(false)
+  }
+
+  #onChange(change: PinsetChange): void {
+    if (change.type !== 'unpin' || lineageOf(change.pin)?.includes(':') !== true) return
+    if (this.#oldRoots.push(rootOf(change.pin)) > 2 * UNRECORDED_VERSIONS) this.#oldRoots.shift()
   }
 
   async #round(call: Required<AbortOptions>): Promise<void> {
@@ -104,7 +121,8 @@ export class Sweeper extends LoopWorker {
       owners.some(({ leftovers }) => leftovers > 0) &&
       (performance.now() >= this.#recheckAtMs || alive.join() !== this.#alive)
     const isDue = isRecheck || owners.some((owner) => owner.abandoned > 0 || excessOf(owner) > 0)
-    if (!isDue && this.#queue.length === 0) {
+    const hasOldRoots = owners.length > 0 && this.#oldRoots.length >= UNRECORDED_VERSIONS
+    if (!isDue && !hasOldRoots && this.#queue.length === 0) {
       // Clear an earlier failure, because no work is left. The failure may, for example, have been a loss of leadership
       // during a round.
       if (this.status().state === 'failing') this.activity.finish()
@@ -125,12 +143,21 @@ export class Sweeper extends LoopWorker {
     let canDelete = false
     try {
       const { due, spared } = await this.#choose(isDue, isRecheck, call)
-      if (due.length + taken.length === 0) return
+      // The members are asked only once. An old root that has a leftover is dealt with by that record.
+      const count = hasOldRoots
+        ? Math.min(this.#oldRoots.length - SPARED_VERSIONS, MAX_DISCARDED_ROOTS - due.length)
+        : 0
+      const oldRoots = this.#oldRoots.splice(0, count)
+      if (due.length + taken.length + count === 0) return
       this.activity.begin('removed pins deleted')
-      const content = { roots: due.map(rootOf), blocks: taken.flatMap(({ blocks }) => blocks), spared }
+      const content = {
+        roots: [...due.map(rootOf), ...oldRoots],
+        blocks: taken.flatMap(({ blocks }) => blocks),
+        spared
+      }
       const answers = await Promise.all(members.list().map((member) => this.#ask(member, content, call)))
       canDelete = answers.some((answer) => answer.canDelete)
-      const remaining = new Set(answers.flatMap((answer) => answer.remaining))
+      const remaining = new Set(answers.flatMap((answer) => answer.remaining).filter((at) => at < due.length))
       const swept = due.map((found, at) => ({ ...found, remains: remaining.has(at) }))
       const changed = swept.filter(({ remains, bytes }) => !remains || bytes > 0)
       if (changed.some(({ remains }) => remains)) this.#planRecheck(0)
@@ -183,9 +210,13 @@ export class Sweeper extends LoopWorker {
     const decide = (): void => {
       const owner = own[0] && state.owners.all.get(own[0].owner)
       let excess = owner === undefined ? 0 : excessOf(owner)
+      // Old versions of a tree are limited in number, and are of no use once the tree is gone.
+      let versions = own.filter(({ isOfTree }) => isOfTree).length
+      const allowed = owner === undefined || !state.trees().has(owner.name) ? 0 : isRecheck ? SPARED_VERSIONS : Infinity
       // Delete abandoned leftovers first and then the oldest, so that a recent accidental removal can still be undone.
       for (const found of own.sort((a, b) => Number(b.isAbandoned) - Number(a.isAbandoned) || a.index - b.index)) {
-        const isWanted = found.bytes === 0 ? isRecheck : found.isAbandoned || excess > 0
+        const isSurplus = found.isOfTree === true && versions-- > allowed
+        const isWanted = found.bytes === 0 ? isRecheck : found.isAbandoned || isSurplus || excess > 0
         if (isDue && isWanted && !found.isPending) {
           due.push(found)
           excess -= found.bytes

@@ -7,11 +7,12 @@
  */
 
 import { type AbortOptions, each, errorMessage } from '@quorate/base'
-import type { CidString, PeerIdString } from '@quorate/client/api'
+import type { PeerIdString, Pin } from '@quorate/client/api'
 import type { PinsetReader } from '@quorate/ports'
 import { concerns } from '../tracker/decide.ts'
 import { confirmMovedCopy, type UnconfirmedCopy } from './checked-copy.ts'
 import { HandOver, type HandOverComponents, stayingPeers } from './hand-over.ts'
+import { askAboutLatest } from './latest-root.ts'
 
 const CONCURRENT_PINS = 8
 
@@ -47,7 +48,7 @@ export async function confirmAllCopies(
   { lost, successor, witnesses, retryUntilConfirmed, onPin, onTrash }: AllCopiesInit,
   options: AbortOptions
 ): Promise<void> {
-  const { members, pins, statusAt } = components
+  const { members, pins, statusAt, lookUp } = components
   const checkAt: HandOverComponents['checkAt'] = async (peer, request, call) => {
     // If a peer runs an older release that cannot verify copies, a drain accepts its status instead. That is not enough
     // here, so every error is treated as a failed check.
@@ -61,11 +62,18 @@ export async function confirmAllCopies(
   const parts = { ...components, checkAt }
   const sinceMs = performance.now()
 
-  async function confirmPin(cid: CidString): Promise<UnconfirmedCopy | undefined> {
+  async function confirmPin(listed: Pin): Promise<UnconfirmedCopy | undefined> {
+    const ofTree = await askAboutLatest(lookUp, listed, options, confirm)
+    if (ofTree !== undefined) return ofTree
     // Read the pin again, because it may have moved since it was listed. If it was removed, the check of the trash
     // covers it.
-    const pin = await pins.get(cid)
-    if (pin === undefined || pin.type === 'meta-pin') return undefined
+    const pin = await pins.get(listed.cid)
+    return pin && (await confirm(pin))
+  }
+
+  async function confirm(pin: Pin): Promise<UnconfirmedCopy | undefined> {
+    const { cid } = pin
+    if (pin.type === 'meta-pin') return undefined
     const holders = stayingPeers(members, lost).filter((peer) => concerns(pin, peer))
     const open = await confirmMovedCopy(parts, holders, { cid, mode: pin.mode, sinceMs }, options)
     if (open !== undefined) return { ...open, reason: `${cid} has no checked copy on another peer: ${open.reason}` }
@@ -74,9 +82,9 @@ export async function confirmAllCopies(
     return status === 'pinned' ? undefined : { isPending: true, reason: `${cid} is ${status} on its replacement` }
   }
 
-  await each(pins.list(options), CONCURRENT_PINS, async ({ cid }) => {
+  await each(pins.list(options), CONCURRENT_PINS, async (pin) => {
     options.signal?.throwIfAborted()
-    await retryUntilConfirmed(() => confirmPin(cid))
+    await retryUntilConfirmed(() => confirmPin(pin))
     onPin()
   })
   onTrash()

@@ -15,6 +15,7 @@ import { onlyStores } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 import { type CopyCalls, confirmMovedCopy } from './checked-copy.ts'
 import type { HandOverComponents } from './hand-over.ts'
+import { askAboutLatest } from './latest-root.ts'
 
 const ASK_TIMEOUT_MS = 5_000
 
@@ -47,14 +48,17 @@ export interface CopiesConfirmedComponents {
 /**
  * Decides whether this peer must keep its copy of a CID.
  *
+ * @param removed - the pin that this copy belonged to, if it is known
  * @returns undefined if the copy may be removed, a message if the removal must be postponed, or a `Retention` if the
  *   content must be retained until a deadline
  */
 export async function reasonToKeep(
-  { id, holdsPins, lookUp, caughtUp, statusAt, unchecked, storingOf = () => undefined }: CopiesConfirmedComponents,
+  components: CopiesConfirmedComponents,
   cid: CidString,
-  signal: AbortSignal
+  signal: AbortSignal,
+  removed?: Pin
 ): Promise<string | Retention | undefined> {
+  const { id, holdsPins, lookUp, caughtUp } = components
   const limited = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)])
   try {
     // Wait for the pinset to catch up. After this peer has rejoined the cluster or lost its state, its pinset is
@@ -64,6 +68,14 @@ export async function reasonToKeep(
     return 'this copy is kept until a leader confirms that it is not needed'
   }
   const { pin, kept } = await lookUp(cid, { signal })
+  // An old version of a tree has no pin. If the tree has moved to other peers, this copy of its files may be the only
+  // intact one, so the rule for moved pins applies with the tree's current root.
+  if (pin === undefined && kept === undefined && removed !== undefined)
+    return await askAboutLatest(lookUp, removed, { signal }, async (latest) =>
+      latest.type === 'meta-pin' || (holdsPins && concerns(latest, id))
+        ? undefined
+        : await reasonToAwaitHolders(components, latest, limited, signal)
+    )
   // The root of sharded content (`meta-pin`) has no holders. If this peer has a copy of that CID, the copy is left over
   // from an earlier pin, so it is treated like the copy of a removed pin.
   if (pin === undefined || pin.type === 'meta-pin' || kept !== undefined) return kept
@@ -72,6 +84,16 @@ export async function reasonToKeep(
   // the pin away yet.
   if (concerns(pin, id) && (holdsPins || pin.allocations.length > 0))
     return 'this copy is kept because the pin is allocated to this peer'
+  return await reasonToAwaitHolders(components, pin, limited, signal)
+}
+
+/** Returns why this peer must keep its copy of a pin that has moved to other peers, or undefined if it need not. */
+async function reasonToAwaitHolders(
+  { id, statusAt, unchecked, storingOf = () => undefined }: CopiesConfirmedComponents,
+  pin: Pin,
+  limited: AbortSignal,
+  signal: AbortSignal
+): Promise<string | undefined> {
   // If all new holders are storing members, a peer that is not a storing member keeps its copy. Storing members are not
   // trusted, because they could report copies that they do not have.
   if (storingOf(id) === undefined && pin.allocations.length > 0 && pin.allocations.every(storingOf))
@@ -80,7 +102,7 @@ export async function reasonToKeep(
     pin.allocations
       .filter((peer) => storingOf(peer) !== 'uncounted')
       .map(async (peer) => {
-        const answer = await statusAt(peer, cid, { signal: limited }).catch(() => undefined)
+        const answer = await statusAt(peer, pin.cid, { signal: limited }).catch(() => undefined)
         return answer?.status === 'pinned' ? undefined : peer
       })
   )

@@ -9,6 +9,7 @@
 import { type AbortOptions, pauseOrThrow, Wakeup } from '@quorate/base'
 import type { CidString, DrainProgress, GlobalPinInfo, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { Members, PinsetReader } from '@quorate/ports'
+import { lineageOf } from '../../state/marks.ts'
 import { holdersIn, onlyStores } from '../holders.ts'
 import { type HandOver, HELD } from './hand-over.ts'
 
@@ -67,7 +68,7 @@ export async function* watchDrain(
     // Pins that are allocated to all peers are never moved, but the other peers may still be copying them from the
     // drained peer.
     if (stopped || (left === 0 && everywhere > 0))
-      needed = await countNeeded(statuses(options), peer, successorsOf(peer, members))
+      needed = await countNeeded(statuses(options), peer, successorsOf(peer, members), kept > 0)
     const { copying, failed, moved } = needed
     const ended = copying === 0 && (stopped || left + failed === 0)
     const countedMs = performance.now() - beganMs
@@ -172,7 +173,7 @@ interface Needed {
   readonly failed: number
   /**
    * Pins that have moved and are pinned on another peer. The drained peer keeps its copy until one of the new copies is
-   * verified.
+   * verified. A tree of files is given by its lineage.
    */
   readonly moved: ReadonlySet<CidString>
 }
@@ -180,18 +181,22 @@ interface Needed {
 /**
  * Counts the copies on `peer` that the `others` still need. `copying` is the number of pins that they are still
  * fetching, and `failed` the number of pins that none of them has or can fetch.
+ *
+ * @param keepsCopies - whether `peer` has copies left to remove. These may be old versions of trees, which have no pin
  */
 async function countNeeded(
   pages: AsyncIterable<readonly GlobalPinInfo[]>,
   peer: PeerIdString,
-  others: ReadonlySet<PeerIdString>
+  others: ReadonlySet<PeerIdString>,
+  keepsCopies: boolean
 ): Promise<Needed> {
   const moved = new Set<CidString>()
   let copying = 0
   let failed = 0
   for await (const page of pages) {
-    for (const { cid, allocations, peerMap } of page) {
-      const own = peerMap[peer]?.status
+    for (const { cid, allocations, metadata, peerMap } of page) {
+      const [lineage, status] = [lineageOf({ metadata }), peerMap[peer]?.status]
+      const own = lineage !== undefined && keepsCopies && status === 'remote' ? 'unpin_queued' : status
       const holders = allocations.length === 0 ? [...others] : allocations.filter((id) => others.has(id))
       // If the drained peer is down, its status is unknown, but it may have the only copy.
       if (!HELD.has(own) && !(own === 'cluster_error' && holders.length === 0)) continue
@@ -200,7 +205,7 @@ async function countNeeded(
       const isCopying = statuses.some((status) => status !== 'pinned' && !FAILED.has(status))
       const isMoved = own !== 'pinned'
       if (statuses.includes('pinned') && !(isMoved && isCopying)) {
-        if (isMoved) moved.add(cid)
+        if (isMoved) moved.add(lineage ?? cid)
       } else if (isCopying) copying++
       else failed++
     }

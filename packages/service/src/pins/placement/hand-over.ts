@@ -12,9 +12,11 @@ import { type AbortOptions, each, type Logger, pauseOrThrow } from '@quorate/bas
 import type { CidString, ContentState, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { KeptLookUp, Members, PinsetReader } from '@quorate/ports'
+import { lineageOf } from '../../state/marks.ts'
 import { holdersIn, onlyStores } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 import { askCheck, type CopyCalls, confirmCopy, inOrderFor, type UnconfirmedCopy } from './checked-copy.ts'
+import { latestRoot } from './latest-root.ts'
 
 const CONCURRENT_PINS = 16
 const PAUSE_MS = 250
@@ -100,17 +102,21 @@ export class HandOver {
   /**
    * Confirms that a staying peer has a verified copy of each pin that the drained peer still holds.
    *
-   * @param moved - pins that have moved, but whose copies the drained peer has not removed yet
+   * @param moved - pins that have moved, but whose copies the drained peer has not removed yet. A tree of files is
+   *   given by its lineage
    */
   async confirmPins(moved: ReadonlySet<CidString>, onDone: OnDone, options: AbortOptions): Promise<void> {
     // Verification is pointless if the drained peer is down, because a damaged copy could not be repaired from it.
     if (this.#isDown) return
     const { pins, statusAt } = this.#parts
     await each(pins.list(options), CONCURRENT_PINS, async (pin) => {
-      if (!concerns(pin, this.#peer) && !moved.has(pin.cid)) return
-      const isHeld = (): Promise<boolean> =>
-        statusAt(this.#peer, pin.cid, options).then(
-          ({ status }) => HELD.has(status) || status === 'cluster_error',
+      const lineage = lineageOf(pin)
+      if (!concerns(pin, this.#peer) && !moved.has(lineage ?? pin.cid)) return
+      // The drained peer may have an earlier version of a tree, even if it lacks the current root.
+      const isHeld = (cid: CidString): Promise<boolean> =>
+        statusAt(this.#peer, cid, options).then(
+          ({ status }) =>
+            lineage === undefined ? HELD.has(status) || status === 'cluster_error' : status !== 'pin_error',
           () => true
         )
       onDone(await this.#confirm(pin, isHeld, options))
@@ -144,11 +150,13 @@ export class HandOver {
    *
    * @returns false if the drained peer has the content and no other peer can provide a verified copy
    */
-  async #confirm(pin: Pin, isHeld: () => Promise<boolean>, options: AbortOptions): Promise<boolean> {
-    const { members, logger } = this.#parts
-    const question = { cid: pin.cid, mode: pin.mode, reason: 'move', sinceMs: this.#sinceMs } as const
+  async #confirm(listed: Pin, isHeld: (cid: CidString) => Promise<boolean>, options: AbortOptions): Promise<boolean> {
+    const { members, lookUp, logger } = this.#parts
+    const current = async (): Promise<Pin> => (await latestRoot(lookUp, listed, options)) ?? listed
     const isStoring = onlyStores(members, this.#peer)
     for (let failures = 0; ; await pauseOrThrow(PAUSE_MS, options.signal)) {
+      const pin = await current()
+      const question = { cid: pin.cid, mode: pin.mode, reason: 'move', sinceMs: this.#sinceMs } as const
       const holders = this.#staying().filter((id) => concerns(pin, id))
       // A storing member may rely on the unverified status of other storing members.
       if (isStoring && holders.length === 0) return true
@@ -158,8 +166,8 @@ export class HandOver {
         if (holders.every((id) => staying.includes(id))) return true
         continue
       }
-      if (!(await isHeld())) return true
-      if (open.isPending) continue
+      if (!(await isHeld(pin.cid))) return true
+      if (open.isPending || (await current()).cid !== pin.cid) continue
       // Verify the drained peer's own copy. If it is damaged too, `isHeld` returns false at the next attempt, because
       // there is nothing to lose.
       if (

@@ -14,6 +14,7 @@ import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import type { CidString, DiskUse, PeerIdString, Pin, RebalanceProgress } from '@quorate/client/api'
 import type { Metric, PinsetReader } from '@quorate/ports'
 import { MAX_PIN_SIZES } from '../../cluster/rpc/schemas.ts'
+import { isOuterLineage, LINEAGE, lineageOf } from '../../state/marks.ts'
 
 /**
  * A disk is considered balanced if its usage exceeds the average by no more than this fraction of its size. With an
@@ -34,6 +35,8 @@ const STUCK_AFTER_MS = 60_000
 
 export interface RebalanceComponents {
   readonly pins: Pick<PinsetReader, 'list'>
+  /** Returns the pin of the current root of the tree that `pin` is a version of. @default there are no trees */
+  readonly latestRoot?: (pin: Pin, options: AbortOptions) => Promise<Pin | undefined>
   /** Measures the disk usage of each peer that is alive and may hold pins. */
   readonly measure: (options: AbortOptions) => Promise<readonly DiskUse[]>
   /** Asks a holder for the sizes of these pins, in bytes. An unknown size is 0. */
@@ -116,6 +119,29 @@ export function chooseTaker(
 const replaced = (holders: readonly PeerIdString[], from: PeerIdString, to: PeerIdString): readonly PeerIdString[] =>
   holders.map((peer) => (peer === from ? to : peer))
 
+/** How often the move of a tree is tried, because its root may change before the move is committed. */
+const TREE_ATTEMPTS = 8
+
+/** Moves a pin to other holders. A tree is moved in its current version, together with its removed files. */
+async function move(
+  parts: RebalanceComponents,
+  pin: Pin,
+  to: readonly PeerIdString[],
+  options: AbortOptions
+): Promise<boolean> {
+  const lineage = lineageOf(pin)
+  for (let attempt = 1; ; attempt++) {
+    const latest = await parts.latestRoot?.(pin, options)
+    const isMoved = await parts.move((latest ?? pin).cid, pin.allocations, to, options)
+    if (latest === undefined || (!isMoved && attempt === TREE_ATTEMPTS)) return isMoved
+    if (!isMoved) continue
+    const metadata = { [LINEAGE]: lineage!.replace('files', 'outer') }
+    const outer = await parts.latestRoot!({ ...pin, metadata }, options)
+    if (outer !== undefined && outer.cid !== latest.cid) await parts.move(outer.cid, pin.allocations, to, options)
+    return true
+  }
+}
+
 /** Runs a rebalance and yields its progress. It ends when the disks are balanced or nothing more can be moved. */
 export async function* rebalance(parts: RebalanceComponents, options: AbortOptions): AsyncGenerator<RebalanceProgress> {
   let movedPins = 0
@@ -172,7 +198,7 @@ export async function* rebalance(parts: RebalanceComponents, options: AbortOptio
         excess.set(taker, (excess.get(taker) ?? 0) + sign * bytes)
       }
       count(1)
-      const moved = await parts.move(pin.cid, pin.allocations, replaced(pin.allocations, giver, taker), options)
+      const moved = await move(parts, pin, replaced(pin.allocations, giver, taker), options)
       if (!moved) return count(-1)
       movedPins++
       movedBytes += bytes
@@ -183,11 +209,15 @@ export async function* rebalance(parts: RebalanceComponents, options: AbortOptio
   /** Makes one pass over all pins. At most one copy of each pin is moved in a pass. */
   async function* pass(): AsyncGenerator<RebalanceProgress> {
     const waiting = new Map<PeerIdString, Pin[]>()
+    const trees = new Set<string>()
     for await (const pin of parts.pins.list(options)) {
       const [giver] = pin.allocations
         .filter((peer) => givers.has(peer))
         .sort((one, other) => excess.get(other)! - excess.get(one)!)
-      if (giver === undefined) continue
+      // A tree is moved once, by its root, although it may have several pins.
+      const lineage = lineageOf(pin)
+      if (giver === undefined || isOuterLineage(lineage) || (lineage !== undefined && trees.has(lineage))) continue
+      if (lineage !== undefined) trees.add(lineage)
       const pins = waiting.get(giver) ?? []
       waiting.set(giver, pins)
       pins.push(pin)

@@ -70,7 +70,7 @@ function describe({ claimant, pin }: Claim, state: WhyComponents['state']): PinC
     const use = claimant.split(/[/:]/)[2]
     return { holder: use === undefined ? 'owner' : `owner-${use}`, id: owner, pin }
   }
-  for (const kind of ['mirror', 'root', 'superseded'] as const) {
+  for (const kind of ['mirror', 'root', 'superseded', 'tree'] as const) {
     const id = idIn(claimant, kind)
     if (id !== undefined) return { holder: kind, id, pin }
   }

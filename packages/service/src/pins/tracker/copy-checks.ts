@@ -37,6 +37,8 @@ const MAX_RESULTS = 20_000
 export const MAX_DETAIL_LENGTH = 500
 
 type Lane = keyof typeof SLOTS
+/** `key` identifies the check and its result. It is the CID, or the lineage of a tree. */
+type Keyed = CheckRequest & { readonly key: string }
 
 interface Result extends PinCheck, Pick<PinRoot, 'mode'> {
   /** When the check finished, on the monotonic clock (`clock.elapsed()`). */
@@ -54,6 +56,12 @@ export interface CopyChecksComponents {
    * Returns undefined if the copy is pinned, so that only its blocks remain to be verified.
    */
   readonly unsettled: (root: PinRoot, options: AbortOptions) => Promise<CheckAnswer | undefined>
+  /**
+   * Returns the lineage of a tree of files if the CID is that tree's current root. All versions of a tree share one
+   * check, because a busy tree would otherwise have a new root before any check has finished. The blocks that later
+   * versions add are verified when they arrive.
+   */
+  readonly lineageOf?: (root: PinRoot, options: AbortOptions) => Promise<string | undefined>
   /** Verifies the copy of a pin, and queues a repair if the copy is damaged. */
   readonly verify: (root: PinRoot, signal: AbortSignal) => Promise<PinCheck>
   /** Fetches and verifies the content of a removed pin, so that this peer retains it in place of another peer. */
@@ -101,9 +109,11 @@ export class CopyChecks {
     if (before !== undefined) return before
     const mayRead = reason !== 'peek' && (reason !== 'shard' || knowsFetches)
     const lane = isStoring ? 'storing' : reason === 'upload' || reason === 'shard' ? 'upload' : 'move'
-    const result = mayRead
-      ? await this.#awaitResult({ ...request, reason }, sinceMs, lane, options)
-      : this.#resultOf(request, sinceMs)
+    const key =
+      (reason === 'move' || reason === 'peek' ? await this.#parts.lineageOf?.(request, options) : undefined) ??
+      request.cid
+    const keyed = { ...request, reason, key }
+    const result = mayRead ? await this.#awaitResult(keyed, sinceMs, lane, options) : this.#resultOf(keyed, sinceMs)
     if (result === undefined) return { state: mayRead ? 'checking' : 'unread', detail: '' }
     // Check again that the pin is allocated to this peer, because it may have moved to other peers during the check.
     // Otherwise two peers could each confirm an intact copy to the other, and then both remove their copies.
@@ -116,7 +126,7 @@ export class CopyChecks {
   }
 
   async #awaitResult(
-    request: CheckRequest,
+    request: Keyed,
     sinceMs: number,
     lane: Lane,
     { signal }: AbortOptions
@@ -129,8 +139,8 @@ export class CopyChecks {
       const result = this.#resultOf(request, sinceMs)
       if (result !== undefined && result !== earlier) resolve(result)
       else if (stopping.aborted || signal?.aborted === true) resolve(undefined)
-      else if (!this.#running.has(request.cid) && this.#taken[lane] < SLOTS[lane])
-        this.#running.set(request.cid, this.#run(request, lane, earlier !== undefined))
+      else if (!this.#running.has(request.key) && this.#taken[lane] < SLOTS[lane])
+        this.#running.set(request.key, this.#run(request, lane, earlier !== undefined))
     }
     const cancel = clock.after(LONGEST_WAIT_MS, () => resolve(undefined))
     this.#waiting.add(step)
@@ -144,7 +154,7 @@ export class CopyChecks {
   }
 
   /** Runs one check and stores its result. Never rejects. */
-  async #run({ cid, mode, reason }: CheckRequest, lane: Lane, hasFailed: boolean): Promise<void> {
+  async #run({ cid, mode, reason, key }: Keyed, lane: Lane, hasFailed: boolean): Promise<void> {
     const { verify, keep, clock, stopping } = this.#parts
     const beganMs = clock.elapsed()
     this.#taken[lane]++
@@ -157,8 +167,8 @@ export class CopyChecks {
     // A failed result normally delays the next check. The first failure of a pinned copy does not, because it triggers
     // a repair, after which another check may succeed.
     const retryAtMs = hasFailed || reason === 'removed' ? endedAtMs + FAILURE_PAUSE_MS + pauseMs : 0
-    this.#results.set(cid, { ...check, mode, endedAtMs, retryAtMs })
-    this.#running.delete(cid)
+    this.#results.set(key, { ...check, mode, endedAtMs, retryAtMs })
+    this.#running.delete(key)
     const free = (): void => {
       this.#taken[lane]--
       this.#wake()
@@ -172,10 +182,10 @@ export class CopyChecks {
     for (const step of this.#waiting) step()
   }
 
-  #resultOf(root: PinRoot, sinceMs: number): Result | undefined {
-    const result = this.#results.get(root.cid)
+  #resultOf(root: Keyed, sinceMs: number): Result | undefined {
+    const result = this.#results.get(root.key)
     if (result === undefined || result.endedAtMs < sinceMs || !covers(result.mode, root)) return undefined
-    this.#results.set(root.cid, result)
+    this.#results.set(root.key, result)
     return result
   }
 }

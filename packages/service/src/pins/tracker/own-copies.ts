@@ -9,6 +9,8 @@ import type { IpfsConnector, PinCheck, PinProgress, PinRoot } from '@quorate/ipf
 import type { KeptLookUp, PinsetReader } from '@quorate/ports'
 import type { CheckAnswer } from '../../cluster/rpc/methods.ts'
 import type { TrackerClock } from '../../node/clock.ts'
+import { lineageOf } from '../../state/marks.ts'
+import { latestRoot } from '../placement/latest-root.ts'
 import { type CopyChecksComponents, MAX_DETAIL_LENGTH } from './copy-checks.ts'
 import { concerns, covers } from './decide.ts'
 import type { KuboRepair } from './kubo-repair.ts'
@@ -36,9 +38,16 @@ export interface OwnCopiesComponents {
   readonly logger: Logger
 }
 
-export function ownCopies(parts: OwnCopiesComponents): Pick<CopyChecksComponents, 'unsettled' | 'verify' | 'keep'> {
+export function ownCopies(
+  parts: OwnCopiesComponents
+): Pick<CopyChecksComponents, 'unsettled' | 'lineageOf' | 'verify' | 'keep'> {
   return {
     unsettled: (root, options) => unsettled(parts, root, options),
+    async lineageOf({ cid }, options) {
+      const pin = await parts.pinset.get(cid)
+      // Callers can set the mark too, so the state must confirm it.
+      return pin && (await latestRoot(parts.lookUp, pin, options))?.cid === cid ? lineageOf(pin) : undefined
+    },
     verify: (root, signal) => verify(parts, root, signal),
     keep: (root, signal) => keep(parts, root, signal)
   }

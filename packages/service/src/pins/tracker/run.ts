@@ -4,7 +4,7 @@
  */
 
 import { errorMessage } from '@quorate/base'
-import type { CidString } from '@quorate/client/api'
+import type { CidString, Pin } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError, type PinProgress, type PinRoot } from '@quorate/ipfs'
 import { clusterClock, type KeptLookUp, type Retention } from '@quorate/ports'
 import type { TrackerClock } from '../../node/clock.ts'
@@ -43,13 +43,15 @@ type EndReason = 'superseded' | 'stalled' | 'timeout' | 'stopped' | 'tried' | 'f
  * Decides whether this peer may remove its copy of a CID.
  *
  * @param waitedMs - the time since the removal was queued
+ * @param removed - the latest known pin of the CID
  * @returns undefined if the copy may be removed, a message if the removal must be postponed, or a `Retention` if the
  *   content must be retained until a deadline
  */
 export type ReasonToKeep = (
   cid: CidString,
   signal: AbortSignal,
-  waitedMs: number
+  waitedMs: number,
+  removed: Pin
 ) => Promise<string | Retention | undefined>
 
 export interface RunComponents {
@@ -273,7 +275,8 @@ export class Run {
     const reason = await this.#components.reasonToKeep(
       cid,
       signal,
-      Math.abs(this.#components.clock.now() - this.operation.changedAtMs)
+      Math.abs(this.#components.clock.now() - this.operation.changedAtMs),
+      this.operation.pin
     )
     if (typeof reason === 'string') throw new CopyNeededError(reason)
     this.kept = reason

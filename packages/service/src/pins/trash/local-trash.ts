@@ -39,7 +39,7 @@ import { listShards, type ShardList } from '../shards/shard-list.ts'
 import { type FoundContent, type KeptContent, worstContent } from './kept-content.ts'
 
 export interface LocalTrashComponents {
-  readonly state: Pick<PinsetState, 'withEntry' | 'trashPages' | 'get' | 'claims' | 'denials'>
+  readonly state: Pick<PinsetState, 'withEntry' | 'latestRoot' | 'trashPages' | 'get' | 'claims' | 'denials'>
   readonly shards: Pick<ShardClaims, 'finish'>
   readonly consensus: Pick<RaftConsensus, 'hasTrash' | 'logPins' | 'commit'>
   readonly pins: Pick<Pins, 'refresh'>
@@ -58,11 +58,12 @@ export class LocalTrash implements Trash {
     this.#parts = components
   }
 
-  readonly lookUp: KeptLookUp = async (cid) => {
+  readonly lookUp: KeptLookUp = async (cid, { lineage } = {}) => {
     const { pin, entry } = await this.#parts.state.withEntry(cid)
     const untilMs = entry?.keptUntilMs ?? 0
     const isKept = entry !== undefined && !clusterClock.hasPassed(untilMs) && !keepsAllOf(pin, entry.pin)
-    return { pin, kept: isKept ? { untilMs, mode: entry.pin.mode } : undefined }
+    const latest = lineage && (await this.#parts.state.latestRoot(lineage))
+    return { pin, kept: isKept ? { untilMs, mode: entry.pin.mode } : undefined, ...(latest && { latest }) }
   }
 
   async *list(selection: TrashSelection, call: PageOptions = {}): AsyncGenerator<readonly TrashEntry[]> {

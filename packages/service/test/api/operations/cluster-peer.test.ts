@@ -163,6 +163,7 @@ function setUp({
       ipfsNodeOf,
       logger: silent,
       trash: {} as ClusterPeer['trash'],
+      lookUp: async () => ({ pin: undefined, kept: undefined }),
       onRefused: () => undefined,
       mover: () => assert.fail('not used'),
       copies: new Copies(

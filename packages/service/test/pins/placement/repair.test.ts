@@ -132,8 +132,19 @@ describe('the copy of a pin that was moved away', () => {
         statusAt: async (peer) => ({ status: pinnedAt.includes(peer) ? 'pinned' : 'pinning' })
       },
       testCid(1),
-      AbortSignal.timeout(1_000)
+      AbortSignal.timeout(1_000),
+      testPin(1, { metadata: { 'quorate-tree': 'files' } })
     ) as Promise<string | undefined>
+
+  it('stays if it is an old version of a tree that has moved, until the new holders have the tree', async () => {
+    const after = (holders: string[], pinnedAt: string[]) =>
+      keep(undefined, pinnedAt, {
+        lookUp: async () => ({ pin: undefined, kept: undefined, latest: pinAt(2, holders) })
+      })
+    assert.match((await after(['b', 'c'], ['b'])) ?? '', /pinned theirs: c$/)
+    assert.equal(await after(['b', 'c'], ['b', 'c']), undefined)
+    assert.equal(await after(['a', 'c'], []), undefined)
+  })
 
   it('stays until every new copy is confirmed', async () => {
     assert.match((await keep(pinAt(1, ['b', 'c']), ['b'])) ?? '', /pinned theirs: c$/)

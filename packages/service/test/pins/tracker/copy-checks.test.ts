@@ -23,6 +23,7 @@ function setUp({ knowsFetches = true } = {}) {
   const holder: { state?: CheckAnswer } = {}
   const checks = new CopyChecks({
     unsettled: async () => holder.state,
+    lineageOf: async ({ cid }) => (cid.startsWith('version') ? 'files' : undefined),
     verify: ({ cid }) =>
       new Promise<PinCheck>((resolve) => reads.push({ cid, end: (isWhole) => resolve({ isWhole, detail: '' }) })),
     keep: () => assert.fail('nothing is taken over'),
@@ -47,6 +48,13 @@ function setUp({ knowsFetches = true } = {}) {
 }
 
 describe('the check of a copy', () => {
+  it('is shared by all versions of a tree', async () => {
+    const { reads, ask, end } = setUp()
+    assert.deepEqual([await ask({ cid: 'version 1' }), await ask({ cid: 'version 2' })], ['checking', 'checking'])
+    await end(0)
+    assert.deepEqual([await ask({ cid: 'version 3' }), reads.length], ['intact', 1])
+  })
+
   it('outlasts the calls that ask for it, and reads once for all callers', async () => {
     const { clock, reads, ask, end } = setUp()
     assert.equal(await ask(), 'checking')
