@@ -4,7 +4,7 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import type { AddedOutput, AddOptions, CidString, PeerIdString, PinOptions } from '@quorate/client/api'
+import type { AddedOutput, AddOptions, CidString, PeerIdString, PinOptions, RestoredPin } from '@quorate/client/api'
 import type { AddEntry, ImportOutput, IpfsBlock, TreeEdit, WriteOptions } from '@quorate/ipfs'
 import type { AddCall } from './content.ts'
 
@@ -133,10 +133,24 @@ export interface TreeRoots extends TreeVersion {
   readonly outerRoot: CidString | undefined
 }
 
+/** A tree as a backup has saved it. */
+export interface SavedTree {
+  readonly tree: string
+  /** The outer root if `isOuter` is set, and otherwise the root. */
+  readonly cid: CidString
+  readonly isOuter: boolean
+  readonly copies: TreeCopies
+}
+
 /** Access to the trees of the operators and of all owners, for `erase` and backups. Owners cannot use it. */
 export interface TreesApi {
   /** Lists the trees that were ever changed, after a read barrier. */
   list(call?: AbortOptions): Promise<readonly TreeRoots[]>
+  /**
+   * Adds a saved tree to the present one, in a subfolder unless that is empty. All its blocks must be on this peer, and
+   * stay there until the call has resolved.
+   */
+  restore(saved: SavedTree, signal: AbortSignal): Promise<RestoredPin>
   /**
    * Changes a tree without keeping any removed file, and without a check of the quota.
    *

@@ -97,7 +97,7 @@ export const commands: readonly CommandEntry[] = [
     options: {
       'purge-trash': {
         type: 'boolean',
-        describe: 'Also delete the content that its trash keeps, and its uploads without a pin'
+        describe: 'Also delete the content that its trash keeps, its removed files, and its uploads without a pin'
       }
     },
     run: async (args, { client, signal }) =>

@@ -38,7 +38,8 @@ export const PARTS_UNTIL = 'car-parts-until'
 /**
  * Marks a root of a tree of mutable files. The value names the *lineage*, which is the same for all versions of that
  * root: `files` or `outer`, followed for the tree of an owner by a colon and a hash of the owner's name. The name
- * itself is left out, because members that only store see the pin.
+ * itself is left out, because members that only store see the pin. The value `upload` marks the temporary claim on
+ * content that is on its way into a tree, and is no lineage.
  */
 export const LINEAGE = 'quorate-tree'
 

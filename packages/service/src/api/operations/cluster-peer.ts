@@ -17,7 +17,7 @@ import {
   type ClusterStatusInit
 } from '../../pins/status/cluster-status.ts'
 import { copiesOf } from '../../pins/status/copies-of.ts'
-import { Holders, type HoldersInit } from './holders.ts'
+import { Holders, type HoldersComponents, type HoldersInit } from './holders.ts'
 import { listedPins, listedStatus } from './listed-pins.ts'
 import { type PeerOperationsComponents, type PeerOperationsInit, peerOperations } from './peers.ts'
 import { pinOperations } from './pins.ts'
@@ -27,6 +27,7 @@ import type { Workers } from './workers.ts'
 
 export interface ClusterPeerComponents
   extends ClusterStatusComponents,
+    Pick<HoldersComponents, 'lookUp'>,
     Pick<ClusterBlocksComponents, 'ipfsNodeOf' | 'logger'>,
     Pick<PeerOperationsComponents, 'servers' | 'directory' | 'mover'> {
   readonly connector: IpfsConnector

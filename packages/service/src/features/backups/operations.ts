@@ -3,7 +3,7 @@
 import { threadTurns } from '@quorate/base'
 import { ApiError, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import type { BackupApi, BlockReader } from '@quorate/ports'
+import type { BackupApi, BlockReader, ClusterPeer } from '@quorate/ports'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { type ChainComponents, chainOf } from '../../pins/status/shard-chain.ts'
 import { restoreLine } from './absent-blocks.ts'
@@ -21,7 +21,9 @@ const MAX_RESTORES = 8
 export type BackupOperationsComponents = ChainComponents &
   ExtrasComponents &
   ManyCopiesComponents &
-  Omit<RestorePinsComponents, 'manyCopies' | 'self'> & {
+  Omit<RestorePinsComponents, 'manyCopies' | 'self' | 'trees'> & {
+    /** The operations of the peer. They exist only after all features have opened. */
+    readonly api: Pick<ClusterPeer, 'trees'>
     readonly connector: IpfsConnector
     readonly blocks: BlockReader
     /** @throws {ApiError} `read-only` if this peer must not change the cluster */
@@ -65,7 +67,7 @@ export function backupOperations(components: BackupOperationsComponents, self: P
         throw new ApiError('too-many-streams', `this peer is busy with ${MAX_RESTORES} restores. Try again later`)
       restoreCount++
       try {
-        return await restorePins(parts, await read(), query, signal)
+        return await restorePins({ ...parts, trees: components.api.trees }, await read(), query, signal)
       } finally {
         restoreCount--
       }

@@ -1,7 +1,7 @@
 /**
  * Restores pins together with their content. As in an upload, the blocks are stored in this peer's IPFS node, and are
  * protected from its garbage collection until the holders have their copies. No pin is committed before all blocks have
- * arrived.
+ * arrived. A pin with the mark of a tree of files is restored as that tree.
  */
 
 import { asError, errorMessage, threadTurns } from '@quorate/base'
@@ -15,14 +15,14 @@ import {
 } from '@quorate/client/api'
 import { type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { cidText, type DenyListSource, matchesCid, packCid, parseCid } from '@quorate/ipfs/dag'
-import type { BackupState, Members, Pins, RefusedUpload } from '@quorate/ports'
+import type { BackupState, Members, Pins, RefusedUpload, TreesApi } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import { isCid } from '../../cluster/rpc/schemas.ts'
 import { UploadedDag } from '../../content/upload/uploaded-dag.ts'
 import { holderIds, holdersOf } from '../../pins/holders.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { erasedMessage } from '../../state/erase-ops.ts'
-import { SHARD_OF } from '../../state/marks.ts'
+import { isOuterLineage, lineageOf, SHARD_OF, withoutLineage } from '../../state/marks.ts'
 import { type CopyCount, hasCopy, type ManyCopies } from './many-copies.ts'
 import { commitSaved, findSaved, readLine, type SavedPin } from './saved-pins.ts'
 
@@ -40,6 +40,7 @@ export interface RestorePinsComponents {
   readonly members: Members
   readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock'>
   readonly manyCopies: ManyCopies
+  readonly trees: Pick<TreesApi, 'restore'>
   /** Returns the ID of a member's IPFS node, or undefined if it is unknown. */
   readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
   readonly self: PeerIdString
@@ -115,7 +116,13 @@ export async function restorePins(
     })
   try {
     await findGaps(parts, entries, dag, signal)
-    const accepted = entries.filter(({ at, gap, isErased }) => {
+    const trees = new Set(entries.filter(({ pin, gap }) => lineageOf(pin) !== undefined && gap === undefined))
+    for (const entry of trees) results[entry.at] = await restoreTree(parts, entry, signal)
+    const accepted = entries.filter((entry) => {
+      const { at, gap, isErased } = entry
+      if (trees.has(entry)) return false
+      // A tree must have all its blocks. An incomplete one can only become an ordinary pin.
+      entry.pin = withoutLineage(entry.pin)
       if (gap === undefined || (allowIncomplete && isErased !== true)) return true
       results[at] = refused(gap)
       return false
@@ -145,6 +152,21 @@ export async function restorePins(
     return results
   } finally {
     release()
+  }
+}
+
+async function restoreTree(
+  { trees }: RestorePinsComponents,
+  { pin, owner = '' }: SavedPin,
+  signal: AbortSignal
+): Promise<RestoredPin> {
+  const { cid, replicationFactorMin, replicationFactorMax } = pin
+  const copies = { replicationFactorMin, replicationFactorMax }
+  try {
+    return await trees.restore({ tree: owner, cid, isOuter: isOuterLineage(lineageOf(pin)), copies }, signal)
+  } catch (error) {
+    signal.throwIfAborted()
+    return refused(`cannot restore the tree of files: ${errorMessage(error)}`)
   }
 }
 

@@ -18,6 +18,7 @@ import type { TreeLink } from './link.ts'
 import { LocalTrees } from './local-trees.ts'
 import { TreeQueue } from './queue.ts'
 import { remoteTrees } from './remote-trees.ts'
+import { restoreTree } from './restore-tree.ts'
 import { fileRoutes } from './routes.ts'
 import { TreeFiles } from './tree-files.ts'
 import { Upkeep } from './upkeep.ts'
@@ -80,6 +81,12 @@ function onEveryPeer(peer: PeerParts, link: TreeLink): FeatureParts {
       files: new TreeFiles(parts, ''),
       trees: {
         list: async (call = {}) => (await link.list(call)).map((tree) => ({ ...tree, outerRoot: tree.outerRoot })),
+        restore: (saved, signal) =>
+          restoreTree(
+            { ...parts, send: (change) => new TreeFiles(parts, saved.tree).send(change, { signal }) },
+            saved,
+            signal
+          ),
         rewrite: (tree, { files: edits, removed, copies }, call = {}) =>
           new TreeFiles(parts, tree).send({ edits, removed, copies, isRewrite: true }, call)
       }

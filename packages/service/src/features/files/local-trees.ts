@@ -11,6 +11,7 @@ import { asApiError } from '../../client-role/server-link.ts'
 import { classifyFailure, LeaderReplacedError } from '../../cluster/consensus/failures.ts'
 import { isEverywhere, preparePin } from '../../pins/requests/pin-request.ts'
 import { ownerClaimant, UPLOAD } from '../../state/claims.ts'
+import { LINEAGE } from '../../state/marks.ts'
 import { encodePin } from '../../state/pin-codec.ts'
 import { EMPTY_ROOT, treeIn } from '../../state/stored-tree.ts'
 import type { PeerParts, ServerParts } from '../feature.ts'
@@ -110,7 +111,13 @@ export class LocalTrees implements TreeLink {
     const copies = holders.copiesOf(stored)
     const { holders: peers, minimum } = await holders.place(stored, copies, { placed })
     await clusterClock.whenKnown(call.signal)
-    const options = { ...defaultPinOptions, ...copies, name: 'upload', expireAtMs: clusterClock.after(durationMs) }
+    const options = {
+      ...defaultPinOptions,
+      ...copies,
+      name: 'upload',
+      metadata: { [LINEAGE]: 'upload' },
+      expireAtMs: clusterClock.after(durationMs)
+    }
     // If somebody has pinned the same CID, its holders must keep their copies.
     const allocations = [...new Set([...((await state.get(cid))?.allocations ?? []), ...peers])]
     const pin = {

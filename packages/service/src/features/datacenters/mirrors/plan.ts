@@ -11,7 +11,7 @@ import type { CidString, Pin, PinOptions } from '@quorate/client/api'
 import type { MirrorRule } from '@quorate/config'
 import type { Claim } from '@quorate/ports'
 import { idIn } from '../../../state/claims.ts'
-import { lineageOf, MANAGED_BY, MIRRORED_CLUSTER, MIRRORED_FROM, unmanaged } from '../../../state/marks.ts'
+import { LINEAGE, MANAGED_BY, MIRRORED_CLUSTER, MIRRORED_FROM, unmanaged } from '../../../state/marks.ts'
 
 /** The datacenter that is mirrored. */
 export interface MirrorSource {
@@ -46,7 +46,7 @@ export function copyOf(
   if (pin.metadata[MIRRORED_FROM] !== undefined) return undefined
   // A tree of files has a new root after every write, and its outer root contains the removed files. A snapshot that
   // the operators have pinned has no such mark, and is copied.
-  if (lineageOf(pin) !== undefined) return undefined
+  if (pin.metadata[LINEAGE] !== undefined) return undefined
   if (!rules.some((rule) => matches(pin, rule))) return undefined
   // The copy gets no expiry if the source keeps the pin beyond that time. The source does so for a protected pin, and
   // may do so for others because its clock differs or its expiry is paused.

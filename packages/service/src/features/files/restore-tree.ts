@@ -1,0 +1,96 @@
+/**
+ * Brings a tree from a backup into the cluster's tree of the same owner. Nothing that the cluster's tree has is
+ * replaced, and what it already has is not added again, so a restore can be repeated.
+ */
+
+import { errorMessage } from '@quorate/base'
+import type { CidString, RestoredPin } from '@quorate/client/api'
+import { EMPTY_FOLDER, type TreeEdit } from '@quorate/ipfs'
+import type { TreeEditor } from '@quorate/ipfs/edit'
+import { clusterClock, type RemovedFile, type SavedTree } from '@quorate/ports'
+import type { PeerParts } from '../feature.ts'
+import type { Change } from './change.ts'
+import { awaitMinimum } from './copies.ts'
+import type { TreeLink } from './link.ts'
+import { RemovedFiles, versionsOf } from './removed-files.ts'
+import { openEditor } from './tree-reader.ts'
+
+/** How long the saved content is claimed while the holders fetch it, in case the restore is interrupted. */
+const CLAIM_MS = 24 * 60 * 60_000
+/** The number of edits in one change. Even with the longest paths, they stay below its size limit. */
+const EDITS_AT_ONCE = 64
+
+interface RestoreTreeComponents extends Pick<PeerParts, 'connector' | 'copies'> {
+  readonly link: TreeLink
+  readonly send: (change: Change) => Promise<unknown>
+}
+
+export async function restoreTree(
+  parts: RestoreTreeComponents,
+  { tree, cid, isOuter, copies }: SavedTree,
+  signal: AbortSignal
+): Promise<RestoredPin> {
+  const { connector, link, send } = parts
+  const root = isOuter ? (await openEditor(connector, cid, signal).linkAt('/files'))?.cid : cid
+  if (root === undefined) throw new Error(`${cid} is not the outer root of a tree, because it has no folder "files"`)
+  const present = await link.read(tree, true, { signal })
+  const files = await filesToAdd(openEditor(connector, present.root, signal), present.root, root)
+  const removedIn = (outer: CidString | undefined) => new RemovedFiles(connector, outer, signal)
+  const removed = isOuter ? await removedToAdd(removedIn(present.outerRoot), removedIn(cid)) : []
+  const notes: string[] = []
+  const name = tree === '' ? 'the tree of files' : `the tree of the owner ${tree}`
+  if (files !== undefined && files.path !== '/')
+    notes.push(`${name} is not empty, so the saved one is in ${files.path}`)
+  const isNew = present.revision === 0
+  const hasSameCopies =
+    present.replicationFactorMin === copies.replicationFactorMin &&
+    present.replicationFactorMax === copies.replicationFactorMax
+  if (!hasSameCopies && (isNew || files?.path === '/'))
+    await send({ copies, isRewrite: true }).catch((error: unknown) => {
+      signal.throwIfAborted()
+      notes.push(`${name} does not get the copies that it had: ${errorMessage(error)}`)
+    })
+  if (files === undefined && removed.length === 0) return { outcome: 'present', note: notes.join('. ') }
+
+  // The holders fetch the content first, so that other changes of the tree do not have to wait for it. The claim counts
+  // no bytes, because a restore ignores the quota. A repeated restore finds the content there.
+  const placement = await link.claim({ tree, cid, bytes: 0, durationMs: CLAIM_MS, placed: [] }, { signal })
+  await awaitMinimum(parts, cid, placement, { signal })
+  const change = { isRewrite: true, placed: placement.holders }
+  while (removed.length > EDITS_AT_ONCE) await send({ ...change, removed: removed.splice(0, EDITS_AT_ONCE) })
+  await send({ ...change, removed, edits: files && [files], releases: [cid] })
+  return { outcome: 'restored', note: notes.join('. ') }
+}
+
+/** Returns the edit that adds the saved files to the tree, or undefined if the tree has them already. */
+async function filesToAdd(editor: TreeEditor, present: CidString, cid: CidString): Promise<TreeEdit | undefined> {
+  if (cid === present || cid === EMPTY_FOLDER) return undefined
+  if (present === EMPTY_FOLDER) return { op: 'put', path: '/', cid, overwrite: 'any', ifCid: EMPTY_FOLDER }
+  for (let number = 1; ; number++) {
+    const path = `/restored-${cid.slice(-8)}${number === 1 ? '' : `-${number}`}`
+    const found = await editor.linkAt(path)
+    if (found === undefined) return { op: 'put', path, cid }
+    if (found.cid === cid) return undefined
+  }
+}
+
+/** Returns the edits that add those of the saved removed files that have not expired, and that the tree lacks. */
+async function removedToAdd(present: RemovedFiles, saved: RemovedFiles): Promise<TreeEdit[]> {
+  const known = new Map((await present.buckets()).map(({ untilMs, cid }) => [untilMs, cid]))
+  const edits: TreeEdit[] = []
+  /** The buckets that both have, with different content. */
+  const shared = new Set<number>()
+  for (const { untilMs, cid } of await saved.buckets()) {
+    if (clusterClock.hasPassed(untilMs) || known.get(untilMs) === cid) continue
+    if (known.has(untilMs)) shared.add(untilMs)
+    else edits.push({ op: 'put', path: `/${untilMs}`, cid })
+  }
+  if (shared.size === 0) return edits
+  const pathOf = (file: RemovedFile): string => `${versionsOf(file)}/${file.removedAtMs}`
+  const lacking = new Map<string, CidString>()
+  for await (const versions of saved.below('/'))
+    for (const file of versions) if (shared.has(file.untilMs)) lacking.set(pathOf(file), file.cid)
+  for await (const versions of present.below('/')) for (const file of versions) lacking.delete(pathOf(file))
+  for (const [path, cid] of lacking) edits.push({ op: 'put', path, cid, parents: true })
+  return edits
+}
