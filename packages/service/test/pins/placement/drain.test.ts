@@ -35,7 +35,7 @@ async function drain(
     keptCopies: async () => (current().a === 'unpin_queued' ? 1 : 0),
     statuses: async function* () {
       const copies = Object.entries(current()).map(([id, status]) => [id, { status }])
-      yield [{ allocations, peerMap: Object.fromEntries(copies) } as GlobalPinInfo]
+      yield [{ allocations, metadata: {}, peerMap: Object.fromEntries(copies) } as GlobalPinInfo]
     }
   }
   for await (const report of watchDrain(parts, 'a', {})) {
@@ -80,7 +80,7 @@ describe('a peer is drained', () => {
       pins: { async *list() {} },
       keptCopies: async () => kept,
       async *statuses() {
-        yield [{ cid: 'large', allocations: ['b'], peerMap } as unknown as GlobalPinInfo]
+        yield [{ cid: 'large', allocations: ['b'], metadata: {}, peerMap } as unknown as GlobalPinInfo]
       },
       handOver: {
         countRemoved: async () => 0,
@@ -110,7 +110,7 @@ describe('a peer is drained', () => {
       async *statuses() {
         kept = 0
         const peerMap = { a: { status: 'remote' }, b: { status: 'pinned' } }
-        yield [{ cid: 'moved', allocations: ['b'], peerMap } as unknown as GlobalPinInfo]
+        yield [{ cid: 'moved', allocations: ['b'], metadata: {}, peerMap } as unknown as GlobalPinInfo]
       },
       handOver: { countRemoved: async () => 0, confirmPins: async () => undefined, passRemoved: async () => undefined }
     }

@@ -27,7 +27,7 @@ async function until(condition: () => boolean): Promise<void> {
 /** `new` has replaced `old`. Every peer holds the pin `all`, `moved` was moved to `other`, and the trash keeps `kept`. */
 function setUp(context: TestContext, graceMs: number | 'never' = GRACE_MS) {
   const pin = (cid: string, allocations: string[]) =>
-    ({ cid, allocations, type: 'pin', mode: 'recursive' }) as unknown as Pin
+    ({ cid, allocations, type: 'pin', mode: 'recursive', metadata: {} }) as unknown as Pin
   const pins = [pin('all', []), pin('moved', ['other'])]
   const world = {
     old: { status: 'failed' } as Partial<Member>,
