@@ -3,7 +3,7 @@
  * the calls of clients and of other servers.
  */
 
-import { type AbortOptions, Deadline, errorMessage, pause } from '@quorate/base'
+import { type AbortOptions, Deadline, errorCode, errorMessage, pause } from '@quorate/base'
 import { type CidString, defaultPinOptions, type PeerIdString } from '@quorate/client/api'
 import { clusterClock } from '@quorate/ports'
 import { NotLeaderError } from '@quorate/raft'
@@ -150,7 +150,8 @@ export class LocalTrees implements TreeLink {
           if (leader === id) return await queue.submit({ ...request, isRepeat }, signal)
           return await inTurn(() => this.#forward(leader, { ...request, isRepeat }, signal))
         } catch (error) {
-          isRepeat ||= classifyFailure(error) === 'outcome-unknown'
+          // The leader answers `rate-limited` before it has queued the change.
+          isRepeat ||= classifyFailure(error) !== 'try-again' && errorCode(error) !== 'rate-limited'
           throw error
         }
       }

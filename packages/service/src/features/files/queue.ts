@@ -10,7 +10,7 @@ import { type AbortOptions, BoundedMap, errorMessage, Semaphore, Tasks, untilAbo
 import { ApiError, type CidString, type PeerIdString } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 import type { IpfsBlock } from '@quorate/ipfs'
-import { clusterClock, type TreeCopies } from '@quorate/ports'
+import { clusterClock, type TreeCopies, type TreeVersion } from '@quorate/ports'
 import { NotLeaderError, OutcomeUnknownError } from '@quorate/raft'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { hasSameFactors, isEverywhere } from '../../pins/requests/pin-request.ts'
@@ -104,6 +104,8 @@ const isUncertain = (error: unknown): boolean =>
 const onlyRemoves = ({ edits = [], removed = [], copies }: Change): boolean =>
   copies === undefined && [...edits, ...removed].every(({ op }) => op === 'rm')
 
+const versionOf = ({ current, revision }: StoredTree): TreeVersion => ({ root: current?.root ?? EMPTY_ROOT, revision })
+
 /** Marks a failure of consensus, after which the sender repeats its change. It is no verdict. */
 class Interrupted extends Error {}
 
@@ -187,6 +189,7 @@ export class TreeQueue {
     try {
       for (;;) {
         const tree = await this.#settled(id, term)
+        for (const one of open()) this.#answerIfSettled(one, tree)
         if (open().length === 0) break
         const attempt: Attempt = { tree, term, failed, changing: [], dependent: new Map() }
         try {
@@ -305,20 +308,19 @@ export class TreeQueue {
     const { holders, store } = this.#parts
     const { tree, term, changing, dependent, failed } = attempt
     const draft = await this.#parts.draft(tree, term)
-    const present = { root: tree.current?.root ?? EMPTY_ROOT, revision: tree.revision }
+    const seen = new Set<string>()
     let releases = 0
     for (const one of candidates) {
       releases += one.change.releases?.length ?? 0
-      // A second attempt at the same change waits until the first has its verdict.
-      const isTwin = [...changing, ...dependent.keys()].some(({ id }) => id === one.id)
       if (changing.length > 0 && (changing.length >= most || draft.isFull || releases > switchLimits.releases)) break
-      if (isTwin || one.signal.aborted) continue
-      const earlier = this.#earlierVerdict(one, tree, present)
-      const outcome = earlier ?? (await this.#apply(attempt, draft, one.change).catch(refusalFor))
+      // A second attempt at the same change waits until the first has its verdict.
+      if (one.signal.aborted || seen.has(one.id)) continue
+      seen.add(one.id)
+      const outcome = await this.#apply(attempt, draft, one.change).catch(refusalFor)
       term.throwIfAborted()
       if (outcome === true) changing.push(one)
-      else if (earlier === undefined && changing.length > 0) dependent.set(one, outcome || 'unchanged')
-      else this.#answer(one, outcome || { ...present, isCommitted: false })
+      else if (changing.length > 0) dependent.set(one, outcome || 'unchanged')
+      else this.#answer(one, outcome || { ...versionOf(tree), isCommitted: false })
     }
     if (changing.length === 0) return undefined
     const signal = AbortSignal.any([term, ...changing.map((one) => one.signal)])
@@ -331,17 +333,13 @@ export class TreeQueue {
     return { ...built, placement, signal, release: () => held.release() }
   }
 
-  /** Returns the verdict that an earlier attempt at the same change has settled, if there is one. */
-  #earlierVerdict(
-    { id, since, isRepeat }: Waiting,
-    tree: StoredTree,
-    present: { readonly root: CidString; readonly revision: number }
-  ): Verdict | undefined {
-    const isApplied = wasApplied(tree, id, since)
-    if (isApplied === true) return { ...present, isCommitted: true }
-    if (isApplied === undefined && isRepeat)
-      return refusalFor(unknownOutcome('the leader has changed, and too many other changes have followed'))
-    return this.#verdicts.get(id)
+  /** Answers a change whose outcome an earlier attempt has settled. */
+  #answerIfSettled(one: Waiting, tree: StoredTree): void {
+    const isApplied = wasApplied(tree, one.id, one.since)
+    const known = isApplied ? { ...versionOf(tree), isCommitted: true } : this.#verdicts.get(one.id)
+    if (known !== undefined) this.#answer(one, known)
+    else if (isApplied === undefined && one.isRepeat)
+      this.#answer(one, refusalFor(unknownOutcome('its answer was lost, and too many other changes have followed')))
   }
 
   async #apply(attempt: Attempt, draft: Draft, change: Change): Promise<boolean> {

@@ -1,6 +1,6 @@
 /** Trees on a client, which sends every operation to a server (`local-trees.ts`). All these calls are safe to repeat. */
 
-import { errorMessage } from '@quorate/base'
+import { errorCode, errorMessage } from '@quorate/base'
 import { mayHaveArrived } from '../../client-role/server-link.ts'
 import { TREES_ARE_OFF } from '../../state/feature-levels.ts'
 import type { ClientParts } from '../feature.ts'
@@ -37,7 +37,7 @@ export function remoteTrees({ rpc, link, seen, writeTimeoutMs }: ClientParts): T
             return await sendChange(rpc, server, { ...request, isRepeat, isForwarded: false }, signal)
           } catch (error) {
             // A server answers `rate-limited` before it has passed the change on.
-            isRepeat ||= mayHaveArrived(error) && (error as { code?: unknown }).code !== 'rate-limited'
+            isRepeat ||= mayHaveArrived(error) && errorCode(error) !== 'rate-limited'
             throw error
           }
         }

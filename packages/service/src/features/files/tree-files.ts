@@ -20,7 +20,6 @@ import type {
 import { holderIds, holdersOf } from '../../pins/holders.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import { resolvePath } from '../../pins/requests/resolve-path.ts'
-import { rootsOf } from '../../state/stored-tree.ts'
 import type { PeerParts } from '../feature.ts'
 import { broughtBy, type Change, type Changed, encodeChange, resultOf } from './change.ts'
 import type { TreeLink } from './link.ts'
@@ -32,7 +31,6 @@ import { Upload } from './upload.ts'
 const PURGE_BYTES = 100_000
 /** How long the operators' copy waits for a block of its source, which may have to be found on the public network. */
 const SOURCE_MS = 60_000
-const REPAIR_ATTEMPTS = 3
 /** Limits the memory of the editors with which this peer looks into the trees of owners. */
 const lookUpsOfOwners = new Semaphore(2)
 
@@ -234,15 +232,15 @@ export class TreeFiles implements FilesApi {
   async repair(call: AbortOptions = {}): Promise<readonly string[]> {
     const { link, copies, refuseIfReadOnly } = this.#parts
     refuseIfReadOnly()
-    for (let attempt = 1; attempt <= REPAIR_ATTEMPTS; attempt++) {
-      const { root, outerRoot, revision } = await link.read(this.#tree, true, call)
-      if (revision === 0) return []
-      const repair = await copies.repairer(rootsOf({ root, outer: outerRoot }).slice(-1), call)
-      const causes = (await repair())?.causes ?? []
-      // A version that is replaced during the check is unpinned, and its result then says nothing.
-      if ((await this.version(call)).revision === revision) return causes
-    }
-    throw new ApiError('not-ready', 'the tree has changed during each check of its copies. Try again when it is idle')
+    const check = async (cid: CidString) => (await (await copies.repairer([cid], call))())?.causes ?? []
+    const first = await link.read(this.#tree, true, call)
+    const causes = first.revision === 0 ? [] : await check(first.outerRoot ?? first.root)
+    const { root, outerRoot, revision } = await link.read(this.#tree, true, call)
+    if (revision === first.revision) return causes
+    // The version was replaced and unpinned during its check, so the result says nothing. Keep the next one pinned.
+    using upload = await this.#upload(undefined, call)
+    await using claim = await upload.claim([outerRoot ?? root], 0)
+    return await check(claim.list)
   }
 
   async #removedFiles(call: AbortOptions): Promise<RemovedFiles> {

@@ -5,7 +5,7 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { type AbortOptions, Deadline } from '@quorate/base'
+import { type AbortOptions, Deadline, errorCode } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import type { IpfsBlock, TreeEdit } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
@@ -107,7 +107,7 @@ export class Upload implements TreeUpload {
   async isKept(root: CidString): Promise<boolean> {
     const { tree, signal } = this.#init
     const { claims } = await this.#parts.pins.claims(root, { signal }).catch((error: unknown) => {
-      if ((error as { code?: unknown }).code !== 'pin-not-found') throw error
+      if (errorCode(error) !== 'pin-not-found') throw error
       return { claims: [] }
     })
     const holder = tree === '' ? 'upload' : 'owner-upload'
