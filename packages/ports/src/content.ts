@@ -13,6 +13,7 @@ import type {
 } from '@quorate/client/api'
 import type { AddEntry, ImportOutput, IpfsBlock, PinRoot, RepoStat } from '@quorate/ipfs'
 import type { Allowance } from '@quorate/ipfs/dag'
+import type { OwnedUpload } from './owners.ts'
 import type { WarnOptions } from './pins.ts'
 
 /** What the gateway's `/routing/v1` API publishes about a member's IPFS node. */
@@ -95,6 +96,12 @@ export interface OwnedContent {
    * only the block itself is kept, for one hour.
    */
   putBlock(block: IpfsBlock, isPinned: boolean, call?: AbortOptions): Promise<void>
+  /**
+   * Opens an upload whose blocks the caller stores and claims itself.
+   *
+   * @param replacedBytes - this much may arrive beyond the quota, because it may replace content that the owner has
+   */
+  upload(replacedBytes: number, call?: AbortOptions): Promise<OwnedUpload>
   /**
    * Fetches a DAG and measures its size. It then calls `claim`, which must commit a claim with that size. `sharedBytes`
    * is the part of the size that the DAG shares with the pin that it replaces.

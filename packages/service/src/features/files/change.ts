@@ -26,6 +26,8 @@ export interface Change {
   readonly releases?: readonly CidString[] | undefined
   /** The peers that have received the content. They are preferred if the tree needs new holders. */
   readonly placed?: readonly string[] | undefined
+  /** Limits the estimate of the content that the edits delete, if the sender knows that most of it stays. */
+  readonly maxFreedBytes?: number | undefined
   /** Set for the cluster's own changes, which keep no removed file and ignore the quota and the deny list. */
   readonly isRewrite?: boolean | undefined
 }
@@ -86,6 +88,7 @@ const change = z.object({
   copies: z.object({ replicationFactorMin: z.int(), replicationFactorMax: z.int() }).optional(),
   releases: z.array(cid).max(switchLimits.releases).optional(),
   placed: z.array(peerId).optional(),
+  maxFreedBytes: count.optional(),
   isRewrite: flag
 })
 

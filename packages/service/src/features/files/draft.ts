@@ -56,7 +56,8 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
       try {
         const gone = await edit(change)
         roots = { files: await rootOf(files), removed: await rootOf(removed) }
-        freedBytes = gone.reduce((sum, { dagBytes }) => Math.min(sum + dagBytes, Number.MAX_SAFE_INTEGER), freedBytes)
+        const bytes = gone.reduce((sum, { dagBytes }) => sum + dagBytes, 0)
+        freedBytes = Math.min(freedBytes + Math.min(bytes, change.maxFreedBytes ?? bytes), Number.MAX_SAFE_INTEGER)
       } catch (error) {
         // Each editor undoes its own list of edits, but the other editor may have applied a list already.
         files = files.fork(before.files)

@@ -205,8 +205,11 @@ export class TreeQueue {
           const isShort = error instanceof MissingCopiesError
           if (isShort && retries++ < MAX_RETRIES && (await this.#hasOtherHolders(attempt, error))) continue
           const isOfOne = isShort ? changing.some(({ change }) => change.copies) : OF_ONE_CHANGE.has(codeOf(error))
+          const refused = changing.length > 0 ? changing : open()
+          // Cancel first, so that a caller who gets the refusal finds no trace of its change.
+          await this.#settled(id, term)
           if (isOfOne && changing.length > 1) most = 1
-          else for (const one of changing.length > 0 ? changing : open()) this.#answer(one, refusalFor(error))
+          else for (const one of refused) this.#answer(one, refusalFor(error))
         }
       }
     } catch (error) {

@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto'
 import { type AbortOptions, Semaphore } from '@quorate/base'
-import { type AddedOutput, type AddOptions, ApiError, BadRequestError, type CidString } from '@quorate/client/api'
+import { type AddedOutput, type AddOptions, BadRequestError, type CidString } from '@quorate/client/api'
 import { type AddEntry, type TreeEdit, TreeEditError, type WriteOptions } from '@quorate/ipfs'
 import { DeniedBlockError, inlineBytes, isLeafCodec, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
 import { importWriteData, splitPath } from '@quorate/ipfs/edit'
@@ -25,7 +25,7 @@ import { broughtBy, type Change, type Changed, encodeChange, resultOf } from './
 import type { TreeLink } from './link.ts'
 import { cleanPath, RemovedFiles, versionsOf } from './removed-files.ts'
 import { openEditor, readBlock } from './tree-reader.ts'
-import { Upload } from './upload.ts'
+import { SMALL, Upload } from './upload.ts'
 
 /** The edits of one step of a purge take about this many bytes. */
 const PURGE_BYTES = 100_000
@@ -111,8 +111,10 @@ export class TreeFiles implements FilesApi {
     this.#parts.refuseIfReadOnly()
     const placement = await this.#parts.link.plan(tree, { signal })
     const send = (change: Change): Promise<Changed> => this.send(change, { signal })
-    if (owned !== undefined) throw new ApiError('not-ready', 'owners cannot upload into a tree yet')
-    return new Upload(this.#parts, { tree, placement, owned: undefined, send, signal })
+    // A small upload may overwrite as much as it adds, so only the switch can tell whether it fits the quota.
+    const treeBytes = owned === undefined ? 0 : (await this.#parts.link.read(tree, false, { signal })).bytes
+    const counting = await owned?.upload(Math.min(treeBytes, SMALL.bytes), { signal })
+    return new Upload(this.#parts, { tree, placement, owned: counting, send, signal })
   }
 
   #lookUp<T>(work: () => Promise<T>): Promise<T> {

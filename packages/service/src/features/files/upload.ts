@@ -18,7 +18,7 @@ import { awaitMinimum, copyTargets } from './copies.ts'
 import type { TreeLink } from './link.ts'
 
 /** An upload beyond either limit gets its copies before its edit is queued. */
-const SMALL = { bytes: 4 * 1024 * 1024, blocks: 256 } as const
+export const SMALL = { bytes: 4 * 1024 * 1024, blocks: 256 } as const
 const DAY_MS = 86_400_000
 /**
  * If a peer dies during a request, the request's temporary claim stays until it expires. An owner's claim takes up its
@@ -116,7 +116,10 @@ export class Upload implements TreeUpload {
 
   async commit(edits: readonly TreeEdit[], releases: readonly CidString[] = []): Promise<TreeVersion> {
     const all = [...new Set([...releases, ...this.#kept])]
-    const change = { edits, releases: all, placed: this.#placement.holders }
+    // A small sync replaces a whole folder with one that shares nearly all its blocks.
+    const isSync = all.length === 0 && edits.some((edit) => edit.op === 'put' && edit.overwrite === 'any')
+    const maxFreedBytes = isSync ? this.#count.bytes : undefined
+    const change = { edits, releases: all, placed: this.#placement.holders, maxFreedBytes }
     const { root, revision, isCommitted } = await this.#asClaimed(() => this.#init.send(change))
     if (!isCommitted) await this.#release(all)
     return { root, revision }

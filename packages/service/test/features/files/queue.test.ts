@@ -192,7 +192,6 @@ describe('the queue of a tree', () => {
     const cluster = new Cluster(context)
     cluster.broken = 'b'
     await assert.rejects(cluster.send(mkdir('/a')), { code: 'not-enough-allocations' })
-    await cluster.untilTidy()
     assert.deepEqual(cluster.log, ['stage', 'cancel'])
     cluster.peers.push('c')
     cluster.hooks.switch = () => assert.deepEqual(cluster.tree.staged?.allocations, ['a', 'c'])

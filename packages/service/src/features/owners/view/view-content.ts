@@ -15,7 +15,7 @@ import {
   type PinOptions,
   type Shortfall
 } from '@quorate/client/api'
-import { type IpfsBlock, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
+import { type IpfsBlock, IpfsRequestError, type PinRoot, TreeEditError } from '@quorate/ipfs'
 import { inlineBytes, MultihashSet, mayHaveLinks, packCid, parseCid } from '@quorate/ipfs/dag'
 import {
   type AddCall,
@@ -101,6 +101,19 @@ export function ownerContent(
         }
       },
 
+      async upload(replacedBytes, call = {}) {
+        refuseIfReadOnly()
+        const room = await rooms.open(owner, call)
+        room.replacedBytes = replacedBytes
+        const upload = new OwnerUpload(parts, room, { noPin: true, format: 'unixfs' }, call)
+        return {
+          admit: (block) => upload.admit(block),
+          measure: (cid) => upload.measure(cid),
+          commit: (claim) => upload.commitArrived(claim),
+          [Symbol.dispose]: () => room[Symbol.dispose]()
+        }
+      },
+
       resolve: (path, call = {}) => resolveCounting(parts, owner, path, call),
 
       async awaitCopy(cid, call = {}) {
@@ -180,6 +193,7 @@ class OwnerUpload implements UploadHandler {
   /** Total size of all roots that have been measured so far. */
   #measuredBytes = 0
   #measuredBlocks = 0
+  #committedBytes = 0
   readonly #arrived: ArrivedBlocks
   /**
    * Whether a claim for this upload may have been committed. It becomes true when a claim is sent, and false again if
@@ -263,6 +277,19 @@ class OwnerUpload implements UploadHandler {
     if (!this.#isUnpinned) await this.#request([{ cid, options: defaultPinOptions }])
   }
 
+  async measure(cid: CidString): Promise<number> {
+    return (await this.#measure({ cid, mode: 'recursive' })).bytes
+  }
+
+  /** Runs `claim`, which commits a claim on all the blocks that have arrived since the last call. */
+  async commitArrived<T>(claim: () => Promise<T>): Promise<T> {
+    const [bytes, blocks] = [this.#room.bytes, this.#blocks.size]
+    const result = await this.#commit(bytes - this.#committedBytes, true, claim)
+    this.#committedBytes = bytes
+    this.#measuredBlocks = blocks
+    return result
+  }
+
   async #isStored(cid: CidString): Promise<boolean> {
     const { connector } = this.#parts
     if (connector.embedded !== undefined) return (await connector.embedded.findNear([cid], this.#call)).length > 0
@@ -335,7 +362,8 @@ class OwnerUpload implements UploadHandler {
     const before = this.#mayBeClaimed
     this.#mayBeClaimed = true
     return await this.#room.commit(bytes, claim).catch((error: unknown) => {
-      if (isSingle && error instanceof ApiError && REFUSALS.has(error.code)) this.#mayBeClaimed = before
+      const isRefusal = error instanceof TreeEditError || (error instanceof ApiError && REFUSALS.has(error.code))
+      if (isSingle && isRefusal) this.#mayBeClaimed = before
       throw error
     })
   }
