@@ -11,8 +11,9 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Wakeup } from '@quorate/base'
-import { CID } from 'multiformats/cid'
-import { isLeafCodec, linksOf } from './links.ts'
+import type { CID } from 'multiformats/cid'
+import { packCid, unpackCid } from './cids.ts'
+import { isLeafCodec, packedLinksOf } from './links.ts'
 import type { NodeSet } from './multihash-set.ts'
 
 /**
@@ -20,11 +21,11 @@ import type { NodeSet } from './multihash-set.ts'
  * ms. It also fits into the bitswap want list of any node.
  */
 export const CONCURRENT_VISITS = 32
-/** The default limit on the links in memory, at which their CIDs take about 20 MB. */
+/** The default limit on the links in memory, at which they take about 7 MB. */
 const LINKS_IN_MEMORY = 100_000
 /**
- * Decoded links keep their whole parent block in memory. Every `LINK_BYTES` bytes of that block therefore count as one
- * more link towards the limit.
+ * A CID that contains its block can be nearly as large as its parent. Every `LINK_BYTES` bytes of the parent therefore
+ * count as one more link towards the limit.
  */
 const LINK_BYTES = 256
 /**
@@ -110,9 +111,13 @@ export async function walkDag(init: WalkInit): Promise<void> {
 }
 
 interface StackedNode {
-  readonly cid: CID | undefined
-  /** The links of the node. Undefined if they were dropped to save memory and must be read again. */
-  links: readonly CID[] | undefined
+  /** Encoded by `packCid`. Undefined for the entry whose only link is the root. */
+  readonly cid: string | undefined
+  /**
+   * The links of the node, encoded by `packCid`, because a CID object takes about ten times as much memory. Undefined
+   * if they were dropped to save memory and must be read again.
+   */
+  links: readonly string[] | undefined
   /** How much this node's links count towards the limit on links in memory. */
   readonly weight: number
   nextLink: number
@@ -141,15 +146,14 @@ class Frontier {
   }
 
   pushRoot(cid: CID): void {
-    this.#stack.push({ cid: undefined, links: [cid], weight: 0, nextLink: 0 })
+    this.#stack.push({ cid: undefined, links: [packCid(cid)], weight: 0, nextLink: 0 })
   }
 
   push(cid: CID, bytes: Uint8Array): void {
-    const links = linksOf(cid, bytes)
+    const links = packedLinksOf(cid, bytes)
     if (links.length === 0) return
     const weight = links.length + Math.floor(bytes.length / LINK_BYTES)
-    // The CID is copied, because the original points into the parent's block and would keep that block in memory.
-    this.#stack.push({ cid: CID.decode(new Uint8Array(cid.bytes)), links, weight, nextLink: 0 })
+    this.#stack.push({ cid: packCid(cid), links, weight, nextLink: 0 })
     this.#init.onDepth?.(this.#stack.length)
     this.#linksInMemory += weight
     while (this.#linksInMemory > this.#maxLinks && this.#withoutLinks < this.#stack.length - 1) {
@@ -169,18 +173,19 @@ class Frontier {
       const node = this.#stack.at(-1)
       if (node === undefined) return undefined
       if (node.links === undefined && node.cid !== undefined) {
-        const links = linksOf(node.cid, await this.#init.reread(node.cid, this.#signal))
-        node.links = links
+        const cid = unpackCid(node.cid)
+        node.links = packedLinksOf(cid, await this.#init.reread(cid, this.#signal))
         this.#linksInMemory += node.weight
         this.#withoutLinks = Math.min(this.#withoutLinks, this.#stack.lastIndexOf(node))
         // A visit may have pushed a node during the read, so start again at the top of the stack.
         continue
       }
-      const link = node.links?.[node.nextLink++]
-      if (link === undefined) {
+      const packed = node.links?.[node.nextLink++]
+      if (packed === undefined) {
         this.#remove(node)
         continue
       }
+      const link = unpackCid(packed)
       if (isLeafCodec(link) || this.#init.seen.add(link)) return link
     }
   }
