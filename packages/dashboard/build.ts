@@ -34,7 +34,8 @@ export async function buildDashboard(): Promise<DashboardBuild> {
     outdir: 'dist',
     loader: { '.html': 'copy', '.svg': 'copy' },
     bundle: true,
-    // The chart library is a file of its own, which only the overview loads.
+    // The chart library and `later-pages.ts` are loaded only when they are needed. The code that those pages share with
+    // the others is in `chunk.js`.
     splitting: true,
     chunkNames: '[name]',
     plugins: [withoutManual],

@@ -264,7 +264,7 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
     await signIn(guest, ownerToken)
     await guest.getByRole('region', { name: 'Usage' }).getByText('0 B of 1.5 MB').waitFor()
     await guest.getByRole('heading', { name: 'No pins yet' }).waitFor()
-    assert.deepEqual(await links(guest).allTextContents(), ['Pins', 'Names', 'Trash'])
+    assert.deepEqual(await links(guest).allTextContents(), ['Pins', 'Files', 'Names', 'Trash'])
   })
 
   it('lets an owner publish, add and unpin without a refused request, and shows the error of its quota', async () => {
@@ -311,6 +311,65 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
       .getByRole('region', { name: 'Added' })
       .getByText(/1\.5 MB/)
       .waitFor()
+  })
+
+  it('uploads, replaces, moves, copies, deletes and restores in the tree, as an admin and as an owner', async () => {
+    const owner = createClient({ baseUrl: peers[0]!.api, token: ownerToken })
+    for (const [page, { files: tree }] of [
+      [admin, client],
+      [guest, owner]
+    ] as const) {
+      const entry = (name: string) =>
+        page.getByRole('table', { name: 'Entries' }).getByRole('link', { name, exact: true })
+      const change = async (name: string, choice: string, action: string, values = {}): Promise<void> => {
+        await button(page, `Change ${name}`).click()
+        await page.getByRole('radio', { name: choice }).check()
+        await submit(page, action, values)
+      }
+      const closed = () => page.getByRole('dialog').waitFor({ state: 'detached' })
+      const upload = (text: string) =>
+        page
+          .getByLabel('Files to upload')
+          .setInputFiles({ name: script, mimeType: 'text/plain', buffer: Buffer.from(text) })
+      await visit(page, 'Files')
+      await page.getByRole('heading', { name: 'No entries' }).waitFor()
+      await button(page, 'New folder').click()
+      // A folder with this name must not be mistaken for the start of a content path.
+      await submit(page, 'Create', { name: 'ipfs' })
+      await entry('ipfs').click()
+      await page.getByRole('heading', { name: 'No entries' }).waitFor()
+      await upload('first')
+      await entry(script).waitFor()
+      await upload('second')
+      await button(page, 'Replace').click()
+      await page.getByRole('row', { name: / 6 B/ }).waitFor()
+      await drop(page, [join(files, 'one')])
+      await entry('one').waitFor()
+      await page.getByRole('region', { name: 'Added' }).getByRole('button', { name: 'Close' }).click()
+      await change(script, 'Copy', 'Copy', { to: 'copy.txt' })
+      await closed()
+      await change('copy.txt', 'Rename or move', 'Move', { to: script })
+      await page.getByRole('alert').getByText('exists already').waitFor()
+      await check(page, 'moving')
+      await submit(page, 'Move', { to: '/' })
+      await closed()
+      await change('one', 'Delete', 'Delete')
+      await entry('one').waitFor({ state: 'detached' })
+      await page.getByRole('link', { name: 'Removed' }).click()
+      await button(page, 'Restore /ipfs/one').click()
+      await submit(page, 'Restore', { to: '/back' })
+      await closed()
+      await check(page, 'removed files')
+      await page.getByRole('link', { name: 'Current' }).click()
+      await entry('back').waitFor()
+      await page.getByTitle(await tree.flush()).waitFor()
+      await check(page, 'files')
+      assert.equal((await tree.stat('/back/.env')).size, 'secret'.length)
+      await entry('copy.txt').click()
+      await page.getByRole('region', { name: 'Preview' }).getByText('second').waitFor()
+      const [download] = await Promise.all([page.waitForEvent('download'), button(page, 'Download').click()])
+      assert.equal(await readFile(await download.path(), 'utf8'), 'second')
+    }
   })
 
   it('removes an owner only if it has nothing', async () => {

@@ -3,11 +3,12 @@
 import { readObjectAnswer } from './answers.ts'
 import type { AddedOutput } from './api/add-codec.ts'
 import type { AddOptions } from './api/add-options.ts'
-import { type ContentEntry, type ContentListing, listingLimits } from './api/content-codec.ts'
+import { type ContentListing, type FileStat, listingLimits } from './api/content-codec.ts'
 import type { PurgedFiles, RemovedFile, RestoredFile, TreeRepair, TreeStatus, TreeVersion } from './api/file-codec.ts'
 import type {
   FileCondition,
   MkdirOptions,
+  MoveFileOptions,
   PlaceFileOptions,
   RemoveFileOptions,
   RestoreFileOptions,
@@ -16,9 +17,8 @@ import type {
 } from './api/routes/files.ts'
 import { routes } from './api/routes.ts'
 import { type ListOptions, type ReadOptions, readBytes } from './content-calls.ts'
-import type { AddContent, AddSource } from './multipart.ts'
+import { type AddContent, type AddSource, createBoundary, encodeMultipart } from './multipart.ts'
 import type { AbortOptions, Requester } from './requester.ts'
-import type { BodyPart } from './transport.ts'
 import { type AddCallOptions, upload } from './upload.ts'
 
 /**
@@ -38,7 +38,7 @@ export class FileCalls {
   }
 
   /** @throws {ApiError} `content-not-found` if the path does not exist */
-  async stat(path: string, options: AbortOptions = {}): Promise<ContentEntry> {
+  async stat(path: string, options: AbortOptions = {}): Promise<FileStat> {
     return await this.#send.object(routes.filesStat, {}, { path }, options)
   }
 
@@ -69,12 +69,11 @@ export class FileCalls {
 
   /** Writes into a file, like Kubo's `files write`. To create or replace a whole file, set `create` and `truncate`. */
   async write(path: string, content: AddContent, options: AbortOptions & WriteFileOptions = {}): Promise<TreeVersion> {
-    const whole = typeof content === 'string' ? new TextEncoder().encode(content) : content
-    const isWhole = whole instanceof Uint8Array || whole instanceof Blob
-    async function* parts(): AsyncGenerator<BodyPart> {
-      yield* isWhole ? [whole] : whole
-    }
-    const payload = { contentType: 'application/octet-stream', stream: parts(), ...(isWhole && { again: parts }) }
+    const boundary = createBoundary()
+    const encode = () => encodeMultipart([{ path: 'file', content }], boundary)
+    const isStream = typeof content === 'object' && Symbol.asyncIterator in content
+    const contentType = `multipart/form-data; boundary=${boundary}`
+    const payload = { contentType, stream: encode(), ...(!isStream && { again: encode }) }
     const exchange = await this.#send.exchange(routes.filesWrite, {}, { ...options, path }, options, payload)
     return await readObjectAnswer(exchange, routes.filesWrite.answer.codec)
   }
@@ -108,7 +107,7 @@ export class FileCalls {
   }
 
   /** Replaces a file at `to`, or moves into a folder at `to`. */
-  async mv(from: string, to: string, options: AbortOptions & FileCondition = {}): Promise<TreeVersion> {
+  async mv(from: string, to: string, options: AbortOptions & MoveFileOptions = {}): Promise<TreeVersion> {
     return await this.#send.object(routes.filesMove, {}, { ...options, from, to }, options)
   }
 

@@ -33,6 +33,11 @@ const table: readonly (Subject | CommandEntry)[] = [
     () => import('./commands/sync.ts')
   ),
   lazy('publish', 'Add a folder, wait for its copies, and switch a name to it', () => import('./commands/publish.ts')),
+  {
+    group: 'files',
+    describe: 'The tree: a replicated folder in which single files can be changed.',
+    file: () => import('./commands/files.ts')
+  },
   { group: 'pin', describe: 'The pinset.', file: () => import('./commands/pin.ts') },
   { group: 'name', describe: 'IPNS names, whose keys the cluster keeps.', file: () => import('./commands/name.ts') },
   lazy('top', 'Show the peers, copies and alerts of the cluster, live', () => import('./commands/top.ts')),

@@ -17,6 +17,7 @@ import { wrap } from './text-width.ts'
 const SECTIONS: Readonly<Record<string, readonly string[]>> = {
   'Everyday commands': ['add', 'ls', 'cat', 'get', 'link', 'pin ls', 'pin add', 'pin rm', 'status', 'doctor', 'top'],
   'Commands for pins and the trash': ['pin', 'recover', 'ipfs'],
+  'Commands for the tree of files': ['sync', 'files'],
   'Commands for websites and names': ['publish', 'name'],
   'Commands for backups': ['backup'],
   'Commands for the machines of the cluster': ['peers', 'members', 'join', 'leave', 'force-leave', 'reload', 'mirrors'],

@@ -24,3 +24,11 @@ export function parseMoment(text: string, nowMs: number): number {
     `${JSON.stringify(text)} is neither a duration such as 2h or 3d, nor a time such as "2026-01-31 14:00"`
   )
 }
+
+/** Returns the seconds since 1970. As in `ipfs add`, every integer is such a number already. */
+export function parseMtime(text: string): number {
+  if (/^(?:[-+]?\d{1,15})?$/.test(text)) return Number(text)
+  if (/:\d\d[.,]0*[1-9]/.test(text))
+    throw new SyntaxError(`${JSON.stringify(text)} has a fraction of a second. Give it with --mtime-nsecs`)
+  return Math.floor(parseMoment(text, Date.now()) / 1000)
+}

@@ -162,11 +162,11 @@ export function* openSources(paths: readonly string[], options: WalkOptions): Ge
   const small = new SmallFiles()
   for (const top of paths) {
     if (isUrl(top)) yield { path: nameOf(top), content: download(top, options.signal) }
-    else if (isOpenFile(top)) yield { path: nameOf(top), content: read(top) }
+    else if (isOpenFile(top)) yield { path: nameOf(top), content: readFile(top) }
     else {
       for (const { path, name, kind } of walk(top, options)) {
         const entry = options.withStats === true ? { path: name, ...statOf(path) } : { path: name }
-        if (kind.isFile()) yield { ...entry, content: small.read(path) ?? read(path) }
+        if (kind.isFile()) yield { ...entry, content: small.read(path) ?? readFile(path) }
         else if (kind.isDirectory()) yield { ...entry, type: 'directory' }
         else yield { ...entry, type: 'symlink', content: readlinkSync(onDisk(path), 'buffer') }
       }
@@ -224,7 +224,7 @@ class SmallFiles {
 }
 
 /** Streams a file. The file is opened only when it is sent, so that no file is left open if the upload stops early. */
-async function* read(path: string): AsyncGenerator<Uint8Array> {
+export async function* readFile(path: string): AsyncGenerator<Uint8Array> {
   try {
     yield* createReadStream(onDisk(path), { highWaterMark: readBytes })
   } catch (error) {

@@ -40,8 +40,9 @@ export const listView =
 /** Formats a time relative to now, such as `3 days ago`. */
 export const relative = (ms: number | undefined): string => (ms ? layoutRelativeTime(ms, Date.now()) : '')
 
-/** Formats how many copies a pin asks for. */
-function wantedCopies({ replicationFactorMin: min, replicationFactorMax: max }: Pin): string {
+/** Formats how many copies a pin or a tree asks for. */
+export function wantedCopies(pin: Pick<Pin, 'replicationFactorMin' | 'replicationFactorMax'>): string {
+  const { replicationFactorMin: min, replicationFactorMax: max } = pin
   return max < 0 ? 'all' : min === max ? String(min) : `${min}-${max}`
 }
 

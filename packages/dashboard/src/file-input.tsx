@@ -2,12 +2,16 @@
  * Collects the files and folders that the user drops on the page or picks in a file dialog. `uploads.tsx` uploads them.
  */
 
+import { signal } from '@preact/signals'
 import { type AddSource, routes } from '@quorate/client'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { showError, showNotice } from './dialog.tsx'
 import { may } from './session.ts'
 import { enqueue } from './uploads.tsx'
+
+/** The folder of the tree that gets dropped files, with a slash at its end. Without one, they are pinned. */
+export const dropFolder = signal<string | undefined>(undefined)
 
 /** Recursively lists a dropped file or folder as the parts of an upload. */
 async function sourcesOf(entry: FileSystemEntry, path: string): Promise<readonly AddSource[]> {
@@ -36,12 +40,13 @@ const siteAt = (target: EventTarget | null): string | undefined =>
   target instanceof Element ? target.closest<HTMLElement>('[data-site]')?.dataset.site : undefined
 
 function addDropped(entries: readonly FileSystemEntry[], site: string | undefined): void {
+  const folder = dropFolder.value
   if (site !== undefined && (entries.length !== 1 || !entries[0]!.isDirectory))
     showNotice(`To publish ${site}, drop one folder that contains the whole site.`, true)
   else if (site === undefined && !may(routes.add)) showNotice('You may not add files here.', true)
   else
     for (const entry of entries)
-      sourcesOf(entry, entry.name).then((sources) => enqueue(entry.name, sources, site), showError)
+      sourcesOf(entry, entry.name).then((sources) => enqueue(entry.name, sources, { site, folder }), showError)
 }
 
 /** Accepts files that are dropped anywhere on the page. */
@@ -77,7 +82,11 @@ export function DropZone() {
     return () => unmounted.abort()
   }, [])
   if (over?.site !== undefined) return <div class="drop">Drop a folder to publish it as {over.site}</div>
-  return over !== undefined && may(routes.add) ? <div class="drop">Drop files or folders to pin them</div> : null
+  if (over === undefined || !may(routes.add)) return null
+  const folder = dropFolder.value
+  return (
+    <div class="drop">Drop files or folders to {folder === undefined ? 'pin them' : `put them into ${folder}`}</div>
+  )
 }
 
 interface ChooserProps {
@@ -86,18 +95,21 @@ interface ChooserProps {
   readonly isFolder?: boolean
   /** If set, the folder is published as a new version of the IPNS name with this label. */
   readonly site?: string
+  /** If set, the upload goes into this folder of the tree. */
+  readonly folder?: string
   readonly children: ComponentChildren
 }
 
 /** A button that opens the browser's file picker, for several files or for one folder. */
-export function FileChooser({ label, isFolder = false, site, children }: ChooserProps) {
+export function FileChooser({ label, isFolder = false, site, folder, children }: ChooserProps) {
   const input = useRef<HTMLInputElement>(null)
   const onChange = ({ currentTarget }: { readonly currentTarget: HTMLInputElement }): void => {
     const sources = [...(currentTarget.files ?? [])].map((file) => ({
       path: file.webkitRelativePath || file.name,
       content: file
     }))
-    for (const [name, some] of Map.groupBy(sources, ({ path }) => path.split('/')[0]!)) enqueue(name, some, site)
+    for (const [name, some] of Map.groupBy(sources, ({ path }) => path.split('/')[0]!))
+      enqueue(name, some, { site, folder })
     currentTarget.value = ''
   }
   useEffect(() => void input.current?.toggleAttribute('webkitdirectory', isFolder), [])

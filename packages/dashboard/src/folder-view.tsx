@@ -4,7 +4,7 @@
  */
 
 import { formatBytes } from '@quorate/base/format-bytes'
-import type { ContentEntry, ContentListing } from '@quorate/client'
+import type { ContentEntry, ContentListing, ListOptions } from '@quorate/client'
 import type { ComponentChildren } from 'preact'
 import { useRef, useState } from 'preact/hooks'
 import { client } from './api.ts'
@@ -27,8 +27,15 @@ export interface FolderViewProps extends Place {
   readonly root: { readonly path: string; readonly name: string }
   /** Returns the page's address for a place. */
   readonly linkTo: (place: Place) => string
-  /** Renders further buttons for a row. */
-  readonly rowActions?: (content: Content) => ComponentChildren
+  /** Set if the folders can change: how to list them, and a value that changes when they do. */
+  readonly changing?: {
+    readonly list: (path: string, options: ListOptions) => Promise<ContentListing>
+    readonly version: unknown
+  }
+  /** Renders further buttons for a row, which leads to `path`. */
+  readonly rowActions?: (content: Content, path: string) => ComponentChildren
+  /** Renders further buttons for the heading, once it is known what is at `path`. */
+  readonly ownActions?: (content: Content, path: string) => ComponentChildren
   /** Further buttons for the heading. */
   readonly children?: ComponentChildren
 }
@@ -49,10 +56,14 @@ function crumbsOf({ root, path }: FolderViewProps): readonly FolderViewProps['ro
 const pathOf = (folder: string, { name, cid }: ContentEntry): string =>
   /^\.{0,2}$|[/\0\p{Cs}]/u.test(name) ? `/ipfs/${cid}` : `${folder}/${name}`
 
+/** Content of a changing folder is read by its CID, so that it is the version that the user sees. */
+const contentOf = ({ changing }: FolderViewProps, content: Content): Content =>
+  changing === undefined ? content : { ...content, path: `/ipfs/${content.entry.cid}` }
+
 const sizeOf = ({ type, size }: ContentEntry): string => (type === 'file' || size > 0 ? formatBytes(size) : '')
 
 export function FolderView(props: FolderViewProps) {
-  const { path, after, linkTo, children } = props
+  const { path, after, linkTo, changing, ownActions, children } = props
   const key = `${after} ${path}`
   const [read, setRead] = useState<{ key: string; listing?: ContentListing; error?: string }>({ key })
   const [attempt, setAttempt] = useState(0)
@@ -62,7 +73,8 @@ export function FolderView(props: FolderViewProps) {
   useRead(
     async (signal) => {
       try {
-        const listing = await client.content.list(path, { after: after || undefined, signal })
+        const options = { after: after || undefined, signal }
+        const listing = await (changing?.list(path, options) ?? client.content.list(path, options))
         const seen = skipped === undefined ? undefined : skipped + listing.entries.length
         if (listing.next !== undefined) pages.set(`${listing.next} ${path}`, { previous: after, skipped: seen })
         if (!signal.aborted) setRead({ key, listing })
@@ -70,12 +82,12 @@ export function FolderView(props: FolderViewProps) {
         if (!signal.aborted) setRead({ key, error: messageOf(failure) })
       }
     },
-    [key, attempt, changes.value]
+    [key, attempt, changes.value, changing?.version]
   )
   const { listing, error = '' } = read.key === key ? read : {}
   const crumbs = crumbsOf(props)
   const { name } = crumbs.at(-1)!
-  const content = listing && { path, name, entry: listing.entry }
+  const content = listing && contentOf(props, { path, name, entry: listing.entry })
   const previous = pages.get(key)?.previous
   const pager = (label: string, cursor: string | undefined) => (
     <button
@@ -105,6 +117,7 @@ export function FolderView(props: FolderViewProps) {
         <div class="actions">
           {content !== undefined && <DownloadButton content={content} />}
           {content !== undefined && <CopyLinkButton content={content} />}
+          {content !== undefined && ownActions?.(content, path)}
           {children}
         </div>
       </div>
@@ -137,7 +150,8 @@ export function FolderView(props: FolderViewProps) {
   )
 }
 
-function Entries({ path, linkTo, rowActions, entries }: FolderViewProps & { entries: readonly ContentEntry[] }) {
+function Entries(props: FolderViewProps & { entries: readonly ContentEntry[] }) {
+  const { path, linkTo, rowActions, entries } = props
   if (entries.length === 0) return <EmptyList what="entries" text="There is nothing here." />
   const hasTimes = entries.some(({ mtime }) => mtime !== undefined)
   return (
@@ -160,14 +174,15 @@ function Entries({ path, linkTo, rowActions, entries }: FolderViewProps & { entr
       </thead>
       <tbody>
         {entries.map((entry, at) => {
-          const content = { path: pathOf(path, entry), name: entry.name, entry }
+          const below = pathOf(path, entry)
+          const content = contentOf(props, { path: below, name: entry.name, entry })
           const { type, error, target, mtime } = entry
           const name = shortName(entry.name) || shortCid(entry.cid)
           return (
             <tr key={`${at} ${entry.cid}`}>
               <td class={`is-${type}`}>
                 {error === undefined ? (
-                  <a href={linkTo({ path: content.path, after: '' })}>{name}</a>
+                  <a href={linkTo({ path: below, after: '' })}>{name}</a>
                 ) : (
                   <span class="name">{name}</span>
                 )}
@@ -180,7 +195,7 @@ function Entries({ path, linkTo, rowActions, entries }: FolderViewProps & { entr
                 <div class="actions">
                   {error === undefined && <DownloadButton content={content} isInRow />}
                   {error === undefined && <CopyLinkButton content={content} isInRow />}
-                  {rowActions?.(content)}
+                  {rowActions?.(content, below)}
                 </div>
               </td>
             </tr>

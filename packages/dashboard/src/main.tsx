@@ -3,24 +3,22 @@
  * result at `/ui/`.
  */
 
-import { computed, effect } from '@preact/signals'
+import { computed, effect, signal } from '@preact/signals'
 import { emptyOverview, nameOf, routes } from '@quorate/client'
 import { type ComponentType, render } from 'preact'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { Cluster } from './cluster.tsx'
-import { Denials } from './denials.tsx'
-import { Notices } from './dialog.tsx'
+import { Notices, reporting } from './dialog.tsx'
 import { DropZone } from './file-input.tsx'
 import { connection, connectionError, overview, start, summary } from './live.ts'
 import { Names } from './names.tsx'
 import { Overview } from './overview.tsx'
-import { Owners } from './owners.tsx'
+import { NotLoaded } from './parts.tsx'
 import { Pins } from './pins.tsx'
 import { linkTo, type PageRoute, route } from './route.ts'
 import { isOperator, may, needsToken } from './session.ts'
 import { SignIn, User } from './sign-in.tsx'
-import { Tokens } from './tokens.tsx'
 import { Trash } from './trash.tsx'
 import { Uploads } from './uploads.tsx'
 import { useRead } from './use-read.ts'
@@ -31,15 +29,19 @@ interface PageEntry {
   readonly isAllowed: () => boolean
 }
 
+type LaterPages = typeof import('./later-pages.ts')
+const laterPages = signal<LaterPages | undefined>(undefined)
+
 const pages: Readonly<Record<PageRoute['page'], PageEntry>> = {
   overview: { title: 'Overview', Page: Overview, isAllowed: isOperator },
   pins: { title: 'Pins', Page: Pins, isAllowed: () => may(routes.search) },
+  files: { title: 'Files', Page: later('Files'), isAllowed: () => may(routes.filesList) },
   names: { title: 'Names', Page: Names, isAllowed: () => may(routes.names) },
   trash: { title: 'Trash', Page: Trash, isAllowed: () => may(routes.removedPins) },
   cluster: { title: 'Cluster', Page: Cluster, isAllowed: isOperator },
-  owners: { title: 'Owners', Page: Owners, isAllowed: () => may(routes.ownerCreate) },
-  tokens: { title: 'Tokens', Page: Tokens, isAllowed: () => may(routes.tokens) },
-  denials: { title: 'Denials', Page: Denials, isAllowed: () => may(routes.denials) }
+  owners: { title: 'Owners', Page: later('Owners'), isAllowed: () => may(routes.ownerCreate) },
+  tokens: { title: 'Tokens', Page: later('Tokens'), isAllowed: () => may(routes.tokens) },
+  denials: { title: 'Denials', Page: later('Denials'), isAllowed: () => may(routes.denials) }
 }
 
 const allowed = computed(() => (Object.keys(pages) as PageRoute['page'][]).filter((name) => pages[name].isAllowed()))
@@ -78,6 +80,27 @@ function App() {
       <DropZone />
     </>
   )
+}
+
+/** Returns a page that loads its code when it is first shown. */
+function later(name: keyof LaterPages): ComponentType {
+  return () => {
+    const [error, setError] = useState('')
+    useRead(
+      reporting(setError, async () => {
+        laterPages.value = await import('./later-pages.ts')
+      }),
+      []
+    )
+    const Page = laterPages.value?.[name]
+    return Page ? (
+      <Page />
+    ) : (
+      <main>
+        <NotLoaded what="page" error={error && `${error}. Reload the page.`} />
+      </main>
+    )
+  }
 }
 
 /** Shows the state of the connection, and the name of the peer that serves the dashboard. */

@@ -48,7 +48,8 @@ export function RenamePin({ pin, children, onClose }: DialogOfPin) {
   )
 }
 
-interface ChangeCopiesProps extends DialogOfPin {
+interface ChangeCopiesProps extends Omit<DialogOfPin, 'pin'> {
+  readonly pin: Factors
   /** Like `onSubmit` of a dialog. `pin` only provides the initial values. */
   readonly onChange: (factors: Factors, signal: AbortSignal) => Promise<unknown>
 }
@@ -81,7 +82,7 @@ export function ChangeCopies({ pin, children, onChange, onClose }: ChangeCopiesP
         {field('At least', 'min', pin.replicationFactorMin)}
         {field('At most', 'max', pin.replicationFactorMax)}
       </div>
-      <p class="quiet">The name, the expiry and the other options stay as they are.</p>
+      {'cid' in pin && <p class="quiet">The name, the expiry and the other options stay as they are.</p>}
       {children}
     </Dialog>
   )

@@ -5,7 +5,7 @@
 
 import { signal } from '@preact/signals'
 
-const pageNames = ['overview', 'pins', 'names', 'trash', 'cluster', 'owners', 'tokens', 'denials'] as const
+const pageNames = ['overview', 'pins', 'files', 'names', 'trash', 'cluster', 'owners', 'tokens', 'denials'] as const
 
 export interface PageRoute {
   readonly page: (typeof pageNames)[number]

@@ -1,8 +1,8 @@
-/** Uploads each file or folder, either as one pin or as the next version of an IPNS name, and shows the progress. */
+/** Uploads each file or folder as one pin, as the next version of an IPNS name or into the tree, and shows the progress. */
 
 import { signal } from '@preact/signals'
 import { formatBytes } from '@quorate/base/format-bytes'
-import { type AddSource, describeShortfall, routes } from '@quorate/client'
+import { type AddSource, type ContentEntry, describeShortfall, routes } from '@quorate/client'
 import { client, uploadClient } from './api.ts'
 import { copyPublicLink } from './content-actions.tsx'
 import { messageOf, showNotice } from './dialog.tsx'
@@ -12,12 +12,22 @@ import { linkTo } from './route.ts'
 import { may } from './session.ts'
 import { Mark } from './status.tsx'
 
-interface Upload {
+/** Without a site or a folder, an upload becomes an ordinary pin. */
+interface Destination {
+  /** The label of the IPNS name to publish the upload under. */
+  readonly site?: string | undefined
+  /** The folder of the tree to put the upload into, with a slash at its end. */
+  readonly folder?: string | undefined
+  /** The CID of the entry in that folder which the user has agreed to replace. */
+  readonly replaces?: string | undefined
+}
+
+interface Upload extends Destination {
   readonly id: number
   readonly name: string
   readonly sources: readonly AddSource[]
-  /** The label of the IPNS name to publish this upload under. Undefined for an ordinary pin. */
-  readonly site: string | undefined
+  /** The entry of the tree that has the same name, if the upload has stopped because of it. */
+  readonly inTheWay?: ContentEntry
   /** The number of hidden files that were left out. */
   readonly hidden: number
   /** The version number. Set once the name points to this upload. */
@@ -46,7 +56,8 @@ const change = (id: number, values: Partial<Upload>): void => {
 const isHidden = ({ path }: AddSource): boolean => path.includes('/.')
 
 /** Adds an upload to the queue. Uploads run one at a time. */
-export function enqueue(name: string, all: readonly AddSource[], site?: string): void {
+export function enqueue(name: string, all: readonly AddSource[], destination: Destination): void {
+  const { site } = destination
   const sources = site === undefined ? all : all.filter((source) => !isHidden(source))
   const filesOf = (some: readonly AddSource[]) =>
     some.map(({ content }) => content).filter((file) => file instanceof Blob)
@@ -59,21 +70,40 @@ export function enqueue(name: string, all: readonly AddSource[], site?: string):
   }
   const bytes = files.reduce((sum, { size }) => sum + size, 0)
   const controller = new AbortController()
-  const upload = { id: ++lastId, name, sources, site, hidden, bytes, sentBytes: 0, cid: '', error: '', controller }
+  const upload = {
+    ...destination,
+    id: ++lastId,
+    name,
+    sources,
+    hidden,
+    bytes,
+    sentBytes: 0,
+    cid: '',
+    error: '',
+    controller
+  }
   uploads.value = [...uploads.value, upload]
   queue = queue.then(() => send(upload))
 }
 
-async function send({ id, name, sources, site, controller: { signal } }: Upload): Promise<void> {
+async function send({ id, name, sources, site, folder, replaces, controller: { signal } }: Upload): Promise<void> {
   if (signal.aborted) return
   try {
+    if (folder !== undefined && replaces === undefined) {
+      // This only saves sending the content. The peer refuses to replace an entry in any case.
+      const inTheWay = await client.files.stat(folder + name, { signal }).catch(() => undefined)
+      if (inTheWay !== undefined) return change(id, { inTheWay, error: `${folder}${name} exists already.` })
+    }
     const sender = uploadClient((sentBytes) => change(id, { sentBytes }))
     // Do not stream the response. It then arrives in one piece at the end, with an HTTP status that reflects any error.
     const options = { cidVersion: 1, streamChannels: false } as const
+    const replacing = replaces === undefined ? {} : ({ overwrite: 'any', ifCid: replaces } as const)
     const entries =
-      site === undefined
-        ? sender.add(sources, { ...options, name }, { signal })
-        : sender.versions.upload(site, sources, options, { signal })
+      folder !== undefined
+        ? sender.files.add(folder + name, sources, { ...options, ...replacing }, { signal })
+        : site === undefined
+          ? sender.add(sources, { ...options, name }, { signal })
+          : sender.versions.upload(site, sources, options, { signal })
     let cid = ''
     for await (const entry of entries) {
       cid = entry.cid ?? cid
@@ -109,11 +139,19 @@ export function Uploads() {
   )
 }
 
-function UploadLine({ id, name, site, hidden, version, bytes, sentBytes, cid, error, warning, controller }: Upload) {
+function UploadLine(upload: Upload) {
+  const { id, name, site, folder, inTheWay, hidden, version, bytes, sentBytes, cid, error, warning, controller } =
+    upload
   const cancel = (): void => {
     controller.abort()
     uploads.value = uploads.value.filter((upload) => upload.id !== id)
   }
+  const replace = (): void => {
+    cancel()
+    enqueue(name, upload.sources, { folder, replaces: inTheWay?.cid })
+  }
+  const place =
+    folder === undefined ? ({ page: 'pins', cid } as const) : ({ page: 'files', path: folder + name } as const)
   if (error !== '')
     return (
       <li>
@@ -122,6 +160,11 @@ function UploadLine({ id, name, site, hidden, version, bytes, sentBytes, cid, er
           <p class="name">{name}</p>
           <p class="failure">{error}</p>
         </div>
+        {inTheWay !== undefined && (
+          <button type="button" class="danger" onClick={replace}>
+            {inTheWay.type === 'directory' ? 'Replace all of it' : 'Replace'}
+          </button>
+        )}
       </li>
     )
   if (cid !== '')
@@ -129,7 +172,7 @@ function UploadLine({ id, name, site, hidden, version, bytes, sentBytes, cid, er
       <li>
         <Mark tone={warning === undefined ? 'good' : 'warning'} />
         <div>
-          <p class="name">{may(routes.search) ? <a href={linkTo({ page: 'pins', cid })}>{name}</a> : name}</p>
+          <p class="name">{may(routes.search) ? <a href={linkTo(place)}>{name}</a> : name}</p>
           <p class="quiet">
             <code>{shortCid(cid)}</code>
           </p>

@@ -81,6 +81,8 @@ export function loadsFor(target: Target, cids: readonly string[]): Load[] {
     const given = cases[name]!(target, UPLOAD).map((one) => (typeof one === 'string' ? { path: one } : one))
     const paths = given.map(({ path }) => path)
     const { body } = routes[name as keyof Routes]
+    if (name === 'filesWrite' || name === 'filesAdd')
+      return { name, api: 'rest', count: 15, requests: uploads(method, `${paths[0]!.split('&cid-')[0]}&overwrite=any`) }
     if (body === 'multipart' || name === 'upload')
       return { name, api: 'rest', count: 30, requests: uploads(method, paths[0]!.split('?')[0]!) }
     if (body === 'ndjson') return { name, api: 'rest', count: 30, requests: lines(paths[0]!, cids) }

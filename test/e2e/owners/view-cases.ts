@@ -94,7 +94,27 @@ export const cases: Readonly<Record<string, Case>> = {
   rollBack: ({ label, key }) => [`/versions/${label}/rollback`, `/versions/${key}/rollback`],
   follows: () => ['/follows'],
   follow: ({ key }) => [`/follows/ipns/${key}`],
-  unfollow: ({ key }) => [`/follows/ipns/${key}`]
+  unfollow: ({ key }) => [`/follows/ipns/${key}`],
+  filesStatus: () => ['/files'],
+  filesStat: ({ label }) => [`/files/stat?path=/${label}`, `/files/stat?path=/../${label}`],
+  filesList: ({ label }) => ['/files/ls', `/files/ls?path=/${label}`],
+  filesRead: ({ label }) => [`/files/read?path=/${label}/file`],
+  filesWrite: ({ label }) => [
+    upload(`/files/write?path=/mine&create=true`, 'mine'),
+    upload(`/files/write?path=/${label}/file`, 'x')
+  ],
+  filesAdd: ({ label }) => [upload('/files/add?path=/', 'mine'), upload(`/files/add?path=/${label}/`, 'mine')],
+  filesMkdir: ({ label }) => [`/files/mkdir?path=/${label}/below`],
+  filesCopy: ({ label }) => [`/files/cp?from=/${label}&to=/mine`],
+  filesMove: ({ label }) => [`/files/mv?from=/${label}&to=/mine`],
+  filesRemove: ({ label }) => [`/files/rm?path=/${label}&recursive=true`],
+  filesChmod: ({ label }) => [`/files/chmod?path=/${label}&mode=700`],
+  filesTouch: ({ label }) => [`/files/touch?path=/${label}`],
+  filesCopies: () => ['/files/copies?replication-min=1&replication-max=1'],
+  filesRepair: () => ['/files/repair'],
+  filesRemoved: ({ label }) => ['/files/removed', `/files/removed?path=/${label}`],
+  filesRestore: ({ label }) => [`/files/restore?path=/${label}/removed`],
+  filesPurge: () => ['/files/removed?path=/']
 }
 
 /** A private Ed25519 key as a protobuf of libp2p, in base64. */

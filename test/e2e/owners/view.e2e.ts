@@ -5,7 +5,7 @@ import { after, before, describe, it } from 'node:test'
 import { createClient, type QuorateClient } from '@quorate/client'
 import { ownerHeader } from '@quorate/client/api'
 import { inlineCid, rawCid } from '../support/content.ts'
-import { cleanUp, Daemon, secret, until } from '../support/daemon.ts'
+import { cleanUp, Daemon, run, secret, until } from '../support/daemon.ts'
 import { allRoutes, cases, ownerRoutes, type Request, reading, resolving, type Target, upload } from './view-cases.ts'
 
 const all = Array.fromAsync.bind(Array) as <T>(items: AsyncIterable<T>) => Promise<T[]>
@@ -59,7 +59,7 @@ async function store(text: string): Promise<string> {
 const createName = async (who: Who, label: string): Promise<string> =>
   /k51\w+/.exec(await must(who, 'POST', `/names/${label}`))![0]
 
-/** Gives a holder a pin, a removed pin, two names with versions, a follow, and a claim of the shared CID. */
+/** Gives a holder a pin, a removed pin, two names with versions, a follow, a tree, and a claim of the shared CID. */
 async function furnish(who: 'bob' | 'operators', mark: number): Promise<Target> {
   const [cid, removed, old] = [
     await store(`pinned ${mark}`),
@@ -74,7 +74,10 @@ async function furnish(who: 'bob' | 'operators', mark: number): Promise<Target> 
   const [key, www] = [await createName(who, label), await createName(who, 'www')]
   for (const path of [`${label}/${old}`, `${label}/${cid}`, `www/${old}`]) await must(who, 'POST', `/versions/${path}`)
   await must(who, 'POST', `/follows/ipns/${key}?${options}`)
-  hidden.push(cid, removed, old, key, www)
+  const { files } = as(who)
+  for (const name of ['file', 'removed'])
+    await files.write(`/${label}/${name}`, `secret ${name} ${mark}`, { create: true, parents: true })
+  hidden.push(cid, removed, old, key, www, (await files.rm(`/${label}/removed`)).root)
   return { cid, removed, label, key }
 }
 
@@ -94,6 +97,7 @@ async function stateOfOthers(): Promise<unknown> {
       claims: claims.map((found) => found.claims.filter(({ id }) => !id.includes('alice'))),
       versions,
       trash: await all(as(who).removedPins()),
+      tree: [await as(who).files.flush(), await all(as(who).files.removed())],
       follows: (await all(as(who).follows.list())).map(({ path }) => path)
     }
   })
@@ -107,6 +111,9 @@ async function clearAlice(): Promise<void> {
   for (const { label } of await alice.names.list()) await must('alice', 'DELETE', `/names/${label}`)
   for (const { cid } of await all(alice.allocations())) await alice.unpin(cid)
   await all(alice.purgePins({ all: true }))
+  const { entries } = await alice.files.list()
+  for (const { name } of entries) await alice.files.rm(`/${name}`, { recursive: true })
+  if (entries.length > 0) await alice.files.purge('/')
 }
 
 /** Sends the requests of a route. @returns the answers, without what differs between any two requests and without the target */
@@ -125,7 +132,7 @@ async function attempt(peer: Daemon, who: Who, name: string, method: string, tar
     for (const word of ['secret', 'bob', ...hidden])
       assert.ok(!answer.includes(word), `${name} shows ${word}: ${answer}`)
     assert.doesNotMatch(answer, /^5|"protected"/, name)
-    answers.push(answer.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z|k51\w+|(?<="id":")12D3\w+/g, '*'))
+    answers.push(answer.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z|k51\w+|(?<="id":")12D3\w+|(?<="revision":)\d+/g, '*'))
   }
   return answers
 }
@@ -332,4 +339,40 @@ it('quorate-ctl works with the token of an owner', async () => {
   assert.match(added.stdout, /mine.*PINNED/s)
   const removed = await ctl('pin', 'rm', '--wait', targets.nobody.cid)
   assert.deepEqual([removed.code, removed.stderr], [0, ''])
+})
+
+it('an admin changes the tree of an owner with quorate-ctl, and each change names the new root', async () => {
+  const { files } = as('alice')
+  const ctl = async (line: string, input = ''): Promise<string> => {
+    const words = ['--host', peers[1]!.api, '--owner', 'alice', ...line.split(' ')]
+    const { code, stdout, stderr } = await run(server.programs.ctl, words, { input })
+    assert.deepEqual([code, stderr], [0, ''], `${line}: ${stdout}`)
+    return stdout.trim()
+  }
+  assert.equal(await ctl('files write -ep /ipfs/a', 'first'), await files.flush())
+  const first = await files.flush('/ipfs/a')
+  await must('alice', 'POST', { path: '/files/write?path=/ipfs/a&offset=1', body: 'IRS', type: 'application/json' })
+  assert.equal(await ctl('cat //ipfs/a'), 'fIRSt')
+  await assert.rejects(files.rm('/ipfs/a', { ifCid: first }), { code: 'file-changed' })
+  await assert.rejects(files.mkdir('/ipfs'), { code: 'file-exists' })
+  await assert.rejects(files.stat('/ipfs/b'), { code: 'content-not-found' })
+  assert.equal((await files.restore('/ipfs/a', { to: '/old' })).root, await files.flush())
+  await assert.rejects(files.mv('/old', '/ipfs/a', { noClobber: true }), { code: 'file-changed' })
+  assert.equal(Buffer.concat(await all(files.read('/old', { offset: 1, length: 3 }))).toString(), 'irs')
+
+  await assert.rejects(all(files.add('/x', [{ path: 'x', content: 'x' }], { name: 'a pin' })), { code: 'bad-request' })
+  const added = await all(
+    files.add(
+      '/',
+      ['b', 'c/d'].map((path) => ({ path, content: path }))
+    )
+  )
+  assert.equal(added.at(-1)!.tree?.root, await files.flush())
+  await files.cp(`/ipfs/${shared}`, '/c/')
+  assert.deepEqual(
+    (await files.list('/c')).entries.map(({ name }) => name),
+    [shared, 'd']
+  )
+  assert.match(await send(server, 'pinner', 'DELETE', '/files/removed?path=/'), /^403/)
+  assert.deepEqual(await stateOfOthers(), stateBefore)
 })

@@ -39,6 +39,17 @@ const contentEntry = {
 export interface ContentEntry extends s.Shape<typeof contentEntry> {}
 export const contentEntryCodec: Codec<ContentEntry> = s.object('entry', contentEntry)
 
+const fileStat = {
+  ...contentEntry,
+  /** The total size of the entry's block and of all blocks below it, as its links declare it. */
+  cumulativeSize: s.integer,
+  /** The number of links in the entry's block. */
+  childBlocks: s.integer
+}
+/** Describes a path in a tree. */
+export interface FileStat extends s.Shape<typeof fileStat> {}
+export const fileStatCodec: Codec<FileStat> = s.object('entry', fileStat)
+
 const contentListing = {
   /** The requested path as an `/ipfs/` path. Ask for further pages with it, because an IPNS name may change. */
   path: s.text,

@@ -71,6 +71,7 @@ export {
   type FilePairQuery,
   type FileQuery,
   type MkdirOptions,
+  type MoveFileOptions,
   type PlaceFileOptions,
   parseFileMode,
   type RemoveFileOptions,

@@ -9,16 +9,18 @@ import {
   addedOutputsCodec,
   BadRequestError,
   describeShortfall,
+  parseTreePath,
   usesRawLeaves
 } from '@quorate/client'
 import { olderPeers } from '@quorate/client/api'
 import type { Options } from 'yargs'
 import type { Arguments } from '../arguments.ts'
 import type { Command } from '../command.ts'
+import { onNewPeer } from '../content/address.ts'
 import type { Context } from '../context.ts'
 import { CtlError } from '../io.ts'
 import { layoutAdded, printable } from '../layout.ts'
-import { parseMoment } from '../moments.ts'
+import { parseMtime } from '../moments.ts'
 import { pinFlags, readPinFlags, readWaitTimeout, waitFlags, waitForCopies } from '../pin-flags.ts'
 import { type ProgressBar, showLines, showProgress } from '../progress.ts'
 import { SkippedFiles } from '../skipped-files.ts'
@@ -99,7 +101,7 @@ export function readShapeFlags(args: Arguments): Partial<AddOptions> {
 function readAddFlags(args: Arguments): Partial<AddOptions> {
   const shape = readShapeFlags(args)
   const format = args.choice('format', ['unixfs', 'car'], 'unixfs')
-  const wrapWithDirectory = args.flag('wrap-with-directory') || args.operands.length > 1
+  const wrapWithDirectory = args.flag('wrap-with-directory') || (args.operands.length > 1 && !args.has('to-files'))
   if (format === 'car' && wrapWithDirectory) throw new CtlError('a CAR file cannot be wrapped with a directory')
   return {
     ...readPinFlags(args),
@@ -121,14 +123,6 @@ function readAddFlags(args: Arguments): Partial<AddOptions> {
 /** Rewrites the sizes in a chunker such as `size-1MiB` as numbers of bytes, because peers accept only those. */
 const withPlainSizes = (chunker: string): string =>
   chunker.replace(/(?<=[-:])[\d.]+ ?[a-z]+(?=-|$)/gi, (size) => String(parseSize(size) ?? size))
-
-/** Returns the seconds since 1970. As in `ipfs add`, every integer is such a number already. */
-function parseMtime(text: string): number {
-  if (/^(?:[-+]?\d{1,15})?$/.test(text)) return Number(text)
-  if (/:\d\d[.,]0*[1-9]/.test(text))
-    throw new SyntaxError(`${JSON.stringify(text)} has a fraction of a second. Give it with --mtime-nsecs`)
-  return Math.floor(parseMoment(text, Date.now()) / 1000)
-}
 
 /** Reads the options in `newerShapeFlags`. An option that was not given is left undefined. */
 function readNewerFlags(args: Arguments): Partial<AddOptions> {
@@ -152,7 +146,12 @@ function readNewerFlags(args: Arguments): Partial<AddOptions> {
 }
 
 export const command: Command = {
-  examples: ['add photo.jpg', 'add -r --name holiday ./photos', 'add --expire-in 7d draft.pdf'],
+  examples: [
+    'add photo.jpg',
+    'add -r --name holiday ./photos',
+    'add --expire-in 7d draft.pdf',
+    'add -r --no-pin --to-files /albums/ ./photos'
+  ],
   options: {
     recursive: { alias: 'r', type: 'boolean', describe: 'Add directories with their contents' },
     quiet: { alias: 'q', type: 'boolean', describe: 'Print only CIDs' },
@@ -166,6 +165,10 @@ export const command: Command = {
       describe: 'Name of the pin. Default: the name that it has, or that of the file or folder'
     },
     'no-pin': { type: 'boolean', describe: 'Store the blocks without pinning them' },
+    'to-files': {
+      type: 'string',
+      describe: 'Also put it at this path in the tree, or into this folder if the path ends with a slash. See --no-pin'
+    },
     wait: { type: 'boolean', describe: 'Wait until enough peers have pinned the content' },
     'wait-timeout': waitFlags['wait-timeout'] as object,
     'wrap-with-directory': { alias: 'w', type: 'boolean', describe: 'Wrap the added files in a directory' },
@@ -191,6 +194,7 @@ export const command: Command = {
   operands: { usage: '<path>…', min: 1, max: Number.POSITIVE_INFINITY },
   run: async (args, context) => {
     const options = readAddFlags(args)
+    const toFiles = args.has('to-files') ? args.parsed('to-files', parseTreePath) : undefined
     const waits = args.flag('wait')
     const timeoutMs = readWaitTimeout(args)
     const unpinned = ['no-pin', 'only-hash'].find((name) => args.flag(name))
@@ -206,11 +210,13 @@ export const command: Command = {
     const bar = showsProgress(args) ? await openBar(context, totalBytes) : undefined
     let root: AddedOutput | undefined
     try {
-      const outputs = context.client.add(openSources(args.operands, walk), options, {
-        signal: context.signal,
-        onUpload: (sentBytes) => bar?.update(sentBytes)
-      })
-      root = await printOutputs(args, context, outputs, bar)
+      const { client, signal } = context
+      const sources = openSources(args.operands, walk)
+      const call = { signal, onUpload: (sentBytes: number) => bar?.update(sentBytes) }
+      const print = (outputs: AsyncIterable<AddedOutput>) => printOutputs(args, context, outputs, bar)
+      root = await (toFiles === undefined
+        ? print(client.add(sources, options, call))
+        : onNewPeer(print(client.files.add(toFiles, sources, { ...options, parents: true }, call))))
     } catch (cause) {
       if (!(cause instanceof BadRequestError && olderPeers.refusesNewerOptions(cause.message))) throw cause
       const given = Object.keys(newerFlags)

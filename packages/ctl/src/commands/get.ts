@@ -25,7 +25,12 @@ import { showLines, showProgress } from '../progress.ts'
 const WORTH_KEEPING_BYTES = 16 * 1024 * 1024
 
 export const command: Command = {
-  examples: ['get $CID --output photos', 'get blog/images/logo.png', 'get blog --output site --force'],
+  examples: [
+    'get $CID --output photos',
+    'get blog/images/logo.png',
+    'get blog --output site --force',
+    'get /photos/2026'
+  ],
   options: {
     output: {
       alias: 'o',

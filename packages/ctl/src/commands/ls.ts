@@ -1,27 +1,20 @@
 /** `ls`: lists a folder, or describes one file. It prints each page as it arrives, so the folder may have any size. */
 
-import { type ContentEntry, contentEntryCodec, formatTime, listingLimits } from '@quorate/client'
+import { type ContentEntry, contentEntryCodec, formatTime } from '@quorate/client'
 import type { Command } from '../command.ts'
-import { contentOperand, list, readAddress } from '../content/address.ts'
+import { contentOperand, pagesOf, readAddress } from '../content/address.ts'
 import { printable } from '../layout.ts'
 
 export const command: Command = {
-  examples: ['ls $CID', 'ls --long blog/images'],
+  examples: ['ls $CID', 'ls --long blog/images', 'ls /photos'],
   options: { long: { type: 'boolean', describe: 'Also show the mode and the modification time, if they were stored' } },
   operands: contentOperand,
   run: async (args, context) => {
     const layout = (entry: ContentEntry): string => layoutEntry(entry, args.flag('long'))
-    let path = await readAddress(args.operands[0]!, context)
-    let after: string | undefined
-    do {
-      const page = await list(path, { after, limit: listingLimits.max }, context)
-      const entries = page.entry.type === 'directory' ? page.entries : [page.entry]
+    for await (const entries of pagesOf(await readAddress(args.operands[0]!, context), context)) {
       if (context.json) for (const entry of entries) await context.print(contentEntryCodec, entry, layout)
       else if (entries.length > 0) await context.io.writeOut(`${entries.map(layout).join('\n')}\n`)
-      // The answer has the `/ipfs/` path, so all pages are of one version even if a name changes meanwhile.
-      path = page.path
-      after = page.next
-    } while (after !== undefined)
+    }
   }
 }
 

@@ -1,9 +1,20 @@
 /** Turns the argument of `ls`, `cat`, `get` and `link` into a content path, and describes what is at that path. */
 
-import { ApiError, type ContentListing, type ListOptions, parseContentAddress } from '@quorate/client'
+import {
+  ApiError,
+  type ContentEntry,
+  type ContentListing,
+  type ListOptions,
+  listingLimits,
+  parseContentAddress,
+  parseTreePath,
+  TransportError
+} from '@quorate/client'
 import { parseOption } from '../arguments.ts'
 import type { Context } from '../context.ts'
-import { CtlError, errorMessage, exitCodes } from '../io.ts'
+import { BrokenPipeError, CtlError, errorMessage, exitCodes } from '../io.ts'
+import { printable } from '../layout.ts'
+import { withAdvice } from '../report-failure.ts'
 
 export const contentOperand = { usage: '<CID, path, URL or label>', min: 1, max: 1 } as const
 
@@ -13,8 +24,13 @@ const LABEL = /^(?!Qm\w{44}(?:\/|$)|baf\w{20})([\w.-]{1,128})(\/.*)?$/s
 /**
  * Returns the `/ipfs/` or `/ipns/` path for a CID, a path, a URL, or the label of one of the cluster's names. A path
  * may follow a CID or a label. A label such as `example.org` takes precedence over the domain name.
+ *
+ * Any other argument that begins with a slash is a path in the tree, and `//ipfs/…` reaches a folder called `ipfs`.
  */
-export async function readAddress(text: string, { client, signal }: Context): Promise<string> {
+export async function readAddress(text: string, context: Context): Promise<string> {
+  const { client, signal } = context
+  if (/^\/(?!ip(?:fs|ns|ld)\/)/.test(text))
+    return (await locateInTree(parseOption('path', text, parseTreePath), context)).path
   const parse = (address: string): string => parseOption('CID or path', address, parseContentAddress)
   const [, label, rest = ''] = LABEL.exec(text) ?? []
   if (label === undefined) return parse(text).replace(/^\/ipld\//, '/ipfs/')
@@ -40,12 +56,54 @@ export async function readAddress(text: string, { client, signal }: Context): Pr
   )
 }
 
-/** Describes a path and lists one page of it. */
-export async function list(path: string, options: ListOptions, { client, signal }: Context): Promise<ContentListing> {
+/** Names the release that a command needs, if the peer does not know the route of a request. */
+export async function onNewPeer<T>(request: Promise<T>): Promise<T> {
   try {
-    return await client.content.list(path, { ...options, signal })
+    return await request
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 'route-not-found') throw error
     throw new CtlError('this command needs a peer of release 0.14.0 or later', { exitCode: exitCodes.refused })
+  }
+}
+
+/** Describes a path and lists one page of it. */
+export const list = (path: string, options: ListOptions, { client, signal }: Context): Promise<ContentListing> =>
+  onNewPeer(client.content.list(path, { ...options, signal }))
+
+/** Describes a path in the tree. The result has an `/ipfs/` path, so what is read from it is all of one version. */
+export const locateInTree = (path: string, { client, signal }: Context): Promise<ContentListing> =>
+  onNewPeer(client.files.list(path, { limit: 0, signal }))
+
+/** Yields the entries of a folder in pages. Anything else is yielded as the only entry. */
+export async function* pagesOf(address: string, context: Context): AsyncGenerator<readonly ContentEntry[]> {
+  let path = address
+  let after: string | undefined
+  do {
+    const page = await list(path, { after, limit: listingLimits.max }, context)
+    yield page.entry.type === 'directory' ? page.entries : [page.entry]
+    // The answer has the `/ipfs/` path, so all pages are of one version even if a name changes meanwhile.
+    path = page.path
+    after = page.next
+  } while (after !== undefined)
+}
+
+/** Lets `read` write a file to standard output, and sends all errors to standard error. */
+export async function printBytes(
+  address: string,
+  { io: { writeBytes } }: Context,
+  read: (write: (bytes: Uint8Array) => Promise<void>) => Promise<void>
+): Promise<void> {
+  if (writeBytes === undefined) throw new CtlError('the program that runs this command accepts only text as output')
+  try {
+    await read(writeBytes)
+  } catch (cause) {
+    if (cause instanceof CtlError || cause instanceof BrokenPipeError) throw cause
+    // Other commands print the errors of a peer to standard output. Here they would become part of the file.
+    const isRemote = cause instanceof ApiError || cause instanceof TransportError
+    throw new CtlError(printable(isRemote ? withAdvice(cause) : errorMessage(cause)), {
+      doing: `reading ${printable(address)}`,
+      exitCode: cause instanceof ApiError ? exitCodes.refused : exitCodes.failed,
+      cause
+    })
   }
 }

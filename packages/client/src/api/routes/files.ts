@@ -1,7 +1,7 @@
 /** The routes that read and change a tree of files. IPFS Cluster's API has none of these routes. */
 
 import { type AddOptions, readAddOptions, writeAddOptions } from '../add-options.ts'
-import { contentEntryCodec, contentListingCodec } from '../content-codec.ts'
+import { contentListingCodec, fileStatCodec } from '../content-codec.ts'
 import { BadRequestError } from '../errors.ts'
 import {
   parseTreePath,
@@ -53,6 +53,11 @@ export interface MkdirOptions extends FileCondition, FileParents {
 export interface PlaceFileOptions extends FileCondition, FileParents {
   /** What may be replaced at the destination: a `file`, or `any` entry, even a folder. @default nothing */
   readonly overwrite?: 'file' | 'any' | undefined
+}
+
+export interface MoveFileOptions extends FileCondition {
+  /** Fails with `file-changed` if anything is at the destination, instead of replacing it or moving into it. */
+  readonly noClobber?: boolean | undefined
 }
 
 export interface RemoveFileOptions extends FileCondition {
@@ -156,7 +161,7 @@ export const fileRoutes = {
   filesStat: route('GET', '/files/stat', {
     ...reading,
     query: queryOf<FileQuery>({ path: pathOrRoot }),
-    answer: objectOf(contentEntryCodec),
+    answer: objectOf(fileStatCodec),
     meaning: 'Describes a file or folder of the tree.'
   }),
   filesList: route('GET', '/files/ls', {
@@ -207,7 +212,7 @@ export const fileRoutes = {
   }),
   filesMove: route('POST', '/files/mv', {
     ...changing,
-    query: queryOf<FilePairQuery & FileCondition>({ from, to, ifCid }),
+    query: queryOf<FilePairQuery & MoveFileOptions>({ from, to, noClobber: queryFlag('no-clobber'), ifCid }),
     meaning: 'Moves or renames a file or folder of the tree.'
   }),
   filesRemove: route('POST', '/files/rm', {

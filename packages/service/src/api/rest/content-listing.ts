@@ -1,4 +1,4 @@
-/** Describes a file or folder, and lists one page of a folder's entries, for the route `/ls`. */
+/** Describes a file or folder, and lists one page of a folder's entries, for `/ls` and the routes of the tree. */
 
 import { Deadline, errorMessage, orUndefined } from '@quorate/base'
 import { nameOfBytes } from '@quorate/base/byte-names'
@@ -7,6 +7,7 @@ import {
   BadRequestError,
   type ContentEntry,
   type ContentListing,
+  type FileStat,
   formatContentPath,
   type ListingQuery
 } from '@quorate/client/api'
@@ -96,6 +97,13 @@ export async function listingOf(content: OpenContent, { after, limit }: ListingQ
   // The folder itself may have been denied while its entries were read.
   blocks.guard?.check(cid)
   return { ...listing, ...(next !== undefined && { next }) }
+}
+
+export async function fileStatOf({ path, cid, blocks }: OpenContent): Promise<FileStat> {
+  const block = await blocks.read(cid)
+  const { cumulativeSize = block.length, linkCount = 0 } = orUndefined(() => statOf(cid, block)) ?? {}
+  const entry = describe(path.segments.at(-1) ?? '', cid, block)
+  return { ...entry, cumulativeSize: sizeOf(cumulativeSize), childBlocks: linkCount }
 }
 
 /** A cursor begins with this tag, so that it is not applied to another folder, for example after a name has changed. */

@@ -1,5 +1,6 @@
 /** The REST routes under `/files`, which read and change the tree of the operators or of the calling owner. */
 
+import { posix } from 'node:path'
 import { errorMessage } from '@quorate/base'
 import {
   type AddedOutput,
@@ -31,7 +32,7 @@ import type { AddEntry, TreeEdit } from '@quorate/ipfs'
 import type { ClusterPeer, FilesApi } from '@quorate/ports'
 import type { FastifyReply } from 'fastify'
 import { readsOf, sendContent } from '../../api/rest/content-download.ts'
-import { listingOf } from '../../api/rest/content-listing.ts'
+import { fileStatOf, listingOf } from '../../api/rest/content-listing.ts'
 import type { ContentReader, OpenContent, ReadRequest } from '../../api/rest/content-reader.ts'
 import { uploadRoute } from '../../api/rest/routes/add.ts'
 import { isForm, plainBody } from '../../api/rest/routes/upload-urls.ts'
@@ -63,8 +64,7 @@ export function fileRoutes(
   }
   server.object(routes.filesStatus, (call) => filesOf(call).state({ signal: call.signal }))
   server.raw(routes.filesStat, async (call, _request, reply) => {
-    const { entry } = await listingOf(await open(call, reply), { ...call.query, limit: 0 })
-    answer(reply, routes.filesStat, entry)
+    answer(reply, routes.filesStat, await fileStatOf(await open(call, reply)))
   })
   server.raw(routes.filesList, async (call, _request, reply) =>
     answer(reply, routes.filesList, await listingOf(await open(call, reply), call.query))
@@ -127,7 +127,6 @@ export function fileRoutes(
   ): void =>
     server.object(route, async (call) => await filesOf(call).edit([editOf(call.query)], { signal: call.signal }))
   editRoute(routes.filesMkdir, (query) => ({ op: 'mkdir', ...asEdit(query) }))
-  editRoute(routes.filesMove, ({ to, ...query }) => ({ op: 'mv', path: to, ...asEdit(query) }))
   editRoute(routes.filesRemove, (query) => ({ op: 'rm', ...asEdit(query) }))
   editRoute(routes.filesChmod, (query) => ({ op: 'chmod', ...asEdit(query) }))
   editRoute(routes.filesTouch, ({ mtime: seconds, mtimeNsecs: nanoseconds, ...query }) => {
@@ -135,14 +134,19 @@ export function fileRoutes(
     const mtime = seconds === undefined ? undefined : { seconds, nanoseconds: nanoseconds ?? 0 }
     return { op: 'touch', mtime, ...asEdit(query) }
   })
+  server.object(routes.filesMove, async (call) => {
+    const { from, to, noClobber, ifCid } = asEdit(call.query)
+    // This edit removes nothing. It only makes the change fail if the destination exists.
+    const guard: TreeEdit[] = noClobber ? [{ op: 'rm', path: destinationOf(from, to), force: true, ifCid: '' }] : []
+    return await filesOf(call).edit([...guard, { op: 'mv', from, path: to, ifCid }], { signal: call.signal })
+  })
   server.object(routes.filesCopy, async (call) => {
     const { signal } = call
     const { from, to, ...options } = asEdit(call.query)
-    if (!/^\/ip[fn]s\//.test(from))
-      return await filesOf(call).edit([{ op: 'cp', from, path: to, ...options }], { signal })
+    const path = destinationOf(from, to)
+    if (!/^\/ip[fn]s\//.test(from)) return await filesOf(call).edit([{ op: 'cp', from, path, ...options }], { signal })
     const source = parseSource(from)
     await refuseWithTargets(parts, source, { signal })
-    const path = to.endsWith('/') ? to + source.slice(source.lastIndexOf('/') + 1) : to
     return await filesOf(call).copy(source, (cid) => [{ op: 'put', path, cid, ...options }], { signal })
   })
 
@@ -180,6 +184,10 @@ export function fileRoutes(
 /** Converts the condition `none`. An edit expresses it as an empty string, which a query cannot tell from no value. */
 const asEdit = <Query extends FileCondition>(query: Query): Query =>
   query.ifCid === 'none' ? { ...query, ifCid: '' } : query
+
+/** A destination that ends with a slash is a folder, in which the source keeps its name. */
+const destinationOf = (from: string, to: string): string =>
+  to.endsWith('/') ? to + posix.basename(posix.normalize(from)) : to
 
 function parseSource(text: string): string {
   try {

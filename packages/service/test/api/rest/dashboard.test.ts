@@ -11,7 +11,7 @@ it('serves a web page of at most 105 KB that loads only its own files', async ()
   const page = await server.ask('GET', '/ui/', gzip)
   assert.match(String(page.headers['content-security-policy']), /^default-src 'none'; script-src 'self';/)
   const files = [...page.body.matchAll(/(?:src|href)="([^"#]+)"/g)].map(([, name]) => name!)
-  assert.deepEqual(files.sort(), ['icon.svg', 'main.js', 'style.css'])
+  assert.deepEqual(files.sort(), ['chunk.js', 'icon.svg', 'main.js', 'style.css'])
   let bytes = page.body.length
   for (const name of files) {
     const { status, headers } = await server.ask('GET', `/ui/${name}`, gzip)
@@ -21,10 +21,10 @@ it('serves a web page of at most 105 KB that loads only its own files', async ()
   }
   assert.ok(bytes <= 105_000, `the page has ${bytes} bytes`)
 
-  // The overview also loads the chart library.
+  // The overview also loads the chart library. Some other pages are loaded only when they are shown.
   const later = [...(await server.ask('GET', '/ui/main.js')).body.matchAll(/import\("\.\/([^"]+)"\)/g)]
-  assert.equal(later.length, 1)
-  const { status, headers } = await server.ask('GET', `/ui/${later[0]![1]}`, gzip)
+  assert.deepEqual(later.map(([, name]) => name).sort(), ['later-pages.js', 'uPlot.esm.js'])
+  const { status, headers } = await server.ask('GET', '/ui/uPlot.esm.js', gzip)
   assert.equal(status, 200)
   bytes += Number(headers['content-length'])
   assert.ok(bytes <= 112_000, `the page has ${bytes} bytes with its charts`)

@@ -1,0 +1,18 @@
+/**
+ * The `files` commands, which read and change the tree. They have the names and options of `ipfs files`.
+ * `ipfs-cluster-ctl` has no equivalent.
+ */
+
+import type { Command, CommandEntry } from '../command.ts'
+import { onNewPeer } from '../content/address.ts'
+import { changeCommands } from '../files/change.ts'
+import { copiesCommands } from '../files/copies.ts'
+import { readCommands } from '../files/read.ts'
+import { removedCommands } from '../files/removed.ts'
+
+export const commands: readonly CommandEntry[] = [
+  ...readCommands,
+  ...changeCommands,
+  ...copiesCommands,
+  ...removedCommands
+].map((entry) => ({ ...entry, run: (args, context) => onNewPeer(entry.run(args, context)) }) satisfies Command)

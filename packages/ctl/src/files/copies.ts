@@ -1,0 +1,58 @@
+/** The `files` commands that show, set and repair the copies of the tree. */
+
+import { formatBytes } from '@quorate/base/format-bytes'
+import { type TreeStatus, treeRepairCodec, treeStatusCodec } from '@quorate/client'
+import type { Context } from '../context.ts'
+import { CtlError, exitCodes, QuietExit } from '../io.ts'
+import { printable } from '../layout.ts'
+import { wantedCopies } from '../views.ts'
+import type { FilesCommand } from './operands.ts'
+
+const layoutStatus = (status: TreeStatus): string =>
+  [
+    `Root:      ${status.root}`,
+    `Revision:  ${status.revision}`,
+    `Size:      ${status.bytes === undefined ? 'not measured yet' : formatBytes(status.bytes)}`,
+    `Copies:    ${wantedCopies(status)}`,
+    ...status.holders.map((peer, at) => `${at === 0 ? 'Holders:' : ''}`.padEnd(11) + peer)
+  ].join('\n')
+
+const printStatus = async ({ client, signal, print }: Context): Promise<void> =>
+  await print(treeStatusCodec, await client.files.status({ signal }), layoutStatus)
+
+function readFactor(text: string): number {
+  if (text === 'all') return -1
+  if (text === 'default') return 0
+  if (/^(?:-1|[1-9]\d{0,5})$/.test(text)) return Number(text)
+  throw new CtlError(`a number of copies must be at least 1, "all" or "default", not ${JSON.stringify(text)}`)
+}
+
+export const copiesCommands: readonly FilesCommand[] = [
+  {
+    name: 'files status',
+    describe: 'Show the root, the size and the holders of the tree',
+    examples: ['files status', 'files status --owner alice'],
+    run: (_args, context) => printStatus(context)
+  },
+  {
+    name: 'files copies',
+    describe: 'Set the number of copies of the tree, and wait for the minimum',
+    examples: ['files copies 2 3', 'files copies all'],
+    operands: { usage: '<minimum, all or default> [maximum]', min: 1, max: 2 },
+    run: async ({ operands }, context) => {
+      const [min, max] = operands.map(readFactor)
+      await context.client.files.setCopies(min!, max, { signal: context.signal })
+      await printStatus(context)
+    }
+  },
+  {
+    name: 'files repair',
+    describe: 'Read every copy of the tree, and fetch damaged blocks again',
+    examples: ['files repair'],
+    run: async (_args, { client, signal, print }) => {
+      const result = await client.files.repair({ signal })
+      await print(treeRepairCodec, result, ({ problems }) => problems.map(printable).join('\n') || 'no damage remains')
+      if (result.problems.length > 0) throw new QuietExit(exitCodes.failed)
+    }
+  }
+]

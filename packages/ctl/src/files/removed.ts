@@ -1,0 +1,74 @@
+/** The `files` commands that list, restore and purge deleted and overwritten files. */
+
+import { formatTime, purgedFilesCodec, type RemovedFile, removedFileCodec, restoredFileCodec } from '@quorate/client'
+import { counted, printable } from '../layout.ts'
+import { parseMoment } from '../moments.ts'
+import { listView, relative } from '../views.ts'
+import { type FilesCommand, onePath, pathOrRoot, readPath } from './operands.ts'
+
+/** The time of the removal is printed exactly, because `files restore --removed-at` selects a version by it. */
+const layoutRemoved = ({ path, cid, removedAtMs, untilMs }: RemovedFile): string =>
+  printable(`${path} | ${cid} | Removed: ${formatTime(removedAtMs)} | Kept until: ${formatTime(untilMs)}`)
+
+const printRemoved = listView(removedFileCodec, layoutRemoved, {
+  columns: [
+    { title: 'PATH', cell: ({ path }) => path, fit: 'wrapped' },
+    { title: 'REMOVED AT', cell: ({ removedAtMs }) => formatTime(removedAtMs) },
+    { title: 'KEPT UNTIL', cell: ({ untilMs }) => relative(untilMs) },
+    { title: 'CID', cell: ({ cid }) => cid, fit: 'optional' }
+  ]
+})
+
+export const removedCommands: readonly FilesCommand[] = [
+  {
+    name: 'files removed',
+    describe: 'List the deleted and overwritten files that can be restored',
+    examples: ['files removed', 'files removed /photos'],
+    operands: pathOrRoot,
+    run: async ({ operands }, context) => {
+      const { client, io, signal } = context
+      const count = await printRemoved(context, client.files.removed(readPath(operands[0]), { signal }))
+      if (count === 0 && io.stderrIsTty)
+        await io.writeErr('no removed files. They are kept only if cluster.keep_removed is set\n')
+    }
+  },
+  {
+    name: 'files restore',
+    describe: 'Move a removed file or folder back into the tree',
+    examples: [
+      'files restore /photos/2019',
+      'files restore --to /notes.old --removed-at 2026-01-31T14:00:07.25Z /notes.txt'
+    ],
+    options: {
+      'removed-at': { type: 'string', describe: 'The version, as "files removed" shows it. Default: the newest' },
+      to: { type: 'string', describe: 'Restore to this path instead' },
+      force: { type: 'boolean', describe: 'Replace what is there, which then becomes a removed file itself' }
+    },
+    operands: onePath,
+    run: async (args, { client, signal, print }) => {
+      const options = {
+        removedAtMs: args.has('removed-at')
+          ? args.parsed('removed-at', (at) => parseMoment(at, Date.now()))
+          : undefined,
+        to: args.has('to') ? readPath(args.text('to')) : undefined,
+        force: args.flag('force'),
+        signal
+      }
+      await print(
+        restoredFileCodec,
+        await client.files.restore(readPath(args.operands[0]), options),
+        ({ root }) => root
+      )
+    }
+  },
+  {
+    name: 'files purge',
+    describe: 'Permanently delete the removed files at or below a path',
+    examples: ['files purge /photos', 'files purge /'],
+    operands: onePath,
+    run: async ({ operands }, { client, signal, print }) => {
+      const result = await client.files.purge(readPath(operands[0]), { signal })
+      await print(purgedFilesCodec, result, ({ purged }) => `${counted(purged, 'removed file')} purged`)
+    }
+  }
+]

@@ -1,0 +1,67 @@
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { assertRun, cid, FakePeer, json, otherCid, run, stream } from './harness.ts'
+
+const version = json(JSON.stringify({ root: cid, revision: 7 }))
+const name = 'a\u001b[2J\nb'
+
+it('sends the options of each change, and prints the new root', async () => {
+  const changes = {
+    'mkdir -p --cid-version 1 /a': 'mkdir?path=%2Fa&parents=true&cid-version=1',
+    'cp --force --if-cid none //ipfs/a /b/': 'cp?from=%2F%2Fipfs%2Fa&to=%2Fb%2F&overwrite=file&if-cid=none',
+    'mv -n /a /b': 'mv?from=%2Fa&to=%2Fb&no-clobber=true',
+    'rm -r /a': 'rm?path=%2Fa&recursive=true',
+    'chmod 0 /a': 'chmod?path=%2Fa&mode=0',
+    'touch --mtime 0 /a': 'touch?path=%2Fa&mtime=0',
+    'write -et -o 1KiB --raw-leaves=false /a /dev/null':
+      'write?path=%2Fa&offset=1024&create=true&truncate=true&raw-leaves=false'
+  }
+  for (const [line, target] of Object.entries(changes)) {
+    await using peer = await FakePeer.start({ [`POST /files/${target.split('?')[0]}`]: version })
+    assertRun(await run(peer, ['files', ...line.split(' ')]), { out: `${cid}\n` })
+    assert.deepEqual(peer.requests, [`POST /files/${target}`])
+  }
+})
+
+it('refuses wrong input before it sends anything', async () => {
+  await using peer = await FakePeer.start({})
+  const faults = {
+    'rm /a b': /must begin with a slash, but "b"/,
+    [`mkdir /${'ü'.repeat(2048)}`]: /longer than 4096 bytes/,
+    'chmod 999 /a': /"999" is not an octal number/,
+    'rm --if-cid= /a': /--if-cid/,
+    'write --offset=-1 /a /dev/null': /--offset must be a number of bytes/,
+    'copies 0': /at least 1/,
+    'stat --hash --size /': /only one of/
+  }
+  for (const [line, message] of Object.entries(faults)) {
+    const { code, err } = await run(peer, ['files', ...line.split(' ')])
+    assert.equal(code, 1, line)
+    assert.match(err, message)
+  }
+  assert.deepEqual(peer.requests, [])
+})
+
+it('names the release that an older peer lacks', async () => {
+  await using peer = await FakePeer.start({})
+  for (const line of ['files ls', 'files read /a', 'files mkdir /a', 'files removed', 'cat /a', 'get /a', 'ls /']) {
+    const { code, err } = await run(peer, line.split(' '))
+    assert.deepEqual([code, /release 0\.14\.0/.test(err)], [2, true], line)
+  }
+})
+
+it('sorts a listing, and prints names as text', async () => {
+  const entries = ['z', name].map((name) => ({ name, cid: otherCid, type: 'file', size: 3 }))
+  const listing = json(JSON.stringify({ path: `/ipfs/${cid}`, entry: { cid, type: 'directory' }, entries }))
+  const removed = stream([JSON.stringify({ path: `/${name}`, cid, removed_at: '2026-01-31T14:00:07.25Z' })])
+  await using peer = await FakePeer.start({
+    'GET /files/ls': listing,
+    'GET /ls': listing,
+    'GET /files/removed': removed
+  })
+  assertRun(await run(peer, ['files', 'ls']), { out: 'a\\x1b[2J\\x0ab\nz\n' })
+  assert.match(
+    (await run(peer, ['files', 'removed'])).out,
+    /^\/a\\x1b\[2J\\x0ab \| .* Removed: 2026-01-31T14:00:07.25Z /
+  )
+})
