@@ -137,7 +137,7 @@ async function* readBody(
  */
 function describeFailure(error: NodeJS.ErrnoException, isHttps: boolean): string {
   // OpenSSL misreads the start of a plain HTTP response as a TLS version number.
-  if (isHttps && error.code === 'EPROTO' && error.message.includes('wrong version number')) {
+  if (isHttps && /^(?:EPROTO|ERR_SSL_)/.test(error.code ?? '') && error.message.includes('wrong version number')) {
     return 'it answers with HTTP instead of HTTPS'
   }
   if (error.code?.startsWith('HPE_') === true) return 'it does not answer with HTTP. Perhaps the API has another port'
@@ -166,10 +166,11 @@ export function createDefaultTransport(): Transport {
         // reported when the body is read.
         outgoing.on('error', reject)
         if (signal.aborted) onAbort()
+        if (request.body === undefined) outgoing.end()
         // The body is not read before there is a connection, so that it can still be sent to another peer.
         whenConnected(outgoing, () => {
           isUnsent = false
-          if (request.body === undefined) return void outgoing.end()
+          if (request.body === undefined) return
           // `onSent` is not used with a custom connection, because only Node's own sockets are known to be done with a
           // buffer when the write callback runs.
           send(outgoing, request.body, endpoint.connect === undefined ? request.onSent : undefined).catch(

@@ -18,9 +18,10 @@ export function withAdvice(error: ApiError | TransportError): string {
     const isUnknown = error.code === 'unauthorized'
     return isUnknown ? `${error.message}. Set CLUSTER_CREDENTIALS=<user>:<password> or QUORATE_TOKEN` : error.message
   }
-  // EPROTO means that the peer does not use TLS. Often HTTPS was only enabled implicitly, because a password or token
-  // was given.
-  const isPlain = (error.cause as NodeJS.ErrnoException | undefined)?.code === 'EPROTO'
+  // These codes mean that the peer does not use TLS. Often HTTPS was only enabled implicitly, because a password or
+  // token was given.
+  const code = (error.cause as NodeJS.ErrnoException | undefined)?.code
+  const isPlain = code === 'EPROTO' || code === 'ERR_SSL_WRONG_VERSION_NUMBER'
   return isPlain
     ? `${error.message}. To send a password or token without HTTPS, add --force-http before the command`
     : error.message

@@ -54,7 +54,7 @@ export function RemovedFiles({ revision }: { readonly revision: number | undefin
           />
           {may(routes.filesPurge) && (
             <button type="button" class="danger" disabled={!listing?.count} onClick={() => setAsked('purge')}>
-              Delete for good
+              Delete permanently
             </button>
           )}
         </div>
@@ -65,7 +65,7 @@ export function RemovedFiles({ revision }: { readonly revision: number | undefin
         <Rows listing={listing} onRestore={setAsked} />
       )}
       {asked === 'purge' && (
-        <Dialog title="Delete for good?" action="Delete" isDangerous onSubmit={purge} onClose={onClose}>
+        <Dialog title="Delete permanently?" action="Delete" isDangerous onSubmit={purge} onClose={onClose}>
           <p class="name">None of the removed files at or below {path} can be restored afterwards.</p>
         </Dialog>
       )}

@@ -68,13 +68,32 @@ describe('docs/reference/http-api.md', () => {
     await assertPrinted('reference/http-api.md', routeTable())
   })
 
+  const requiredInTree = { path: '/a', from: '/a', to: '/a', mode: '644' }
+  const treeSamples: Readonly<Record<string, string>> = {
+    path: '/b',
+    from: '/b',
+    to: '/b',
+    mode: '600',
+    offset: '1',
+    overwrite: 'any',
+    'if-cid': 'none',
+    'removed-at': '2026-01-01T00:00:00Z'
+  }
+
   it('names only parameters that their route reads', () => {
     for (const [name, { parameters }] of Object.entries(notes)) {
-      const { query } = routes[name as keyof typeof routes]
-      const required = name === 'listing' ? { path: samples.path! } : {}
+      const { query, path } = routes[name as keyof typeof routes]
+      const isOfTree = /^\/(?:files|sync)/.test(path)
+      const required = name === 'listing' ? { path: samples.path! } : isOfTree ? { ...requiredInTree } : {}
+      // An upload into the tree refuses the options of a pin unless it is pinned too.
+      if (name === 'filesAdd') Object.assign(required, { 'no-pin': 'false' })
       const plain = query.read(new URLSearchParams(required))
       for (const parameter of parameters) {
-        const sample = samples[`${name} ${parameter}`] ?? samples[parameter] ?? 'true'
+        const sample =
+          samples[`${name} ${parameter}`] ??
+          (isOfTree ? treeSamples[parameter] : undefined) ??
+          samples[parameter] ??
+          'true'
         const read = query.read(new URLSearchParams({ ...required, [parameter]: sample }))
         assert.notDeepEqual(read, plain, `${name} ignores ${parameter}`)
       }
