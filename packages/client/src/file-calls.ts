@@ -79,8 +79,8 @@ export class FileCalls {
   }
 
   /**
-   * Uploads files and folders like `QuorateClient.add`, and puts them into the tree in one change. The last item has the
-   * new root in `tree`. The upload is also pinned only if `noPin` is false.
+   * Uploads files and folders like `QuorateClient.add`, and puts them into the tree in one change. The last item has
+   * the new root in `tree`. The upload is also pinned only if `noPin` is false.
    *
    * @param path - where the file or folder is put. If it ends with a slash, it is the folder that gets them all
    */

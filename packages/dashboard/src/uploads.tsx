@@ -1,4 +1,4 @@
-/** Uploads each file or folder as one pin, as the next version of an IPNS name or into the tree, and shows the progress. */
+/** Uploads each file or folder as one pin, as a version of an IPNS name or into the tree, and shows the progress. */
 
 import { signal } from '@preact/signals'
 import { formatBytes } from '@quorate/base/format-bytes'

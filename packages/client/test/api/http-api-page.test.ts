@@ -68,7 +68,7 @@ describe('docs/reference/http-api.md', () => {
     await assertPrinted('reference/http-api.md', routeTable())
   })
 
-  const requiredInTree = { path: '/a', from: '/a', to: '/a', mode: '644' }
+  const requiredInTree = { path: '/a', from: '/a', to: '/a' }
   const treeSamples: Readonly<Record<string, string>> = {
     path: '/b',
     from: '/b',
@@ -85,6 +85,7 @@ describe('docs/reference/http-api.md', () => {
       const { query, path } = routes[name as keyof typeof routes]
       const isOfTree = /^\/(?:files|sync)/.test(path)
       const required = name === 'listing' ? { path: samples.path! } : isOfTree ? { ...requiredInTree } : {}
+      if (name === 'filesChmod') Object.assign(required, { mode: '644' })
       // An upload into the tree refuses the options of a pin unless it is pinned too.
       if (name === 'filesAdd') Object.assign(required, { 'no-pin': 'false' })
       const plain = query.read(new URLSearchParams(required))

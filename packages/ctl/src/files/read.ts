@@ -1,4 +1,4 @@
-/** The `files` commands that read the tree. Their text has the layout of `ipfs files`, so that scripts can be reused. */
+/** The `files` commands that read the tree. Their text output has the same layout as in `ipfs files`. */
 
 import { type ContentEntry, contentEntryCodec, type FileStat, fileStatCodec, formatTime } from '@quorate/client'
 import type { Arguments } from '../arguments.ts'
