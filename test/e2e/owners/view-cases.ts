@@ -1,7 +1,7 @@
 /** The requests with which `view.e2e.ts` tries each route that the token of an owner, or one for some names, may call. */
 
 import { generateKeyPairSync } from 'node:crypto'
-import { type Routes, routes } from '@quorate/client/api'
+import { blockFramesType, type Routes, routes } from '@quorate/client/api'
 
 /** What a request is about. */
 export interface Target {
@@ -30,6 +30,11 @@ export function upload(path: string, text: string): Request {
 }
 
 const json = (path: string, value: object): Request => ({ path, body: JSON.stringify(value), type: 'application/json' })
+/** A difference that sends nothing, and claims that its root exists. Its only frame is short enough to be ASCII. */
+function difference(path: string, note: object): Request {
+  const text = JSON.stringify(note)
+  return { path, body: `\0\0\0\0\0${String.fromCharCode(text.length + 1)}${text}`, type: blockFramesType }
+}
 const selections =
   (path: string): Case =>
   ({ removed }) => [`${path}?cids=${removed}`, `${path}?all=true`]
@@ -114,7 +119,16 @@ export const cases: Readonly<Record<string, Case>> = {
   filesRepair: () => ['/files/repair'],
   filesRemoved: ({ label }) => ['/files/removed', `/files/removed?path=/${label}`],
   filesRestore: ({ label }) => [`/files/restore?path=/${label}/removed`],
-  filesPurge: () => ['/files/removed?path=/']
+  filesPurge: () => ['/files/removed?path=/'],
+  syncBase: ({ label, cid }) => [json(`/sync/base?path=/${label}`, { parts: [cid] })],
+  syncOpen: ({ label, cid }) => [
+    difference(`/sync/open?path=/${label}&base=${cid}`, { parts: [] }),
+    difference('/sync/open?path=/absent', { parts: [cid] })
+  ],
+  syncPart: ({ cid }) => [difference('/sync/part', { root: cid })],
+  sync: ({ cid }) => ['', `&base=${cid}`].map((base) => difference(`/sync?path=/absent${base}`, { root: cid })),
+  openVersion: ({ label, cid }) => [difference(`/versions/${label}/difference/open?base=${cid}`, { parts: [] })],
+  uploadDifference: ({ label, cid }) => [difference(`/versions/${label}/difference/upload?base=${cid}`, { root: cid })]
 }
 
 /** A private Ed25519 key as a protobuf of libp2p, in base64. */

@@ -88,7 +88,7 @@ describe('routes', () => {
     const reading = Object.entries(routes).filter(([, { role, method }]) => role === 'read' && method !== 'GET')
     assert.deepEqual(
       reading.map(([name]) => name),
-      ['userToken', 'backupBlocks', 'downloadUrl']
+      ['userToken', 'backupBlocks', 'downloadUrl', 'syncBase', 'syncOpen']
     )
   })
 })
