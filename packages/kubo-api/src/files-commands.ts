@@ -1,6 +1,6 @@
 /**
- * Implements the `files` commands that change the caller's tree, and `files/flush`. `files/stat` and `files/read` are in
- * `content-commands.ts`, and `files/ls` is in `link-commands.ts`.
+ * Implements the `files` commands that change the caller's tree, and `files/flush`. `files/stat` and `files/read` are
+ * in `content-commands.ts`, and `files/ls` is in `link-commands.ts`.
  *
  * Every change is stored and replicated before it is acknowledged, so `--flush` has no effect.
  */
@@ -66,7 +66,7 @@ export function reworded(cause: unknown, wording: Wording): unknown {
   return new IpfsRequestError(message, cause.code === 'not-found' ? 'not-found' : 'bad-request', { cause })
 }
 
-/** Waits for a change, and returns the empty body with which Kubo answers. `kubo-rpc-client` takes any text as an error. */
+/** Waits for a change, and returns an empty body as Kubo does. `kubo-rpc-client` can take any text as an error. */
 async function acknowledge(change: Promise<unknown>, wording: Wording = {}): Promise<JsonAnswer> {
   try {
     await change

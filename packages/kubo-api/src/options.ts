@@ -83,7 +83,7 @@ export function refused<T>(reason: string, option: Option<T>, ...harmless: reado
 /** Returns the names and aliases of the declared options. */
 export const namesOf = (declared: Options = {}): string[] => Object.keys(declared).flatMap((key) => key.split('|'))
 
-/** The options that make Kubo announce new content at once. They have no effect, because each holder announces its copy. */
+/** These options make Kubo announce new content at once. Here each holder announces its own copy anyway. */
 export const FAST_PROVIDE = {
   'fast-provide-root': noEffect,
   'fast-provide-dag': noEffect,

@@ -1,6 +1,6 @@
 /**
- * Implements Kubo's `routing/*` commands and `provide/once` for the embedded node. If the node is private, it announces nothing and
- * queries neither the DHT nor a delegated router.
+ * Implements Kubo's `routing/*` commands and `provide/once` for the embedded node. If the node is private, it announces
+ * nothing and queries neither the DHT nor a delegated router.
  */
 
 import { orUndefined } from '@quorate/base'
