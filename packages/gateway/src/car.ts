@@ -66,7 +66,7 @@ export interface CarContent {
   readonly withInlined?: boolean
   /** Whether to read the next blocks while one is being sent. That is faster, but needs more memory. @default false */
   readonly readsAhead?: boolean
-  /** Whether to leave out a missing block below the root, with everything below it, instead of failing. @default false */
+  /** Whether a missing block below the root is left out, instead of being an error. @default false */
   readonly skipsMissing?: boolean
 }
 
