@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { collect } from '../../packages/ipfs/test/blocks.ts'
 import type { Claim, Entry, Holder } from './model.ts'
 import type { SavedOwner } from './owners.ts'
+import type { Tree } from './tree.ts'
 import { demand, type World } from './world.ts'
 
 /** The exit codes for missing content, and for a damaged target. */
@@ -26,6 +27,8 @@ export interface Backup {
   readonly isEmpty: boolean
   readonly pins: ReadonlyMap<Entry, SavedPin>
   readonly owners: ReadonlyMap<string, SavedOwner>
+  /** Those that had files or removed files. */
+  readonly trees: readonly Tree[]
   readonly lists: Lists
   /** If they were included. */
   readonly names: Pick<World, 'names' | 'feed'> | undefined

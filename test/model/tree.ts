@@ -58,6 +58,22 @@ export class Tree {
     return this.roots.at(-1)?.item.blocks.reduce((sum, { bytes }) => sum + bytes.length, 0) ?? 0
   }
 
+  /** Returns a copy, as a backup has it. */
+  saved(): Tree {
+    const { copies, root, outer } = this
+    const lists = { contents: new Map(this.contents), removed: new Map(this.removed) }
+    return Object.assign(new Tree(this.owner, this.#keepsRemoved), { copies, root, outer }, lists)
+  }
+
+  /** A saved tree replaces an empty one. Beside other files, it gets a folder of its own. */
+  restore({ root, outer, contents, removed, files }: Tree): void {
+    if (this.root === undefined) for (const [path, content] of contents) this.contents.set(path, content)
+    else if (root !== undefined && root !== this.root) this.contents.set(`/restored-${root.item.cid.slice(-8)}`, files)
+    // If both have removed files, the model does not know which versions are the newest.
+    if (outer !== undefined) this.removed.clear()
+    if (this.outer === undefined) for (const [path, content] of removed) this.removed.set(path, content)
+  }
+
   /** Replaces or deletes what is at a path. */
   put(path: string, content: Content | undefined): void {
     const old = this.contents.get(path)

@@ -113,6 +113,21 @@ export async function followTree(world: World, tree: Tree): Promise<void> {
   for (const entry of old) if (!tree.roots.includes(entry)) entry.claimForTree(tree, undefined)
 }
 
+/** Call it after a backup with these trees was restored. */
+export async function restoreTrees(world: World, trees: readonly Tree[]): Promise<void> {
+  for (const saved of trees) {
+    const tree = world.tree(saved.owner)
+    const { replicationFactorMin: min } = await clientFor(world, tree).files.status()
+    const copies = min < 0 ? Infinity : min
+    const isLimited = Boolean(world.owners.get(saved.owner ?? '')?.maxCopies) || !canChange(world, tree, saved.copies)
+    const mayDiffer = tree.root !== undefined || saved.root === undefined || isLimited
+    demandNow(mayDiffer || copies === saved.copies, 'weakened', `${tree.name} has come back with ${copies} copies`)
+    tree.copies = copies
+    tree.restore(saved)
+    await followTree(world, tree)
+  }
+}
+
 /** Every peer has the acknowledged root of each tree, and serves each of its files by its path. */
 export async function checkTrees(world: World): Promise<void> {
   const { cluster, trees } = world
@@ -139,7 +154,8 @@ export async function emptyTrees(world: World): Promise<void> {
     const needsReset = tree.owner === undefined ? tree.copies !== Infinity : !canChange(world, tree)
     const copies = tree.owner === undefined ? -1 : 1
     if (needsReset) await world.request(false, () => files.setCopies(copies))
-    for (const path of ['/p', '/q', '/d']) await world.request(false, () => files.rm(path, { force: true }))
+    for (const { name } of (await files.list()).entries)
+      await world.request(false, () => files.rm(`/${name}`, { recursive: true }))
     await world.request(false, () => files.purge('/'))
     for (const entry of tree.roots) entry.claimForTree(tree, undefined)
   }

@@ -13,9 +13,9 @@ for (const [name, bug] of Object.entries(BUGS))
     assert.equal(after.filter((line, at) => line !== before[at]).length, 1)
   })
 
-it('has at least 15 bugs in all four areas, and five races among them', () => {
+it('has at least 15 bugs in all five areas, and five races among them', () => {
   const bugs = Object.values(BUGS)
   assert.ok(bugs.length >= 15)
   assert.ok(bugs.filter(({ isRace }) => isRace).length >= 5)
-  assert.deepEqual(new Set(bugs.map(({ area }) => area)), new Set(['claims', 'mirrors', 'trash', 'gate']))
+  assert.deepEqual(new Set(bugs.map(({ area }) => area)), new Set(['claims', 'mirrors', 'trash', 'gate', 'trees']))
 })

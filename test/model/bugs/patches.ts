@@ -12,7 +12,7 @@ export interface Patch {
 }
 
 export interface Bug extends Patch {
-  readonly area: 'claims' | 'mirrors' | 'trash' | 'gate'
+  readonly area: 'claims' | 'mirrors' | 'trash' | 'gate' | 'trees'
   /** Whether it does harm only if two things happen at the same time. */
   readonly isRace: boolean
 }
@@ -159,6 +159,21 @@ export const BUGS: Readonly<Record<string, Bug>> = {
     'service/pins/placement/wanted-pins.ts',
     'yield* compare(kept, isKept)',
     'void compare(kept, isKept)'
+  ),
+
+  /** `pin rm` of a snapshot also ends the claim of the tree, if the tree has not changed since. */
+  'unpin-ends-tree': bug(
+    'trees',
+    'service/state/claims.ts',
+    '!isOfOwner(claim) && !isSuperseded(claim) && !isOfTree(claim)',
+    '!isOfOwner(claim) && !isSuperseded(claim)'
+  ),
+  /** A change that keeps the root, such as a new number of copies or a purge, ends the claim on that root. */
+  'switch-releases-kept-root': bug(
+    'trees',
+    'service/state/tree-writes.ts',
+    'if (!rootsOf(current).includes(cid)) this.#release(',
+    'this.#release('
   )
 }
 

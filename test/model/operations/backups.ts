@@ -20,6 +20,7 @@ import type { Entry } from '../model.ts'
 import { saveOwners } from '../owners.ts'
 import { settleReplacements } from '../replacements.ts'
 import type { Args } from '../script.ts'
+import { isOwed } from '../trees.ts'
 import { demand, type World } from '../world.ts'
 import { FLAG, type Operations, PEER } from './operation.ts'
 import { pinOperations } from './pins.ts'
@@ -59,7 +60,8 @@ async function backUp(world: World, args: Args): Promise<boolean> {
   // The manual does not say which options a backup saves of a CID that is superseded and also pinned.
   const isOpen = ({ mayStay, superseded, pin }: Entry): boolean =>
     mayStay || (superseded !== undefined && (!superseded.isCertain || pin.extent > 0))
-  if (!cluster.isWhole || entries.some(isOpen)) return false
+  const trees = [...world.trees.values()].filter(({ roots }) => roots.length > 0)
+  if (!cluster.isWhole || entries.some(isOpen) || !trees.every(isOwed)) return false
   if (pinned.length === 0 && !entries.some(({ isOwned }) => isOwned) && world.backups.at(-1)?.isEmpty !== false)
     return false
   if (args.damage) await damageTarget(world, args.damage)
@@ -92,6 +94,7 @@ async function backUp(world: World, args: Args): Promise<boolean> {
     isHarmed: false,
     pins,
     owners: saveOwners(world),
+    trees: trees.map((tree) => tree.saved()),
     lists: await readLists(world),
     names: hasNames ? { names: new Map(world.names), feed: world.feed } : undefined
   })

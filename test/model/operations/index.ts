@@ -59,6 +59,8 @@ export const TREES: Feature = {
 export const TREE_FEATURES: readonly Feature[] = [
   { operations: ['snapshot', 'snapshot-rm', 'tree-unpin'], options: ['item'] },
   { operations: ['tree-rm', 'tree-restore', 'tree-restore', 'tree-purge'], options: ['item'] },
+  { operations: ['backup', 'tree-rm', 'restore-backup'], options: ['item'] },
+  { operations: ['add', 'erase', 'erase', 'snapshot'], options: ['item'] },
   { operations: ['tree-copies', 'tree-damage'], options: ['checksum'] },
   { operations: ['owner-set', 'tree-restore', 'tree-purge', 'tree-copies'], options: ['tree-of', 'quota', 'item'] }
 ]

@@ -16,6 +16,7 @@ import { judge, judgeRemoval } from '../judge.ts'
 import { ALL, type Entry, merge, ONE_COPY } from '../model.ts'
 import { restoreOwners } from '../owners.ts'
 import type { Args } from '../script.ts'
+import { canChange, restoreTrees } from '../trees.ts'
 import { demand, Undecided, type World } from '../world.ts'
 import { AGE, backupOf } from './backups.ts'
 import { FLAG, type Operations, PEER } from './operation.ts'
@@ -103,6 +104,9 @@ async function restore(world: World, chosen: Backup | undefined, args: Args): Pr
 
   const pins = await world.cluster.pins()
   await restoreOwners(world, backup.owners, code === 0)
+  const isFailed = ({ item }: Entry): boolean => code === DAMAGED || report.failed.some(({ cid }) => cid === item.cid)
+  if (backup.trees.some(({ roots }) => roots.some(isFailed))) throw new Undecided(`a tree may be incomplete: ${said}`)
+  await restoreTrees(world, backup.trees)
   for (const [entry, { claims, isWhole }] of backup.pins) {
     const { isProtected, expiresAtMs } = merge([...claims.values()])
     if (!isProtected && expiresAtMs <= startMs) continue
@@ -132,6 +136,8 @@ export const restoreOperations: Operations = {
     async run(world, args) {
       const { cluster, backups } = world
       if (backups.length === 0 || !cluster.isWhole || cluster.takers.length === 0) return false
+      const trees = backups.flatMap((backup) => backup.trees)
+      if (!trees.every(({ owner }) => canChange(world, world.tree(owner)))) return false
       await restore(world, args.age === undefined ? undefined : backupOf(world, args.age), args)
       return true
     }

@@ -3,6 +3,7 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ApiError, type QuorateClient } from '@quorate/client'
+import { run } from '../../e2e/support/daemon.ts'
 import { isObtainable } from '../copies.ts'
 import type { Item } from '../items.ts'
 import { ALL } from '../model.ts'
@@ -208,7 +209,10 @@ export const treeOperations: Operations = {
         }
         const { daemon } = world.cluster.peer(at, world.cluster.running)
         const owner = tree.owner === undefined ? [] : ['--owner', tree.owner]
-        const { code, stderr } = await daemon.ctl(...owner, 'sync', ...(checksum ? ['--checksum'] : []), folder, path)
+        const words = [...owner, 'sync', ...(checksum ? ['--checksum'] : []), folder, path]
+        const host = `/ip4/${daemon.host}/tcp/${daemon.apiPort}`
+        const env = { XDG_CACHE_HOME: join(world.folder, 'cache') }
+        const { code, stderr } = await run(daemon.programs.ctl, ['--host', host, ...words], { env })
         if (code !== 0) throw stderr.includes('quota') ? overQuota() : new Error(`sync ends with ${code}: ${stderr}`)
       }
       return { bytes: sizeOf(content), send, apply: () => tree.put(path, content) }
