@@ -11,6 +11,7 @@ import type { Logger } from '@quorate/base'
 import { freeBytes, Wakeup } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
+import { packCid, unpackCid } from '../../dag/cids.ts'
 import type { DirectLinks } from '../direct/direct-links.ts'
 import type { LocalBlocks } from './bitswap-server.ts'
 import { encodeRecord, encodeUploadId } from './block-frames.ts'
@@ -19,6 +20,11 @@ import { encodeRecord, encodeUploadId } from './block-frames.ts'
 const FULL_BYTES = 1024 * 1024
 /** The size of a full message, including the headers of its blocks. */
 const MESSAGE_BYTES = FULL_BYTES + 1024
+/**
+ * A smaller block counts as this many bytes towards all limits, because its CID and its entries in a queue and in a
+ * message take about that much memory.
+ */
+const LEAST_BLOCK_BYTES = 1024
 /**
  * Maximum number of unacknowledged messages to one node. Four messages allow about 40 MB/s on a link with a latency of
  * 100 ms.
@@ -51,7 +57,8 @@ const LEAST_EXTRA_MS = 100
 const CALL_TIMEOUT_MS = 30_000
 
 interface QueuedBlock {
-  readonly cid: CID
+  /** A queue may be long, and a packed CID takes a fraction of the memory of a `CID`. */
+  readonly packedCid: string
   /** The block's bytes in memory. Undefined if the block must be read from disk. */
   readonly held: HeldBlock | undefined
 }
@@ -107,14 +114,15 @@ export class BlockPusher {
    */
   add(cid: CID, bytes: Uint8Array, isOwned = false): void {
     const held = { bytes, users: isOwned ? 1 : Number.POSITIVE_INFINITY }
+    const packedCid = packCid(cid)
     for (const target of this.#targets) {
       if (target.isGivenUp) continue
       const isHeld = target.heldBytes < HELD_BYTES && this.#components.held.bytes < ALL_HELD_BYTES
       if (isHeld) {
-        this.#hold(target, bytes.length)
+        this.#hold(target, weightOf(bytes))
         held.users++
       }
-      target.queue.push({ cid, held: isHeld ? held : undefined })
+      target.queue.push({ packedCid, held: isHeld ? held : undefined })
       if (target.queue.length > MAX_BEHIND) this.#giveUp(target, 'its queue is full')
       else this.#send(target)
     }
@@ -222,11 +230,13 @@ export class BlockPusher {
     const blocks: HeldBlock[] = []
     const parts: Uint8Array[] = [this.#id]
     let count = 0
-    for (let bytes = 0; count < target.queue.length && bytes < MESSAGE_BYTES; count++) {
-      const { cid, held } = target.queue[count] as QueuedBlock
+    const most = Math.min(target.queue.length, FULL_BYTES / LEAST_BLOCK_BYTES)
+    for (let bytes = 0; count < most && bytes < MESSAGE_BYTES; count++) {
+      const { packedCid, held } = target.queue[count] as QueuedBlock
+      const cid = unpackCid(packedCid)
       const block = held?.bytes ?? this.#components.blocks.get(cid)
       if (block !== undefined && bytes > 0 && bytes + block.length > MESSAGE_BYTES) break
-      if (held !== undefined) this.#hold(target, -held.bytes.length)
+      if (held !== undefined) this.#hold(target, -weightOf(held.bytes))
       if (block === undefined) continue
       blocks.push(held ?? { bytes: block, users: 1 })
       for (const part of encodeRecord({ cid, bytes: block })) {
@@ -260,5 +270,7 @@ export class BlockPusher {
 function release(block: HeldBlock): void {
   if (--block.users === 0) freeBytes(block.bytes)
 }
+
+const weightOf = (bytes: Uint8Array): number => Math.max(bytes.length, LEAST_BLOCK_BYTES)
 
 const isDone = ({ queue, calls }: Target): boolean => queue.length === 0 && calls === 0

@@ -59,3 +59,19 @@ it('frees a block of its own when all nodes have it by a direct connection, and 
   await nextTurn()
   assert.deepEqual(areFree(), [true, true, false, false])
 })
+
+it('limits tiny blocks by the memory that they take, in a message and in the queue', async () => {
+  const blockCounts: number[] = []
+  const call = (_node: string, _method: string, parts: Uint8Array[]) => {
+    blockCounts.push([...decodeRecords(Buffer.concat(parts).subarray(UPLOAD_ID_BYTES))].length)
+    return Promise.withResolvers().promise
+  }
+  const held = { bytes: 0 }
+  const parts = { rpc: { call }, direct: { put: () => undefined }, held }
+  const pusher = new BlockPusher(parts as unknown as BlockPusherComponents, 1, ['a'])
+  const { cid, bytes } = randomBlock(10)
+  for (let count = 0; count < 5000; count++) pusher.add(CID.parse(cid), bytes)
+  await nextTurn()
+  assert.deepEqual(blockCounts, [1024, 1024, 1024, 1024])
+  assert.equal(held.bytes, (5000 - 4096) * 1024)
+})
