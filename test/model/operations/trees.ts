@@ -212,8 +212,9 @@ export const treeOperations: Operations = {
         const words = [...owner, 'sync', ...(checksum ? ['--checksum'] : []), folder, path]
         const host = `/ip4/${daemon.host}/tcp/${daemon.apiPort}`
         const env = { XDG_CACHE_HOME: join(world.folder, 'cache') }
-        const { code, stderr } = await run(daemon.programs.ctl, ['--host', host, ...words], { env })
-        if (code !== 0) throw stderr.includes('quota') ? overQuota() : new Error(`sync ends with ${code}: ${stderr}`)
+        const { code, stdout, stderr } = await run(daemon.programs.ctl, ['--host', host, ...words], { env })
+        const said = stdout + stderr
+        if (code !== 0) throw said.includes('quota') ? overQuota() : new Error(`sync ends with ${code}: ${said}`)
       }
       return { bytes: sizeOf(content), send, apply: () => tree.put(path, content) }
     }
