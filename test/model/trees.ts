@@ -69,9 +69,10 @@ async function readDag(world: World, root: string, copies: number) {
 /** The tree's root, and its outer root if it has removed files. */
 async function readRoots(world: World, tree: Tree): Promise<{ root: string; outer: string | undefined }> {
   const { root } = await world.eventually(() => clientFor(world, tree).files.status())
-  const mark = tree.owner === undefined ? 'outer' : `outer:${tree.owner}`
+  // The mark has a hash of the owner's name. Only one owner of a sequence has a tree.
+  const mark = tree.owner === undefined ? /^outer$/ : /^outer:/
   const outers = (await world.eventually(() => world.cluster.pins())).filter(
-    (it) => it.metadata['quorate-tree'] === mark
+    (it) => mark.test(it.metadata['quorate-tree'] ?? '')
   )
   demand(outers.length <= 1, 'surplus', `${tree.name} has ${outers.length} outer roots`)
   return { root, outer: outers[0]?.cid }

@@ -72,7 +72,7 @@ async function backUp(world: World, args: Args): Promise<boolean> {
   const [made] = results
   demand(made !== undefined && code === (made.complete ? 0 : INCOMPLETE), 'backup-code', said)
   demand(made.complete || world.hadFault || world.mayHaveLeftovers || !world.isComplete, 'backup-code', said)
-  demand(made.pin_count >= pinned.length, 'backup-pins', said)
+  demand(made.pin_count >= pinned.length + trees.filter(({ owner }) => !owner).length, 'backup-pins', said)
   // An earlier backup may supply what the cluster lacks. The restore at the end shows whether the promise is true.
   const pins = new Map(
     pinned.map((entry) => {

@@ -27,6 +27,7 @@ import { decodePin, encodePin } from '../../state/pin-codec.ts'
 import type { PinsetState, StateView } from '../../state/pinset-state.ts'
 import { checkFactors } from '../../state/replication-factors.ts'
 import { isMarked } from '../../state/stored-claims.ts'
+import { isEmptyVersion } from '../../state/stored-tree.ts'
 import { pinOfTree } from '../../state/tree-writes.ts'
 import { restoreSeries, type SavedSeriesComponents, SeriesWriter, saveSeries } from '../names/index.ts'
 import {
@@ -287,7 +288,8 @@ async function* recordsOf(view: StateView, signal: AbortSignal): AsyncGenerator<
   }
   for await (const page of view.treePages({ signal })) {
     const trees = page.flatMap(({ id, current, bytes }): (Uint8Array | SavedClaim)[] => {
-      if (current === undefined) return []
+      // An empty tree must not count as a pin, or a backup of an emptied cluster could displace the last useful one.
+      if (current === undefined || isEmptyVersion(current)) return []
       const pin = { ...pinOfTree(id, current, current.outer ?? current.root), name: `files${id && ` of ${id}`}` }
       return [id === '' ? encodePin(pin) : { owner: id, pin, bytes }]
     })
