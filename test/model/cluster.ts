@@ -54,6 +54,8 @@ export class Cluster {
   mayKeepGarbage = false
   /** How long a request takes on this machine at the moment, roughly. */
   stepMs = 400
+  /** Whether `pins` has last left out the pin of the empty folder, which is the root of a tree that was emptied. */
+  hasEmptyRoot = false
   /** Grows whenever a peer forms a new cluster. */
   generation = 0
   /** The second datacenter. */
@@ -196,8 +198,8 @@ export class Cluster {
       this.running.map(({ daemon }) => collect(daemon.client.allocations({ consistency: 'linearizable' })))
     )
     const infos = new Map((await collect(this.client().statusAll())).map(({ cid, peerMap }) => [cid, peerMap]))
-    // A tree that was emptied keeps its claim, but no content.
     const withContent = pins.filter(({ cid }) => cid !== EMPTY_FOLDER)
+    this.hasEmptyRoot = withContent.length < pins.length
     return withContent.map((pin) => ({
       ...pin,
       statuses: new Map(this.peers.map((peer) => [peer, infos.get(pin.cid)?.[peer.daemon.id]?.status]))

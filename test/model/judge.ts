@@ -145,7 +145,7 @@ async function checkReports(world: World, pinset: Pinset, copiesOf: Copies): Pro
           .every((block) => copiesOf(block).includes(peer))
       return isWhole && !claimed.some(({ cid }) => cid === item.cid)
     })
-    const copies = claimed.length + unlisted.length
+    const copies = claimed.length + unlisted.length + Number(cluster.hasEmptyRoot)
     demand(count <= copies, 'false-count', `${name} counts ${count} copies, and has ${copies}`)
   }
   for (const { item, isDestroyed } of world.entries) {

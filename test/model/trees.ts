@@ -146,7 +146,7 @@ export async function checkTrees(world: World): Promise<void> {
     }
 }
 
-/** Empties all trees for good, and leaves the operators' tree with its default copies. */
+/** Empties all trees permanently, and leaves the operators' tree with its default copies. */
 export async function emptyTrees(world: World): Promise<void> {
   for (const tree of world.trees.values()) {
     if (!isOwed(tree)) throw new Undecided(`a fault has destroyed a part of ${tree.name}, so it cannot be emptied`)
