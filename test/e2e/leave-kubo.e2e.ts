@@ -22,6 +22,7 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
   let env: NodeJS.ProcessEnv
   let name = ''
   let written = ''
+  let filesNote = Buffer.alloc(0)
 
   const words = (...more: string[]) => ['--config', peer.folder, 'migrate', 'leave-kubo', ...more]
   const leave = (more: string[], variables: NodeJS.ProcessEnv = {}) =>
@@ -72,6 +73,8 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
       cids[key] = await kubo.ipfs('add', '-Q', '--raw-leaves', `--pin=${key === 'own'}`, join(kubo.folder, key))
     }
     await kubo.ipfs('files', 'cp', `/ipfs/${cids.own}`, '/notes')
+    await writeFile(join(kubo.folder, 'draft'), 'only in the files')
+    await kubo.ipfs('files', 'write', '-e', '-p', '/docs/draft', join(kubo.folder, 'draft'))
     name = await kubo.ipfs('key', 'gen', 'my site')
     await kubo.ipfs(
       'name',
@@ -112,8 +115,9 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
     assert.match(plan.stdout, /Network: private, because Kubo has a swarm.key/)
     assert.match(
       plan.stdout,
-      new RegExp(`"my site" -> /ipfs/${cids.video}.*1 pins that.*${cids.own}.*mutable files`, 's')
+      new RegExp(`"my site" -> /ipfs/${cids.video}.*mutable files.*/kubo-leaver.*1 pins that.*${cids.own}`, 's')
     )
+    assert.doesNotMatch(plan.stdout, /pin add/)
     assert.match(plan.stdout, /Denies: .*b\.deny, copied to .*\n.*a\.deny, which the peer reads there/)
     assert.match(plan.stdout, /NOT taken over:.*Gateway\.NoDNSLink = true/s)
     assert.match((await leave([], { CLUSTER_DENYLISTFILES: 'own.deny' })).stderr, /would hide the denylists of Kubo/)
@@ -160,6 +164,7 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
     await kubo.ipfs('block', 'put', join(kubo.folder, 'late'))
     const switched = await leave(['--yes'])
     assert.equal(switched.code, 0, switched.stderr)
+    filesNote = await readFile(join(peer.folder, 'kubo-files.json'))
     assert.match(switched.stdout, new RegExp(`needs its ports \\(${ports.swarm}, ${ports.gateway}\\)`))
     assert.deepEqual(await filesOfKubo(), files)
     const { ipfs_connector: connectors, api } = JSON.parse(await configText())
@@ -182,7 +187,8 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
       squatter.close()
     }
     await until('the node listens', async () => (await peer.client.id()).ipfs.error === '')
-    await untilPinned(3)
+    // The fourth pin is the root of the tree.
+    await untilPinned(4)
     await until('the names are added', async () => !(await readdir(peer.folder)).includes('kubo-names.json'))
     const [taken, ...others] = await peer.client.names.list()
     assert.deepEqual([taken?.name, others], [name, []])
@@ -194,11 +200,26 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
     // Both files went with the folder of Kubo.
     for (const domain of ['user.test', 'repo.test']) assert.match(String(await get(`/ipns/${domain}`)), /is denied/)
 
+    const isAdded = async () => !(await readdir(peer.folder)).includes('kubo-files.json')
+    await until('the files are added', isAdded)
+    assert.equal((await peer.ctl('cat', '/docs/draft')).stdout, 'only in the files')
+
     const collected = (await peer.ctl('ipfs', 'gc', '--local')).stdout
     assert.match(collected, new RegExp(cids.dropped))
     assert.equal((await peer.ctl('pin', 'restore', cids.trash)).code, 0)
-    await untilPinned(4)
+    await untilPinned(5)
     for (const key of ['direct', 'trash'] as const)
       assert.equal(String(await get(`/ipfs/${cids[key]}`)), `content of ${key}`)
+
+    // A tree that has changed gets the files in a subfolder, and a repetition adds nothing.
+    assert.equal((await peer.ctl('files', 'mkdir', '/new')).code, 0)
+    for (let count = 0; count < 2; count++) {
+      await peer.stop()
+      await writeFile(join(peer.folder, 'kubo-files.json'), filesNote)
+      await peer.start([], env).ready()
+      await until('the files are added again', isAdded)
+    }
+    assert.equal((await peer.ctl('cat', '/kubo-leaver/notes')).stdout, 'content of own')
+    assert.equal((await peer.ctl('files', 'ls', '/')).stdout.match(/kubo-/g)?.length, 1)
   })
 })

@@ -81,6 +81,7 @@ export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: numbe
           )
           .option('disks', text('comma list of the folders for the content [default: the configuration folder]'))
           .option('skip-names', flag('leave the keys and names of Kubo behind'))
+          .option('skip-files', flag('leave the mutable files of Kubo behind'))
           .option('skip-space-check', flag("copy although Kubo's whole repository would not fit"))
           .options(settingOptions)
           .options(planOptions)
@@ -92,6 +93,7 @@ export function migrateCommands(migrate: Argv, io: CommandIo, exit: (code: numbe
           disks: list(parsed.disks),
           settings: await settingsOf(parsed, io),
           skipNames: parsed['skip-names'],
+          skipFiles: parsed['skip-files'],
           skipSpaceCheck: parsed['skip-space-check'],
           dryRun: parsed['dry-run'],
           yes: parsed.yes || parsed.force === true

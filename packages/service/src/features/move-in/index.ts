@@ -8,6 +8,7 @@ import { withoutOwners } from '../../state/claims.ts'
 import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
 import { migrationMethods } from './calls.ts'
 import { type MigrationComponents, openMigration } from './ipfs-cluster/migration.ts'
+import { addKuboFiles } from './leave-kubo/kubo-files.ts'
 import { addKuboNames } from './leave-kubo/kubo-names.ts'
 
 /** Loads the code of each command on demand, because the daemon does not need it. */
@@ -35,8 +36,11 @@ async function onEveryPeer(peer: PeerParts, pinset: MigrationComponents['pinset'
     hooks: { pausedFor: () => migration?.pausedFor() },
     workers: migration === undefined ? [] : [migration],
     async whenReady(signal) {
-      if (config.ipfsConnector.kind === 'embedded')
-        await addKuboNames(config.folder, api.names, loggerFor('names'), signal)
+      if (config.ipfsConnector.kind !== 'embedded') return
+      await Promise.all([
+        addKuboNames(config.folder, api.names, loggerFor('names'), signal),
+        addKuboFiles(peer, loggerFor('migration'), signal)
+      ])
     }
   }
 }

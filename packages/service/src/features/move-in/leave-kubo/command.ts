@@ -28,9 +28,11 @@ import { folderLayout, homeFolder } from '../../../node/data-folder/paths.ts'
 import { createLogging } from '../../../node/telemetry/logger.ts'
 import { loadCommandConfig, lockUnlessRunning } from '../../../node/terminal/command-config.ts'
 import { type CommandIo, Questions } from '../../../node/terminal/io.ts'
+import { idOf } from '../../../pins/tracker/operation-store.ts'
 import { refuseNewerStores } from '../../../state/stored-versions.ts'
 import { copyContent } from './copy-content.ts'
 import { takeDenylists } from './kubo-denylists.ts'
+import { keeperOf, saveKuboFiles } from './kubo-files.ts'
 import { saveKuboNames } from './kubo-names.ts'
 import { portOf } from './new-config.ts'
 import { describePlan, makePlan, type Plan, type PlanInit } from './plan.ts'
@@ -45,6 +47,7 @@ export interface LeaveKuboArguments {
   /** The values of `--set` and similar options, for the new configuration. */
   readonly settings?: readonly ConfigSetting[]
   readonly skipNames: boolean
+  readonly skipFiles: boolean
   readonly skipSpaceCheck: boolean
   readonly dryRun: boolean
   readonly yes: boolean
@@ -53,7 +56,7 @@ export interface LeaveKuboArguments {
 const oldConfigIn = (folder: string): string => join(folder, 'service.kubo.json')
 
 export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Promise<number> {
-  const { folder, kuboRepo, skipNames, settings = [] } = args
+  const { folder, kuboRepo, skipNames, skipFiles, settings = [] } = args
   await requireConfig(folder)
   using parts = new DisposableStack()
   const isRunning = parts.adopt(await lockUnlessRunning(folder), (lock) => lock?.release()) === undefined
@@ -79,7 +82,18 @@ export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Pro
   setMaxListeners(0, signal)
   const folders = [resolve(kuboRepo ?? (io.env.IPFS_PATH || join(homeFolder(io.env), '.ipfs')))]
   const disks = args.disks.map((disk) => resolve(disk))
-  const init: PlanInit = { config, address, env: io.env, settings, isRunning, folders, disks, skipNames, signal }
+  const init: PlanInit = {
+    config,
+    address,
+    env: io.env,
+    settings,
+    isRunning,
+    folders,
+    disks,
+    skipNames,
+    skipFiles,
+    signal
+  }
   const plan = await makePlan(kubo, init).catch((cause: unknown) => {
     if (!(cause instanceof IpfsUnavailableError)) throw cause
     throw new Error(`${errorMessage(cause)}. Kubo must run until this peer has switched`, { cause })
@@ -113,8 +127,14 @@ export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Pro
 }
 
 /** Copies the content into the embedded node. @throws {Error} if any copy that Kubo should have could not be copied */
-async function copy(kubo: KuboReader, { held, section }: Plan, init: PlanInit, io: CommandIo): Promise<void> {
+async function copy(kubo: KuboReader, plan: Plan, init: PlanInit, io: CommandIo): Promise<void> {
   const { config, isRunning, signal } = init
+  const { section, filesRoot } = plan
+  const held = new Map(plan.held)
+  if (filesRoot !== undefined) {
+    const cid = keeperOf(filesRoot)
+    held.set(idOf(cid), { cid, mode: 'recursive', filesRoot })
+  }
   const folder = folderLayout(config.folder).ipfs
   await mkdir(folder, { recursive: true })
   // An environment variable selects Kubo only while the embedded node has no blocks. This marker file keeps the
@@ -123,10 +143,12 @@ async function copy(kubo: KuboReader, { held, section }: Plan, init: PlanInit, i
   await writeMarker(config.folder, 'ipfs')
   const logger = createLogging({ levels: 'warn', format: 'text' }).logger('ipfs')
   let [done, failed] = [0, 0]
+  let filesFailure: string | undefined
   const timer = setInterval(() => io.err(`copying and verifying: ${done} of ${held.size} pins\n`), PROGRESS_INTERVAL_MS)
-  const onPin: Parameters<typeof copyContent>[1]['onPin'] = ({ cid, isPending }, failure) => {
+  const onPin: Parameters<typeof copyContent>[1]['onPin'] = ({ cid, isPending, filesRoot }, failure) => {
     done++
-    if (failure === undefined) return
+    if (filesRoot !== undefined) filesFailure = failure
+    if (failure === undefined || filesRoot !== undefined) return
     if (!isPending) failed++
     io.out(`${cid}: ${isPending ? 'Kubo had no whole copy of this yet, so the peer keeps trying' : failure}\n`)
   }
@@ -137,9 +159,14 @@ async function copy(kubo: KuboReader, { held, section }: Plan, init: PlanInit, i
   } finally {
     clearInterval(timer)
   }
+  if (failed === 0 && filesFailure !== undefined)
+    throw new Error(
+      `Nothing is switched, because Kubo's mutable files cannot be copied whole: ${filesFailure}. \`ipfs files cp\` does not fetch what it links. ` +
+        `Fetch the rest with \`ipfs refs -r ${filesRoot}\`, or remove those files, or add --skip-files. Then run this again.`
+    )
   if (failed === 0) return
   throw new Error(
-    `Nothing is switched, because ${failed} of ${held.size} pins cannot be copied whole. While the peer runs with Kubo, add their content again, ` +
+    `Nothing is switched, because ${failed} of ${plan.held.size} pins cannot be copied whole. While the peer runs with Kubo, add their content again, ` +
       'or repair it with `ipfs repo verify --heal` and `quorate-ctl recover`, or remove them. Then run this again.'
   )
 }
@@ -149,7 +176,8 @@ async function copy(kubo: KuboReader, { held, section }: Plan, init: PlanInit, i
  * written before it. That write is `service.json` if the file selects Kubo, and the marker file if an environment
  * variable does.
  */
-async function switchOver({ text, back, document, node, denylists, next }: Plan, { config }: PlanInit): Promise<void> {
+async function switchOver(plan: Plan, { config }: PlanInit): Promise<void> {
+  const { text, back, document, node, filesRoot, denylists, next } = plan
   const { folder } = config
   await takeDenylists(denylists, next, createLogging({ levels: 'warn', format: 'text' }).logger('service'))
   const noteLeft = () => replaceFile(leavingKuboFile(folder), LEFT_KUBO, PRIVATE)
@@ -158,20 +186,22 @@ async function switchOver({ text, back, document, node, denylists, next }: Plan,
   const isSaved = editJson(text, document, '  ') === text && (await exists(oldConfigIn(folder)))
   if (!isSaved) await replaceFile(oldConfigIn(folder), editJson(text, back, '  '), PRIVATE)
   await saveKuboNames(folder, node.names)
+  await saveKuboFiles(folder, filesRoot, next.cluster.peername)
   if (config.replacingKubo === undefined) await noteLeft()
   await saveConfig(folder, document)
   await noteLeft()
   await rm(kuboAddressFile(folder), { force: true })
 }
 
-function describeNextSteps({ node, next, section }: Plan): string {
+function describeNextSteps({ node, filesRoot, next, section }: Plan): string {
+  const added = [...(node.names.length === 0 ? [] : ['the names']), ...(filesRoot === undefined ? [] : ['the files'])]
   const { Swarm, Gateway } = node.config.Addresses
   const own = [...section.listenMultiaddress, ...(next.api.gateway?.httpListenMultiaddress ?? [])].map(portOf)
   const ports = [...new Set([...Swarm, ...Gateway].map(portOf))].filter((port) => port && own.includes(port))
   return [
     'The content is copied and verified, and the peer uses the embedded IPFS node from its next start.',
     `1. Stop Kubo, and keep it from starting again${ports.length === 0 ? '' : `: the peer needs its ports (${ports.join(', ')})`}.`,
-    `2. Start the peer${node.names.length === 0 ? '' : ', which then adds the names to the cluster'}.`,
+    `2. Start the peer${added.length === 0 ? '' : `, which then adds ${added.join(' and ')} to the cluster`}.`,
     '3. Check it with `quorate-ctl doctor`, before you switch the next peer.',
     `To go back, stop the peer, copy ${oldConfigIn(next.folder)} to service.json, and start Kubo and the peer.\n`
   ].join('\n')

@@ -5,7 +5,7 @@
 
 import { Deadline, each, errorMessage, type Logger } from '@quorate/base'
 import type { EmbeddedSection } from '@quorate/config'
-import { type IpfsBlock, type IpfsConnector, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
+import { type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { createEmbeddedConnector } from '@quorate/ipfs/embedded'
 import { AddError, importCar } from '@quorate/ipfs/import'
 import type { KuboReader } from '@quorate/ipfs/kubo-reader'
@@ -81,7 +81,7 @@ export async function copyContent(kubo: KuboReader, init: CopyContentInit): Prom
 async function copyPin(
   kubo: KuboReader,
   node: IpfsConnector,
-  { cid, mode }: PinRoot,
+  { cid, mode, filesRoot }: HeldPin,
   signal: AbortSignal
 ): Promise<string | undefined> {
   const verify = () => node.verifyPin!({ cid, mode }, { signal })
@@ -89,7 +89,11 @@ async function copyPin(
   let broken: unknown
   async function* blocks(): AsyncGenerator<IpfsBlock> {
     async function* entries() {
-      yield { type: 'file', path: `${cid}.car`, content: kubo.archive({ cid, mode }, { signal }) } as const
+      yield {
+        type: 'file',
+        path: `${cid}.car`,
+        content: kubo.archive({ cid: filesRoot ?? cid, mode }, { signal })
+      } as const
     }
     try {
       for await (const event of importCar(entries(), { wrapWithDirectory: false }, { signal }))

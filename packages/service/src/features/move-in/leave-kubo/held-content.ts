@@ -9,14 +9,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { retry } from '@quorate/base'
 import type { ServiceConfig } from '@quorate/config'
-import type { PinRoot } from '@quorate/ipfs'
+import { EMPTY_FOLDER, type PinRoot } from '@quorate/ipfs'
 import type { KuboReader } from '@quorate/ipfs/kubo-reader'
 import { folderLayout } from '../../../node/data-folder/paths.ts'
 import { idOf, OperationStore } from '../../../pins/tracker/operation-store.ts'
 import { placeholderPin } from '../../../pins/tracker/reconcile.ts'
-
-/** The CID of an empty folder. `ipfs init` pins it, and publishes it under the key `self`. */
-export const EMPTY_FOLDER = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
 
 export interface HeldPin extends PinRoot {
   /**
@@ -25,6 +22,8 @@ export interface HeldPin extends PinRoot {
    */
   readonly isPending?: boolean
   readonly isInTrash?: boolean
+  /** Set if this pin only keeps Kubo's mutable files. It is their root, which is exported instead of `cid`. */
+  readonly filesRoot?: string
 }
 
 export interface HeldContent {
@@ -62,6 +61,7 @@ export async function readHeldContent(kubo: KuboReader, init: HeldContentInit): 
   for await (const pin of kubo.pins({ signal })) {
     const known = held.get(idOf(pin.cid))
     if (known !== undefined) held.set(idOf(pin.cid), { ...known, mode: pin.mode, isPending: false })
+    // `ipfs init` pins the empty folder.
     else if (pin.cid !== EMPTY_FOLDER) own.push(pin)
   }
   return { held, own }

@@ -35,6 +35,7 @@ import { folderLayout } from '../../../node/data-folder/paths.ts'
 import { concerns } from '../../../pins/tracker/decide.ts'
 import { type HeldContent, readHeldContent } from './held-content.ts'
 import { findDenylists, type KuboDenylists } from './kubo-denylists.ts'
+import { subfolderFor } from './kubo-files.ts'
 import { type KuboNode, type KuboNodeInit, readKuboNode } from './kubo-node.ts'
 import { withEmbeddedNode, withKubo } from './new-config.ts'
 import { otherSettings } from './other-settings.ts'
@@ -51,12 +52,15 @@ export interface PlanInit extends KuboNodeInit {
   /** The values of `--set` and similar options, for the new configuration. */
   readonly settings?: readonly ConfigSetting[]
   readonly isRunning: boolean
+  readonly skipFiles: boolean
   readonly disks: readonly string[]
   readonly signal: AbortSignal
 }
 
 export interface Plan extends HeldContent {
   readonly node: KuboNode
+  /** The root of Kubo's mutable files, if they are taken over. */
+  readonly filesRoot: string | undefined
   readonly denylists: KuboDenylists
   /**
    * The text of the current `service.json`. `back` is the version for switching back, and `document` is the new
@@ -89,7 +93,8 @@ export async function makePlan(kubo: KuboReader, init: PlanInit): Promise<Plan> 
     )
 
   const node = await readKuboNode(kubo, init)
-  if (node.names.length > 0 && (config.cluster.role === 'storing' || config.cluster.followerMode))
+  const mayWrite = config.cluster.role !== 'storing' && !config.cluster.followerMode
+  if (node.names.length > 0 && !mayWrite)
     throw new Error(
       'this peer may not add names to the cluster, and Kubo has some. Add --skip-names to switch without them'
     )
@@ -129,7 +134,8 @@ export async function makePlan(kubo: KuboReader, init: PlanInit): Promise<Plan> 
   const allocated = role === 'server' && !init.isRunning ? allocatedPins(init) : []
   const content = await readHeldContent(kubo, { ...init, allocated })
   const roomBytes = await roomIn(folder, section)
-  return { ...content, node, denylists, text, back: withKubo(present), document, next, section, roomBytes }
+  const filesRoot = mayWrite && !init.skipFiles ? node.mutableRoot : undefined
+  return { ...content, node, filesRoot, denylists, text, back: withKubo(present), document, next, section, roomBytes }
 }
 
 async function* allocatedPins({ config: { folder, consensus }, env }: PlanInit): AsyncGenerator<PinRoot> {
@@ -151,7 +157,8 @@ async function roomIn(folder: string, { disks, storageMaxBytes }: EmbeddedSectio
   return rooms.reduce((sum, bytes) => sum + bytes, 0)
 }
 
-export function describePlan({ held, own, node, denylists, next, section, roomBytes }: Plan, init: PlanInit): string {
+export function describePlan(plan: Plan, init: PlanInit): string {
+  const { held, own, node, filesRoot, denylists, next, section, roomBytes } = plan
   const pins = [...held.values()]
   const inTrash = pins.filter(({ isInTrash }) => isInTrash).length
   const direct = pins.filter(({ mode }) => mode === 'direct').length
@@ -164,14 +171,14 @@ export function describePlan({ held, own, node, denylists, next, section, roomBy
     ...(own.length === 0
       ? []
       : [
-          `${own.length} pins that this peer does not hold for the cluster. To keep them, first run: quorate-service migrate kubo ${init.address}`,
+          `${own.length} pins that this peer does not hold for the cluster. If the cluster lacks them and should keep them, run this before the switch, while the peer is running: quorate-service migrate kubo ${init.address}`,
           ...own.slice(0, LISTED_OWN_PINS).map(({ cid, name }) => `  ${cid}${name && ` ${shown(name)}`}`),
           ...(own.length > LISTED_OWN_PINS ? ['  …'] : [])
         ]),
-    ...(node.mutableRoot === undefined
+    ...(node.mutableRoot === filesRoot
       ? []
       : [
-          `its mutable files (\`ipfs files\`). To keep their content, first run: quorate-ctl pin add ${node.mutableRoot}`
+          `its mutable files (\`ipfs files\`, ${node.mutableRoot}), because ${init.skipFiles ? 'of --skip-files' : "this peer may not change the cluster's tree"}`
         ]),
     ...(init.skipNames ? ['its keys and names, because of --skip-names'] : [])
   ]
@@ -204,6 +211,7 @@ export function describePlan({ held, own, node, denylists, next, section, roomBy
     `  Listens: ${section.listenMultiaddress.join(', ')}`,
     `  Gateway: ${next.api.gateway?.httpListenMultiaddress.join(', ') || 'none'}`,
     `  Names:   ${names.join('\n           ') || 'none'}`,
+    `  Files:   ${filesRoot === undefined ? 'none' : `its mutable files (${filesRoot}) become the cluster's tree, or ${subfolderFor(next.cluster.peername)} if that tree is not empty`}`,
     `  Denies:  ${denied.join('\n           ') || 'no denylist of Kubo was found'}`,
     ...(settings.length === 0
       ? []
