@@ -11,11 +11,11 @@ import {
   DAG_PB,
   decodeDocument,
   encodeDocument,
+  fanoutOf,
   type IpldDocument,
   IpldLink,
   type IpldMap,
   type IpldValue,
-  isShard,
   PbNode,
   packCid,
   parseCid,
@@ -92,7 +92,7 @@ export function objectCommands(parts: CommandParts): Commands {
     async function edit(cid: CID | undefined, path: readonly string[]): Promise<Block> {
       if (cid !== undefined && cid.code !== DAG_PB) throw new BadRequestError('expected protobuf dag node')
       const before = cid === undefined ? EMPTY_DIRECTORY : await read(cid)
-      if (isShard(before)) return await editShards(cid!, path)
+      if (fanoutOf(before) !== undefined) return await editShards(cid!, path)
       const [name, ...rest] = path
       using document = await decodeDocument(DAG_PB, before, allowance)
       const old = linksIn(document)

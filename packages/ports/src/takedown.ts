@@ -7,7 +7,7 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import type { CidString, Denial, ErasureReport, SearchReport, Variants } from '@quorate/client/api'
+import type { CidString, Denial, ErasureReport, SearchReport, TreeEntry, Variants } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { DenyList } from '@quorate/ipfs/dag'
 
@@ -113,6 +113,8 @@ export interface SearchProgress {
    * node may have no claim in the cluster.
    */
   readonly found: readonly CidString[]
+  /** The entries of trees that were found to contain the block since the previous report. */
+  readonly files?: readonly TreeEntry[] | undefined
   readonly searched: number
   readonly total: number
 }

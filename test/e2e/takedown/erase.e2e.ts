@@ -260,6 +260,40 @@ it('restores no shard of a folder with an erased file', async () => {
   for (const { text } of leaves) assert.deepEqual(await having(text), [])
 })
 
+it('removes a file from trees and their removed files, with its snapshots, and keeps the other files', async () => {
+  const [bad, good] = [chunk(), chunk(1000)]
+  const content = Buffer.concat([chunk().bytes, bad.bytes])
+  // The erased block is the second piece of a file, in a folder that is sharded because of its long names.
+  const others = Array.from({ length: 300 }, (_, at) => [`dir/${String(at).padEnd(900, '-')}`, good.bytes])
+  const dir = (await add(one.client, { ...Object.fromEntries(others), 'dir/bad': content }, { noPin: true })).at(-1)!
+  const [cid = ''] = await add(one.client, { bad: bad.bytes }, { noPin: true })
+  await succeed(one, 'owner', 'add', 'ann')
+  await succeed(one, 'files', 'cp', `/ipfs/${dir}`, '/dir')
+  await succeed(one, 'files', 'cp', '/dir/bad', '/old')
+  await succeed(one, 'files', 'rm', '/old')
+  await succeed(one, '--owner', 'ann', 'files', 'cp', `/ipfs/${cid}`, '/hers')
+  const snapshot = (await one.client.files.version()).root
+  await one.client.pin(snapshot)
+  await untilStatus(all, snapshot, 'pinned')
+
+  const { stdout: plan } = await one.ctl('erase', cid)
+  const { stdout } = await succeed(client, 'erase', cid, '--yes')
+  for (const text of [plan, stdout.slice(stdout.indexOf('Removed from trees'))])
+    for (const entry of [/^ +\/dir\/bad$/m, /^ +\/old \(older version, removed at/m, /^ +\/hers \(owner ann\)$/m])
+      assert.match(text, entry)
+  assert.match(stdout, /Removed pins: \d.*Erased on 4 of 4 peers/s)
+  assert.deepEqual(await having(bad.text), [])
+  assert.ok(!(await allocationsOf(two, 'linearizable')).has(snapshot))
+  assert.equal((await succeed(two, 'cat', `/${others[7]![0]}`)).stdout, String(good.bytes))
+  assert.equal((await succeed(two, 'files', 'ls', '/dir')).stdout.trim().split('\n').length, 300)
+  await succeed(two, 'files', 'mkdir', '/later')
+
+  // The root of a tree is a folder like any other.
+  assert.deepEqual((await erase(two, (await two.client.files.version()).root)).outstanding, [])
+  assert.equal((await succeed(one, 'files', 'ls', '/')).stdout, '')
+  assert.deepEqual(await having(good.text), [])
+})
+
 it('finishes after the asked peer is killed, and takes the content again after deny rm', async () => {
   const bad = chunk()
   const content = Buffer.concat([bad.bytes, chunk().bytes])

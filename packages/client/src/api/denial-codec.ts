@@ -121,12 +121,30 @@ const peerProblem = { peer: s.text, peername: s.text, why: s.text }
 export interface PeerProblem extends s.Shape<typeof peerProblem> {}
 const peerProblems = s.list(s.object<typeof peerProblem>('peer', peerProblem))
 
+const treeEntry = {
+  /** The owner of the tree. Empty for the operators' tree. */
+  owner: s.omitEmpty(s.text),
+  /** The path of the entry in the tree. For a removed file, it is the path that the file had. */
+  path: s.text,
+  cid: s.cid,
+  /** Whether the entry is among the removed files, which are the deleted and overwritten versions. */
+  removed: s.boolean,
+  removedAtMs: s.named('removed_at', s.optional(s.givenTime)),
+  /** Identifies the entry among the files or the removed files of its tree. Its form may change. */
+  place: s.text
+}
+/** A file or folder of a tree that contains a block. */
+export interface TreeEntry extends s.Shape<typeof treeEntry> {}
+const treeEntries = s.optional(s.list(s.object<typeof treeEntry>('entry', treeEntry)))
+
 const searchReport = {
   /**
    * The root CIDs found to contain the block since the previous report, each with its claims. A trash entry is listed
    * as a claim here even if it does not keep the content.
    */
   found: s.list(pinClaimsCodec),
+  /** The entries of trees that were found to contain the block since the previous report. */
+  files: treeEntries,
   /** Number of copies that the peers have searched so far, out of `total`. */
   searched: s.integer,
   total: s.integer,
@@ -141,6 +159,8 @@ export const searchReportCodec: Codec<SearchReport> = s.object('search', searchR
 const erasureReport = {
   /** The root CIDs whose claims were removed since the previous report. */
   removed: s.list(pinClaimsCodec),
+  /** The entries that were removed from trees since the previous report. */
+  files: treeEntries,
   /** The IDs of the peers that have confirmed that the content is gone from their disks. */
   erasedAt: s.strings(),
   outstanding: peerProblems,

@@ -1,13 +1,20 @@
 /** `erase`: removes content from the disks of all peers. `ipfs-cluster-ctl` has no equivalent. */
 
-import { ApiError, type ErasureReport, erasureReportCodec, type PinClaims, type Variants } from '@quorate/client'
+import {
+  ApiError,
+  type ErasureReport,
+  erasureReportCodec,
+  type PinClaims,
+  type TreeEntry,
+  type Variants
+} from '@quorate/client'
 import { StatusLine } from '../backup/status-line.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { counted, printable } from '../layout.ts'
 import { contentOf, hashTimeoutOf, hashTimeoutOption, OLD_PEER, uncovered } from './deny.ts'
-import { showSearch } from './pin-contains.ts'
+import { layoutEntry, showSearch } from './pin-contains.ts'
 
 async function findVariants({ client, io, signal }: Context, cid: string, hashTimeoutMs?: number): Promise<Variants> {
   using status = new StatusLine(io)
@@ -31,9 +38,17 @@ async function confirm(context: Context, cids: readonly string[], isConfirmed: b
   const shown = json ? { ...io, writeOut: io.writeErr } : io
   if (cids.length > 1) await shown.writeOut(`The same content has these CIDs: ${cids.join(', ')}\n`)
   const roots = new Map<string, PinClaims>()
-  for (const cid of cids)
-    for (const root of (await showSearch({ ...context, io: shown }, cid)).found) roots.set(root.cid, root)
-  const count = roots.size
+  let fileCount = 0
+  for (const cid of cids) {
+    const { found, files } = await showSearch({ ...context, io: shown }, cid)
+    for (const root of found) roots.set(root.cid, root)
+    fileCount += files.length
+  }
+  const count = [...roots.values()].filter(({ claims }) => claims.some(({ holder }) => holder !== 'tree')).length
+  if (fileCount > 0)
+    await shown.writeOut(
+      'A tree loses only the listed entries. Every other listed pin is removed whole, also a snapshot of a tree.\n'
+    )
   const protectedCount = [...roots.values()].filter(({ claims }) => claims.some(({ pin }) => pin.protected)).length
   if (protectedCount > 0)
     throw new CtlError(
@@ -43,13 +58,14 @@ async function confirm(context: Context, cids: readonly string[], isConfirmed: b
   if (isConfirmed) return
   if (io.ask === undefined) throw new CtlError('nothing was erased. Without a terminal, add --yes to erase it')
   const pins = count === 0 ? '' : `, and remove ${counted(count, 'pin')} with all claims`
-  const answer = await io.ask(`Erase ${cids.join(' and ')}${pins}? This cannot be undone [y/N] `)
+  const files = fileCount === 0 ? '' : `, and delete ${counted(fileCount, 'path')} from trees`
+  const answer = await io.ask(`Erase ${cids.join(' and ')}${pins}${files}? This cannot be undone [y/N] `)
   if (!/^y(?:es)?$/i.test(answer.trim())) throw new CtlError('nothing was erased')
 }
 
 function layoutReport(
   cid: string,
-  { removed, erasedAt, outstanding, variants }: ErasureReport,
+  { removed, files = [], erasedAt, outstanding, variants }: ErasureReport,
   nameOf: (id: string) => string
 ) {
   const names = [...new Set(removed.flatMap((root) => root.names))].sort()
@@ -58,6 +74,7 @@ function layoutReport(
   return [
     ...(variants?.length ? [`The same content is also denied as ${variants.join(' and ')}`] : []),
     `${cid} is denied. Removed pins: ${removed.filter(({ claims }) => claims.length > 0).length}`,
+    ...(files.length > 0 ? ['Removed from trees of files:', ...files.map(layoutEntry)] : []),
     ...(names.length > 0 ? [`These names point to nothing until they are published again: ${names.join(', ')}`] : []),
     ...(follows.length > 0 ? [`These follows have lost their content: ${[...new Set(follows)].join(', ')}`] : []),
     `Erased on ${erasedAt.length} of ${counted(peers, 'peer')}${erasedAt.length > 0 ? ': ' : ''}${erasedAt.map(nameOf).sort().join(', ')}`,
@@ -91,6 +108,7 @@ export const command: Command = {
     if (error !== undefined) await context.warn(uncovered(error))
     await confirm(context, [cid, ...variants], args.flag('yes'))
     const removed: PinClaims[] = []
+    const files: TreeEntry[] = []
     let last: ErasureReport | undefined
     {
       using status = new StatusLine(context.io)
@@ -102,11 +120,13 @@ export const command: Command = {
         allowUnsearched: args.flag('allow-unsearched'),
         signal
       }
-      for await (last of client.denials.erase(cid, options)) removed.push(...last.removed)
+      for await (last of client.denials.erase(cid, options)) {
+        removed.push(...last.removed)
+        files.push(...(last.files ?? []))
+      }
     }
     if (last?.done !== true) throw new CtlError('the answer of the peer has ended early. Run this command again')
-    await context.print(erasureReportCodec, { ...last, removed, ...(error && { variantsError: error }) }, (report) =>
-      layoutReport(cid, report, (id) => names.get(id) || id)
-    )
+    const whole = { ...last, removed, ...(files.length > 0 && { files }), ...(error && { variantsError: error }) }
+    await context.print(erasureReportCodec, whole, (report) => layoutReport(cid, report, (id) => names.get(id) || id))
   }
 }

@@ -34,7 +34,7 @@ const TYPES = ['file', 'directory', 'file', 'file', 'symlink', 'directory'] as c
 const FILE_TYPE = 2
 const SHARD_TYPE = 5
 /** The protobuf tags of the fields of a UnixFS node (first line) and of its timestamp (second line). */
-const [TYPE, DATA, FILE_SIZE, BLOCK_SIZE, MODE, MTIME] = [0x08, 0x12, 0x18, 0x20, 0x38, 0x42]
+const [TYPE, DATA, FILE_SIZE, BLOCK_SIZE, FANOUT, MODE, MTIME] = [0x08, 0x12, 0x18, 0x20, 0x30, 0x38, 0x42]
 const [SECONDS, NANOSECONDS] = [0x08, 0x15]
 
 /**
@@ -116,12 +116,13 @@ export function* fieldsOf(message: Uint8Array = new Uint8Array()): Generator<[nu
   }
 }
 
-/** Whether a DAG-PB block is a shard of a large directory. */
-export function isShard(bytes: Uint8Array): boolean {
+/** Returns the number of slots of a DAG-PB block that is a shard of a large directory, and otherwise undefined. */
+export function fanoutOf(bytes: Uint8Array): number | undefined {
+  const fields = new Map<number, unknown>()
   try {
-    for (const [tag, value] of fieldsOf(new PbNode(bytes).data)) if (tag === TYPE) return value === SHARD_TYPE
+    for (const [tag, value] of fieldsOf(new PbNode(bytes).data)) if (tag <= FANOUT) fields.set(tag, value)
   } catch {
-    // The block is not UnixFS.
+    return undefined
   }
-  return false
+  return fields.get(TYPE) === SHARD_TYPE ? Number(fields.get(FANOUT) ?? 0) : undefined
 }

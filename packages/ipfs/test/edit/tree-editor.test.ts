@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { packCid, parseCid } from '../../src/dag/cids.ts'
-import { isShard, statOf } from '../../src/dag/unixfs-stat.ts'
+import { fanoutOf, statOf } from '../../src/dag/unixfs-stat.ts'
 import { EMPTY_FOLDER, type TreeEdit, TreeEditError } from '../../src/edit/edits.ts'
 import { shardPatcher } from '../../src/edit/index.ts'
 import { encodeDirectory, encodeFile, encodeShard } from '../../src/import/dag-pb.ts'
@@ -106,7 +106,7 @@ describe('the editor of trees', () => {
         applyToModel(model, edit, () => 'x')
       }
       await tree.commit(editor)
-      assert.equal(isShard(tree.get(tree.root)), count > 256)
+      assert.equal(fanoutOf(tree.get(tree.root)), count > 256 ? 256 : undefined)
       assert.equal(tree.root, await addModel(new TestTree(), model))
     }
   })

@@ -23,6 +23,9 @@ import { fileRoutes } from './routes.ts'
 import { TreeFiles } from './tree-files.ts'
 import { Upkeep } from './upkeep.ts'
 
+// Used by the takedown feature.
+export { forkRemoved, removedRootOf } from './removed-files.ts'
+
 export const files: Feature = {
   calls: [treeMethods],
   routes: fileRoutes,

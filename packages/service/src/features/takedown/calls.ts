@@ -48,10 +48,31 @@ export const erasureMethods = {
   )
 } as const
 
+/** Maximum number of entries of trees in one report of a search. An entry can take 50 kB. */
+export const MAX_REPORT_ENTRIES = 8
+const treeEntry = z.object({
+  owner: z.string(),
+  path: z.string(),
+  cid,
+  removed: z.boolean(),
+  removedAtMs: count.exactOptional(),
+  place: z.string()
+})
+
 /** The calls for finding the pins that contain a block. Storing members neither make nor receive these calls. */
 export const searchMethods = {
   /** Runs the search on the called peer only (`search/local-search.ts`). */
-  here: stream('Search.here', 'member', { cid }, { found: z.array(cid).max(MAX_ROOTS), searched: count, total: count }),
+  here: stream(
+    'Search.here',
+    'member',
+    { cid },
+    {
+      found: z.array(cid).max(MAX_ROOTS),
+      files: z.array(treeEntry).max(MAX_REPORT_ENTRIES).readonly().optional(),
+      searched: count,
+      total: count
+    }
+  ),
   /**
    * Asks a server to search all members on behalf of a client. Each row is a report in the JSON format of
    * `searchReportCodec`.

@@ -3,10 +3,10 @@
  *
  * - `deny/` keeps the list of blocks that the cluster must not serve.
  * - `search/` finds the pins that contain a block.
- * - `erase/` removes those pins, and wipes the blocks from the disks of all peers.
+ * - `erase/` removes those pins, removes the block from trees, and wipes the blocks from the disks of all peers.
  */
 
-import type { Denials, ErasureLog, ReadBlocks, ServerSearch, TakedownApi } from '@quorate/ports'
+import type { Denials, ErasureLog, ReadBlocks, ServerSearch, TakedownApi, TreesApi } from '@quorate/ports'
 import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
 import { denialMethods, erasureMethods, searchMethods } from './calls.ts'
 import { keepDenials } from './deny/denials-on-disk.ts'
@@ -67,7 +67,9 @@ function onEveryPeer(
 ): FeatureParts {
   const { config, clusterId, rpc } = peer
   const { folder } = config
-  const parts = { ...peer, denials, erasures, serverSearch, folder, logger: peer.loggerFor('cluster') }
+  // The files feature may not have been created yet.
+  const trees: Pick<TreesApi, 'rewrite'> = { rewrite: (...args) => peer.api.trees.rewrite(...args) }
+  const parts = { ...peer, trees, denials, erasures, serverSearch, folder, logger: peer.loggerFor('cluster') }
   const searchHere = createLocalSearch(parts)
   serverSearch.answerClients?.(searchHere)
   const search: TakedownApi['search'] = (cid, call) => serverSearch.everywhere(cid, searchHere, call)

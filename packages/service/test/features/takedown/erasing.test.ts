@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { encode } from '@ipld/dag-cbor'
-import { ApiError } from '@quorate/client/api'
+import { ApiError, type PinClaim, type TreeEntry } from '@quorate/client/api'
 import { type EmbeddedFeatures, IpfsRequestError } from '@quorate/ipfs'
 import type { DeniedBlock } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
@@ -17,6 +18,7 @@ const leaf = await blockOf('leaf')
 const inner = await blockOf([leaf.cid])
 const root = await blockOf([inner.cid])
 const [cid, SITE] = [String(root.cid), testCid(1)]
+const TREE_CLAIM = { holder: 'tree', id: '' } as PinClaim
 
 /** A node with some blocks, and a log that lists `inner` below the erased `root`. */
 class Peer {
@@ -25,6 +27,8 @@ class Peer {
   readonly pinned = new Set<string>()
   readonly ended: string[] = []
   blocks: DeniedBlock[] = [{ cid, erasedIndex: 5 }]
+  /** While there are entries, the site is the root of a tree. */
+  files: TreeEntry[] = []
   refusal: Error | undefined
   busyCount = 0
   wipeCount = 0
@@ -59,7 +63,17 @@ class Peer {
         },
         listed: () => ReadableStream.from([{ ...this.blocks[0]!, isComplete: false, blocks: [...this.listed] }])
       },
-      pins: { allFollowed: async () => undefined },
+      pins: {
+        allFollowed: async () => undefined,
+        claims: async (key) => ({ cid: key, names: [], claims: this.files.length > 0 ? [TREE_CLAIM] : [] })
+      },
+      trees: {
+        rewrite: async (_tree, { files }) => {
+          if (this.refusal !== undefined) throw this.refusal
+          this.files = this.files.filter(({ path }) => !files.some((edit) => edit.path === path))
+          return { root: SITE, revision: 2 }
+        }
+      },
       lookUp: async () => ({ pin: undefined, kept: undefined }),
       tracker: {
         releaseKept: async () => undefined,
@@ -68,7 +82,7 @@ class Peer {
         retryErased: async () => undefined
       },
       // As if a mirror claimed the site again at once.
-      search: () => ReadableStream.from([{ found: [SITE], searched: 1, total: 1 }]),
+      search: () => ReadableStream.from([{ found: [SITE], files: this.files, searched: 1, total: 1 }]),
       onlyStores: () => onlyStores,
       logger: { debug() {}, info() {}, warn() {}, error() {} }
     }
@@ -124,4 +138,17 @@ it('reports the pins of Kubo once, and stays outstanding', async (t) => {
   const worker = peer.start(t, await temporaryFolder(t), { isKubo: true })
   for (let count = 0; count < 3; count++) assert.match(await peer.outcome(worker), /Kubo/)
   assert.deepEqual(peer.ended, [SITE])
+})
+
+it('keeps the root of a tree pinned until it has removed the block from that tree', async (t) => {
+  const files = [{ owner: 'ann', path: '/a', cid, removed: false, place: '%2Fa' }]
+  const peer = Object.assign(new Peer(), { files })
+  peer.refusal = new Error('too few copies')
+  peer.pinned.add(SITE)
+  const worker = peer.start(t, await temporaryFolder(t))
+  assert.match(await peer.outcome(worker), /too few copies/)
+  assert.deepEqual([[...peer.pinned], peer.ended, peer.wipeCount], [[SITE], [], 0])
+  peer.refusal = undefined
+  while ((await peer.outcome(worker)) !== 'erased') await setImmediate()
+  assert.deepEqual([peer.files, peer.stored.size], [[], 0])
 })

@@ -1,7 +1,8 @@
 /**
- * Implements `TakedownApi.erase` on the peer that receives the request. It finds the pins that contain the block. It
- * then commits the erasure, which removes all claims on those pins. Finally it polls the members until their workers
- * (`erasing.ts`) have wiped the blocks.
+ * Implements `TakedownApi.erase` on the peer that receives the request. It finds the pins and the entries of trees
+ * that contain the block, and removes those entries. It then commits the erasure, which removes all claims on those
+ * pins except the claims of trees. Finally it polls the members until their workers (`erasing.ts`) have wiped the
+ * blocks.
  */
 
 import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
@@ -13,9 +14,10 @@ import {
   type ErasureReport,
   type PeerIdString,
   type PeerProblem,
-  type PinClaims
+  type PinClaims,
+  type TreeEntry
 } from '@quorate/client/api'
-import { DAG_PB, inlineBytes, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
+import { builtInBytes, DAG_PB, inlineBytes, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
 import type {
   DenialRequest,
   Denials,
@@ -24,21 +26,25 @@ import type {
   ErasureLog,
   Member,
   ReadBlocks,
-  TakedownApi
+  TakedownApi,
+  TreesApi
 } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import type { RpcResponse } from '../../../cluster/rpc/methods.ts'
 import { MAX_CIDS } from '../../../cluster/rpc/schemas.ts'
 import { protectedMessage } from '../../../state/erase-writes.ts'
 import { hashOfCid } from '../../../state/stored-denial.ts'
-import { erasureMethods } from '../calls.ts'
+import { erasureMethods, MAX_REPORT_ENTRIES } from '../calls.ts'
 import { denyGroup, groupOf, othersOf } from '../deny/denial-group.ts'
 import { SILENCE_MS, withHeartbeat } from '../steps.ts'
 import { BlockList } from './block-list.ts'
+import { isOfTree, removeFromTrees } from './tree-removal.ts'
 import { refuseUnsearched, type UnsearchedComponents } from './unsearched.ts'
 
 /** Maximum number of variants in a request. Each variant needs a search through all pins. */
 const MAX_GIVEN_VARIANTS = 64
+/** How often the request removes entries from trees and searches again. The workers remove whatever is left then. */
+const MAX_TREE_ROUNDS = 32
 const ASK_MS = 10_000
 /** How long to wait for a storing member. It is not trusted, and could report forever that it is still working. */
 const STORING_WAIT_MS = 10_000
@@ -48,6 +54,7 @@ export interface EraseComponents extends UnsearchedComponents {
   readonly variantsOf: DenialsApi['variants']
   readonly erasures: ErasureLog
   readonly search: TakedownApi['search']
+  readonly trees: Pick<TreesApi, 'rewrite'>
   /** Reads blocks from the members that are currently reachable, without storing them on this peer. */
   readonly readBlocks: ReadBlocks
   readonly erasing: { progress(cid: CidString, index: number, signal: AbortSignal): Promise<Progress> }
@@ -59,6 +66,7 @@ const NO_NEWS: ErasureReport = { removed: [], erasedAt: [], outstanding: [], don
 interface Target {
   readonly list: BlockList
   readonly found: ReadonlyMap<CidString, PinClaims>
+  readonly files: readonly TreeEntry[]
 }
 
 export async function* erase(
@@ -78,8 +86,9 @@ export async function* erase(
   if ((given?.length ?? 0) > MAX_GIVEN_VARIANTS)
     throw new BadRequestError(`the request has ${given?.length} variants, and the limit is ${MAX_GIVEN_VARIANTS}`)
   for (const one of [cid, ...(given ?? [])]) checkDenial({ ...request, cid: one, reason: request.reason || 'none' })
-  if (!hasBlock(cid))
+  if (inlineBytes(parseCid(cid)) !== undefined)
     throw new BadRequestError(`${cid} has no block, because its content is in the CID. Erase the folder that names it`)
+  if (!hasBlock(cid)) throw new BadRequestError(`${cid} is the empty folder, which every peer knows`)
   const compute = (signal: AbortSignal) => parts.variantsOf(cid, { signal, hashTimeoutMs })
   const { cids, error } = given === undefined ? yield* withHeartbeat(compute, NO_NEWS, signal) : { cids: given }
   const listed = await groupOf(parts.denials, [cid, ...cids], call)
@@ -98,18 +107,21 @@ export async function* erase(
   // interrupted after the removal, a repeated request could not compute them any more.
   await denyGroup(parts.denials, request, variants, call)
   for (const { list } of targets) await list.store(erasures, call)
+  yield* clearTrees(parts, targets, signal)
   const indexes = new Map<CidString, number>()
   // The CID and each variant are erased by separate commands. The first one removes the pins of all of them. Variants
   // can share blocks, and a peer would otherwise keep such a block for a pin that the next command removes.
   for (const [at, { list }] of targets.entries())
     indexes.set(list.cid, await endClaims(erasures, list, at === 0 ? roots : [], false, call))
-  const removed = [...found.values()].filter(({ claims, names }) => claims.length + names.length > 0)
+  const removed = [...found.values()]
+    .map((root) => ({ ...root, claims: root.claims.filter((claim) => !isOfTree(claim)) }))
+    .filter(({ claims, names }) => claims.length + names.length > 0)
   for (let at = 0; at < removed.length; at += MAX_CIDS) yield { ...NO_NEWS, removed: removed.slice(at, at + MAX_CIDS) }
   for await (const report of awaitPeers(parts, indexes, signal))
     yield { ...report, variants, ...(error && { variantsError: error }) }
 }
 
-const hasBlock = (cid: CidString): boolean => inlineBytes(parseCid(cid)) === undefined
+const hasBlock = (cid: CidString): boolean => builtInBytes(parseCid(cid)) === undefined
 
 /**
  * Finds the pins that contain a block, and lists the block's descendants. It changes nothing.
@@ -123,14 +135,7 @@ async function* prepare(
   signal: AbortSignal
 ): AsyncGenerator<ErasureReport, Target> {
   const call = { signal }
-  const found = new Map<CidString, PinClaims>()
-  let unasked: readonly PeerProblem[] = []
-  const beganMs = performance.now()
-  for await (const report of parts.search(cid, call)) {
-    unasked = report.unasked
-    for (const root of report.found) found.set(root.cid, root)
-    if (performance.now() - beganMs > SILENCE_MS) yield NO_NEWS
-  }
+  const { found, files, unasked } = yield* searchFor(parts, cid, signal)
   // Also look in the pinset for pins whose root is the block itself. The search misses such a pin if no reachable peer
   // has the block.
   for (const spelling of spellingsOf(cid).filter((other) => !found.has(other)))
@@ -143,7 +148,48 @@ async function* prepare(
   if (!allowUnsearched && list.erasedIndex === 0)
     yield* withHeartbeat((signal) => refuseUnsearched(parts, cid, unasked, { signal }), NO_NEWS, signal)
   if (!list.isComplete) await list.extend(parts.readBlocks, signal)
-  return { list, found }
+  return { list, found, files }
+}
+
+async function* searchFor({ search }: EraseComponents, cid: CidString, signal: AbortSignal) {
+  const found = new Map<CidString, PinClaims>()
+  const files: TreeEntry[] = []
+  let unasked: readonly PeerProblem[] = []
+  const beganMs = performance.now()
+  for await (const report of search(cid, { signal })) {
+    unasked = report.unasked
+    for (const root of report.found) found.set(root.cid, root)
+    files.push(...(report.files ?? []))
+    if (performance.now() - beganMs > SILENCE_MS) yield NO_NEWS
+  }
+  return { found, files, unasked }
+}
+
+/**
+ * Removes the blocks from all trees, and reports the removed entries. It searches again until it finds none, because a
+ * concurrent edit may have copied or moved an entry. A tree that cannot be changed does not stop the erasure. The
+ * workers keep trying to change it, and its holders stay outstanding meanwhile.
+ */
+async function* clearTrees(
+  parts: EraseComponents,
+  targets: readonly Target[],
+  signal: AbortSignal
+): AsyncGenerator<ErasureReport> {
+  const inTrees = targets.filter(({ files }) => files.length > 0)
+  const failed = new Set<string>()
+  let entries = inTrees.flatMap(({ files }) => files)
+  for (let round = 0; entries.length > 0 && round < MAX_TREE_ROUNDS; round++) {
+    const remove = (signal: AbortSignal) => removeFromTrees(parts.trees, entries, { signal })
+    const { removed, failures } = yield* withHeartbeat(remove, NO_NEWS, signal)
+    for (const owner of failures.keys()) failed.add(owner)
+    for (let at = 0; at < removed.length; at += MAX_REPORT_ENTRIES)
+      yield { ...NO_NEWS, files: removed.slice(at, at + MAX_REPORT_ENTRIES) }
+    entries = []
+    for (const { list } of inTrees) {
+      const { files } = yield* searchFor(parts, list.cid, signal)
+      entries = entries.concat(files.filter(({ owner }) => !failed.has(owner)))
+    }
+  }
 }
 
 /**

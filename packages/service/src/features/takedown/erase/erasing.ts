@@ -6,7 +6,7 @@
  * sees what is left to do, and resumes by itself.
  *
  * Such a peer may find that more pins contain the block than the other peers knew about. It then commits the removal of
- * those pins too.
+ * those pins too. If a tree still contains the block, it removes the block from that tree.
  */
 
 import { join } from 'node:path'
@@ -21,9 +21,9 @@ import {
   Wakeup,
   type WorkerStatus
 } from '@quorate/base'
-import type { CidString } from '@quorate/client/api'
+import type { CidString, TreeEntry } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
-import { parseCid } from '@quorate/ipfs/dag'
+import { builtInBytes, parseCid } from '@quorate/ipfs/dag'
 import type {
   Denials,
   DeniedBlock,
@@ -32,7 +32,8 @@ import type {
   LocalSearch,
   Pins,
   ReadBlocks,
-  RefusedUpload
+  RefusedUpload,
+  TreesApi
 } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
@@ -43,6 +44,7 @@ import { hashOfCid } from '../../../state/stored-denial.ts'
 import { MAX_WHY_LENGTH } from '../calls.ts'
 import { BlockList, MAX_LISTED_BLOCKS } from './block-list.ts'
 import { endClaims, type Progress } from './erase.ts'
+import { isOfTree, removeFromTrees } from './tree-removal.ts'
 
 const NOTE_FILE = 'erased.json'
 const noteSchema = z.object({ clusterId: z.string(), completed: z.record(z.string(), z.number()) })
@@ -78,7 +80,8 @@ export interface ErasingComponents {
   readonly connector: Pick<IpfsConnector, 'embedded' | 'getBlock' | 'unpin' | 'pinLsCid'>
   readonly denials: Pick<Denials, 'blocks' | 'watch'>
   readonly erasures: ErasureLog
-  readonly pins: Pick<Pins, 'allFollowed'>
+  readonly pins: Pick<Pins, 'allFollowed' | 'claims'>
+  readonly trees: Pick<TreesApi, 'rewrite'>
   readonly lookUp: KeptLookUp
   readonly tracker: Pick<LocalPinTracker, 'releaseKept' | 'keptPins' | 'compare' | 'retryErased'>
   readonly search: LocalSearch
@@ -226,6 +229,7 @@ export class Erasing extends LoopWorker {
    */
   async #attempt(due: readonly DeniedBlock[], signal: AbortSignal): Promise<void> {
     const lists = new Map<DeniedBlock, BlockList>()
+    const inTrees = new Map<DeniedBlock, readonly TreeEntry[]>()
     let affected = due
     this.activity.begin('erased CIDs', due.length)
     try {
@@ -234,13 +238,16 @@ export class Erasing extends LoopWorker {
       for (const block of due) {
         if (count > MAX_LISTED_BLOCKS) break
         try {
-          lists.set(block, await this.#prepare(block.cid, signal))
-          count += lists.get(block)!.count
+          const { list, files } = await this.#prepare(block.cid, signal)
+          if (files.length > 0) inTrees.set(block, files)
+          else lists.set(block, list)
+          count += list.count
         } catch (error) {
           signal.throwIfAborted()
           this.#fail(block, error)
         }
       }
+      if (inTrees.size > 0) await this.#clearTrees(inTrees, signal)
       affected = [...lists.keys()]
       if (lists.size === 0) return
       // Wait again, because more claims may have been removed while the lists were prepared.
@@ -272,6 +279,20 @@ export class Erasing extends LoopWorker {
     }
   }
 
+  /** Removes blocks from trees. Unless that fails, they stay due, and so the next attempt searches for them again. */
+  async #clearTrees(inTrees: ReadonlyMap<DeniedBlock, readonly TreeEntry[]>, signal: AbortSignal): Promise<void> {
+    const { trees, logger } = this.#parts
+    const { removed, failures } = await removeFromTrees(trees, [...inTrees.values()].flat(), { signal })
+    if (removed.length > 0) logger.info({ count: removed.length }, 'erased content was removed from trees of files')
+    else await pause(RETRY_FIRST_MS, signal)
+    for (const [block, files] of inTrees) {
+      const { owner } = files.find((entry) => failures.has(entry.owner)) ?? {}
+      if (owner === undefined) continue
+      const tree = owner === '' ? 'the tree of files' : `the tree of the owner ${owner}`
+      this.#fail(block, `it cannot be removed from ${tree}: ${errorMessage(failures.get(owner))}`)
+    }
+  }
+
   #fail({ cid, erasedIndex }: DeniedBlock, error: unknown): void {
     const hash = hashOfCid(cid)
     const why = errorMessage(error).slice(0, MAX_WHY_LENGTH)
@@ -288,14 +309,16 @@ export class Erasing extends LoopWorker {
 
   /**
    * Returns the list of blocks to wipe for an erased CID. This peer may find descendants of the block, or pins that
-   * contain it, which the erasure does not cover yet. Those are first added to the erasure.
+   * contain it, which the erasure does not cover yet. Those are first added to the erasure. `files` has the entries of
+   * trees that contain the block, which must be removed before it can be wiped.
    */
-  async #prepare(cid: CidString, signal: AbortSignal): Promise<BlockList> {
-    const { connector, erasures, search, tracker, onlyStores } = this.#parts
+  async #prepare(cid: CidString, signal: AbortSignal): Promise<{ list: BlockList; files: TreeEntry[] }> {
+    const { connector, erasures, pins, search, tracker, onlyStores } = this.#parts
     const call = { signal }
     const list = await BlockList.read(erasures, cid, call)
     if (list.erasedIndex === 0) throw new Error(ALLOWED)
-    if (onlyStores() || this.#reported.has(hashOfCid(cid))) return list
+    const files: TreeEntry[] = []
+    if (onlyStores() || this.#reported.has(hashOfCid(cid))) return { list, files }
     const wasComplete = list.isComplete
     if (!wasComplete) await list.extend((cids) => this.#readHere(cids, signal), signal)
     const roots = new Set<CidString>()
@@ -303,20 +326,29 @@ export class Erasing extends LoopWorker {
     // failing here anyway. Removing a failing pin would achieve nothing, because a mirror that has made it would only
     // make it again.
     if (await this.#has(parseCid(cid), signal))
-      for await (const { found } of search(cid, call)) for (const root of found) roots.add(root)
+      for await (const step of search(cid, call)) {
+        for (const root of step.found) roots.add(root)
+        files.push(...(step.files ?? []))
+      }
+    const isTreeRoot = async (root: CidString) => (await pins.claims(root, call)).claims.some(isOfTree)
+    // While only trees contain the block, the erasure is not committed again. That would cancel the changes that remove
+    // the block from them.
+    for (const root of files.length > 0 ? roots : [])
+      if ((await pins.claims(root, call)).claims.every(isOfTree)) roots.delete(root)
     if (roots.size > 0 || list.hasUnstored || list.isComplete !== wasComplete) {
       await list.store(erasures, call)
       await endClaims(erasures, list, [...roots], true, call)
     }
-    if (connector.embedded === undefined) this.#reported.add(hashOfCid(cid))
-    else if (roots.size > 0) {
+    if (connector.embedded === undefined) {
+      if (files.length === 0) this.#reported.add(hashOfCid(cid))
+    } else if (roots.size > 0) {
       // Unpin the roots directly instead of leaving that to the tracker. A mirror may claim a root again before the
       // tracker has unpinned it, and the IPFS node would then keep its complete copy. After the unpin, the node has to
-      // pin from scratch, which fails on the erased block.
-      for (const root of roots) await connector.unpin(root, call)
+      // pin from scratch, which fails on the erased block. A tree keeps its root, because its other files need it.
+      for (const root of roots) if (!(await isTreeRoot(root))) await connector.unpin(root, call)
       tracker.compare()
     }
-    return list
+    return { list, files }
   }
 
   /** Waits until the IPFS node has dropped every pin whose last claim was removed before this call. */
@@ -398,7 +430,7 @@ export class Erasing extends LoopWorker {
   }
 
   async #has(cid: CID, signal: AbortSignal): Promise<boolean> {
-    return (await this.#read(cid, signal)) !== undefined
+    return builtInBytes(cid) === undefined && (await this.#read(cid, signal)) !== undefined
   }
 
   async #read(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {

@@ -11,16 +11,18 @@ import {
   type PeerIdString,
   type PeerProblem,
   type SearchReport,
-  searchReportCodec
+  searchReportCodec,
+  type TreeEntry
 } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { LocalSearch, Member, Members, Pins, SearchProgress, ServerSearch } from '@quorate/ports'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
 import { MAX_ROOTS } from '../../../cluster/rpc/schemas.ts'
-import { searchMethods } from '../calls.ts'
+import { MAX_REPORT_ENTRIES, searchMethods } from '../calls.ts'
 import { stepsOf } from '../steps.ts'
 import { FoundClaims, type FoundClaimsComponents, unlistedPins } from './found-claims.ts'
 import { MAX_FOUND, TOO_MANY_FOUND } from './local-search.ts'
+import { keyOfEntry } from './tree-entries.ts'
 
 /**
  * A member's search counts as failed after this long without a report. A member that is searching reports twice a
@@ -86,6 +88,7 @@ export class ClusterSearch implements ServerSearch {
     const { id: self, members, pins } = this.#parts
     await pins.refresh('default', call)
     const found = new FoundClaims(this.#parts, cid)
+    const files = new Map<string, TreeEntry>()
     const steps = new Map<PeerIdString, SearchProgress>()
     const unasked = new Map<PeerIdString, PeerProblem>()
     const note = (peer: PeerIdString, why: string): void => {
@@ -95,6 +98,10 @@ export class ClusterSearch implements ServerSearch {
     const ask = async (member: Member, signal: AbortSignal): Promise<void> => {
       for await (const step of member.id === self ? here(cid, { signal }) : this.#searchAt(member, cid, signal)) {
         steps.set(member.id, step)
+        for (const entry of step.files ?? []) {
+          if (files.size >= MAX_FOUND) throw new Error(TOO_MANY_FOUND)
+          files.set(keyOfEntry(entry), entry)
+        }
         for (const root of step.found) {
           if (found.roots.size >= MAX_FOUND && !found.roots.has(root)) throw new Error(TOO_MANY_FOUND)
           found.roots.add(root)
@@ -127,6 +134,9 @@ export class ClusterSearch implements ServerSearch {
       const described = await Promise.all(roots.slice(at, at + REPORT_ROOTS).map((root) => found.describe(root, call)))
       yield { ...last, found: described.flat(), unasked: [] }
     }
+    const entries = [...files.values()]
+    for (let at = 0; at < entries.length; at += MAX_REPORT_ENTRIES)
+      yield { ...last, files: entries.slice(at, at + MAX_REPORT_ENTRIES), unasked: [] }
     yield { ...last, done: true }
   }
 

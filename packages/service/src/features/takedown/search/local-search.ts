@@ -3,15 +3,16 @@
  * (`cluster-search.ts`).
  */
 
-import { type AbortOptions, Semaphore } from '@quorate/base'
-import { ApiError, type CidString } from '@quorate/client/api'
+import { Semaphore } from '@quorate/base'
+import { ApiError, type CidString, type TreeEntry } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { LocalSearch, ServerSearch } from '@quorate/ports'
 import { MAX_ROOTS } from '../../../cluster/rpc/schemas.ts'
 import { concerns } from '../../../pins/tracker/decide.ts'
 import type { PeerParts } from '../../feature.ts'
-import { searchMethods } from '../calls.ts'
+import { MAX_REPORT_ENTRIES, searchMethods } from '../calls.ts'
 import { stepsOf } from '../steps.ts'
+import { entriesContaining } from './tree-entries.ts'
 
 /** Maximum number of roots that one search may find, because they are all kept in memory. */
 export const MAX_FOUND = 250_000
@@ -22,7 +23,7 @@ const PAGE_ROOTS = 256
 const PAGE_MS = 500
 
 export interface LocalSearchComponents
-  extends Pick<PeerParts, 'id' | 'rpc' | 'connector' | 'pins' | 'ownPins' | 'tracker'> {
+  extends Pick<PeerParts, 'id' | 'rpc' | 'connector' | 'pins' | 'ownPins' | 'tracker' | 'api'> {
   readonly serverSearch: Pick<ServerSearch, 'unlisted'>
   /** The folder for temporary files. */
   readonly folder: string
@@ -37,8 +38,11 @@ export function createLocalSearch(parts: LocalSearchComponents): LocalSearch {
     const progress = new Progress(Object.values(parts.tracker.count()).reduce((sum, count) => sum + count, 0))
     const work = (signal: AbortSignal): Promise<void> => slots.run(() => searchAll(parts, cid, progress, { signal }))
     for await (const _step of stepsOf(work, call.signal)) {
-      do yield { found: progress.fresh.splice(0, MAX_ROOTS), searched: progress.searched, total: progress.total }
-      while (progress.fresh.length > 0)
+      do {
+        const { fresh, files, searched, total } = progress
+        const ofTrees = files.length > 0 && { files: files.splice(0, MAX_REPORT_ENTRIES) }
+        yield { found: fresh.splice(0, MAX_ROOTS), ...ofTrees, searched, total }
+      } while (progress.fresh.length + progress.files.length > 0)
     }
   }
   parts.rpc.handleStream(
@@ -54,6 +58,8 @@ export function createLocalSearch(parts: LocalSearchComponents): LocalSearch {
 class Progress {
   /** The roots that have been found but not reported yet. */
   readonly fresh: CidString[] = []
+  /** The entries of trees that have been found but not reported yet. */
+  readonly files: TreeEntry[] = []
   searched = 0
   /** The number of roots to search, which is an estimate until the search ends. `searched <= total` always holds. */
   total: number
@@ -76,12 +82,12 @@ class Progress {
 }
 
 async function searchAll(
-  { id, connector, pins, ownPins, serverSearch, folder }: LocalSearchComponents,
+  { id, connector, pins, ownPins, serverSearch, folder, api }: LocalSearchComponents,
   block: CidString,
   progress: Progress,
-  call: AbortOptions
+  call: { readonly signal: AbortSignal }
 ): Promise<void> {
-  call.signal?.throwIfAborted()
+  call.signal.throwIfAborted()
   await pins.refresh('default', call)
   await using search = (await connector.embedded?.openSearch?.(block)) ?? connector.kubo?.openSearch?.(block, folder)
   if (search === undefined) throw new Error('its IPFS node cannot search')
@@ -97,6 +103,8 @@ async function searchAll(
   // The search remembers the roots from above, and does not walk them again.
   for await (const roots of inPages(connector.pinLs(call))) progress.add(await search.among(roots, call), 0)
   for await (const roots of serverSearch.unlisted(call)) progress.add(await search.among(roots, call), roots.length)
+  for await (const entry of entriesContaining({ trees: api.trees, connector, search, block, ...call }))
+    progress.files.push(entry)
   progress.total = progress.searched
 }
 
