@@ -202,7 +202,8 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
 
     const isAdded = async () => !(await readdir(peer.folder)).includes('kubo-files.json')
     await until('the files are added', isAdded)
-    assert.equal((await peer.ctl('cat', '/docs/draft')).stdout, 'only in the files')
+    const read = async (path: string) => String(Buffer.concat(await Array.fromAsync(peer.client.files.read(path))))
+    assert.equal(await read('/docs/draft'), 'only in the files')
 
     const collected = (await peer.ctl('ipfs', 'gc', '--local')).stdout
     assert.match(collected, new RegExp(cids.dropped))
@@ -212,14 +213,15 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
       assert.equal(String(await get(`/ipfs/${cids[key]}`)), `content of ${key}`)
 
     // A tree that has changed gets the files in a subfolder, and a repetition adds nothing.
-    assert.equal((await peer.ctl('files', 'mkdir', '/new')).code, 0)
+    await peer.client.files.mkdir('/new')
     for (let count = 0; count < 2; count++) {
       await peer.stop()
       await writeFile(join(peer.folder, 'kubo-files.json'), filesNote)
       await peer.start([], env).ready()
       await until('the files are added again', isAdded)
     }
-    assert.equal((await peer.ctl('cat', '/kubo-leaver/notes')).stdout, 'content of own')
-    assert.equal((await peer.ctl('files', 'ls', '/')).stdout.match(/kubo-/g)?.length, 1)
+    assert.equal(await read('/kubo-leaver/notes'), 'content of own')
+    const names = (await peer.client.files.list('/')).entries.map((entry) => entry.name)
+    assert.deepEqual(names, ['docs', 'kubo-leaver', 'new', 'notes'])
   })
 })
