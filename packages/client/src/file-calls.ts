@@ -11,6 +11,7 @@ import type {
   MoveFileOptions,
   PlaceFileOptions,
   RemoveFileOptions,
+  RepairFilesOptions,
   RestoreFileOptions,
   TouchFileOptions,
   WriteFileOptions
@@ -130,8 +131,8 @@ export class FileCalls {
   }
 
   /** Makes every holder read its whole copy, and fetch damaged blocks again. */
-  async repair(options: AbortOptions = {}): Promise<TreeRepair> {
-    return await this.#send.object(routes.filesRepair, {}, {}, options)
+  async repair(options: AbortOptions & RepairFilesOptions = {}): Promise<TreeRepair> {
+    return await this.#send.object(routes.filesRepair, {}, options, options)
   }
 
   /** Lists the deleted and overwritten files at or below a path that can still be restored. */

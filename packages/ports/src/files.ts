@@ -114,9 +114,10 @@ export interface FilesApi {
   /**
    * Makes every live holder read its copy, and fetch damaged blocks again.
    *
-   * @returns for each holder that has no intact copy afterwards, a sentence with the reason
+   * @param call - `removeLost` deletes the files that have lost a block on every holder, all in one change
+   * @returns a sentence for each such file, or else for each holder that has no intact copy afterwards
    */
-  repair(call?: AbortOptions): Promise<readonly string[]>
+  repair(call?: AbortOptions & { readonly removeLost?: boolean | undefined }): Promise<readonly string[]>
   /** Lists the removed files at or below `path`, grouped by their expiry. */
   removed(path: string, call?: AbortOptions): AsyncIterable<RemovedFile>
   /** Moves a removed file back into the tree, and creates missing parent folders. */

@@ -66,7 +66,7 @@ export interface PurgedFiles extends s.Shape<typeof purgedFiles> {}
 export const purgedFilesCodec: Codec<PurgedFiles> = s.object('purged files', purgedFiles)
 
 const treeRepair = {
-  /** One sentence for each holder that has no intact copy afterwards. */
+  /** One sentence for each file that no holder can supply, or else for each holder that has no intact copy. */
   problems: s.strings()
 }
 export interface TreeRepair extends s.Shape<typeof treeRepair> {}

@@ -75,6 +75,7 @@ export {
   type PlaceFileOptions,
   parseFileMode,
   type RemoveFileOptions,
+  type RepairFilesOptions,
   type RestoreFileOptions,
   type TouchFileOptions,
   type WriteFileOptions

@@ -92,6 +92,11 @@ export interface RestoreFileOptions {
   readonly force?: boolean | undefined
 }
 
+export interface RepairFilesOptions {
+  /** Permanently deletes the files that have lost a block on every holder. Until then, they block every change. */
+  readonly removeLost?: boolean | undefined
+}
+
 export interface FileQuery {
   readonly path: string
 }
@@ -249,8 +254,10 @@ export const fileRoutes = {
   }),
   filesRepair: route('POST', '/files/repair', {
     ...changing,
+    query: queryOf<RepairFilesOptions>({ removeLost: queryFlag('remove-lost') }),
     answer: objectOf(treeRepairCodec),
-    meaning: 'Makes every holder read its copy of the tree, and fetch damaged blocks again.'
+    meaning:
+      'Makes every holder read its copy of the tree, and fetch damaged blocks again. `remove-lost` deletes the files that no holder can supply.'
   }),
   filesRemoved: route('GET', '/files/removed', {
     ...reading,

@@ -23,12 +23,19 @@ export type Placement = z.infer<typeof placement>
 /** A request for a temporary claim on the holders of a tree. `bytes` is what it counts for the quota of an owner. */
 export type TemporaryClaim = z.infer<typeof claim>
 
+/** A search for damaged files ends after this many, which is about as many as one change can remove. */
+export const MAX_LOST_FILES = 4000
+const blocks = z.array(cid).max(MAX_LOST_FILES).readonly()
+
 export const treeMethods = {
   read: unary('Trees.read', 'member', { tree, isLinearizable: z.boolean(), after: count }, { record, index: count }),
   list: stream('Trees.list', 'member', { after: count }, record),
   plan: unary('Trees.plan', 'member', { tree, after: count }, placement),
   claim: unary('Trees.claim', 'member', { claim, after: count }, { placement, index: count }),
   release: unary('Trees.release', 'member', { tree, cid, after: count }, nothing),
+  /** These two are asked of holders, and answered by `lost-files.ts`. `files` is JSON, for the reason in `change.ts`. */
+  incomplete: unary('Trees.incomplete', 'member', { root: cid, outer: cid.optional() }, { files: z.string() }),
+  lacking: unary('Trees.lacking', 'member', { blocks }, { blocks }),
   /**
    * The last row has the verdict. The rows before it are heartbeats, because a change may wait for a new holder for a
    * long time. A server that is not the leader refuses a request that `isForwarded`, and forwards any other.

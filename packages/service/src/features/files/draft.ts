@@ -8,7 +8,7 @@ import { clusterClock } from '@quorate/ports'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import type { StoredTree } from '../../state/stored-tree.ts'
 import type { Change } from './change.ts'
-import type { Built, Draft } from './queue.ts'
+import type { BatchMemory, Built, Draft } from './queue.ts'
 import { forkRemoved, pruneAfter, removedRootOf, saveVersion } from './removed-files.ts'
 import { openEditor } from './tree-reader.ts'
 
@@ -19,7 +19,11 @@ export interface DraftComponents {
   readonly keepMs: number
 }
 
-export async function openDraft(parts: DraftComponents, { current }: StoredTree, signal: AbortSignal): Promise<Draft> {
+export async function openDraft(
+  parts: DraftComponents,
+  { current }: StoredTree,
+  signal: AbortSignal
+): Promise<Draft> {
   const { connector, denyList, keepMs } = parts
   let mayReadDenied = true
   /** The roots after the last change that has succeeded. */
@@ -31,7 +35,7 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
   const rootOf = async (editor: TreeEditor): Promise<CidString> => (await editor.linkAt('/'))!.cid
 
   /** @returns the entries that are gone for good */
-  async function edit({ edits = [], removed: ofRemoved = [], isRewrite = false }: Change): Promise<RemovedEntry[]> {
+  async function edit({ edits = [], removed: ofRemoved = [], isRewrite = false }: Change, batch: BatchMemory): Promise<RemovedEntry[]> {
     const gone = await removed.apply(ofRemoved)
     await pruneAfter(removed, ofRemoved)
     mayReadDenied = isRewrite
@@ -40,7 +44,8 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
     })
     if (keepMs === 0 || isRewrite || replaced.length === 0) return [...gone, ...replaced]
     await clusterClock.whenKnown(signal)
-    const times = { nowMs: clusterClock.now(), untilMs: clusterClock.after(keepMs), keepMs }
+    batch.times ??= { nowMs: clusterClock.now(), untilMs: clusterClock.after(keepMs) }
+    const times = { ...batch.times, keepMs }
     for (const entry of replaced)
       if (entry.cid !== EMPTY_FOLDER) gone.push(...(await saveVersion(removed, entry, times)))
     return gone
@@ -51,10 +56,10 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
       return files.isFull
     },
 
-    async apply(change) {
+    async apply(change, batch) {
       const before = roots
       try {
-        const gone = await edit(change)
+        const gone = await edit(change, batch)
         roots = { files: await rootOf(files), removed: await rootOf(removed) }
         const bytes = gone.reduce((sum, { dagBytes }) => sum + dagBytes, 0)
         freedBytes = Math.min(freedBytes + Math.min(bytes, change.maxFreedBytes ?? bytes), Number.MAX_SAFE_INTEGER)
@@ -67,7 +72,9 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
       return roots.files !== before.files || roots.removed !== before.removed
     },
 
-    async finish(): Promise<Built> {
+    async finish(batch): Promise<Built> {
+      // An edit fails if its path has other content in this attempt. The next search then finds the right path.
+      for (const lost of batch.lost) await this.apply({ removed: [lost] }, batch).catch(() => undefined)
       const root = (await files.linkAt('/'))!
       if (roots.removed === EMPTY_FOLDER)
         return { root: root.cid, blocks: files.finish().blocks, expiresAtMs: undefined, freedBytes }

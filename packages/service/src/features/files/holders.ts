@@ -11,6 +11,7 @@ import type { StoredTree } from '../../state/stored-tree.ts'
 import type { PeerParts, ServerParts } from '../feature.ts'
 import { measureDag, refuseCopies } from '../owners/index.ts'
 import type { Placement } from './calls.ts'
+import { findLost, type LossSearch, type LostFile } from './lost-files.ts'
 
 /** With the replication factor -1, a change needs this many copies. A tree stays writable if one of three peers is down. */
 const COPIES_OF_EVERYWHERE = 2
@@ -18,7 +19,7 @@ const COPIES_OF_EVERYWHERE = 2
 const SIZE_WAIT_MS = 10_000
 const SIZE_CALL_MS = 2000
 
-export type TreeHoldersComponents = Pick<PeerParts, 'id' | 'config' | 'members' | 'rpc' | 'connector'> &
+export type TreeHoldersComponents = Pick<PeerParts, 'id' | 'config' | 'members' | 'rpc' | 'connector' | 'tracker'> &
   Pick<ServerParts, 'state' | 'allocate' | 'isAlive'>
 
 export interface HolderChoice {
@@ -94,6 +95,10 @@ export class TreeHolders {
       // There is no replacement. The wait for the copies then succeeds if a holder returns, or reports what is wrong.
       return { holders, minimum, from }
     }
+  }
+
+  findLost(search: LossSearch, signal: AbortSignal): Promise<readonly LostFile[]> {
+    return findLost(this.#parts, search, signal)
   }
 
   /** Returns the size of a version that has its copies. Storing members are not asked, because they could lie. */

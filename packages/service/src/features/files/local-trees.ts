@@ -20,10 +20,13 @@ import { treeMethods as methods, type Placement, type TemporaryClaim, type TreeR
 import { type ChangeRequest, unknownOutcome, type Verdict } from './change.ts'
 import type { TreeHolders } from './holders.ts'
 import { Admission, HEARTBEAT_MS, sendChange, type TreeLink } from './link.ts'
+import { answerSearches } from './lost-files.ts'
 import type { TreeQueue } from './queue.ts'
 
+const BARRIER_MS = 15_000
+
 export interface LocalTreesComponents
-  extends Pick<PeerParts, 'id' | 'rpc'>,
+  extends Pick<PeerParts, 'id' | 'rpc' | 'connector'>,
     Pick<ServerParts, 'raft' | 'consensus' | 'state' | 'checks'> {
   readonly holders: TreeHolders
   readonly queue: TreeQueue
@@ -43,6 +46,7 @@ export class LocalTrees implements TreeLink {
   answer(): void {
     const { rpc, checks } = this.#parts
     const { handle, withIndex } = checks
+    answerSearches(this.#parts)
     handle(methods.read, async ({ tree, isLinearizable }, { signal }) =>
       withIndex({ record: await this.read(tree, isLinearizable, { signal }) })
     )
@@ -78,14 +82,20 @@ export class LocalTrees implements TreeLink {
   }
 
   async read(tree: string, isLinearizable: boolean, call: AbortOptions): Promise<TreeRecord> {
-    if (isLinearizable) await this.#parts.consensus.readBarrier(call)
+    if (isLinearizable) await this.#confirm(call)
     return this.#recordOf(tree)
   }
 
   async list(call: AbortOptions): Promise<readonly TreeRecord[]> {
-    const { consensus, state } = this.#parts
-    await consensus.readBarrier(call)
+    const { state } = this.#parts
+    await this.#confirm(call)
     return [...state.trees().values()].flatMap(({ id, current }) => (current ? this.#recordOf(id) : []))
+  }
+
+  /** A read barrier with a time limit. Without a quorum, the barrier alone waits as long as the caller does. */
+  async #confirm({ signal }: AbortOptions): Promise<void> {
+    using deadline = new Deadline(BARRIER_MS, signal)
+    await this.#parts.consensus.readBarrier({ signal: deadline.signal })
   }
 
   #recordOf(tree: string): TreeRecord {

@@ -9,8 +9,10 @@
 import { type AbortOptions, BoundedMap, errorMessage, Semaphore, Tasks, untilAborted } from '@quorate/base'
 import { ApiError, type CidString, type PeerIdString } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
-import type { IpfsBlock } from '@quorate/ipfs'
+
+import type { IpfsBlock, TreeEdit } from '@quorate/ipfs'
 import { clusterClock, type TreeCopies, type TreeVersion } from '@quorate/ports'
+
 import { NotLeaderError, OutcomeUnknownError } from '@quorate/raft'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { hasSameFactors, isEverywhere } from '../../pins/requests/pin-request.ts'
@@ -28,14 +30,15 @@ import type { Placement } from './calls.ts'
 import { type Change, type ChangeRequest, decodeChange, refusalFor, unknownOutcome, type Verdict } from './change.ts'
 import { MissingCopiesError } from './copies.ts'
 import type { TreeHolders } from './holders.ts'
+import { type LostFile, LostFilesError, removalsOf, unlessLost } from './lost-files.ts'
 
 /** The next version of a tree while it is being built. Implemented in `draft.ts`. */
 export interface Draft {
   /** Whether the draft has so many new blocks that further changes should wait for the next batch. */
   readonly isFull: boolean
   /** Applies all edits of a change, or throws and applies none. @returns whether anything has changed */
-  apply(change: Change): Promise<boolean>
-  finish(): Promise<Built>
+  apply(change: Change, batch: BatchMemory): Promise<boolean>
+  finish(batch: BatchMemory): Promise<Built>
 }
 
 export interface Built extends TreeRoots {
@@ -44,11 +47,19 @@ export interface Built extends TreeRoots {
   readonly freedBytes: number
 }
 
+/** What the drafts of one batch share. */
+export interface BatchMemory {
+  /** The times with which removed files are saved, so that they get the same paths in every draft. */
+  times?: { readonly nowMs: number; readonly untilMs: number }
+  /** Edits that drop the removed files of which no holder has all blocks. Keeping them would fail every change. */
+  readonly lost: TreeEdit[]
+}
+
 export interface TreeQueueComponents {
   readonly trees: () => StoredTrees
   readonly consensus: Pick<RaftConsensus, 'readBarrier' | 'logTree'>
   readonly isLeader: () => boolean
-  readonly holders: Pick<TreeHolders, 'copiesOf' | 'place' | 'measure'>
+  readonly holders: Pick<TreeHolders, 'copiesOf' | 'place' | 'measure'> & Partial<Pick<TreeHolders, 'findLost'>>
   readonly draft: (tree: StoredTree, signal: AbortSignal) => Promise<Draft>
   /** @throws if the change brings in content that is denied */
   readonly refuseDenied: (change: Change) => void
@@ -83,6 +94,13 @@ interface Waiting extends Omit<ChangeRequest, 'change'> {
   readonly answer: PromiseWithResolvers<Verdict>
 }
 
+/** A version whose new blocks are stored. */
+interface StoredVersion extends TreeRoots {
+  readonly placement: Placement & { readonly from: readonly PeerIdString[] }
+  readonly newBlocks: ReadonlySet<CidString>
+  readonly signal: AbortSignal
+}
+
 /** One try to commit some changes. */
 interface Attempt {
   readonly tree: StoredTree
@@ -94,6 +112,7 @@ interface Attempt {
   readonly dependent: Map<Waiting, Verdict | 'unchanged'>
   /** Peers that have failed to make a copy for this batch. */
   readonly failed: Set<PeerIdString>
+  readonly memory: BatchMemory
   copies?: TreeCopies
   placement?: Placement
 }
@@ -105,6 +124,8 @@ const onlyRemoves = ({ edits = [], removed = [], copies }: Change): boolean =>
   copies === undefined && [...edits, ...removed].every(({ op }) => op === 'rm')
 
 const versionOf = ({ current, revision }: StoredTree): TreeVersion => ({ root: current?.root ?? EMPTY_ROOT, revision })
+
+const isRemoved = (file: LostFile): boolean => file.isRemoved
 
 /** Marks a failure of consensus, after which the sender repeats its change. It is no verdict. */
 class Interrupted extends Error {}
@@ -185,13 +206,14 @@ export class TreeQueue {
     const batch = [...waiting.values().take(switchLimits.edits)]
     const open = (): Waiting[] => batch.filter((one) => waiting.has(one) && !one.signal.aborted)
     const failed = new Set<PeerIdString>()
+    const memory: BatchMemory = { lost: [] }
     let [most, retries] = [batch.length, 0]
     try {
       for (;;) {
         const tree = await this.#settled(id, term)
         for (const one of open()) this.#answerIfSettled(one, tree)
         if (open().length === 0) break
-        const attempt: Attempt = { tree, term, failed, changing: [], dependent: new Map() }
+        const attempt: Attempt = { tree, term, failed, memory, changing: [], dependent: new Map() }
         try {
           if (await this.#attempt(attempt, open(), most)) {
             if (open().length === 0) break
@@ -202,6 +224,10 @@ export class TreeQueue {
           if (error instanceof Interrupted) throw error
           const { changing } = attempt
           if (changing.some(({ signal }) => signal.aborted)) continue
+          if (error instanceof LostFilesError && error.files.every(isRemoved) && retries++ < MAX_RETRIES) {
+            memory.lost.push(...removalsOf(error.files))
+            continue
+          }
           const isShort = error instanceof MissingCopiesError
           if (isShort && retries++ < MAX_RETRIES && (await this.#hasOtherHolders(attempt, error))) continue
           const isOfOne = isShort ? changing.some(({ change }) => change.copies) : OF_ONE_CHANGE.has(codeOf(error))
@@ -259,7 +285,7 @@ export class TreeQueue {
    * @returns false if the tree was changed or its staged version was cancelled meanwhile
    */
   async #attempt(attempt: Attempt, candidates: readonly Waiting[], most: number): Promise<boolean> {
-    const { holders, consensus, awaitCopies, refuseDenied } = this.#parts
+    const { holders, consensus, refuseDenied } = this.#parts
     const { tree, term, changing, dependent } = attempt
     const build = () => this.#build(attempt, candidates, most)
     const version = await (tree.id === '' ? build() : this.#drafts.run(build))
@@ -274,8 +300,7 @@ export class TreeQueue {
       .logTree({ kind: 'tree-stage', tree: tree.id, revision, staged }, { signal: term })
       .catch((cause: unknown) => Promise.reject(isUncertain(cause) ? new Interrupted('', { cause }) : cause))
     if (!isStaged) return false
-    const waits = await Promise.allSettled(rootsOf(staged).map((cid) => awaitCopies(cid, placement, { signal })))
-    for (const wait of waits) if (wait.status === 'rejected') throw wait.reason
+    await this.#awaitCopies(tree, version)
     const bytes = tree.id === '' ? 0 : await holders.measure(outer ?? root, placement, { signal })
 
     // Check the rights again, now that the changes commit. Revoking a token aborts the signals of its requests.
@@ -306,6 +331,23 @@ export class TreeQueue {
     return true
   }
 
+  /** @throws {MissingCopiesError} which is a `LostFilesError` if files are damaged on every holder */
+  async #awaitCopies({ current }: StoredTree, version: StoredVersion): Promise<void> {
+    const { awaitCopies } = this.#parts
+    const { placement, newBlocks } = version
+    const wait = async (signal: AbortSignal): Promise<void> => {
+      const waits = await Promise.allSettled(rootsOf(version).map((cid) => awaitCopies(cid, placement, { signal })))
+      for (const one of waits) if (one.status === 'rejected') throw one.reason
+    }
+    const find = async (signal: AbortSignal): Promise<readonly LostFile[]> => {
+      const holders = [...new Set([...placement.from, ...placement.holders])]
+      const lost = (current && (await this.#parts.holders.findLost?.({ current, version, holders }, signal))) ?? []
+      // The new blocks are on their way from this server.
+      return lost.filter(({ block }) => !newBlocks.has(block))
+    }
+    await unlessLost(wait, find, version.signal)
+  }
+
   /** Builds the next version and stores its blocks. Returns undefined if no change has altered the tree. */
   async #build(attempt: Attempt, candidates: readonly Waiting[], most: number) {
     const { holders, store } = this.#parts
@@ -327,13 +369,14 @@ export class TreeQueue {
     }
     if (changing.length === 0) return undefined
     const signal = AbortSignal.any([term, ...changing.map((one) => one.signal)])
-    const { blocks, ...built } = await draft.finish()
+    const { blocks, ...built } = await draft.finish(attempt.memory)
     attempt.copies ??= holders.copiesOf(tree)
     const placed = changing.flatMap(({ change }) => change.placed ?? [])
     const placement = await holders.place(tree, attempt.copies, { placed, failed })
     attempt.placement = placement
     const held = await store(blocks, placement, { signal })
-    return { ...built, placement, signal, release: () => held.release() }
+    const newBlocks = new Set(blocks.map(({ cid }) => cid))
+    return { ...built, newBlocks, placement, signal, release: () => held.release() }
   }
 
   /** Answers a change whose outcome an earlier attempt has settled. */
@@ -350,7 +393,7 @@ export class TreeQueue {
     const { tree } = attempt
     refuseDenied(change)
     const copies = change.copies && holders.copiesOf(tree, change.copies)
-    const isEdited = await draft.apply(change)
+    const isEdited = await draft.apply(change, attempt.memory)
     const before = attempt.copies ?? tree.current
     if (copies === undefined || (before !== undefined && hasSameFactors(copies, before))) return isEdited
     attempt.copies = copies

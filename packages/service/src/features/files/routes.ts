@@ -157,7 +157,9 @@ export function fileRoutes(
     const copies = { replicationFactorMin: min, replicationFactorMax: max }
     return await filesOf(call).setCopies(copies, { signal: call.signal })
   })
-  server.object(routes.filesRepair, async (call) => ({ problems: await filesOf(call).repair({ signal: call.signal }) }))
+  server.object(routes.filesRepair, async (call) => ({
+    problems: await filesOf(call).repair({ ...call.query, signal: call.signal })
+  }))
 
   server.stream(routes.filesRemoved, (call) => filesOf(call).removed(call.query.path, { signal: call.signal }))
   server.object(routes.filesRestore, async (call) => {

@@ -20,9 +20,15 @@ import type {
 import { holderIds, holdersOf } from '../../pins/holders.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import { resolvePath } from '../../pins/requests/resolve-path.ts'
+
+
+import type { TreeRoots } from '../../state/stored-tree.ts'
+
+
 import type { PeerParts } from '../feature.ts'
 import { broughtBy, type Change, type Changed, encodeChange, resultOf } from './change.ts'
 import type { TreeLink } from './link.ts'
+import { describeLoss, findLost, type LostFile, LostFilesError, removalsOf, unlessLost } from './lost-files.ts'
 import { cleanPath, RemovedFiles, versionsOf } from './removed-files.ts'
 import { openEditor, readBlock } from './tree-reader.ts'
 import { SMALL, Upload } from './upload.ts'
@@ -231,18 +237,46 @@ export class TreeFiles implements FilesApi {
     }
   }
 
-  async repair(call: AbortOptions = {}): Promise<readonly string[]> {
-    const { link, copies, refuseIfReadOnly } = this.#parts
+  async repair({ removeLost = false, ...call }: AbortOptions & { readonly removeLost?: boolean | undefined } = {}): Promise<readonly string[]> {
+    const { link, refuseIfReadOnly } = this.#parts
     refuseIfReadOnly()
-    const check = async (cid: CidString) => (await (await copies.repairer([cid], call))())?.causes ?? []
     const first = await link.read(this.#tree, true, call)
-    const causes = first.revision === 0 ? [] : await check(first.outerRoot ?? first.root)
+    if (first.revision === 0) return []
+    const { causes, lost } = await this.#check({ root: first.root, outer: first.outerRoot }, signalOf(call))
+    if (lost.length > 0) {
+      // The rest of a folder that has lost one shard can still be read, so only the user may remove it.
+      if (!removeLost || lost.some(({ isPartial, isRemoved }) => isPartial && !isRemoved)) return lost.map(describeLoss)
+      const [edits, removed] = [false, true].map((is) => removalsOf(lost.filter(({ isRemoved }) => isRemoved === is)))
+      await this.send({ edits, removed, isRewrite: true }, call)
+      return lost.map((file) => `${describeLoss(file)}, so it was removed`)
+    }
     const { root, outerRoot, revision } = await link.read(this.#tree, true, call)
     if (revision === first.revision) return causes
     // The version was replaced and unpinned during its check, so the result says nothing. Keep the next one pinned.
     using upload = await this.#upload(undefined, call)
     await using claim = await upload.claim([outerRoot ?? root], 0)
-    return await check(claim.list)
+    return (await this.#check({ root: claim.list }, signalOf(call))).causes
+  }
+
+@@@  }
+
+  /** Makes the holders check and repair their copies of a version, and finds the files that none of them can supply. */
+  async #check(current: TreeRoots, outer: AbortSignal) {
+    const { copies, pins, members } = this.#parts
+    const top = current.outer ?? current.root
+    const repair = async (signal: AbortSignal) => (await (await copies.repairer([top], { signal }))())?.causes ?? []
+    const find = async (signal: AbortSignal): Promise<readonly LostFile[]> => {
+      const pin = await pins.get(top)
+      const holders = pin === undefined ? [] : holdersOf(pin, holderIds(members))
+      return await findLost(this.#parts, { current, version: current, holders }, signal)
+    }
+    try {
+      const causes = await unlessLost(repair, find, outer)
+      return { causes, lost: causes.length === 0 ? [] : await find(outer).catch(() => []) }
+    } catch (error) {
+      if (!(error instanceof LostFilesError)) throw error
+      return { causes: [], lost: error.files }
+    }
   }
 
   async #removedFiles(call: AbortOptions): Promise<RemovedFiles> {

@@ -18,7 +18,10 @@ export async function readBlock(
 ): Promise<Uint8Array> {
   const stored = await connector.embedded?.readStored(parseCid(cid), { signal })
   if (stored !== undefined) return stored
-  const late = () => new ApiError('ipfs-timeout', `no peer has sent the block ${cid} within ${limitMs / 1000} seconds`)
+  const advice =
+    limitMs === READ_MS ? '. If all holders are up, `quorate-ctl files repair` names the damaged files' : ''
+  const late = () =>
+    new ApiError('ipfs-timeout', `no peer has sent the block ${cid} within ${limitMs / 1000} seconds${advice}`)
   using deadline = new Deadline(limitMs, signal, late)
   return await connector.getBlock(cid, { signal: deadline.signal }).catch((error: unknown) => {
     deadline.signal.throwIfAborted()
