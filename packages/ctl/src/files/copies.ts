@@ -48,9 +48,12 @@ export const copiesCommands: readonly FilesCommand[] = [
   {
     name: 'files repair',
     describe: 'Read every copy of the tree, and fetch damaged blocks again',
+    options: {
+      'remove-lost': { type: 'boolean', describe: 'Permanently delete the files that no holder can supply' }
+    },
     examples: ['files repair'],
-    run: async (_args, { client, signal, print }) => {
-      const result = await client.files.repair({ signal })
+    run: async (args, { client, signal, print }) => {
+      const result = await client.files.repair({ signal, removeLost: args.flag('remove-lost') })
       await print(treeRepairCodec, result, ({ problems }) => problems.map(printable).join('\n') || 'no damage remains')
       if (result.problems.length > 0) throw new QuietExit(exitCodes.failed)
     }

@@ -19,11 +19,7 @@ export interface DraftComponents {
   readonly keepMs: number
 }
 
-export async function openDraft(
-  parts: DraftComponents,
-  { current }: StoredTree,
-  signal: AbortSignal
-): Promise<Draft> {
+export async function openDraft(parts: DraftComponents, { current }: StoredTree, signal: AbortSignal): Promise<Draft> {
   const { connector, denyList, keepMs } = parts
   let mayReadDenied = true
   /** The roots after the last change that has succeeded. */
@@ -35,7 +31,10 @@ export async function openDraft(
   const rootOf = async (editor: TreeEditor): Promise<CidString> => (await editor.linkAt('/'))!.cid
 
   /** @returns the entries that are gone for good */
-  async function edit({ edits = [], removed: ofRemoved = [], isRewrite = false }: Change, batch: BatchMemory): Promise<RemovedEntry[]> {
+  async function edit(
+    { edits = [], removed: ofRemoved = [], isRewrite = false }: Change,
+    batch: BatchMemory
+  ): Promise<RemovedEntry[]> {
     const gone = await removed.apply(ofRemoved)
     await pruneAfter(removed, ofRemoved)
     mayReadDenied = isRewrite

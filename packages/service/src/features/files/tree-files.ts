@@ -21,9 +21,7 @@ import { holderIds, holdersOf } from '../../pins/holders.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import { resolvePath } from '../../pins/requests/resolve-path.ts'
 
-
 import type { TreeRoots } from '../../state/stored-tree.ts'
-
 
 import type { PeerParts } from '../feature.ts'
 import { broughtBy, type Change, type Changed, encodeChange, resultOf } from './change.ts'
@@ -237,7 +235,10 @@ export class TreeFiles implements FilesApi {
     }
   }
 
-  async repair({ removeLost = false, ...call }: AbortOptions & { readonly removeLost?: boolean | undefined } = {}): Promise<readonly string[]> {
+  async repair({
+    removeLost = false,
+    ...call
+  }: AbortOptions & { readonly removeLost?: boolean | undefined } = {}): Promise<readonly string[]> {
     const { link, refuseIfReadOnly } = this.#parts
     refuseIfReadOnly()
     const first = await link.read(this.#tree, true, call)
@@ -257,8 +258,6 @@ export class TreeFiles implements FilesApi {
     await using claim = await upload.claim([outerRoot ?? root], 0)
     return (await this.#check({ root: claim.list }, signalOf(call))).causes
   }
-
-@@@  }
 
   /** Makes the holders check and repair their copies of a version, and finds the files that none of them can supply. */
   async #check(current: TreeRoots, outer: AbortSignal) {
