@@ -30,7 +30,7 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
   let freedBytes = 0
   const rootOf = async (editor: TreeEditor): Promise<CidString> => (await editor.linkAt('/'))!.cid
 
-  /** @returns the entries that are gone for good */
+  /** @returns the entries that are permanently gone */
   async function edit(
     { edits = [], removed: ofRemoved = [], isRewrite = false }: Change,
     batch: BatchMemory
@@ -50,7 +50,7 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
     return gone
   }
 
-  return {
+  const draft: Draft = {
     get isFull() {
       return files.isFull
     },
@@ -73,7 +73,7 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
 
     async finish(batch): Promise<Built> {
       // An edit fails if its path has other content in this attempt. The next search then finds the right path.
-      for (const lost of batch.lost) await this.apply({ removed: [lost] }, batch).catch(() => undefined)
+      for (const lost of batch.lost) await draft.apply({ removed: [lost] }, batch).catch(() => undefined)
       const root = (await files.linkAt('/'))!
       if (roots.removed === EMPTY_FOLDER)
         return { root: root.cid, blocks: files.finish().blocks, expiresAtMs: undefined, freedBytes }
@@ -88,4 +88,5 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
       return { root: root.cid, outer: top.cid, blocks, expiresAtMs, freedBytes }
     }
   }
+  return draft
 }

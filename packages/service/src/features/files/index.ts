@@ -16,6 +16,7 @@ import { openDraft } from './draft.ts'
 import { TreeHolders } from './holders.ts'
 import type { TreeLink } from './link.ts'
 import { LocalTrees } from './local-trees.ts'
+import { answerSearches } from './lost-files.ts'
 import { TreeQueue } from './queue.ts'
 import { remoteTrees } from './remote-trees.ts'
 import { restoreTree } from './restore-tree.ts'
@@ -57,7 +58,7 @@ export const files: Feature = {
       }
     }
   },
-  onClient: (peer, client) => onEveryPeer(peer, remoteTrees(client))
+  onClient: (peer, client) => ({ ...onEveryPeer(peer, remoteTrees(client)), start: () => answerSearches(peer) })
 }
 
 function createQueue(peer: PeerParts, server: ServerParts, holders: TreeHolders): TreeQueue {
