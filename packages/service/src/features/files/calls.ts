@@ -33,7 +33,7 @@ export const treeMethods = {
   plan: unary('Trees.plan', 'member', { tree, after: count }, placement),
   claim: unary('Trees.claim', 'member', { claim, after: count }, { placement, index: count }),
   release: unary('Trees.release', 'member', { tree, cid, after: count }, nothing),
-  /** These two are asked of holders, and answered by `lost-files.ts`. `files` is JSON, for the reason in `change.ts`. */
+  /** Holders answer these two in `lost-files.ts`. `files` is JSON, for the reason given in `change.ts`. */
   incomplete: unary('Trees.incomplete', 'member', { root: cid, outer: cid.optional() }, { files: z.string() }),
   lacking: unary('Trees.lacking', 'member', { blocks }, { blocks }),
   /**
