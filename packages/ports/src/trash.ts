@@ -21,7 +21,8 @@ export interface Retention {
  * Returns both the pin of a CID and the retention of its trash entry in one read. With two separate reads, a removal
  * between them could be missed.
  *
- * With the `lineage` of a tree of files (`service/src/state/marks.ts`), `latest` is the pin of that tree's current root.
+ * With the `lineage` of a tree of files (`service/src/state/marks.ts`), `latest` is the pin of that tree's current
+ * root.
  */
 export type KeptLookUp = (
   cid: CidString,

@@ -52,8 +52,8 @@ export const command: Command = {
     const before = namespace !== 'ipns' && segments.length === 0 ? await claimsOf(context, root) : undefined
     const pin = await context.client.unpin(path, { signal: context.signal })
     const claims = before ?? (await claimsOf(context, pin.cid))
-    // Check whether the claim of an owner or a tree remains. If the caller is an owner, this finds nothing: an owner sees
-    // only its own claim, which was just removed.
+    // Check whether the claim of an owner or a tree remains. If the caller is an owner, this finds nothing: an owner
+    // sees only its own claim, which was just removed.
     const left = claims?.claims.some(stays) ? (await claimsOf(context, pin.cid))?.claims.find(stays) : undefined
     if (claims !== undefined) await warnOfOthers(context, left === undefined ? claims : { ...claims, names: [] })
     if (left !== undefined) await context.warn(`the content stays pinned, because ${describeClaimant(left)} needs it`)

@@ -1,7 +1,7 @@
 /**
  * The replicated state of a server, stored in LevelDB. It contains the pinset, the trash, the addresses of the peers,
- * the sessions that detect repeated writes, and the tokens, names, owners, denials and trees. Consensus calls `apply` with
- * committed commands, and the pin tracker receives the resulting changes (step 7 of "The life of a pin" in
+ * the sessions that detect repeated writes, and the tokens, names, owners, denials and trees. Consensus calls `apply`
+ * with committed commands, and the pin tracker receives the resulting changes (step 7 of "The life of a pin" in
  * `docs/design/architecture.md`).
  *
  * The state is a deterministic function of the log: it uses no clock, no network and no randomness. Each call of

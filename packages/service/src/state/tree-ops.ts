@@ -41,8 +41,8 @@ export type TreeOperation = { readonly tree: string } & (
       /** The size of the distinct blocks of `outer`, or of `root` if there is no outer root. */
       readonly bytes: number
       /**
-       * The size of the file content that the edits have deleted or overwritten for good, as far as the leader knows
-       * it. The state assumes at least the amount by which the tree has shrunk.
+       * The size of the file content that the edits have permanently deleted or overwritten, as far as the leader
+       * knows it. The state assumes at least the amount by which the tree has shrunk.
        */
       readonly freedBytes?: number | undefined
       /** The earliest time at which removed files of the new version expire. */
