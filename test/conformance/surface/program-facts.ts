@@ -68,20 +68,27 @@ async function commandFacts(
   return facts
 }
 
+/** Valid values for the parameters that some routes require. */
+const REQUIRED: Readonly<Record<string, string>> = { path: '/ipfs/bafkqaaa', from: '/a', mode: '644' }
+
 /** The names of the query parameters that a route reads. */
-function asked(codec: { read(query: URLSearchParams): unknown }): string[] {
+function asked(codec: { read(query: URLSearchParams): unknown }, values: typeof REQUIRED = {}): string[] {
   const seen = new Set<string>()
-  // A route that requires a path would refuse an empty query before it has read its other parameters.
-  const query = new URLSearchParams({ path: '/ipfs/bafkqaaa' })
+  const query = new URLSearchParams()
   for (const method of ['get', 'getAll', 'has'] as const) {
     const original = query[method].bind(query)
     const watched = (name: string): unknown => {
       seen.add(name)
-      return original(name)
+      return (method === 'get' ? values[name] : undefined) ?? original(name)
     }
     Object.assign(query, { [method]: watched })
   }
-  codec.read(query)
+  try {
+    codec.read(query)
+  } catch (error) {
+    if (values === REQUIRED) throw error
+    return asked(codec, REQUIRED)
+  }
   return [...seen].sort()
 }
 
