@@ -6,7 +6,7 @@
 import { type AbortOptions, orUndefined, pause } from '@quorate/base'
 import type { CidString, PeerIdString } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError, type TreeEdit } from '@quorate/ipfs'
-import { DAG_PB, fieldsOf, inlineBytes, isShard, NodeSet, PbNode, parseCid, statOf, unpackCid } from '@quorate/ipfs/dag'
+import { DAG_PB, fieldsOf, inlineBytes, NodeSet, PbNode, parseCid, statOf, unpackCid } from '@quorate/ipfs/dag'
 import { copyStatusOf } from '../../content/upload/copies.ts'
 import type { TreeRoots } from '../../state/stored-tree.ts'
 import type { PeerParts } from '../feature.ts'
@@ -97,7 +97,8 @@ export async function listIncomplete(
     if (bytes === undefined || isUnread) return bytes !== undefined
     const node = new PbNode(bytes)
     const { type, blockSizes = [] } = orUndefined(() => statOf(cid, bytes)) ?? {}
-    const digits = isShard(bytes) ? (Number(new Map(fieldsOf(node.data)).get(FANOUT)) - 1).toString(16).length : 0
+    const fanout = type === 'directory' ? new Map(fieldsOf(node.data)).get(FANOUT) : undefined
+    const digits = typeof fanout === 'number' && fanout > 0 ? (fanout - 1).toString(16).length : 0
     let isIntact = true
     for (let at = 0; at < node.linkCount && found.length < MAX_LOST_FILES; at++) {
       const [child, name] = [unpackCid(node.link(at)), node.name(at) ?? '']
