@@ -112,7 +112,7 @@ class Destination {
     }
     const differences = {
       base: async (_path: string, parts: readonly string[]) => ({
-        cid: this.root,
+        ...(this.root && { cid: this.root }),
         parts: this.parts.filter((part) => parts.includes(part))
       }),
       open: async (target: DifferenceTarget, frames: Frames) => await this.differenceOf(checked(target), frames).open(),

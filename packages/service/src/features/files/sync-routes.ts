@@ -1,11 +1,10 @@
 /** The REST routes under `/sync`, which replace a folder of a tree and receive only the blocks that differ. */
 
 import { ApiError, BadRequestError, type BlockFrame, type CidString, routes, syncLimits } from '@quorate/client/api'
-import { type Call, peerFor, type RouteServer } from '@quorate/http'
+import { type Call, type DeniedPathsComponents, peerFor, type RouteServer } from '@quorate/http'
 import { cidText, parseCid } from '@quorate/ipfs/dag'
-import type { FilesApi, TreeUpload } from '@quorate/ports'
+import type { ClusterPeer, FilesApi, TreeUpload } from '@quorate/ports'
 import { framesRoute } from '../../api/rest/frames.ts'
-import type { RestApiComponents } from '../../api/rest/rest-api.ts'
 import { Difference } from '../../content/upload/difference.ts'
 
 type AnyCall<Query = unknown> = Call<unknown, Query, unknown>
@@ -13,7 +12,7 @@ type Target = { readonly path: string; readonly base: CidString | undefined }
 
 export function syncRoutes(
   server: RouteServer,
-  { peer, denyList }: Pick<RestApiComponents, 'peer' | 'denyList'>
+  { peer, denyList }: DeniedPathsComponents & { readonly peer: ClusterPeer }
 ): void {
   const filesOf = ({ sender }: AnyCall): FilesApi => peerFor(peer, sender).files
 
