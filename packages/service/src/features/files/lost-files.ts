@@ -6,7 +6,7 @@
 import { type AbortOptions, orUndefined, pause } from '@quorate/base'
 import type { CidString, PeerIdString } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError, type TreeEdit } from '@quorate/ipfs'
-import { DAG_PB, fieldsOf, inlineBytes, NodeSet, PbNode, parseCid, statOf, unpackCid } from '@quorate/ipfs/dag'
+import { DAG_PB, fanoutOf, inlineBytes, NodeSet, PbNode, parseCid, statOf, unpackCid } from '@quorate/ipfs/dag'
 import { copyStatusOf } from '../../content/upload/copies.ts'
 import type { TreeRoots } from '../../state/stored-tree.ts'
 import type { PeerParts } from '../feature.ts'
@@ -33,8 +33,6 @@ const SEARCH_MS = 600_000
 const MAX_DEPTH = 2100
 /** A link takes more bytes than this. So a chunk whose DAG exceeds its content by less has no links. */
 const LINK_BYTES = 34
-/** The protobuf tag of the number of branches of a shard. */
-const FANOUT = 0x30
 const NAMED_FILES = 5
 const ENDED = new Error('the wait has ended')
 
@@ -97,8 +95,8 @@ export async function listIncomplete(
     if (bytes === undefined || isUnread) return bytes !== undefined
     const node = new PbNode(bytes)
     const { type, blockSizes = [] } = orUndefined(() => statOf(cid, bytes)) ?? {}
-    const fanout = type === 'directory' ? new Map(fieldsOf(node.data)).get(FANOUT) : undefined
-    const digits = typeof fanout === 'number' && fanout > 0 ? (fanout - 1).toString(16).length : 0
+    const fanout = fanoutOf(bytes)
+    const digits = fanout ? (fanout - 1).toString(16).length : 0
     let isIntact = true
     for (let at = 0; at < node.linkCount && found.length < MAX_LOST_FILES; at++) {
       const [child, name] = [unpackCid(node.link(at)), node.name(at) ?? '']
