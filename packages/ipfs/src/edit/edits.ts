@@ -34,7 +34,7 @@ export interface TreeTime {
 
 interface AtPath {
   readonly path: string
-  /** The edit fails with `changed` unless `path` has this CID. The empty string demands that the path does not exist. */
+  /** The edit fails with `changed` unless `path` has this CID. The empty string means that it must not exist. */
   readonly ifCid?: CidString | undefined
 }
 

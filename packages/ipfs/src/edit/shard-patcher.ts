@@ -1,4 +1,4 @@
-/** Changes single links of sharded folders, for `object patch`. Unlike in a tree, a name such as `..` is only a name. */
+/** Changes single links of sharded folders, for `object patch`. Unlike in a tree, `..` is an ordinary name here. */
 
 import type { CID } from 'multiformats/cid'
 import type { IpfsBlock } from '../connector.ts'

@@ -1,5 +1,5 @@
 /**
- * Transfers Kubo's mutable files (`ipfs files`) to the operators' tree. The peer is stopped when it switches, but only a
+ * Transfers Kubo's mutable files (`ipfs files`) to the operators' tree. The peer switches while stopped, but only a
  * running peer can change the tree. So the command copies the blocks and writes their root to `kubo-files.json`. The
  * daemon later links that root into the tree, and deletes the file. It never replaces anything in the tree.
  */
