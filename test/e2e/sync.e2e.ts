@@ -87,3 +87,16 @@ it('publishes only the changes with a token that is limited to the name', async 
   const refused = await run(commandAt(0), ['--token', token, 'sync', '--dry-run', site, '/a/mirror'], { env })
   assert.match(refused.stdout + refused.stderr, /may only/)
 })
+
+it('judges the quota of an owner after the replacement', async () => {
+  const own = join(folder, 'own')
+  await ctl(0, 'owner', 'create', 'ann', '--quota', '8MB')
+  await mkdir(own)
+  for (const at of [0, 1]) {
+    await writeFile(join(own, 'data'), randomBytes(7e6))
+    await ctl(at, '--owner', 'ann', 'sync', own, '/')
+  }
+  await writeFile(join(own, 'more'), randomBytes(2e6))
+  const refused = await run(commandAt(0), ['--owner', 'ann', 'sync', own, '/'], { env })
+  assert.match(refused.stdout + refused.stderr, /quota/)
+})

@@ -107,8 +107,13 @@ export interface FilesApi {
     editsFor: (top: readonly { readonly name: string; readonly cid: CidString }[]) => readonly TreeEdit[],
     call?: Pick<AddCall, 'signal' | 'warn' | 'onBlock'>
   ): AsyncIterable<AddedOutput & Pick<ImportOutput, 'place'>>
-  /** Opens an upload of raw blocks. `call.signal` applies to all its methods. */
-  upload(call?: AbortOptions): Promise<TreeUpload>
+  /**
+   * Opens an upload of raw blocks. `call.signal` applies to all its methods.
+   *
+   * @param call - `replacedBytes` is the size of the content that the upload replaces. That much may arrive beyond an
+   *   owner's quota, but never more than the measured size of the tree
+   */
+  upload(call?: AbortOptions & { readonly replacedBytes?: number }): Promise<TreeUpload>
   /** Sets the replication factors, and resolves when the new minimum exists. 0 selects the cluster's default. */
   setCopies(copies: TreeCopies, call?: AbortOptions): Promise<TreeVersion>
   /**

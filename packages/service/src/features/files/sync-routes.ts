@@ -15,6 +15,7 @@ export function syncRoutes(
   { peer, denyList }: DeniedPathsComponents & { readonly peer: ClusterPeer }
 ): void {
   const filesOf = ({ sender }: AnyCall): FilesApi => peerFor(peer, sender).files
+  const replacing = new Set<string>()
 
   /** Returns the current link at a path, and the path in its clean form. It reads only the folders above the path. */
   async function lookUp(call: AnyCall<{ readonly path: string }>) {
@@ -97,7 +98,12 @@ export function syncRoutes(
     const { query, signal } = call
     const files = filesOf(call)
     const { path, link } = await checkBase(call)
-    using upload = await files.upload({ signal })
+    // Only one request of an owner at a time may exceed the quota by that much. Otherwise there would be no bound.
+    const owner = call.sender?.owner ?? ''
+    const mayExceed = !replacing.has(owner)
+    replacing.add(owner)
+    using _turn = { [Symbol.dispose]: () => void (mayExceed && replacing.delete(owner)) }
+    using upload = await files.upload({ signal, replacedBytes: mayExceed ? (link?.dagBytes ?? 0) : 0 })
     const difference = differenceOf(frames, call, (parts) => checkParts(upload, parts))
     await upload.put(difference.read())
     const { root: cid, parts } = difference

@@ -105,19 +105,19 @@ export class TreeFiles implements FilesApi {
     return versionOf(await this.send({ copies: { replicationFactorMin, replicationFactorMax } }, call))
   }
 
-  upload(call: AbortOptions = {}): Promise<Upload> {
-    return this.#upload(this.#owned, call)
+  upload({ replacedBytes, ...call }: Parameters<FilesApi['upload']>[0] = {}): Promise<Upload> {
+    return this.#upload(this.#owned, call, replacedBytes)
   }
 
   /** @param owned - counts the blocks that are passed to the upload's `put` */
-  async #upload(owned: OwnedContent | undefined, call: AbortOptions): Promise<Upload> {
+  async #upload(owned: OwnedContent | undefined, call: AbortOptions, replacedBytes = 0): Promise<Upload> {
     const [tree, signal] = [this.#tree, signalOf(call)]
     this.#parts.refuseIfReadOnly()
     const placement = await this.#parts.link.plan(tree, { signal })
     const send = (change: Change): Promise<Changed> => this.send(change, { signal })
     // A small upload may overwrite as much as it adds, so only the switch can tell whether it fits the quota.
     const treeBytes = owned === undefined ? 0 : (await this.#parts.link.read(tree, false, { signal })).bytes
-    const counting = await owned?.upload(Math.min(treeBytes, SMALL.bytes), { signal })
+    const counting = await owned?.upload(Math.min(treeBytes, Math.max(replacedBytes, SMALL.bytes)), { signal })
     return new Upload(this.#parts, { tree, placement, owned: counting, send, signal })
   }
 
