@@ -1,4 +1,4 @@
-/** Uploads files to a route that imports them into IPFS. Called by `client.ts` and the files with its groups of methods. */
+/** Uploads files to a route that imports them into IPFS. */
 
 import { readObjectAnswer, readStreamAnswer } from './answers.ts'
 import type { AddedOutput } from './api/add-codec.ts'
