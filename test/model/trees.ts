@@ -71,8 +71,8 @@ async function readRoots(world: World, tree: Tree): Promise<{ root: string; oute
   const { root } = await world.eventually(() => clientFor(world, tree).files.status())
   // The mark has a hash of the owner's name. Only one owner of a sequence has a tree.
   const mark = tree.owner === undefined ? /^outer$/ : /^outer:/
-  const outers = (await world.eventually(() => world.cluster.pins())).filter(
-    (it) => mark.test(it.metadata['quorate-tree'] ?? '')
+  const outers = (await world.eventually(() => world.cluster.pins())).filter((it) =>
+    mark.test(it.metadata['quorate-tree'] ?? '')
   )
   demand(outers.length <= 1, 'surplus', `${tree.name} has ${outers.length} outer roots`)
   return { root, outer: outers[0]?.cid }
