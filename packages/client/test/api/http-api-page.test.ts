@@ -15,6 +15,7 @@ const samples: Readonly<Record<string, string>> = {
   'nameExport format': 'pem-pkcs8-cleartext',
   storing: 'counted',
   since: '2026-01-31T14:00:00Z',
+  base: 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
   cids: 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
   chunker: 'size-1048576',
   'inline-limit': '64',
