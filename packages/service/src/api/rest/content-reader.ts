@@ -35,6 +35,11 @@ export interface ReadRequest {
   readonly path: string
   readonly isOwner: boolean
   /**
+   * True if the cluster is known to store the content, as it does a tree. A block that no member sends then means that
+   * the holders are down, which a caller must not mistake for a path that does not exist.
+   */
+  readonly isStored?: boolean
+  /**
    * What the request does with the end of the path. `entry` needs a file, a folder or a whole document. `block` and
    * `car` also accept a path to a value inside a document. `car` sends the blocks that lead to the end of the path too.
    */
@@ -87,8 +92,13 @@ export class ContentReader {
     // because a CAR file also contains the blocks that lead to the path.
     const guard = request.reads === 'car' ? plain : plain.along(path)
     const node = guard === plain ? connector : readingAlong(connector, path)
+    const elsewhere: typeof this.elsewhere = async (cid, until) => {
+      const bytes = await this.elsewhere(cid, until)
+      if (bytes !== undefined || request.isStored !== true) return bytes
+      throw new ApiError('ipfs-timeout', `no peer has sent the block ${cid}. Its holders may be down`)
+    }
     const blocksUntil = (until: AbortSignal): ReadableBlocks => {
-      const source = request.isOwner ? withoutFetching(node, this.elsewhere, until) : node
+      const source = request.isOwner ? withoutFetching(node, elsewhere, until) : node
       return readableBlocks(source, until, undefined, allowance, guard)
     }
     const blocks = blocksUntil(signal)

@@ -56,7 +56,7 @@ export function fileRoutes(
     const { query, sender, signal } = call
     const path = await filesOf(call).resolve(query.path, { signal })
     try {
-      return await reader.open({ path, isOwner: sender?.owner !== undefined, reads, response, signal })
+      return await reader.open({ path, isOwner: sender?.owner !== undefined, isStored: true, reads, response, signal })
     } catch (cause) {
       if (codeOf(cause) !== 'content-not-found') throw cause
       throw new ApiError('content-not-found', `${query.path} does not exist in the tree`, { cause })

@@ -27,7 +27,7 @@ export function syncRoutes(
       async read(cid) {
         for await (const { bytes } of peer.blocks.read('walk', [parseCid(cid)], signal))
           if (bytes !== undefined) return Uint8Array.from(bytes)
-        throw new ApiError('content-not-found', `no peer has the block ${cid} of a folder above ${call.query.path}`)
+        throw new ApiError('ipfs-timeout', `no peer has sent the block ${cid} of a folder above ${call.query.path}`)
       }
     })
     const path = `/${names.join('/')}`
