@@ -84,7 +84,7 @@ export const command: Command = {
 
 /**
  * The errors after which the whole folder is uploaded. An older peer does not know the routes, and says `forbidden` to
- * a token that is limited to names. The others mean that the current version is gone, or that its copies are incomplete.
+ * a token that is limited to names. The others mean that the current version is gone or incomplete.
  */
 const NEEDS_WHOLE: readonly string[] = [
   'route-not-found',

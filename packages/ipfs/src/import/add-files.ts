@@ -24,7 +24,7 @@ const BLOCKS_PER_TURN = 128
 export interface AddFilesInit extends ImportCall {
   readonly entries: AsyncIterable<AddEntry>
   readonly options: ImportOptions
-  /** Blocks that the sender has encoded. They are stored in place of `entries`. The root is known after the last one. */
+  /** Blocks that the sender has encoded, to store in place of `entries`. The root is known after the last one. */
   readonly encoded?: { read(): AsyncIterable<IpfsBlock>; readonly root: CidString } | undefined
   readonly connector: Pick<IpfsConnector, 'putBlocks'>
   readonly copyTo?: BlockCopies | undefined
