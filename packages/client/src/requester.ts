@@ -173,8 +173,9 @@ export class Requester {
           at = (at + 1) % endpoints.length
           this.#current = at
           // A connection that breaks before the response also counts as unreachable. The peer may then have made the
-          // change, and a second peer would make it again.
-          if (route.method !== 'GET' && isStarted && !error.isUnsent) {
+          // change, and a second peer would make it again. That does no harm for the change of a single pin.
+          const isHarmless = route.method === 'GET' || (payload === undefined && route.path.startsWith('/pins/'))
+          if (!isHarmless && isStarted && !error.isUnsent) {
             const message = `${error.message}. The request may have taken effect`
             throw new TransportError('unreachable', message, { cause: error.cause })
           }

@@ -68,11 +68,12 @@ async function commandFacts(
   return facts
 }
 
-/** Valid values for the parameters that some routes require. */
-const REQUIRED: Readonly<Record<string, string>> = { path: '/ipfs/bafkqaaa', from: '/a', mode: '644' }
+/** Valid values for the parameters that some routes require. They are added one by one until the route accepts the query. */
+const REQUIRED = Object.entries({ path: '/ipfs/bafkqaaa', from: '/a', mode: '644' })
 
 /** The names of the query parameters that a route reads. */
-function asked(codec: { read(query: URLSearchParams): unknown }, values: typeof REQUIRED = {}): string[] {
+function asked(codec: { read(query: URLSearchParams): unknown }, required = 0): string[] {
+  const values = Object.fromEntries(REQUIRED.slice(0, required))
   const seen = new Set<string>()
   const query = new URLSearchParams()
   for (const method of ['get', 'getAll', 'has'] as const) {
@@ -86,8 +87,8 @@ function asked(codec: { read(query: URLSearchParams): unknown }, values: typeof 
   try {
     codec.read(query)
   } catch (error) {
-    if (values === REQUIRED) throw error
-    return asked(codec, REQUIRED)
+    if (required === REQUIRED.length) throw error
+    return asked(codec, required + 1)
   }
   return [...seen].sort()
 }

@@ -17,7 +17,9 @@ export class MissingCopiesError extends NotEnoughAllocationsError {
   }
 }
 
-/** Returns the IPFS nodes to which new blocks are sent. Holders that are down are left out, so nothing waits for them. */
+/**
+ * Returns the IPFS nodes to which new blocks are sent. Holders that are down are left out, so nothing waits for them.
+ */
 export function copyTargets(
   { id, members, ipfsNodeOf }: Pick<PeerParts, 'id' | 'members' | 'ipfsNodeOf'>,
   { holders, minimum }: Placement

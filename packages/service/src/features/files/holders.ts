@@ -13,9 +13,13 @@ import { measureDag, refuseCopies } from '../owners/index.ts'
 import type { Placement } from './calls.ts'
 import { findLost, type LossSearch, type LostFile } from './lost-files.ts'
 
-/** With the replication factor -1, a change needs this many copies. A tree stays writable if one of three peers is down. */
+/**
+ * With the replication factor -1, a change needs this many copies. A tree stays writable if one of three peers is down.
+ */
 const COPIES_OF_EVERYWHERE = 2
-/** How long the leader waits for an embedded node to report the size of a version, before it measures the DAG itself. */
+/**
+ * How long the leader waits for an embedded node to report the size of a version, before it measures the DAG itself.
+ */
 const SIZE_WAIT_MS = 10_000
 const SIZE_CALL_MS = 2000
 

@@ -62,7 +62,9 @@ export class LocalTrees implements TreeLink {
     rpc.handleStream(methods.change, (request, { signal }) => this.#answerChange(request, signal), 0)
   }
 
-  /** Aborts the calls to a leader that has been replaced. If it hangs, they would otherwise wait until they time out. */
+  /**
+   * Aborts the calls to a leader that has been replaced. If it hangs, they would otherwise wait until they time out.
+   */
   onLeader(): void {
     const leader = this.#parts.consensus.leader()
     for (const [call, asked] of this.#forwarded)

@@ -1,4 +1,6 @@
-/** Trees on a client, which sends every operation to a server (`local-trees.ts`). All these calls are safe to repeat. */
+/**
+ * Trees on a client, which sends every operation to a server (`local-trees.ts`). All these calls are safe to repeat.
+ */
 
 import { errorCode, errorMessage } from '@quorate/base'
 import { mayHaveArrived } from '../../client-role/server-link.ts'

@@ -1,7 +1,7 @@
 /**
  * The removed files of a tree. They are kept in the folder `removed` of the tree's outer root, as
- * `/<expiry>/<escaped path>/<time of removal>`, with both times in milliseconds. The folder of one expiry is a *bucket*,
- * and is deleted as a whole when that time has passed.
+ * `/<expiry>/<escaped path>/<time of removal>`, with both times in milliseconds. The folder of one expiry is a
+ * *bucket*, and is deleted as a whole when that time has passed.
  */
 
 import { escapeName, unescapeName } from '@quorate/base/byte-names'

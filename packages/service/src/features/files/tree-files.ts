@@ -80,7 +80,8 @@ export class TreeFiles implements FilesApi {
     const { tree, outerRoot, ...record } = await link.read(this.#tree, true, call)
     if (record.revision === 0) return { ...record, holders: [] }
     const pin = await pins.get(record.root)
-    // If the root has been replaced meanwhile, its pin is gone. The holders of the next version are then the best answer.
+    // If the root has been replaced meanwhile, its pin is gone. The holders of the next version are then the best
+    // answer.
     const all = pin ? holdersOf(pin, holderIds(members)) : (await link.plan(tree, call)).holders
     if (tree !== '') {
       // Further holders would reveal that somebody else has pinned the same CID.
@@ -292,7 +293,8 @@ export class TreeFiles implements FilesApi {
     const { removedAtMs, to = path, overwrite } = options
     const { version, cid } = await this.#lookUp(() => this.#findRemoved(splitPath(path), removedAtMs, call))
     const saved = { path: `${versionsOf(version)}/${version.removedAtMs}`, ifCid: version.cid }
-    // A removed folder stays if only something in it is restored. Putting it in its own place checks that it still exists.
+    // A removed folder stays if only something in it is restored. Putting it in its own place checks that it still
+    // exists.
     const taken: TreeEdit =
       version.path === cleanPath(path)
         ? { op: 'rm', ...saved, force: true }

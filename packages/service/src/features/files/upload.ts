@@ -157,8 +157,9 @@ export class Upload implements TreeUpload {
   }
 
   /**
-   * Stores a block that links to the roots, and that no other request has. The temporary claim is on this block. A claim
-   * on the content itself would be shared with concurrent requests for the same content, which could end it too early.
+   * Stores a block that links to the roots, and that no other request has. The temporary claim is on this block. A
+   * claim on the content itself would be shared with concurrent requests for the same content, which could end it too
+   * early.
    */
   async #listOf(roots: readonly CidString[]): Promise<CidString> {
     const block = blockOf([randomUUID(), ...roots.map(parseCid)])

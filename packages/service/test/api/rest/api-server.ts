@@ -117,6 +117,8 @@ export type PeerOverrides = Partial<FlatPeer>
 export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]][] = []): ClusterPeer {
   const usual: FlatPeer = {
     names: {} as ClusterPeer['names'],
+    files: {} as ClusterPeer['files'],
+    trees: {} as ClusterPeer['trees'],
     owners: {
       list: () => ReadableStream.from([[owner]]),
       get: async () => owner,
@@ -262,6 +264,8 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     follows,
     sizes,
     blocks: flat.blocks,
+    files: flat.files,
+    trees: flat.trees,
     owners: flat.owners,
     denials: flat.denials,
     takedown: flat.takedown,
