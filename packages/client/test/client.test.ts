@@ -171,17 +171,19 @@ for (const [platform, fetch] of [
 
     it('sends a change to the next address only if it cannot have reached the first', async () => {
       await using breaking = await FakePeer.start((request) => void request.socket.destroy())
-      await using fake = await FakePeer.start((_, response) => sendJson(response, 200, { ...peerJson, ...pinJson }))
+      const answer = { ...peerJson, ...pinJson, root: cidV1, revision: 1 }
+      await using fake = await FakePeer.start((_, response) => sendJson(response, 200, answer))
       const after = (first: string): QuorateClient => connect(fake, { baseUrl: [first, fake.baseUrl] })
       const changes = [
-        (client: QuorateClient) => client.pin(cidV1),
-        (client: QuorateClient) => client.unpin(cidV1),
+        (client: QuorateClient) => client.files.mv('/a', '/b'),
         (client: QuorateClient) => client.peerAdd(peerA)
       ]
       for (const change of changes)
         await assert.rejects(change(after(breaking.baseUrl)), { isUnsent: false, message: /may have taken effect/ })
-      assert.deepEqual([breaking.requests.length, fake.requests.length], [3, 0])
+      assert.deepEqual([breaking.requests.length, fake.requests.length], [2, 0])
+      // A read, and the change of a single pin, can be repeated without harm.
       await after(breaking.baseUrl).id()
+      await after(breaking.baseUrl).pin(cidV1)
       for (const change of changes) await change(after(`http://127.0.0.1:${await deadPort()}`))
       assert.equal(fake.requests.length, 4)
     })
