@@ -2,7 +2,7 @@
 
 import { BadRequestError } from '@quorate/client/api'
 import { type BlockRemoval, EMPTY_FOLDER } from '@quorate/ipfs'
-import { DAG_PB, builtInBytes, parseCid, SHA2_256 } from '@quorate/ipfs/dag'
+import { builtInBytes, DAG_PB, parseCid, SHA2_256 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { codecNamed, hashNamed } from './codec-names.ts'
 import { type CommandParts, type Commands, command, FOR_READERS, type ProxyCall } from './commands.ts'

@@ -69,7 +69,7 @@ async function commandFacts(
 }
 
 /** Valid values for the parameters that some routes require. They are added one by one until the route accepts the query. */
-const REQUIRED = Object.entries({ path: '/ipfs/bafkqaaa', from: '/a', mode: '644' })
+const REQUIRED = Object.entries({ path: '/ipfs/bafkqaaa', from: '/a', to: '/b', mode: '644' })
 
 /** The names of the query parameters that a route reads. */
 function asked(codec: { read(query: URLSearchParams): unknown }, required = 0): string[] {

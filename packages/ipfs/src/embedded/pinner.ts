@@ -163,7 +163,9 @@ export class Pinner {
       const fetch = rebuild.before(
         (block, fetchSignal) => {
           onRequest?.(1)
-          return loader.fetch(block, fetchSignal, isRepair ? 'repair' : 'pin', supply.ask).finally(() => onRequest?.(-1))
+          return loader
+            .fetch(block, fetchSignal, isRepair ? 'repair' : 'pin', supply.ask)
+            .finally(() => onRequest?.(-1))
         },
         { blocks, pinnedAtMs: options.pinnedAtMs, onWait: (isWaiting) => report({ isWaiting }) }
       )

@@ -23,7 +23,7 @@ const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
 
 /** A pinset in memory that belongs to this process alone. */
 class MemoryPins extends FakePinset implements Pins {
-  #listener: PinsetListener = () => undefined
+  readonly #listeners = new Set<PinsetListener>()
 
   async pin(cid: string, options: PinOptions): Promise<Pin> {
     const pin: Pin = {
@@ -36,7 +36,7 @@ class MemoryPins extends FakePinset implements Pins {
       timestampMs: 0
     }
     this.pins.set(cid, pin)
-    this.#listener({ type: 'pin', pin }, this.pins.size)
+    for (const listener of this.#listeners) listener({ type: 'pin', pin }, this.pins.size)
     return pin
   }
 
@@ -75,8 +75,8 @@ class MemoryPins extends FakePinset implements Pins {
   }
 
   follow(listener: PinsetListener): () => void {
-    this.#listener = listener
-    return () => undefined
+    this.#listeners.add(listener)
+    return () => void this.#listeners.delete(listener)
   }
 }
 
@@ -156,6 +156,6 @@ it('a node pins what a client asks for, in a process without consensus', async (
   const client = createClient({ baseUrl: `http://127.0.0.1:${port}` })
   await client.pin(cid, defaultPinOptions)
   let status: string | undefined
-  while (status !== 'pinned') status = (await client.status(cid)).peerMap.a?.status
+  while (status !== 'pinned') status = (await client.status(cid, { signal: context.signal })).peerMap.a?.status
   assert.ok(connector.pins.has(cid))
 })

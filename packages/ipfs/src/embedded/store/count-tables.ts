@@ -270,7 +270,11 @@ export class CountTables {
       const turn = blocks.pace.turn(stopped)
       const range = { gt: Buffer.from(entriesOf(id)), lt: Buffer.from(endOf(entriesOf(id))), keyEncoding: 'view' }
       await using keys = database.db.keys<Uint8Array>(range)
-      for (let page = await keys.nextv(DELETED_AT_A_TIME); page.length > 0; page = await keys.nextv(DELETED_AT_A_TIME)) {
+      for (
+        let page = await keys.nextv(DELETED_AT_A_TIME);
+        page.length > 0;
+        page = await keys.nextv(DELETED_AT_A_TIME)
+      ) {
         await blocks.commit(page.map((key) => ({ type: 'del', key: Buffer.from(key).toString('latin1') })))
         await turn.pause()
       }
