@@ -51,8 +51,8 @@ export interface AddCall extends WarnOptions {
 }
 
 export interface UploadPinOptions extends PinOptions {
-  /** If this is set, a root keeps the name that its pin already has, and otherwise gets this name. */
-  readonly defaultName?: string | undefined
+  /** If this is set, a root keeps the name that its pin already has, and otherwise gets the name returned. */
+  readonly defaultName?: ((root: CidString) => string) | undefined
 }
 
 /**

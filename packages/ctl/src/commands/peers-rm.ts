@@ -44,18 +44,25 @@ async function warnOfOnlyCopies(context: Context, peer: string, name: string): P
   const { client, signal } = context
   const shown: string[] = []
   let count = 0
+  const note = (cid: string): void => void (++count <= MAX_SHOWN && shown.push(cid))
+  /** For each tree of files, a root without another copy, or undefined if one of its roots has such a copy. */
+  const trees = new Map<string, string | undefined>()
   try {
-    for await (const { cid, peerMap } of client.statusAll({ signal })) {
+    for await (const { cid, metadata, peerMap } of client.statusAll({ signal })) {
       const others = Object.entries(peerMap).filter(([id]) => id !== peer)
       // Skip a pin that another peer has pinned. Also skip the root of sharded content, which has no copy of its own,
       // and a pin that is being removed, which needs no copy.
-      if (others.some(([, { status }]) => /^(?:pinned|sharded|unpin)/.test(status))) continue
-      if (++count <= MAX_SHOWN) shown.push(cid)
+      const isSafe = others.some(([, { status }]) => /^(?:pinned|sharded|unpin)/.test(status))
+      // During a write, a tree also has a pin for its next version, which has no copies yet and is not acknowledged.
+      const tree = /^(?:files|outer).*/.exec(metadata['quorate-tree'] ?? '')?.[0]
+      if (tree !== undefined && (isSafe || !trees.has(tree))) trees.set(tree, isSafe ? undefined : cid)
+      else if (tree === undefined && !isSafe) note(cid)
     }
   } catch (error) {
     signal.throwIfAborted()
     return await context.warn(`cannot check whether ${name} has the only copy of a pin: ${errorMessage(error)}`)
   }
+  for (const cid of trees.values()) if (cid !== undefined) note(cid)
   if (count === 0) return
   const list = `${shown.join(', ')}${count > MAX_SHOWN ? ` and ${count - MAX_SHOWN} more` : ''}`
   await context.warn(

@@ -77,7 +77,7 @@ interface PinningOfUpload {
   readonly pinRoot: AddCall['pinRoot']
   readonly handler: AddCall['handler']
   readonly warn: AddCall['warn']
-  readonly defaultName: string | undefined
+  readonly defaultName: UploadPinOptions['defaultName']
 }
 
 const rootsOf = ({ root, others }: UploadRoots): CidString[] => (root === '' ? [] : [...others, root])
@@ -159,12 +159,13 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       let step = await added.next()
       for (; step.done !== true; step = await added.next()) {
         if (last !== undefined) yield last
+        names?.note(step.value)
         last = { ...step.value, allocations: step.value.cid === undefined ? [] : allocations }
       }
       const upload = step.value
       let shortfall: Shortfall | undefined
       try {
-        const pinning = { car, pinRoot, handler, warn, defaultName: names?.text }
+        const pinning = { car, pinRoot, handler, warn, defaultName: names?.nameOf }
         if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, ...pinning }, call)
         else if (handler !== undefined) await handler.keep(rootsOf(upload), options)
         else for (const cid of rootsOf(upload)) connector.embedded?.spare?.({ cid, mode: 'recursive' })

@@ -5,16 +5,23 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PinOptions } from '@quorate/client/api'
-import type { AddEntry } from '@quorate/ipfs'
+import type { AddEntry, ImportOutput } from '@quorate/ipfs'
 import type { Pins, UploadPinOptions } from '@quorate/ports'
 
 /** A longer name is cut. Common file systems have the same limit for one file name. */
 const MAX_CHARACTERS = 255
+/** Limits the memory for one upload. Further roots get no name. */
+const MAX_NAMED_ROOTS = 10_000
+
+/** Returns a short copy. Bytes that are not UTF-8 are replaced, because a pin's name is text. */
+const asName = (text: string): string =>
+  Buffer.from(text.length > MAX_CHARACTERS ? `${text.slice(0, MAX_CHARACTERS - 1)}…` : text).toString()
 
 /** Collects the names of the top-level files and folders while an upload passes through. */
 export class TopNames {
   #text = ''
   #last = ''
+  readonly #ofRoots = new Map<CidString, string>()
 
   async *watch(entries: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
     for await (const entry of entries) {
@@ -26,10 +33,19 @@ export class TopNames {
     }
   }
 
-  /** The names, separated by commas. Bytes that are not UTF-8 are replaced, because a pin's name is text. */
+  /** Takes note of a line of the import's output. */
+  note({ cid, name, place }: ImportOutput): void {
+    if (cid === undefined || place?.isTop !== true || this.#ofRoots.size === MAX_NAMED_ROOTS) return
+    // The importer names an entry without a name after its CID.
+    if (!this.#ofRoots.has(cid)) this.#ofRoots.set(cid, name === cid ? '' : asName(name))
+  }
+
+  /** If the upload has several roots, each gets the name of its own file or folder. Otherwise this returns `text`. */
+  readonly nameOf = (root: CidString): string => (this.#ofRoots.size > 1 ? (this.#ofRoots.get(root) ?? '') : this.text)
+
+  /** The names, separated by commas. */
   get text(): string {
-    const text = this.#text
-    return (text.length > MAX_CHARACTERS ? `${text.slice(0, MAX_CHARACTERS - 1)}…` : text).toWellFormed()
+    return asName(this.#text)
   }
 }
 
@@ -48,5 +64,5 @@ export async function withDefaultName(
   const names = NAMING_HOLDERS.flatMap((kind) => claims.filter(({ holder }) => holder === kind)).map(
     ({ pin }) => pin.name
   )
-  return { ...options, name: names.find((name) => name !== '') ?? defaultName }
+  return { ...options, name: names.find((name) => name !== '') ?? defaultName(cid) }
 }

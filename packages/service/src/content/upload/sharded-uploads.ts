@@ -96,7 +96,7 @@ export class ShardedUploads {
       for (;;) {
         const step = await importing.next()
         if (step.done === true) {
-          await upload.finish(step.value, names?.text)
+          await upload.finish(step.value, names?.nameOf)
           const { shortfall } = upload
           if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
           return
@@ -186,7 +186,7 @@ class Upload {
   }
 
   /** Closes the last shard, waits until all shards have copies, and pins the root. */
-  async finish(root: CidString, defaultName: string | undefined): Promise<void> {
+  async finish(root: CidString, defaultName: TopNames['nameOf'] | undefined): Promise<void> {
     const { connector, pins, copies } = this.#parts
     const { options, signal } = this.#init
     // Content that is inlined in its CID has no blocks. It gets an empty shard, because a root must reference a last

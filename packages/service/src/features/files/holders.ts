@@ -1,7 +1,7 @@
 /** Chooses the replication factors and the holders of a tree's next version, and measures that version. */
 
 import { type AbortOptions, Backoff, Deadline } from '@quorate/base'
-import { type CidString, defaultPinOptions, type PeerIdString } from '@quorate/client/api'
+import { type CidString, defaultPinOptions, NotEnoughAllocationsError, type PeerIdString } from '@quorate/client/api'
 import type { TreeCopies } from '@quorate/ports'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import { holdersIn } from '../../pins/holders.ts'
@@ -87,7 +87,16 @@ export class TreeHolders {
     if (isEverywhere(copies)) return { holders: all.map(({ id }) => id), minimum: this.#minimumOfAll(), from }
     const minimum = copies.replicationFactorMin
     const request = { pin: preparePin('', defaultPinOptions, undefined, copies, 0), existing, userAllocations: placed }
-    const holders = allocate(request)
+    let holders: readonly PeerIdString[]
+    try {
+      holders = allocate(request)
+    } catch (error) {
+      if (!(error instanceof NotEnoughAllocationsError) || existing === undefined) throw error
+      // The allocator counts only the peers that it would have to add.
+      throw new NotEnoughAllocationsError(
+        `too few peers are available for ${minimum} ${minimum === 1 ? 'copy' : 'copies'} of the tree. In addition to its current holders, there are ${error.message}`
+      )
+    }
     const down = all.filter(({ id, status }) => status !== 'alive' || !isAlive(id) || failed?.has(id))
     const excluded = new Set(down.map(({ id }) => id))
     const live = all.filter(({ id, storing }) => holders.includes(id) && !excluded.has(id) && storing !== 'uncounted')

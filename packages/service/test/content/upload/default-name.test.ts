@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { defaultAddOptions } from '@quorate/client/api'
+import { importFiles } from '@quorate/ipfs/import'
 import { TopNames } from '../../../src/content/upload/default-name.ts'
 import { fileOf, openServer } from '../../pins/single-server.ts'
 
@@ -21,6 +22,24 @@ it('joins the top-level names of an upload into a short, well-formed text', asyn
   assert.equal(await nameOf(''), '')
   assert.equal(await nameOf('caf\udce9'), 'caf\ufffd')
   assert.equal(await nameOf('x'.repeat(10_000), 'y'), `${'x'.repeat(254)}…`)
+})
+
+it('gives each of several roots its own name, and a wrapping folder all names', async () => {
+  async function* entries() {
+    for (const path of ['a.txt', 'site/b'])
+      yield { path, type: 'file' as const, content: ReadableStream.from([Buffer.from(path)]) }
+  }
+  const namesOf = async (wrapWithDirectory: boolean): Promise<string[]> => {
+    const names = new TopNames()
+    const events = await Array.fromAsync(
+      importFiles(names.watch(entries()), { ...defaultAddOptions, wrapWithDirectory })
+    )
+    const outputs = events.flatMap((event) => ('output' in event ? [event.output] : []))
+    for (const output of outputs) names.note(output)
+    return outputs.filter(({ place }) => place?.isTop).map(({ cid }) => names.nameOf(cid!))
+  }
+  assert.deepEqual(await namesOf(false), ['a.txt', 'site'])
+  assert.deepEqual(await namesOf(true), ['a.txt, site'])
 })
 
 it('names a sharded upload and its shards, and keeps that name when the content is uploaded again', async (t) => {

@@ -339,7 +339,7 @@ class OwnerUpload implements UploadHandler {
     const nameOf = async (cid: CidString): Promise<string> =>
       defaultName === undefined
         ? options.name
-        : (await this.#parts.peer.ownerClaims.get(this.#room.owner.name, cid, this.#call))?.pin.name || defaultName
+        : (await this.#parts.peer.ownerClaims.get(this.#room.owner.name, cid, this.#call))?.pin.name || defaultName(cid)
     const names = await Promise.all(roots.map(({ cid }) => nameOf(cid)))
     const sum = roots.reduce((total, { bytes }) => total + bytes, 0)
     const pins = await this.#commit(sum, roots.length === 1, async () => {
