@@ -199,6 +199,21 @@ serf_lan:
     assert.equal(peer.requests.filter((request) => request.startsWith('DELETE')).length, 3)
   })
 
+  it('by peers rm: a warning about a tree only if none of its versions has another copy', async () => {
+    const version = (mark: string, status: string): string =>
+      JSON.stringify({ ...JSON.parse(statusText('cluster_error', status)), metadata: { 'quorate-tree': mark } })
+    await using peer = await FakePeer.start({
+      'GET /peers': stream([JSON.stringify({ ...JSON.parse(idText), error: 'it does not answer' })]),
+      'GET /pins': [
+        stream([version('files', 'pinning'), version('files', 'pinned'), version('files', 'pinning')]),
+        stream([version('files', 'pinning'), version('outer', 'pinned')])
+      ],
+      [`DELETE /peers/${peerA}`]: nothing
+    })
+    assertRun(await run(peer, ['peers', 'rm', peerA]), {})
+    assert.match((await run(peer, ['peers', 'rm', peerA])).err, /has a copy of 1 pin: /)
+  })
+
   it('by pin ls', async () => {
     const everywhere = pinText({
       cid: otherCid,
