@@ -20,6 +20,9 @@ import { Difference, textOf } from './difference.ts'
 import { type Encoder, LocalFolder } from './local-folder.ts'
 import { type Listing, scan } from './scan.ts'
 
+/** A folder that has only these entries counts as empty, because the system puts them on a blank disk by itself. */
+const LEFT_BY_SYSTEM: ReadonlySet<string> = new Set(['lost+found', '.DS_Store'])
+
 /** How often a sync starts over because somebody else has changed the destination. */
 const MAX_ATTEMPTS = 8
 const MAX_NAMED = 10
@@ -126,7 +129,7 @@ export async function syncFolder(
     if (hasContent && request.force !== true) {
       const refusal = (reason: string) =>
         new CtlError(`${reason}. Nothing was changed. Use --force to replace it anyway`)
-      if (local.entriesOf(local.root).length === 0)
+      if (local.entriesOf(local.root).every((at) => LEFT_BY_SYSTEM.has(local.root.names[at]!)))
         throw refusal(
           `${JSON.stringify(source)} is empty, as if a disk were not mounted, but ${JSON.stringify(path)} is not`
         )

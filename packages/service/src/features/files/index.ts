@@ -85,12 +85,11 @@ function onEveryPeer(peer: PeerParts, link: TreeLink): FeatureParts {
       files: new TreeFiles(parts, ''),
       trees: {
         list: async (call = {}) => (await link.list(call)).map((tree) => ({ ...tree, outerRoot: tree.outerRoot })),
-        restore: (saved, signal) =>
-          restoreTree(
-            { ...parts, send: (change) => new TreeFiles(parts, saved.tree).send(change, { signal }) },
-            saved,
-            signal
-          ),
+        restore(saved, signal) {
+          const tree = new TreeFiles(parts, saved.tree)
+          const repair = () => tree.repair({ signal })
+          return restoreTree({ ...parts, repair, send: (change) => tree.send(change, { signal }) }, saved, signal)
+        },
         rewrite: (tree, { files: edits, removed, copies }, call = {}) =>
           new TreeFiles(parts, tree).send({ edits, removed, copies, isRewrite: true }, call)
       }

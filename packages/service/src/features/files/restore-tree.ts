@@ -23,6 +23,8 @@ const EDITS_AT_ONCE = 64
 interface RestoreTreeComponents extends Pick<PeerParts, 'connector' | 'copies'> {
   readonly link: TreeLink
   readonly send: (change: Change) => Promise<unknown>
+  /** Checks and repairs the copies of the tree, and returns the problems that remain. */
+  readonly repair: () => Promise<readonly string[]>
 }
 
 export async function restoreTree(
@@ -50,7 +52,12 @@ export async function restoreTree(
       signal.throwIfAborted()
       notes.push(`${name} does not get the copies that it had: ${errorMessage(error)}`)
     })
-  if (files === undefined && removed.length === 0) return { outcome: 'present', note: notes.join('. ') }
+  if (files === undefined && removed.length === 0) {
+    // The holders may have lost blocks of the tree. They can fetch them now, while the restore protects its blocks.
+    const [problem] = await parts.repair()
+    if (problem !== undefined) notes.push(`${name} is present, but not all of its copies are whole: ${problem}`)
+    return { outcome: 'present', note: notes.join('. ') }
+  }
 
   // The holders fetch the content first, so that other changes of the tree do not have to wait for it. The claim counts
   // no bytes, because a restore ignores the quota. A repeated restore finds the content there.

@@ -6,6 +6,7 @@ import { cidText, parseCid } from '@quorate/ipfs/dag'
 import type { ClusterPeer, FilesApi, TreeUpload } from '@quorate/ports'
 import { framesRoute } from '../../api/rest/frames.ts'
 import { Difference } from '../../content/upload/difference.ts'
+import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 
 type AnyCall<Query = unknown> = Call<unknown, Query, unknown>
 type Target = { readonly path: string; readonly base: CidString | undefined }
@@ -22,9 +23,12 @@ export function syncRoutes(
     const { signal } = call
     const { TreeEditor, splitPath } = await import('@quorate/ipfs/edit')
     const names = splitPath(call.query.path)
-    const editor = new TreeEditor((await filesOf(call).version({ signal })).root, {
+    const { root } = await filesOf(call).version({ signal })
+    const editor = new TreeEditor(root, {
       signal,
       async read(cid) {
+        // As for other edits, a denied snapshot does not block the whole tree.
+        if (cid !== root) refuseDenied(denyList, cid)
         for await (const { bytes } of peer.blocks.read('walk', [parseCid(cid)], signal))
           if (bytes !== undefined) return Uint8Array.from(bytes)
         throw new ApiError('ipfs-timeout', `no peer has sent the block ${cid} of a folder above ${call.query.path}`)

@@ -310,21 +310,23 @@ export class TreeFiles implements FilesApi {
     return { ...version, path: cleanPath(path), cid }
   }
 
-  /** Finds a version of a path. If the path itself has none, it looks into the removed folders above it. */
+  /** Finds the newest removed version of a path, which may lie in a removed folder above it. */
   async #findRemoved(names: readonly string[], atMs: number | undefined, call: AbortOptions) {
     const { connector, denyList } = this.#parts
     const files = await this.#removedFiles(call)
+    const candidates: { readonly depth: number; readonly version: RemovedFile }[] = []
     for (let depth = names.length; depth >= 0; depth--)
-      for (const version of await files.of(`/${names.slice(0, depth).join('/')}`)) {
-        if (atMs !== undefined && version.removedAtMs !== atMs) continue
-        if (depth === names.length) return { version, cid: version.cid }
-        refuseDenied(denyList, version.cid)
-        const folder = openEditor(connector, version.cid, signalOf(call), (cid) => refuseDenied(denyList, cid))
-        const link = await folder.linkAt(`/${names.slice(depth).join('/')}`).catch((error: unknown) => {
-          if (!(error instanceof TreeEditError)) throw error
-        })
-        if (link) return { version, cid: link.cid }
-      }
+      for (const version of await files.of(`/${names.slice(0, depth).join('/')}`)) candidates.push({ depth, version })
+    for (const { depth, version } of candidates.sort((a, b) => b.version.removedAtMs - a.version.removedAtMs)) {
+      if (atMs !== undefined && version.removedAtMs !== atMs) continue
+      if (depth === names.length) return { version, cid: version.cid }
+      refuseDenied(denyList, version.cid)
+      const folder = openEditor(connector, version.cid, signalOf(call), (cid) => refuseDenied(denyList, cid))
+      const link = await folder.linkAt(`/${names.slice(depth).join('/')}`).catch((error: unknown) => {
+        if (!(error instanceof TreeEditError)) throw error
+      })
+      if (link) return { version, cid: link.cid }
+    }
     const when = atMs === undefined ? '' : ` of the time ${new Date(atMs).toJSON()}`
     throw new TreeEditError('not-found', `/${names.join('/')} has no removed version${when}`)
   }
