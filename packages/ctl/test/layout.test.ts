@@ -200,7 +200,7 @@ serf_lan:
   })
 
   it('by peers rm: a warning about a tree only if none of its versions has another copy', async () => {
-    const version = (mark: string, status: string): string =>
+    const version = (mark: string, status: Parameters<typeof statusText>[0]): string =>
       JSON.stringify({ ...JSON.parse(statusText('cluster_error', status)), metadata: { 'quorate-tree': mark } })
     await using peer = await FakePeer.start({
       'GET /peers': stream([JSON.stringify({ ...JSON.parse(idText), error: 'it does not answer' })]),

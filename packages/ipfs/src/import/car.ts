@@ -7,9 +7,11 @@
 import { asyncIterableReader, createDecoder } from '@ipld/car/decoder'
 import { decode as decodePb } from '@ipld/dag-pb'
 import { type AbortOptions, ByteReader, orUndefined } from '@quorate/base'
+import { base32 } from 'multiformats/bases/base32'
 import type { CID } from 'multiformats/cid'
 import type { IpfsBlock } from '../connector.ts'
-import { DAG_PB, MAX_BLOCK_BYTES, RAW } from '../dag/cids.ts'
+import { cidText } from '../dag/cid-text.ts'
+import { DAG_PB, MAX_BLOCK_BYTES, packCid, RAW } from '../dag/cids.ts'
 import type { AddEntry, CidString, ImportOptions, ImportOutput } from '../types.ts'
 import { AddError } from './errors.ts'
 
@@ -68,9 +70,10 @@ async function* importArchive(
     if (step.done === true) break
     const { cid, bytes: data } = step.value
     bytes += data.length
-    const text = cid.toString()
+    // `toString` would remember each text in a weak map, which grows large with a million blocks.
+    const text = cid.version === 1 ? base32.encode(cid.bytes) : cidText(cid)
     if (sizes.has(text)) sizes.set(text, fileSizeOf(cid, data))
-    yield { block: { cid: text, bytes: data } }
+    yield { block: { cid: text, packedCid: packCid(cid), bytes: data } }
   }
   for (const [cid, size] of sizes) yield { output: { name, cid, bytes, size } }
   return [...sizes.keys()].at(-1)

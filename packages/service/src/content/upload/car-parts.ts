@@ -30,9 +30,11 @@ import {
   MultihashSet,
   mayHaveLinks,
   NodeSet,
+  packCid,
   parseCid,
   RAW,
   SHA2_256,
+  unpackCid,
   walkDag
 } from '@quorate/ipfs/dag'
 import { AddError } from '@quorate/ipfs/import'
@@ -78,14 +80,15 @@ export class CarBlocks {
   /** Nodes that have no links, so that a walk of the DAG does not have to read them. */
   readonly leaves = new NodeSet()
   readonly #pages: IpfsBlock[] = []
-  #page: CID[] = []
+  /** The links of the next page, encoded by `packCid`. CID objects would live long enough to bloat the heap. */
+  #page: string[] = []
 
   add(block: IpfsBlock): void {
-    const cid = parseCid(block.cid)
+    const cid = block.packedCid === undefined ? parseCid(block.cid) : unpackCid(block.packedCid)
     if (inlineBytes(cid) !== undefined) return
     if (!isLeafCodec(cid) && !mayHaveLinks(cid, block.bytes)) this.leaves.add(cid)
     if (!this.all.add(cid) || this.all.size > MAX_PART_BLOCKS) return
-    if (this.#page.push(CID.createV1(RAW, cid.multihash)) === LINKS_PER_PAGE) this.#closePage()
+    if (this.#page.push(packCid(CID.createV1(RAW, cid.multihash))) === LINKS_PER_PAGE) this.#closePage()
   }
 
   /**
@@ -104,7 +107,7 @@ export class CarBlocks {
   }
 
   #closePage(): void {
-    this.#pages.push(blockOf(this.#page))
+    this.#pages.push(blockOf(this.#page.map(unpackCid)))
     this.#page = []
   }
 }
