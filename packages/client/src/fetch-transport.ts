@@ -55,9 +55,12 @@ export function createFetchTransport(fetch: typeof globalThis.fetch = globalThis
   return async (request): Promise<TransportResponse> => {
     const { endpoint, method, target, headers, signal } = request
     if (endpoint.socketPath !== undefined) {
-      throw new TransportError('unreachable', `fetch cannot connect to the Unix socket ${endpoint.socketPath}`, {
-        isUnsent: true
-      })
+      throw new TransportError(
+        'unreachable',
+        `fetch cannot connect to the Unix socket ${endpoint.socketPath}`,
+        {},
+        true
+      )
     }
     const url = endpoint.origin + target
     const init: RequestInit = { method, headers, signal, redirect: 'error' }
@@ -67,10 +70,8 @@ export function createFetchTransport(fetch: typeof globalThis.fetch = globalThis
       response = await fetch(url, init)
     } catch (error) {
       signal.throwIfAborted()
-      throw new TransportError('unreachable', `cannot reach ${endpoint.origin}: ${describeCause(error)}`, {
-        cause: error,
-        isUnsent: failedToConnect(error)
-      })
+      const message = `cannot reach ${endpoint.origin}: ${describeCause(error)}`
+      throw new TransportError('unreachable', message, { cause: error }, failedToConnect(error))
     }
     return {
       status: response.status,

@@ -195,7 +195,7 @@ export function createDefaultTransport(): Transport {
       signal.throwIfAborted()
       if (failure.first !== undefined) throw failure.first
       const reason = describeFailure(error as NodeJS.ErrnoException, endpoint.origin.startsWith('https:'))
-      throw new TransportError('unreachable', `cannot reach ${endpoint.origin}: ${reason}`, { cause: error, isUnsent })
+      throw new TransportError('unreachable', `cannot reach ${endpoint.origin}: ${reason}`, { cause: error }, isUnsent)
     }
   }
 }

@@ -78,11 +78,11 @@ export class TransportError extends Error {
    */
   readonly isUnsent: boolean
 
-  constructor(code: TransportError['code'], message: string, options?: ErrorOptions & { readonly isUnsent?: boolean }) {
+  constructor(code: TransportError['code'], message: string, options?: ErrorOptions, isUnsent = false) {
     super(message, options)
     this.name = new.target.name
     this.code = code
-    this.isUnsent = options?.isUnsent ?? false
+    this.isUnsent = isUnsent
   }
 }
 

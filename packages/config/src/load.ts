@@ -108,11 +108,15 @@ interface FileObservers {
  *   source cannot be read
  * @throws {ConfigError} if any value is invalid. The error lists all problems
  */
-export function loadConfig(folder: string, env: Environment, options: LoadOptions = {}): Promise<ServiceConfig> {
+export function loadConfig(
+  folder: string,
+  env: Environment,
+  options: Omit<LoadOptions, 'settings'> = {}
+): Promise<ServiceConfig> {
   return loadAndObserve(folder, env, options)
 }
 
-/** Like {@link loadConfig}, but also accepts the callbacks of {@link FileObservers}, which the daemon needs. */
+/** Like {@link loadConfig}, but also accepts `settings` and the callbacks of {@link FileObservers}. */
 export async function loadAndObserve(
   folder: string,
   env: Environment,

@@ -22,7 +22,7 @@ type Later = keyof typeof laterOptions
  * Options of `runDaemon`. Omitting an optional one has the same effect as omitting the corresponding flag of
  * `quorate-service daemon`.
  */
-export type RunDaemonOptions = Omit<PresentOptions, Later> & Partial<Pick<PresentOptions, Later>>
+export type RunDaemonOptions = Omit<PresentOptions, Later | 'settings'> & Partial<Pick<PresentOptions, Later>>
 
 /** Wraps `run` so that callers may omit the options that earlier releases did not have. */
 export const withAllOptions =

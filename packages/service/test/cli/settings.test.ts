@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { describe, it, type TestContext } from 'node:test'
-import { keysBelow, loadConfig, type RunDaemonOptions, readSettings, valueIn } from '@quorate/config'
+import { keysBelow, loadAndObserve, loadConfig, type RunDaemonOptions, readSettings, valueIn } from '@quorate/config'
 import fc from 'fast-check'
 import { overriddenKeys } from '../../src/agent/process/overridden-keys.ts'
 import { main } from '../../src/cli/main.ts'
@@ -86,7 +86,7 @@ describe('the options that set keys', () => {
     await prepareAgentFolder(folder, {}, undefined, (await ok('agent', '-private')).daemon?.settings)
     assert.equal(await get(NETWORK), 'private')
     const { settings = [] } = (await ok('daemon', '--close-apis')).daemon!
-    const config = await loadConfig(folder, {}, { settings })
+    const config = await loadAndObserve(folder, {}, { settings })
     assert.equal(config.api.restapi?.anonymousRole, 'none')
     assert.match(config.notices!.join(), /--close-apis sets api\.restapi\.anonymous_role for this run only/)
   })
