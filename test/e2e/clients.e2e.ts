@@ -335,7 +335,7 @@ describe('ipfs', { skip: withoutKubo }, () => {
     assert.equal(await cluster('pin', 'rm', root), `unpinned ${root}`)
     assert.match(await cluster('dag', 'import', car), new RegExp(`Pinned root\\s+${root}\\s+success`))
     assert.equal(await cluster('pin', 'rm', root), `unpinned ${root}`)
-    await assert.rejects(cluster('files', 'ls'), /does not support/)
+    await assert.rejects(cluster('config', 'show'), /does not support/)
   })
 
   it('pin remote lists more than 25 pins', async () => {
