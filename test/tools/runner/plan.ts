@@ -73,6 +73,7 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'packages/simulator/test/exhaustive/reductions.sim.ts': ['release'],
   'packages/simulator/test/simulation/full-mutations.sim.ts': ['release'],
   'test/attacks/events.e2e.ts': ['long', 'release'],
+  'test/attacks/pins-and-uploads.e2e.ts': ['release'],
   'test/attacks/readers.e2e.ts': ['long', 'release'],
   'test/attacks/removed-peer.e2e.ts': ['release'],
   'test/containers/compose.e2e.ts': ['release'],
