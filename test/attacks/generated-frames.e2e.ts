@@ -155,6 +155,8 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Owners.set': { ...ofOwner, changes: { maxPins: 20 }, stamp },
     'Owners.remove': { ...ofOwner, stamp },
     'Owners.discard': { blocks: [Uint8Array.of(18, 1, 0)] },
+    'Owners.linkCounts': { root: cid, nodes: [cid] },
+    'Owners.predecessor': { cid, after: 1 },
     'Owners.pin': { ...ofOwner, cid },
     'Owners.pins': { ...ofOwner, last: '', consistency: 'local' },
     'Owners.claim': { ...ofOwner, requests: [{ cid, options: defaultPinOptions, bytes: 1, replaces: cid }], stamp },

@@ -100,3 +100,24 @@ it('judges the quota of an owner after the replacement', async () => {
   const refused = await run(commandAt(0), ['--owner', 'ann', 'sync', own, '/'], { env })
   assert.match(refused.stdout + refused.stderr, /quota/)
 })
+
+it("charges an owner's versions of a large site exactly, at holders and at other peers", async () => {
+  const site = join(folder, 'large')
+  await ctl(0, 'owner', 'create', 'bob', '--quota', '8MB')
+  await ctl(0, '--owner', 'bob', 'name', 'create', 'www')
+  await mkdir(join(site, 'pages'), { recursive: true })
+  for (let at = 0; at < 600; at++) await writeFile(join(site, `pages/${at}`), `page ${at}`)
+  const usage = async () => (await Array.fromAsync(peers[0]!.client.owners())).find(({ name }) => name === 'bob')!.bytes
+  const sizes: number[] = []
+  for (const at of [0, 1, 2, 3, 4]) {
+    await writeFile(join(site, 'index.html'), 'x'.repeat(200 + at))
+    const before = await usage()
+    await ctl(at % 3, '--owner', 'bob', 'publish', '-q', '--keep', '9', '--name', 'www', site)
+    sizes.push((await usage()) - before)
+  }
+  // The first version is walked whole, and each of the others is one byte larger.
+  assert.deepEqual(
+    sizes.map((size) => size - sizes[0]!),
+    [0, 1, 2, 3, 4]
+  )
+})

@@ -88,6 +88,18 @@ export interface PutBlocksOptions extends AbortOptions {
   readonly copyTo?: BlockCopies
 }
 
+/** What a table of reference counts says about a pinned DAG, and about some nodes that may be in it. */
+export interface LinkCounts {
+  /** The number of distinct blocks of the DAG, including inlined ones, and their total size. */
+  readonly blocks: number
+  readonly bytes: number
+  /**
+   * For each node: the DAG's links to it, the links to its block under any codec, and the size of that block. The root
+   * has one link. All three are 0 for a block that is not in the DAG.
+   */
+  readonly nodes: readonly (readonly [links: number, blockLinks: number, bytes: number])[]
+}
+
 /** Fetches the blocks of one DAG without pinning it. */
 export interface DagFetch {
   getBlock(cid: CidString, options?: AbortOptions): Promise<Uint8Array>
@@ -465,6 +477,8 @@ export interface EmbeddedFeatures {
    * their content again on disk.
    */
   hasLostIndex?(options?: AbortOptions): Promise<boolean>
+  /** Resolves to undefined unless `root` is pinned, and the node has a usable table of reference counts for it. */
+  linkCounts?(root: CidString, nodes: readonly CidString[], options?: AbortOptions): Promise<LinkCounts | undefined>
   /** Like `pinLsCid`, for many CIDs in one call. */
   pinLsMany(cids: readonly CidString[], options?: AbortOptions): Promise<readonly (PinMode | undefined)[]>
   /** Returns the CIDs whose root block is stored on this node or on one of its sources. */

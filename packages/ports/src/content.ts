@@ -84,6 +84,11 @@ export interface MeasureCall extends AbortOptions {
   readonly progress?: { bytes: number }
   /** The owner's existing pin that this DAG replaces. */
   readonly replaces?: CidString | undefined
+  /**
+   * The previous version of a DAG that replaces nothing. It only saves work, and is not used unless the owner has
+   * pinned it.
+   */
+  readonly base?: CidString | undefined
 }
 
 /**

@@ -104,6 +104,8 @@ export interface Hooks {
   onRefused(refusal: RefusedUpload): void
   /** Streams the events of one owner's pins (`owners`). */
   readonly ownerEvents?: OwnerEvents
+  /** Finds the previous version of an owner's pin, which the shared pin does not name (`owners`). */
+  readonly predecessorOf?: (pin: Pin, signal: AbortSignal) => Promise<CidString | undefined> | undefined
   /**
    * Servers only. Gives access to the pins of owners, for versions and follows that count towards an owner's quota
    * (`owners`).

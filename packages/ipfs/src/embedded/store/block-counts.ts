@@ -9,6 +9,7 @@
 
 import { hash } from 'node:crypto'
 import type { CID } from 'multiformats/cid'
+import type { LinkCounts } from '../../connector.ts'
 import { blockKey } from '../../dag/cids.ts'
 import type { BlockIndex, Change } from './block-index.ts'
 
@@ -89,6 +90,18 @@ export class BlockCounts implements Totals {
   /** @param key - the `blockKey` of a block */
   has(key: string): boolean {
     return (this.#changed.get(shortened(key))?.value ?? this.#stored(shortened(key))) !== ''
+  }
+
+  /** Reads the stored entry of a DAG node. */
+  read(cid: CID): LinkCounts['nodes'][number] {
+    const value = this.#stored(shortened(blockKey(cid)))
+    const [bytes = 0, ...pairs] = value === '' ? [] : value.split(' ').map(Number)
+    let [links, blockLinks] = [0, 0]
+    for (let at = 0; at < pairs.length; at += 2) {
+      if (pairs[at] === cid.code) links = pairs[at + 1]!
+      blockLinks += pairs[at + 1]!
+    }
+    return [links, blockLinks, bytes]
   }
 
   /** Whether the caller must await `makeRoom` before it counts more links. */

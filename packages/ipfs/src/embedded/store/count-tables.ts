@@ -16,6 +16,7 @@ import { randomBytes } from 'node:crypto'
 import { errorMessage, type Logger, orUndefined } from '@quorate/base'
 import type { LevelDatastore } from 'datastore-level'
 import type { CID } from 'multiformats/cid'
+import type { LinkCounts } from '../../connector.ts'
 import { parseCid, rawCidOf } from '../../dag/cids.ts'
 import type { DenyList } from '../../deny/deny-list.ts'
 import { erasedError } from '../block-writer.ts'
@@ -148,6 +149,17 @@ export class CountTables {
     this.#tables.delete(table)
     this.#tables.add(table)
     return this.#move(table, root)
+  }
+
+  /** Implements `EmbeddedFeatures.linkCounts`. A table that is being moved is not read, because its entries change. */
+  linkCounts(root: CID, nodes: readonly CID[]): LinkCounts | undefined {
+    const { blocks, upkeep } = this.#parts
+    this.#dropAfterLoss()
+    const table = this.#tables.values().find(({ head, target }) => target === undefined && head?.anchor.equals(root))
+    if (table === undefined || upkeep.doubt !== undefined || !this.#isPinned(table)) return undefined
+    const prefix = entriesOf(table.id)
+    const counts = new BlockCounts({ index: blocks.index, prefix, totals: table.head, writePart: async () => {} })
+    return { blocks: counts.blocks, bytes: counts.bytes, nodes: nodes.map((cid) => counts.read(cid)) }
   }
 
   /** Call it after a root was unpinned. Its table stays for the next version, unless too many such tables are left. */

@@ -57,6 +57,8 @@ export const directCalls = {
   findProviders: ({ node, signal }, cid: CidString, count: number) => node.routing.findProviders(cid, count, signal),
   provide: ({ node, signal }, cid: CidString, isRecursive: boolean) => node.routing.provide(cid, isRecursive, signal),
   countBlocks: ({ node, signal }) => node.blocks.index.count(signal),
+  linkCounts: async ({ node }, root: CidString, nodes: readonly CidString[]) =>
+    node.tables.linkCounts(parseCid(root), nodes.map(parseCid)),
   publicStatus: async ({ node }) => node.routing.publicStatus(),
   swarmPeers: async ({ node }) => node.network.peers()
 } satisfies Record<string, Row>

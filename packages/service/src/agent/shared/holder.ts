@@ -93,6 +93,7 @@ export function createHolder(
         await caughtUp(options)
         return await trash.lookUp(cid, options)
       },
+      predecessorOf: (pin, signal) => hooks.predecessorOf?.(pin, signal),
       ...adviceOf(config),
       onProblemsChanged
     },

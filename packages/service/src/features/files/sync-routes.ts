@@ -7,6 +7,7 @@ import type { ClusterPeer, FilesApi, TreeUpload } from '@quorate/ports'
 import { framesRoute } from '../../api/rest/frames.ts'
 import { Difference } from '../../content/upload/difference.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
+import { lookUpsOfOwners } from './tree-files.ts'
 
 type AnyCall<Query = unknown> = Call<unknown, Query, unknown>
 type Target = { readonly path: string; readonly base: CidString | undefined }
@@ -35,10 +36,13 @@ export function syncRoutes(
       }
     })
     const path = `/${names.join('/')}`
-    const link = await editor.linkAt(path)
-    // Refuse a file in place of a parent folder now, and not only after the whole upload.
-    if (link === undefined) await editor.apply([{ op: 'mkdir', path, parents: true }])
-    return { path, link }
+    const find = async () => {
+      const link = await editor.linkAt(path)
+      // Refuse a file in place of a parent folder now, and not only after the whole upload.
+      if (link === undefined) await editor.apply([{ op: 'mkdir', path, parents: true }])
+      return { path, link }
+    }
+    return await (call.sender?.owner === undefined ? find() : lookUpsOfOwners.run(find))
   }
 
   /** @throws {ApiError} `file-changed` unless the path has the base that the request names */

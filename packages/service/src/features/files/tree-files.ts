@@ -36,7 +36,7 @@ const PURGE_BYTES = 100_000
 /** How long the operators' copy waits for a block of its source, which may have to be found on the public network. */
 const SOURCE_MS = 60_000
 /** Limits the memory of the editors with which this peer looks into the trees of owners. */
-const lookUpsOfOwners = new Semaphore(2)
+export const lookUpsOfOwners = new Semaphore(2)
 
 export interface TreeFilesComponents extends PeerParts {
   readonly link: TreeLink

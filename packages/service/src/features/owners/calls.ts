@@ -47,7 +47,23 @@ const trashRequest = z.object({
 /** The ID of the last pin that the client has received. The list continues after it. */
 const last = z.string().optional()
 
+/** Maximum number of nodes in one call of `linkCounts`. */
+export const MAX_COUNTED_NODES = 256
+
 export const ownerMethods = {
+  /** Asks a holder about the previous version of a DAG that is being measured. `base-counts.ts` has both sides. */
+  linkCounts: unary(
+    'Owners.linkCounts',
+    'member',
+    { root: cid, nodes: z.array(cid).max(MAX_COUNTED_NODES).readonly() },
+    {
+      counts: z
+        .object({ blocks: count, bytes: count, nodes: z.array(z.tuple([count, count, count]).readonly()).readonly() })
+        .optional()
+    }
+  ),
+  /** Returns the previous version of an owner's pin. `predecessors.ts` has both sides. */
+  predecessor: unary('Owners.predecessor', 'member', { cid, after }, { base: cid.optional(), hasOwners: z.boolean() }),
   list: stream('Owners.list', 'member', { after }, described),
   get: unary('Owners.get', 'member', { owner, after }, described),
   create: unary('Owners.create', 'member', { owner, limits, stamp, after }, written),

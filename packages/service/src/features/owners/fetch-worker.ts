@@ -236,7 +236,7 @@ export class FetchWorker extends LoopWorker {
     try {
       const replaces = await pending.replacedBy(owner, cid)
       const claim = (bytes: number, sharedBytes: number) => settle({ bytes, sharedBytes })
-      const held = await contentOf(owner).measure({ cid, mode }, claim, { ...call, replaces })
+      const held = await contentOf(owner).measure({ cid, mode }, claim, { ...call, replaces, base: pin.pinUpdate })
       this.activity.advance()
       return held
     } catch (error) {

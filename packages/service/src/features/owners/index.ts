@@ -11,8 +11,10 @@ import { Semaphore } from '@quorate/base'
 import type { OwnerClaims, OwnersApi } from '@quorate/ports'
 import { MAX_BATCHES } from '../../pins/requests/pin-lines.ts'
 import { chosenCopies } from '../../pins/status/chosen-copies.ts'
+import type { PredecessorOf } from '../../pins/tracker/run.ts'
 import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
 import { answerOwners } from './answer-owners.ts'
+import { connectBaseCounts } from './base-counts.ts'
 import { ownerMethods } from './calls.ts'
 import { connectDiscards } from './discard.ts'
 import { FetchWorker } from './fetch-worker.ts'
@@ -21,6 +23,7 @@ import { LocalOwnerClaims } from './local-claims.ts'
 import { LocalOwners } from './local-owners.ts'
 import { OwnerLog } from './owner-log.ts'
 import { OwnerRequests } from './owner-request.ts'
+import { answerPredecessors, localPredecessors, remotePredecessors } from './predecessors.ts'
 import { remoteOwnerClaims, remoteOwners } from './remote-owners.ts'
 import { Rooms } from './room.ts'
 import { ownerRoutes } from './routes.ts'
@@ -60,7 +63,7 @@ export const owners: Feature = {
       },
       { pinTimeoutMs: config.ipfsConnector.pinTimeoutMs }
     )
-    const common = onEveryPeer(peer, owners, ownerClaims)
+    const common = onEveryPeer(peer, owners, ownerClaims, localPredecessors(server.state))
     return {
       ...common,
       hooks: {
@@ -71,21 +74,30 @@ export const owners: Feature = {
         }
       },
       workers: [sweeper, fetchWorker],
-      start: () => answerOwners(peer.rpc, owners, ownerClaims, server.checks)
+      start() {
+        answerOwners(peer.rpc, owners, ownerClaims, server.checks)
+        answerPredecessors(server)
+      }
     }
   },
   onClient(peer, client) {
     connectDiscards(peer)
-    return onEveryPeer(peer, remoteOwners(client), remoteOwnerClaims(client))
+    return onEveryPeer(peer, remoteOwners(client), remoteOwnerClaims(client), remotePredecessors(client))
   }
 }
 
-function onEveryPeer(peer: PeerParts, owners: OwnersApi, ownerClaims: OwnerClaims): FeatureParts {
+function onEveryPeer(
+  peer: PeerParts,
+  owners: OwnersApi,
+  ownerClaims: OwnerClaims,
+  predecessorOf: PredecessorOf
+): FeatureParts {
   const viewParts = {
     ...peer,
     peer: peer.api,
     connector: peer.refusing,
     rooms: new Rooms(owners, { canDiscard: peer.connector.embedded !== undefined }),
+    baseCountsOf: connectBaseCounts(peer, ownerClaims),
     askCopies: chosenCopies(peer, peer.id),
     // Owners get fewer slots than operators, because a small batch can make a server read much more data than the
     // request contains (see `local-claims.ts`).
@@ -98,6 +110,6 @@ function onEveryPeer(peer: PeerParts, owners: OwnersApi, ownerClaims: OwnerClaim
       ofOwner: (owner) =>
         ownerView(viewParts, owner, Object.assign({}, ...peer.features.all.map((other) => other.ofOwner?.(owner))))
     },
-    hooks: { ownerEvents: (...call) => events.follow(...call) }
+    hooks: { predecessorOf, ownerEvents: (...call) => events.follow(...call) }
   }
 }

@@ -4,8 +4,12 @@
  *
  * The DAG is untrusted input. So each walk has limits on its memory and work, and all walks together have a memory
  * limit.
+ *
+ * A new version of a large DAG is measured by its difference, if a holder has the reference counts of the previous
+ * version (`docs/decisions/0083-pinning-by-difference.md`).
  */
 
+import { hash } from 'node:crypto'
 import { type AbortOptions, Deadline, threadTurns } from '@quorate/base'
 import { ApiError, type CidString, formatDuration } from '@quorate/client/api'
 import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
@@ -21,6 +25,7 @@ import {
   walkDag
 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
+import { type BaseCounts, NoCountsError } from './base-counts.ts'
 
 /**
  * Maximum number of blocks in a DAG. That is about 750 GB in blocks of 256 KiB, and a set of their hashes takes 64 MiB.
@@ -45,6 +50,9 @@ const MAX_READS = 128
 /** If the estimated memory of all walks exceeds this limit, the largest walk is aborted. */
 const MAX_MEMORY_BYTES = 256 * 1024 * 1024
 const SET_ENTRY_BYTES = 32
+const LOST_LINK_BYTES = 128
+/** If a version removes more links than this, it is walked whole. */
+const MAX_LOST_LINKS = 100_000
 /**
  * Estimates the memory of decoded links as this multiple of their block's size. The limits of `walkDag` cap it at
  * `MAX_LINK_MEMORY_BYTES`.
@@ -64,7 +72,7 @@ export interface MeasureInit extends AbortOptions {
   readonly getBlock: (cid: CidString, call: AbortOptions) => ReturnType<IpfsConnector['getBlock']>
   /**
    * Called for each distinct block with its length, and whether `older` contains it too. It can abort the walk by
-   * throwing.
+   * throwing. If the DAG is measured by its difference, one call stands for all blocks that it shares with `base`.
    */
   readonly count: (bytes: number, isShared: boolean) => Promise<void> | void
   /**
@@ -72,6 +80,8 @@ export interface MeasureInit extends AbortOptions {
    * as shared.
    */
   readonly older?: PinRoot | undefined
+  /** The counts of the previous version. If `older` is given too, both must be the same DAG. */
+  readonly base?: BaseCounts | undefined
   /**
    * Returns the length of a block that is known to have no links, so that the block need not be read. Returns undefined
    * for other blocks.
@@ -96,12 +106,23 @@ export interface MeasureInit extends AbortOptions {
  * @throws {IpfsRequestError} if the links of a block cannot be read
  */
 export async function measureDag(root: PinRoot, init: MeasureInit): Promise<number> {
+  /** The blocks that have been passed to `count`, so that a second walk does not pass them again. */
+  const reported = new MultihashSet()
+  if (init.base !== undefined && root.mode === 'recursive') {
+    try {
+      return await run(new Walk(root, init, new MultihashSet(), { base: init.base, reported }))
+    } catch (error) {
+      // The limits of a walk grow with the bytes that it has measured, so the whole DAG may still be within them.
+      if (!(error instanceof NoCountsError || (error instanceof ApiError && error.code === 'too-large'))) throw error
+      init.signal?.throwIfAborted()
+    }
+  }
   const olderBlocks = new MultihashSet()
   if (init.older !== undefined) {
     const listing = { ...init, count: () => {}, leafBytes: (cid: CID) => (isLeafCodec(cid) ? LEAF_BYTES : undefined) }
     await run(new Walk(init.older, listing, olderBlocks)).catch(() => init.signal?.throwIfAborted())
   }
-  return await run(new Walk(root, init, new MultihashSet(), olderBlocks))
+  return await run(new Walk(root, init, new MultihashSet(), { older: olderBlocks, reported }))
 }
 
 async function run(walk: Walk): Promise<number> {
@@ -126,31 +147,42 @@ function stopLargestIfShort(): void {
   largest.stop(new ApiError('rate-limited', 'this peer is measuring too many large DAGs. Try again later'))
 }
 
+interface Comparison {
+  /** The blocks of the older version. */
+  readonly older?: MultihashSet
+  /** With these counts, the walk skips the branches that the previous version has too. */
+  readonly base?: BaseCounts
+  /** A walk with `base` adds the blocks that it passes to `count`. Any other walk does not pass these blocks again. */
+  readonly reported?: MultihashSet
+}
+
 class Walk {
   readonly #root: PinRoot
   readonly #init: MeasureInit
   readonly #stopped = new AbortController()
   readonly #seen = new NodeSet()
   readonly #counted: MultihashSet
-  readonly #older: MultihashSet | undefined
+  readonly #comparison: Comparison
+  /** The links that the previous version loses, by node and by block. */
+  readonly #lostLinks = new Map<string, number>()
+  #newBlocks = 0
   #bytes = 0
   #steps = 0
   #linkBytes = 0
 
-  /**
-   * @param counted - the set to which the walk adds the blocks of this DAG
-   * @param older - the blocks of the older version
-   */
-  constructor(root: PinRoot, init: MeasureInit, counted: MultihashSet, older?: MultihashSet) {
+  /** @param counted - the set to which the walk adds the blocks that it reaches */
+  constructor(root: PinRoot, init: MeasureInit, counted: MultihashSet, comparison: Comparison = {}) {
     this.#counted = counted
-    this.#older = older
+    this.#comparison = comparison
     this.#root = root
     this.#init = init
   }
 
   get memoryBytes(): number {
     const links = Math.min(LINK_MEMORY_FACTOR * this.#linkBytes, MAX_LINK_MEMORY_BYTES)
-    return links + SET_ENTRY_BYTES * (this.#seen.size + this.#counted.size + (this.#older?.size ?? 0))
+    const { older, reported } = this.#comparison
+    const entries = this.#seen.size + this.#counted.size + (older?.size ?? 0) + (reported?.size ?? 0)
+    return links + SET_ENTRY_BYTES * entries + LOST_LINK_BYTES * this.#lostLinks.size
   }
 
   stop(reason: Error): void {
@@ -186,7 +218,50 @@ class Walk {
         if (nodes > MAX_PATH_NODES) throw this.#tooLarge(`it is too deep, with ${MAX_PATH_NODES} unfinished nodes`)
       }
     })
-    return this.#bytes
+    const { base } = this.#comparison
+    if (base === undefined) return this.#bytes
+    const lost = await this.#lostFrom(base, stall).catch((cause: unknown) => {
+      this.#stopped.signal.throwIfAborted()
+      throw new NoCountsError(`cannot tell what ${root} has removed from ${base.root}`, { cause })
+    })
+    const { maxBlocks = MAX_BLOCKS, count } = this.#init
+    if (base.blocks - lost.blocks + this.#newBlocks > maxBlocks)
+      throw this.#tooLarge(`it has more than ${maxBlocks} blocks`)
+    await count(base.bytes - lost.bytes, true)
+    return base.bytes - lost.bytes + this.#bytes
+  }
+
+  /**
+   * Adds up the blocks of the previous version that the new one lacks. A node of the previous version stays if the walk
+   * of the new version has reached it, or if one of its parents stays. So it is lost when all links to it are lost.
+   */
+  async #lostFrom(base: BaseCounts, stall: Deadline): Promise<{ blocks: number; bytes: number }> {
+    const lost = { blocks: 0, bytes: 0 }
+    let steps = 0
+    const lose = (key: string): number => this.#lostLinks.set(key, (this.#lostLinks.get(key) ?? 0) + 1).get(key)!
+    const read = async (cid: CID, signal: AbortSignal): Promise<Uint8Array> =>
+      await this.#inTurn(inlineBytes(cid) ?? (await this.#init.getBlock(cid.toString(), { signal })))
+    await walkDag({
+      root: parseCid(base.root),
+      seen: { add: (cid) => !this.#seen.has(cid) },
+      signal: stall.signal,
+      concurrency: () => Math.min(CONCURRENT_VISITS, Math.ceil(MAX_READS / walks.size)),
+      reread: read,
+      visit: async (cid, signal) => {
+        if (++steps > MAX_LOST_LINKS) throw new NoCountsError('too much was removed')
+        const [links, blockLinks, bytes] = await base.of(cid)
+        stall.resume()
+        if (links === 0) throw new NoCountsError(`there is no count for ${cid}`)
+        const block = hash('sha256', cid.multihash.bytes, 'base64')
+        // The new version may still have the block under another codec.
+        if (lose(block) === blockLinks && !this.#counted.has(cid)) {
+          lost.blocks++
+          lost.bytes += bytes
+        }
+        return lose(`${cid.code} ${block}`) === links && !isLeafCodec(cid) ? await read(cid, signal) : undefined
+      }
+    })
+    return lost
   }
 
   /**
@@ -204,12 +279,17 @@ class Walk {
     // Mark the block before reading it, so that many links to the same leaf cause only one read.
     const isNew = this.#counted.add(cid)
     if (!isNew && isLeafCodec(cid)) return undefined
+    const { base, older, reported } = this.#comparison
+    const [links, blockLinks] = base === undefined ? [0, 0] : await base.of(cid)
+    if (links > 0) return undefined
     const known = leafBytes?.(cid)
     const bytes = known === undefined ? await getBlock(cid.toString(), { signal }) : undefined
-    if (isNew) {
+    if (isNew && blockLinks === 0) {
       const length = known ?? bytes!.length
       this.#bytes += length
-      await count(length, this.#older?.has(cid) === true)
+      this.#newBlocks++
+      if (base === undefined ? reported?.has(cid) !== true : reported?.add(cid))
+        await count(length, older?.has(cid) === true)
     }
     return bytes
   }

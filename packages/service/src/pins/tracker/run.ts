@@ -54,6 +54,9 @@ export type ReasonToKeep = (
   removed: Pin
 ) => Promise<string | Retention | undefined>
 
+/** Finds the previous version of a pin that does not name one. It never rejects. */
+export type PredecessorOf = (pin: Pin, signal: AbortSignal) => Promise<CidString | undefined> | undefined
+
 export interface RunComponents {
   readonly connector: IpfsConnector
   readonly clock: TrackerClock
@@ -67,6 +70,7 @@ export interface RunComponents {
   readonly reasonToKeep: ReasonToKeep
   readonly repairInKubo: KuboRepair
   readonly lookUp: KeptLookUp
+  readonly predecessorOf?: PredecessorOf | undefined
   /** Takes an error message, and returns it with added advice on how to fix the problem. */
   readonly advise: (message: string) => string
   /** Returns a counter that increases each time an erased block may have been removed from the deny list. */
@@ -255,12 +259,14 @@ export class Run {
       await this.#components.repairInKubo(pin, signal, (progress) => this.#progressed(progress))
     const lineage = lineageOf(pin)
     const source = pin.metadata[MIRRORED_FROM]
+    const finding = pin.pinUpdate === undefined ? this.#components.predecessorOf?.(pin, signal) : undefined
+    const updateFrom = finding === undefined ? pin.pinUpdate : await finding
     await connector.pin(pin.cid, {
       signal,
       mode: pin.mode,
       origins: pin.origins.slice(0, MAX_ORIGINS),
       isAtRemote: MIRRORED_FROM in pin.metadata,
-      updateFrom: pin.pinUpdate,
+      updateFrom,
       // The tree of a mirrored datacenter has the same mark as this cluster's tree, but is unrelated to it.
       lineage: lineage === undefined || source === undefined ? lineage : `${lineage} from ${source}`,
       pinnedAtMs: pin.timestampMs - clusterClock.offsetMs(),

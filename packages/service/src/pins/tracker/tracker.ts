@@ -56,7 +56,7 @@ import { Listings } from './listing.ts'
 import { type Operation, type OperationKind, queuedOperation, type TrackerConfig } from './operation.ts'
 import { type Entry, idOf, OperationStore, type Update } from './operation-store.ts'
 import { ownCopies } from './own-copies.ts'
-import type { ReasonToKeep } from './run.ts'
+import type { PredecessorOf, ReasonToKeep } from './run.ts'
 import { Runner } from './runner.ts'
 import { pinInfoOf, StatusReader, statusOf } from './status.ts'
 
@@ -102,6 +102,7 @@ export interface TrackerComponents {
    * @default no removed content is retained
    */
   readonly lookUp?: KeptLookUp
+  readonly predecessorOf?: PredecessorOf
   /**
    * Takes the error message of a failed pin, and returns it with added advice on how to fix the problem.
    *
@@ -197,6 +198,7 @@ export class LocalPinTracker implements PinTracker {
         repairInKubo,
         reasonToKeep: this.#components.reasonToKeep ?? (async () => undefined),
         lookUp,
+        predecessorOf: this.#components.predecessorOf,
         advise: this.#components.advise ?? ((message) => message),
         allowedCount: () => this.#allowedCount
       },

@@ -247,7 +247,7 @@ export class LocalFollows implements Follows {
     // The content was not measured, because the follow changed during the lookup. The next lookup measures it.
     if (owner !== undefined && bytes === undefined) return undefined
     const claim = await this.#parts.writer.pinFor(cid, optionsOf(series.follow), 'follow', owner)
-    const pin = asSuccessor(claim, series, owner)
+    const pin = asSuccessor(claim, series)
     const sharedBytes = shared?.replaces === series.versions[0]?.cid ? shared?.sharedBytes : 0
     return { series: replaced(series, { pending: [{ cid, atMs: clusterClock.now() }] }), pin, bytes, sharedBytes }
   }

@@ -82,7 +82,7 @@ export class LocalVersions implements VersionStore {
         'publish',
         owner
       )
-      const pin = asSuccessor(claim, series, owner)
+      const pin = asSuccessor(claim, series)
       const pending = [{ cid, atMs: clusterClock.now() }, ...series.pending.filter((other) => other.cid !== cid)]
       return { series: replaced(series, { pending: pending.slice(0, MAX_PENDING) }), pin, bytes }
     }, call)

@@ -51,7 +51,7 @@ export interface VersionOperationsComponents extends Pick<ClusterPeer, 'copiesOf
     cid: CidString,
     pin: PinOptions,
     claim: (bytes: number) => Promise<unknown>,
-    call: AbortOptions
+    call: AbortOptions & { readonly base: CidString | undefined }
   ) => Promise<Disposable>
 }
 
@@ -107,10 +107,11 @@ export function versionOperations(components: VersionOperationsComponents): Vers
       refuseIfReadOnly()
       checkVersionOptions(pin)
       refuseDenied(components.denyList, cid)
-      const { name } = await store.list(which, call)
+      const { name, versions } = await store.list(which, call)
       const view = viewFor(name)
       if (view !== undefined) return labelled(name, await view.publish(withoutOwner(name), cid, { keep, pin }, call))
-      using _fetched = await measure?.(cid, pin, (bytes) => store.stage(which, cid, pin, { ...call, bytes }), call)
+      const stage = (bytes: number) => store.stage(which, cid, pin, { ...call, bytes })
+      using _fetched = await measure?.(cid, pin, stage, { ...call, base: versions[0]?.cid })
       if (measure === undefined) await store.stage(which, cid, pin, call)
       await awaitCopies(components, which, cid, call)
       return await store.switchTo(which, { cid, keep, isRollback: false }, call)

@@ -58,11 +58,11 @@ export function replaced(series: Series, next: Partial<Pick<Series, 'versions' |
 
 /**
  * Names the current version of a series as the predecessor of a new version's pin, so that the holders only walk what
- * differs. An owner's pin is left as it is, because the holders do not see an owner's options.
+ * differs. For an owner, this stays in the owner's own record, where `owners/predecessors.ts` finds it.
  */
-export function asSuccessor(pin: Pin, { versions }: Series, owner: string | undefined): Pin {
+export function asSuccessor(pin: Pin, { versions }: Series): Pin {
   const previous = versions[0]?.cid
-  return owner !== undefined || previous === undefined || previous === pin.cid ? pin : { ...pin, pinUpdate: previous }
+  return previous === undefined || previous === pin.cid ? pin : { ...pin, pinUpdate: previous }
 }
 
 /**

@@ -5,6 +5,7 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import type { ClusterPeer } from '@quorate/ports'
 import type { AskCopies } from '../../../pins/status/chosen-copies.ts'
 import type { PeerParts } from '../../feature.ts'
+import type { BaseCountsOf } from '../base-counts.ts'
 import type { Rooms } from '../room.ts'
 
 export interface OwnerViewComponents
@@ -20,4 +21,5 @@ export interface OwnerViewComponents
   /** The IPFS node, wrapped so that it refuses denied blocks. */
   readonly connector: IpfsConnector
   readonly rooms: Rooms
+  readonly baseCountsOf: BaseCountsOf
 }

@@ -121,7 +121,7 @@ export function ownerContent(
         if (had?.state === 'pinned') await parts.copies.wait(withHolders(had.pin), call)
       },
 
-      async measure(root, claim, { origins = [], stallMs, progress = { bytes: 0 }, replaces, ...call } = {}) {
+      async measure(root, claim, { origins = [], stallMs, progress = { bytes: 0 }, replaces, base, ...call } = {}) {
         refuseIfReadOnly()
         const had = await peer.ownerClaims.get(owner, root.cid, call)
         if (had?.state === 'pinned' && had.pin.mode === root.mode)
@@ -137,8 +137,9 @@ export function ownerContent(
             stallMs,
             getBlock: (cid, options) => (fetch ?? connector).getBlock(cid, options),
             older: older?.state === 'pinned' ? older.pin : undefined,
+            base: await parts.baseCountsOf(owner, replaces ?? base, call),
             count(length, isShared) {
-              if (isShared) sharedBytes += length
+              if (isShared && replaces !== undefined) sharedBytes += length
               return room.take(length)
             }
           })
@@ -307,6 +308,7 @@ class OwnerUpload implements UploadHandler {
   async #measure(root: PinRoot): Promise<MeasuredRoot> {
     const bytes = await measureDag(root, {
       ...this.#call,
+      base: await this.#parts.baseCountsOf(this.#room.owner.name, this.#difference?.base, this.#call),
       leafBytes: (cid) => {
         this.#arrived.reach(cid)
         return this.#leaves.get(packCid(cid))
