@@ -137,7 +137,8 @@ export function ownerContent(
             stallMs,
             getBlock: (cid, options) => (fetch ?? connector).getBlock(cid, options),
             older: older?.state === 'pinned' ? older.pin : undefined,
-            base: await parts.baseCountsOf(owner, replaces ?? base, call),
+            // Kubo can keep the fetched blocks only by pinning the whole DAG, so it must have read all of it.
+            base: connector.embedded && (await parts.baseCountsOf(owner, replaces ?? base, call)),
             count(length, isShared) {
               if (isShared && replaces !== undefined) sharedBytes += length
               return room.take(length)
