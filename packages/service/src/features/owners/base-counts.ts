@@ -1,6 +1,6 @@
 /**
- * Reads the reference counts of an owner's previous version, its *base*, from a holder. With them, `measure.ts` measures
- * a new version by its difference, also on a peer that holds neither version.
+ * Reads the reference counts of an owner's previous version, its *base*, from a holder. With them, `measure.ts`
+ * measures a new version by its difference, also on a peer that holds neither version.
  */
 
 import type { AbortOptions } from '@quorate/base'

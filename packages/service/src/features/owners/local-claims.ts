@@ -378,7 +378,7 @@ export class LocalOwnerClaims implements OwnerClaims {
         (await state.owners.pending(owner, limit, call)).map(({ request }) => request!.pin),
       settle: async (owner, pin, result, call) => {
         const holders = await this.#holdersOf(pin.cid)
-        // Prefer the holders of the pin that is being replaced or updated, because they already have most of the blocks.
+        // Prefer the holders of the previous version, because they already have most of the blocks.
         const replaced = holders.length === 0 ? ((await replacedBy(owner, pin.cid)) ?? pin.pinUpdate) : undefined
         const placed = replaced === undefined ? [] : await this.#holdersOf(replaced)
         // Accept fewer peers than wanted, because their number was checked when the request was made. Repair adds the
