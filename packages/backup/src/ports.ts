@@ -110,14 +110,14 @@ export interface BackupSource {
   nameCount?(signal: AbortSignal): Promise<number>
   /**
    * Returns one JSON value for each owner, and one for each of their pending pins, whose content has not been fetched
-   * yet.
+   * yet. Returns undefined if the cluster's release is too old to list them.
    */
-  owners?(signal: AbortSignal): Promise<readonly unknown[]>
+  owners?(signal: AbortSignal): Promise<readonly unknown[] | undefined>
   /**
    * Returns one JSON value for each series of versions and for each followed name, plus the values that list the denied
-   * content.
+   * content. Returns undefined if the cluster's release is too old to list them.
    */
-  series?(signal: AbortSignal): Promise<readonly unknown[]>
+  series?(signal: AbortSignal): Promise<readonly unknown[] | undefined>
 }
 
 export type PinOutcome = 'restored' | 'present' | { readonly refused: string }

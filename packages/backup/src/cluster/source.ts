@@ -1,14 +1,7 @@
 /** Reads the pins and the content of a cluster for a backup, through the HTTP API of one of its peers. */
 
 import { freeBytes } from '@quorate/base'
-import {
-  ApiError,
-  backupLimits,
-  isDenialsLine,
-  linesOfDenials,
-  type QuorateClient,
-  TransportError
-} from '@quorate/client'
+import { backupLimits, isDenialsLine, linesOfDenials, type QuorateClient, TransportError } from '@quorate/client'
 import { inlineBytes } from '@quorate/ipfs/blocks'
 import type { CID } from 'multiformats/cid'
 import type { BackupSource } from '../ports.ts'
@@ -58,9 +51,28 @@ export function clusterSource(client: QuorateClient): BackupSource {
     }
   }
 
+  const openPinset = (signal: AbortSignal) => calls.repeated(() => client.backup.pinset({ signal }), signal)
+
+  /**
+   * Reads a list that older releases lack, or returns undefined for such a release. A client peer of 0.14.0 or older
+   * reports the same error while its servers refuse it. So the error counts only if the pinset can be read right after
+   * it, and if that happens twice.
+   */
+  async function listIfKnown(list: () => AsyncIterable<unknown>, signal: AbortSignal) {
+    for (let attempt = 0; attempt < 2; attempt++) {
+      try {
+        return await calls.repeated(() => Array.fromAsync(list()), signal)
+      } catch (error) {
+        if (!isUnknownCall(error)) throw error
+      }
+      await (await openPinset(signal)).close()
+    }
+    return undefined
+  }
+
   return {
     async pinset(signal) {
-      const { close, ...pinset } = await calls.repeated(() => client.backup.pinset({ signal }), signal)
+      const { close, ...pinset } = await openPinset(signal)
       return { ...pinset, [Symbol.asyncDispose]: close }
     },
     async *blocks(cids, signal) {
@@ -76,28 +88,16 @@ export function clusterSource(client: QuorateClient): BackupSource {
     },
     extra: (kind, signal) => calls.repeated(() => client.backup.extra(kind, { signal }), signal),
     async series(signal) {
-      const lines = await calls
-        .repeated(() => Array.fromAsync(client.backup.series({ signal })), signal)
-        .catch((error: unknown) => (isUnknownCall(error) ? [] : Promise.reject(error)))
+      const lines = await listIfKnown(() => client.backup.series({ signal }), signal)
+      if (lines === undefined) return undefined
       // The lines about denied content omit the reason for each denial, because only an admin may read it. Replace them
       // with the full list if this caller is allowed to read that.
       const denials = lines.some(isDenialsLine) && (await calls.repeated(() => readDenials(client, signal), signal))
       return denials ? [...lines.filter((line) => !isDenialsLine(line)), ...linesOfDenials(denials)] : lines
     },
-    owners: (signal) =>
-      calls
-        .repeated(() => Array.fromAsync(client.backup.owners({ signal })), signal)
-        .catch((error: unknown) => (isUnknownCall(error) ? [] : Promise.reject(error))),
-    nameCount: (signal) =>
-      calls.repeated(async () => {
-        try {
-          return (await client.names.list({ signal })).length
-        } catch (error) {
-          // An older peer has no route for names, and an older server rejects this call from a newer client. Neither
-          // case should make the backup fail.
-          if (error instanceof ApiError && error.code !== 'rate-limited') return 0
-          throw error
-        }
-      }, signal)
+    owners: (signal) => listIfKnown(() => client.backup.owners({ signal }), signal),
+    // Every release that has backups has names too. A wrong count of zero would let prune remove the last backup that
+    // has their keys, so no error is ignored.
+    nameCount: async (signal) => (await calls.repeated(() => client.names.list({ signal }), signal)).length
   }
 }

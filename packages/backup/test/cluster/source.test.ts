@@ -4,6 +4,9 @@ import { ApiError, decodeFrames, encodeFrames, QuorateClient, type Transport, Tr
 import { CID } from 'multiformats/cid'
 import { readDenials } from '../../src/cluster/calls.ts'
 import { clusterSource } from '../../src/cluster/source.ts'
+import { createBackup } from '../../src/create/create-backup.ts'
+import { findBackup } from '../../src/format/manifest.ts'
+import { MemoryTarget } from '../support/memory-target.ts'
 
 const { signal } = new AbortController()
 
@@ -54,4 +57,40 @@ it('leaves out the denials if the servers cannot have any yet, but not if a peer
     undefined
   )
   await assert.rejects(readDenials(failing(new ApiError('not-ready', 'no leader')), signal), /no leader/)
+})
+
+describe('a backup through a client peer that its servers refuse', () => {
+  const refusal = new ApiError('bad-request', 'the servers refuse the call')
+  /** Makes a backup while each call is refused as often as `refusals` says. */
+  async function backUp(refusals: Partial<Record<'series' | 'owners' | 'names', number>>) {
+    const answer = (call: keyof typeof refusals): string[] => {
+      refusals[call] = (refusals[call] ?? 0) - 1
+      return refusals[call] >= 0 ? assert.fail(refusal) : [call]
+    }
+    const pinset = { cluster: 'test', index: 1, count: 0, version: 'v', lines: () => [], close: async () => undefined }
+    const client = {
+      backup: { series: () => answer('series'), owners: () => answer('owners'), pinset: async () => pinset },
+      names: { list: async () => answer('names') }
+    } as unknown as QuorateClient
+    const target = new MemoryTarget()
+    const { backup, warnings } = await createBackup({ source: clusterSource(client), target }, {}, signal)
+    return { warnings, extras: (await findBackup(target, backup.id, signal)).extras }
+  }
+
+  it('has the series and the owners if the refusal passes', async () => {
+    assert.deepEqual(await backUp({ series: 1, owners: 1 }), {
+      warnings: [],
+      extras: { series: ['series'], owners: ['owners'] }
+    })
+  })
+
+  it('says what it lacks if only the newer calls are refused', async () => {
+    const { warnings } = await backUp({ series: Infinity, owners: Infinity })
+    assert.match(
+      warnings.join('\n'),
+      /versions, follows or denials, the backup lacks them.*\n.*owners, the backup lacks/
+    )
+  })
+
+  it('fails if it cannot count the names', () => assert.rejects(backUp({ names: Infinity }), refusal))
 })

@@ -11,7 +11,7 @@ import type { RpcRequest, RpcResponse, StreamMethod, UnaryMethod } from '../../c
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../../cluster/rpc/schemas.ts'
 import { decodeTokenRecord, encodeTokenRecord } from '../../state/access-token.ts'
-import { FeatureOffError, OWNERS_ARE_OFF } from '../../state/feature-levels.ts'
+import { OWNERS_ARE_OFF } from '../../state/feature-levels.ts'
 import { splitBatch } from '../../state/ops.ts'
 import { decodePin, encodePin } from '../../state/pin-codec.ts'
 import { backupMethods as backup } from './calls.ts'
@@ -27,6 +27,23 @@ export function remoteBackupState(rpc: PeerRpc, link: ServerLink, writeTimeoutMs
     link.call(what, method, request, { signal }, policy).catch(explainRefusal(what))
   const collect = <M extends StreamMethod>(what: string, method: M, request: RpcRequest<M>, signal: AbortSignal) =>
     link.collect(what, method, request, { signal }, policy).catch(explainRefusal(what))
+  /**
+   * Reads the lines of a call that older releases lack, or returns undefined if the server is such a release. A server
+   * refuses an unknown call in the same way as it refuses a client. So a refusal counts only if the same server answers
+   * a call that every release with backups has, and if that happens twice.
+   */
+  const linesIfKnown = (what: string, method: typeof backup.owners | typeof backup.series, outer: AbortSignal) =>
+    link.ask(what, { signal: outer }, async (server, signal) => {
+      for (let attempt = 0; attempt < 2; attempt++) {
+        try {
+          return await Array.fromAsync(rpc.stream(server, method, null, { ...policy, signal }))
+        } catch (error) {
+          if (errorCode(error) !== 'forbidden') throw error
+        }
+        await Array.fromAsync(rpc.stream(server, backup.pins, { cids: [] }, { ...policy, signal }))
+      }
+      return undefined
+    })
   return {
     pinset: (signal) => openPinset(rpc, link, signal),
     async pins(cids, signal) {
@@ -63,16 +80,8 @@ export function remoteBackupState(rpc: PeerRpc, link: ServerLink, writeTimeoutMs
       return results
     },
     async *owners(signal) {
-      // A server that lacks this call runs a release without owners, so the list is empty. If the servers refuse this
-      // client for another reason, `pinset` reports that.
-      const rows = link.collect(
-        'read the owners',
-        backup.owners,
-        null,
-        { signal },
-        { ...policy, ifOff: OWNERS_ARE_OFF }
-      )
-      yield* await rows.catch((error: unknown) => (error instanceof FeatureOffError ? [] : Promise.reject(error)))
+      // There are no owners while any server runs a release that lacks this call.
+      yield* (await linesIfKnown('read the owners', backup.owners, signal)) ?? []
     },
     restoreOwners: (json, signal) =>
       link.call('restore the owners', backup.restoreOwners, { json }, { signal }, { ...policy, ifOff: OWNERS_ARE_OFF }),
@@ -82,7 +91,9 @@ export function remoteBackupState(rpc: PeerRpc, link: ServerLink, writeTimeoutMs
     restoreToken: (token, signal) =>
       call('restore a token', backup.restoreToken, { record: encodeTokenRecord(token) }, signal),
     async *series(signal) {
-      yield* await collect('read the versions and follows', backup.series, null, signal)
+      const what = 'read the versions and follows'
+      // If one server lacks the call, another may have it. The error for a call that all lack is `bad-request`.
+      yield* (await linesIfKnown(what, backup.series, signal)) ?? (await collect(what, backup.series, null, signal))
     },
     restoreSeries: (json, isPartial, signal) =>
       call('restore the versions and follows', backup.restoreSeries, { json, isPartial }, signal)

@@ -1,0 +1,41 @@
+/** How a client tells servers that refuse it from servers that are too old to know a call of a backup. */
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { RpcRefusedError } from '@quorate/wire'
+import { ServerLink } from '../../../src/client-role/server-link.ts'
+import type { PeerRpc } from '../../../src/cluster/rpc/peer-rpc.ts'
+import { remoteBackupState } from '../../../src/features/backups/remote-state.ts'
+import { silent } from '../../cluster/consensus/fakes.ts'
+
+const { signal } = new AbortController()
+
+function stateOf(isRefused: (method: string) => boolean) {
+  const rpc = {
+    async *stream(server: string, { name }: { name: string }) {
+      if (isRefused(name)) throw new RpcRefusedError('forbidden', server, 'refused')
+      yield name
+    }
+  } as unknown as PeerRpc
+  const link = new ServerLink({ rpc, servers: () => ['a'], logger: silent })
+  // The client gives up after the first round, instead of after ten seconds.
+  const ask = link.ask.bind(link)
+  link.ask = (what, options, work) => ask(what, { ...options, findMs: 0 }, work)
+  return remoteBackupState(rpc, link, 1000)
+}
+
+for (const list of ['owners', 'series'] as const) {
+  it(`reports a refusal of the client as a failure to read the ${list}`, () =>
+    assert.rejects(Array.fromAsync(stateOf(() => true)[list](signal)), { code: 'consensus-unavailable' }))
+
+  it(`reads the ${list} after a refusal that has passed`, async () => {
+    let calls = 0
+    assert.deepEqual(await Array.fromAsync(stateOf(() => calls++ === 0)[list](signal)), [`Backup.${list}`])
+  })
+}
+
+it('recognizes an older server, which answers the other calls', async () => {
+  const state = stateOf((method) => method !== 'Backup.pins')
+  assert.deepEqual(await Array.fromAsync(state.owners(signal)), [])
+  await assert.rejects(Array.fromAsync(state.series(signal)), { code: 'bad-request' })
+})
