@@ -5,7 +5,8 @@
 
 import { open, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { pause } from '@quorate/base'
+import { errorCode, pause } from '@quorate/base'
+import type { QuorateClient } from '@quorate/client'
 import { type Denial, groupDenials, type Pin } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
 import { folderLayout } from '../node/data-folder/paths.ts'
@@ -75,12 +76,12 @@ async function exportRunning(
   const options = await findRunningPeer(config, io.env, credentials, advice)
   const client = createClient(options)
   io.err(`The peer is running: asking it at ${options.multiaddr}\n`)
-  // Errors are ignored, because a daemon of an older release has no route for names.
-  noteNames((await client.names.list().catch(() => [])).length, io)
-  const ifKnown = <T>(rows: Promise<T[]>): Promise<T[]> =>
+  // A daemon of an older release lacks some of these routes.
+  const ifKnown = <T>(rows: Promise<readonly T[]>): Promise<readonly T[]> =>
     rows.catch((error: unknown) =>
       error instanceof ApiError && error.code === 'route-not-found' ? [] : Promise.reject(error)
     )
+  noteNames((await ifKnown(client.names.list())).length, io)
   const owners = await ifKnown(Array.fromAsync(client.backup.owners(), (row) => (row as { owner: string }).owner))
   const series = await ifKnown(Array.fromAsync(client.backup.series()))
   noteDenials(series.filter(isDenialsLine).flatMap(denialsOfLine), io)
@@ -94,9 +95,23 @@ async function exportRunning(
     const pinset = await client.backup.pinset()
     await using _open = { [Symbol.asyncDispose]: () => pinset.close() }
     for await (const lines of pinset.lines())
-      for (const { pin, owner } of lines.map(readLine)) if (owner === undefined) yield pin
+      for (const { pin, owner } of lines.map(readLine)) if (owner === undefined) yield await withSnapshot(client, pin)
   }
   return await write(ofOperators())
+}
+
+/**
+ * A backup lists a tree after the operators' pins, and in an import the later line of a CID wins. If the operators have
+ * pinned the tree's root as a snapshot, this returns the cluster's pin, so that the snapshot keeps its options.
+ */
+export async function withSnapshot(client: Pick<QuorateClient, 'allocation'>, tree: Pin): Promise<Pin> {
+  if (lineageOf(tree) === undefined) return tree
+  const { pin } = await client
+    .allocation(tree.cid, { consistency: 'linearizable' })
+    .catch((error: unknown) => (errorCode(error) === 'pin-not-found' ? { pin: tree } : Promise.reject(error)))
+  // The tree may have left this root meanwhile, and the snapshot alone may keep less.
+  const keepsAll = pin.mode === 'recursive' && pin.expireAtMs === undefined
+  return keepsAll ? { ...pin, metadata: { ...pin.metadata, ...tree.metadata } } : tree
 }
 
 /**
