@@ -1,7 +1,8 @@
 /** Builds the next version of a tree in memory, from the changes of one batch (`queue.ts`). */
 
-import type { CidString } from '@quorate/client/api'
-import { EMPTY_FOLDER, type IpfsConnector, type RemovedEntry } from '@quorate/ipfs'
+import { errorCode } from '@quorate/base'
+import { ApiError, type CidString } from '@quorate/client/api'
+import { EMPTY_FOLDER, type IpfsConnector, type RemovedEntry, type TreeEdit } from '@quorate/ipfs'
 import type { DenyListSource } from '@quorate/ipfs/dag'
 import type { TreeEditor } from '@quorate/ipfs/edit'
 import { clusterClock } from '@quorate/ports'
@@ -10,7 +11,7 @@ import type { StoredTree } from '../../state/stored-tree.ts'
 import type { Change } from './change.ts'
 import type { BatchMemory, Built, Draft } from './queue.ts'
 import { forkRemoved, pruneAfter, removedRootOf, saveVersion } from './removed-files.ts'
-import { openEditor } from './tree-reader.ts'
+import { openEditor, readBlock } from './tree-reader.ts'
 
 export interface DraftComponents {
   readonly connector: IpfsConnector
@@ -22,13 +23,29 @@ export interface DraftComponents {
 export async function openDraft(parts: DraftComponents, { current }: StoredTree, signal: AbortSignal): Promise<Draft> {
   const { connector, denyList, keepMs } = parts
   let mayReadDenied = true
-  /** The roots after the last change that has succeeded. */
-  let roots = { files: current?.root ?? EMPTY_FOLDER, removed: EMPTY_FOLDER }
-  let files = openEditor(connector, roots.files, signal, (cid) => mayReadDenied || refuseDenied(denyList, cid))
-  roots.removed = await removedRootOf(files, current?.outer)
-  let removed = forkRemoved(files, roots.removed)
+  /** The roots after the last change that has succeeded. Undefined before the first one. */
+  let roots: { readonly files: CidString; readonly removed: CidString } | undefined
+  const storedRoot = current?.root ?? EMPTY_FOLDER
+  let files = openEditor(connector, storedRoot, signal, (cid) => mayReadDenied || refuseDenied(denyList, cid))
+  let removed = forkRemoved(files, EMPTY_FOLDER)
+  let storedRemoved: Promise<CidString> | undefined
   let freedBytes = 0
   const rootOf = async (editor: TreeEditor): Promise<CidString> => (await editor.linkAt('/'))!.cid
+
+  /** Returns the roots from which a change starts. The outer root is not read earlier, because it may be lost. */
+  async function startOf(lostRoots: readonly CidString[]): Promise<NonNullable<typeof roots>> {
+    await Promise.all(lostRoots.map((cid) => confirmLost(connector, cid, signal)))
+    const unlessLost = (cid: CidString): CidString => (lostRoots.includes(cid) ? EMPTY_FOLDER : cid)
+    const isOuterLost = lostRoots.some((cid) => cid === current?.outer)
+    if (roots === undefined && !isOuterLost) storedRemoved ??= removedRootOf(files, current?.outer)
+    const start = roots ?? { files: storedRoot, removed: isOuterLost ? EMPTY_FOLDER : await storedRemoved! }
+    return { files: unlessLost(start.files), removed: unlessLost(start.removed) }
+  }
+
+  function reopen(at: NonNullable<typeof roots>): void {
+    files = files.fork(at.files)
+    removed = forkRemoved(files, at.removed)
+  }
 
   /** @returns the entries that are permanently gone */
   async function edit(
@@ -55,8 +72,11 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
       return files.isFull
     },
 
-    async apply(change, batch) {
-      const before = roots
+    async apply(whole, batch) {
+      const { change, lostRoots } = splitLostRoots(whole)
+      const before = await startOf(lostRoots)
+      const hasLost = lostRoots.length > 0
+      if (roots === undefined || hasLost) reopen(before)
       try {
         const gone = await edit(change, batch)
         roots = { files: await rootOf(files), removed: await rootOf(removed) }
@@ -64,18 +84,17 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
         freedBytes = Math.min(freedBytes + Math.min(bytes, change.maxFreedBytes ?? bytes), Number.MAX_SAFE_INTEGER)
       } catch (error) {
         // Each editor undoes its own list of edits, but the other editor may have applied a list already.
-        files = files.fork(before.files)
-        removed = forkRemoved(files, before.removed)
+        reopen(roots ?? before)
         throw error
       }
-      return roots.files !== before.files || roots.removed !== before.removed
+      return hasLost || roots.files !== before.files || roots.removed !== before.removed
     },
 
     async finish(batch): Promise<Built> {
       // An edit fails if its path has other content in this attempt. The next search then finds the right path.
       for (const lost of batch.lost) await draft.apply({ removed: [lost] }, batch).catch(() => undefined)
       const root = (await files.linkAt('/'))!
-      if (roots.removed === EMPTY_FOLDER)
+      if (roots?.removed === EMPTY_FOLDER)
         return { root: root.cid, blocks: files.finish().blocks, expiresAtMs: undefined, freedBytes }
       const outer = files.fork(EMPTY_FOLDER)
       await outer.apply([
@@ -89,4 +108,33 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
     }
   }
   return draft
+}
+
+/**
+ * Takes the removals of lost roots out of a change. `repair` removes a lost root like any other entry, but an editor
+ * must read its root. So the draft starts from the empty folder instead.
+ */
+function splitLostRoots(change: Change): { readonly change: Change; readonly lostRoots: readonly CidString[] } {
+  if (change.isRewrite !== true) return { change, lostRoots: [] }
+  const { edits = [], removed = [] } = change
+  const isOfRoot = ({ op, path, ifCid }: TreeEdit): boolean => op === 'rm' && path === '/' && Boolean(ifCid)
+  const others = (list: readonly TreeEdit[]): TreeEdit[] => list.filter((edit) => !isOfRoot(edit))
+  return {
+    change: { ...change, edits: others(edits), removed: others(removed) },
+    lostRoots: [...edits, ...removed].filter(isOfRoot).map(({ ifCid }) => ifCid!)
+  }
+}
+
+/** Throws if any peer can supply a block. Giving up a root loses everything below it, so the leader checks too. */
+async function confirmLost(connector: IpfsConnector, cid: CidString, signal: AbortSignal): Promise<void> {
+  try {
+    await readBlock(connector, cid, signal)
+  } catch (error) {
+    if (errorCode(error) === 'ipfs-timeout' || errorCode(error) === 'not-found') return
+    throw error
+  }
+  throw new ApiError(
+    'not-ready',
+    `nothing was removed, because a peer still has the block ${cid}. Repair the tree again`
+  )
 }

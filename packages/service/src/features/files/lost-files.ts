@@ -36,8 +36,10 @@ const LINK_BYTES = 34
 const NAMED_FILES = 5
 const ENDED = new Error('the wait has ended')
 
-export const describeLoss = ({ path, block, isRemoved }: LostFile): string =>
-  `no holder has the block ${block} of ${isRemoved ? 'the removed file ' : ''}${JSON.stringify(path)}`
+export function describeLoss({ path, block, isRemoved }: LostFile): string {
+  const file = `${isRemoved ? 'the removed file ' : ''}${JSON.stringify(path)}`
+  return `no holder has the block ${block} of ${isRemoved && path === '/' ? 'the folder of removed files' : file}`
+}
 
 export class LostFilesError extends MissingCopiesError {
   readonly files: readonly LostFile[]
@@ -116,6 +118,8 @@ export async function listIncomplete(
   }
   const top = parseCid(outer ?? root)
   await visit(top, top, [], 0)
+  // The state names both roots, so the files can be searched even if the outer root is lost.
+  if (outer !== undefined && found[0]?.block === outer) await visit(parseCid(root), parseCid(root), ['files'], 1)
   return found
 }
 

@@ -1,16 +1,20 @@
-/** The search for files that have lost a block on every holder, with the real editor and block stores in memory. */
+/** Finding, removing and restoring the lost and removed files of a tree, with the real editor and blocks in memory. */
 
 import assert from 'node:assert/strict'
-import { it } from 'node:test'
+import { it, type TestContext } from 'node:test'
+import { setImmediate as turn } from 'node:timers/promises'
 import { untilAborted } from '@quorate/base'
 import { EMPTY_FOLDER, type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { DenyList, PbNode, unpackCid } from '@quorate/ipfs/dag'
 import { importWriteData } from '@quorate/ipfs/edit'
-import type { Change } from '../../../src/features/files/change.ts'
+import { clusterClock } from '@quorate/ports'
+import type { Change, ChangeRequest } from '../../../src/features/files/change.ts'
 import { openDraft } from '../../../src/features/files/draft.ts'
 import { findLost, listIncomplete } from '../../../src/features/files/lost-files.ts'
 import { TreeQueue } from '../../../src/features/files/queue.ts'
 import { RemovedFiles } from '../../../src/features/files/removed-files.ts'
+import { restoreTree } from '../../../src/features/files/restore-tree.ts'
+import { TreeFiles, type TreeFilesComponents } from '../../../src/features/files/tree-files.ts'
 import { openEditor } from '../../../src/features/files/tree-reader.ts'
 import { type StoredTree, treeIn } from '../../../src/state/stored-tree.ts'
 
@@ -62,6 +66,50 @@ class Holder {
       if (lost.length > 0) await untilAborted(new Promise(() => undefined), call.signal)
     }
   })
+
+  /** The blocks that a check of the copy can fetch, such as those that a restore has brought. */
+  readonly offered = new Map<string, Uint8Array>()
+  readonly fileParts = {
+    ...this.parts,
+    denyList: { get: () => DenyList.empty },
+    refuseIfReadOnly: () => undefined,
+    pins: { get: async () => ({ allocations: ['self'], replicationFactorMin: 1, replicationFactorMax: 1 }) },
+    link: {
+      read: async () => ({ ...this.tree.current, outerRoot: this.tree.current?.outer, revision: this.tree.revision }),
+      change: (request: ChangeRequest) => this.queue.submit(request, signal),
+      claim: async () => ({ holders: ['self'], minimum: 1 })
+    },
+    copies: {
+      wait: async () => undefined,
+      repairer: async () => async () => {
+        for (const [cid, bytes] of this.offered) this.blocks.set(cid, bytes)
+        const lost = await listIncomplete(this.connector, this.tree.current!, { signal })
+        return { causes: lost.map(() => 'a block is missing') }
+      }
+    }
+  } as unknown as TreeFilesComponents
+  readonly files = new TreeFiles(this.fileParts, '')
+
+  restore(cid: string): ReturnType<typeof restoreTree> {
+    const { files, fileParts } = this
+    const parts = { ...fileParts, repair: () => files.repair(), send: (change: Change) => files.send(change, {}) }
+    const copies = { replicationFactorMin: 1, replicationFactorMax: 1 }
+    return restoreTree(parts, { tree: '', cid, isOuter: false, copies }, signal)
+  }
+
+  names(path: string): Promise<string[]> {
+    return openEditor(this.connector, this.tree.current!.root, signal).namesAt(path)
+  }
+
+  async cidAt(path: string, root = this.tree.current!.root): Promise<string> {
+    return (await openEditor(this.connector, root, signal).linkAt(path))!.cid
+  }
+
+  /** Removes a path, and waits until a further removal would get a later time. */
+  async remove(path: string): Promise<void> {
+    await this.files.edit([{ op: 'rm', path, recursive: true }])
+    for (const nowMs = clusterClock.now(); clusterClock.now() < nowMs + 1; ) await turn()
+  }
 
   get tree(): StoredTree {
     return treeIn(this.trees, '')
@@ -126,3 +174,78 @@ it('finds a damaged file in a sharded folder, and tells a lost shard from it', a
   holder.blocks.delete(unpackCid(shard).toString())
   assert.deepEqual(await list(), [['/large', true]])
 })
+
+function holderFor(context: TestContext): Holder {
+  const holder = new Holder()
+  context.after(() => holder.queue.stop())
+  return holder
+}
+
+it('restores the newest removal of a file, whether it was removed alone or with a folder above it', async (context) => {
+  const path = '/a/b/file'
+  for (const order of [
+    [path, '/a/b', '/a'],
+    ['/a', path, '/a/b'],
+    ['/a/b', '/a', path]
+  ]) {
+    const holder = holderFor(context)
+    const versions: string[] = []
+    for (const [at, removed] of order.entries()) {
+      await holder.write(path, at)
+      versions.push(await holder.cidAt(path))
+      await holder.remove(removed)
+    }
+    // The newest removal of all does not contain the file.
+    await holder.write('/a/other', 9)
+    await holder.remove('/a')
+    await holder.files.restore(path, {})
+    assert.equal(await holder.cidAt(path), versions.at(-1), order.join())
+  }
+})
+
+it('repairs a tree that is present but has lost blocks when its backup is restored', async (context) => {
+  const holder = holderFor(context)
+  const block = await holder.write('/file', 1)
+  const { current, revision } = holder.tree
+  const bytes = holder.blocks.get(block)!
+  holder.blocks.delete(block)
+  assert.match((await holder.restore(current!.root)).note, /not all of its copies are whole: .* of "\/file"/)
+  holder.offered.set(block, bytes)
+  assert.deepEqual(await holder.restore(current!.root), { outcome: 'present', note: '' })
+  assert.deepEqual([holder.blocks.has(block), holder.tree.revision], [true, revision])
+})
+
+it('removes lost files and lost removed files only on request, and keeps all others', async (context) => {
+  const holder = holderFor(context)
+  const lost = [await holder.write('/folder/bad', 1), await holder.write('/old-bad', 2)]
+  await holder.write('/folder/good', 3)
+  await holder.write('/old-good', 4)
+  for (const path of ['/old-bad', '/old-good']) await holder.remove(path)
+  for (const block of lost) holder.blocks.delete(block)
+  assert.equal((await holder.files.repair()).length, 2)
+  assert.deepEqual((await holder.names('/folder')).sort(), ['bad', 'good'])
+  const [first, second] = await holder.files.repair({ removeLost: true })
+  assert.match(first!, /"\/folder\/bad", so it was removed/)
+  assert.match(second!, /the removed file .*old-bad.*, so it was removed/)
+  assert.deepEqual(await holder.names('/folder'), ['good'])
+  assert.deepEqual(await Array.fromAsync(holder.files.removed('/'), ({ path }) => path), ['/old-good'])
+  assert.deepEqual(await holder.files.repair({ removeLost: true }), [])
+})
+
+for (const lost of [['/'], ['/files'], ['/removed'], ['/', '/files'], ['/files', '/removed']])
+  it(`gives up only ${lost.join(' and ')} of the outer root if that is lost, and accepts a backup again`, async (context) => {
+    const holder = holderFor(context)
+    await holder.write('/saved', 1)
+    const saved = holder.tree.current!.root
+    await holder.write('/later', 2)
+    await holder.write('/old', 3)
+    await holder.remove('/old')
+    const lostRoots = await Promise.all(lost.map((path) => holder.cidAt(path, holder.tree.current!.outer)))
+    const edits = lostRoots.map((ifCid) => ({ op: 'rm' as const, path: '/', ifCid, force: true }))
+    assert.match(await holder.send({ edits, isRewrite: true }), /nothing was removed, because a peer still has/)
+    for (const cid of lostRoots) holder.blocks.delete(cid)
+    assert.equal((await holder.files.repair({ removeLost: true })).length, lost.length)
+    assert.deepEqual((await holder.names('/')).sort(), lost.includes('/files') ? [] : ['later', 'saved'])
+    assert.equal((await Array.fromAsync(holder.files.removed('/'))).length, lost.join() === '/files' ? 1 : 0)
+    assert.equal((await holder.restore(saved)).outcome, 'restored')
+  })
