@@ -15,6 +15,17 @@ export function freeBytes({ buffer, byteLength }: Uint8Array): void {
   if (byteLength >= MIN_BYTES && byteLength === buffer.byteLength && buffer instanceof ArrayBuffer) buffer.transfer(0)
 }
 
+/** Below this size, a mapping of its own is not worth its system calls. */
+const MIN_MAPPED_BYTES = 128 * 1024
+
+/**
+ * Allocates a zeroed buffer whose memory returns to the operating system as soon as it is freed. Use it for large,
+ * long-lived tables. An ordinary buffer comes from `malloc`, which often keeps freed memory, whereas V8 gives each
+ * resizable buffer a mapping of its own.
+ */
+export const mappedBuffer = (bytes: number): ArrayBuffer =>
+  bytes < MIN_MAPPED_BYTES ? new ArrayBuffer(bytes) : new ArrayBuffer(bytes, { maxByteLength: bytes })
+
 /**
  * Number of short-lived bytes after which a minor garbage collection is forced. It is well below the 64 MiB of new
  * buffers at which V8 starts a full collection.

@@ -13,10 +13,9 @@
  */
 
 import type { ServerResponse } from 'node:http'
-import { Semaphore, threadTurns } from '@quorate/base'
+import { limitGarbage, Semaphore, threadTurns } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import { type Allowance, mapBlockBuffers } from '@quorate/ipfs/dag'
-import { limitGarbage } from './garbage-limit.ts'
 import { SlowLane } from './slow-lane.ts'
 
 const MIB = 1024 * 1024

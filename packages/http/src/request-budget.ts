@@ -10,11 +10,10 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { Backoff, pause } from '@quorate/base'
+import { Backoff, limitGarbageInSteps, pause } from '@quorate/base'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { ApiError } from '@quorate/client/api'
 import { memoryBySignal, type RequestMemory, type Reservation } from '@quorate/ports'
-import { limitGarbageInSteps } from './garbage-limit.ts'
 
 const MIB = 1024 * 1024
 /**

@@ -12,6 +12,7 @@
  */
 
 import { hash as hashAtOnce } from 'node:crypto'
+import { freeBytes, mappedBuffer } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { DAG_PB } from './cids.ts'
 
@@ -49,14 +50,26 @@ class FingerprintSet {
     return find(this.#slots, fingerprintOf(bytes)) < 0
   }
 
+  /** Empties the set, and frees its memory without waiting for the garbage collector. */
+  clear(): void {
+    this.#replace(new Uint32Array(INITIAL_SLOTS * WORDS))
+    this.#count = 0
+  }
+
   #grow(): void {
     const old = this.#slots
-    const slots = new Uint32Array(old.length * 2)
+    const slots = new Uint32Array(mappedBuffer(old.byteLength * 2), 0, old.length * 2)
     for (let i = 0; i < old.length; i += WORDS) {
       if (isEmpty(old, i)) continue
       for (let word = 0; word < WORDS; word++) scratch[word] = old[i + word]!
       slots.set(scratch, find(slots, scratch))
     }
+    this.#replace(slots)
+  }
+
+  #replace(slots: Uint32Array): void {
+    // The tiny first table is skipped, because V8 would have to create its buffer first.
+    if (this.#slots.length > INITIAL_SLOTS * WORDS) freeBytes(new Uint8Array(this.#slots.buffer))
     this.#slots = slots
   }
 }

@@ -82,7 +82,9 @@ export class PinFetcher {
   ): Promise<FetchedDag> {
     const { bandwidth } = this.#components
     const counts = move?.counts
-    const size = counts ?? new SizeCount()
+    using counted = this.#components.garbage.newSet()
+    const size = counts ?? new SizeCount(counted)
+    const seen = counts === undefined ? new NodeSet() : undefined
     let added = move?.from === undefined ? undefined : new NodeSet()
     let blocks = 0
     let bytes = 0
@@ -148,14 +150,14 @@ export class PinFetcher {
             Math.max(CONCURRENT_VISITS, this.#components.usefulWants()),
             Math.ceil(Math.min(MAX_FETCHES, bandwidth.usefulWants) / this.#fetching)
           )
-        const seen = counts === undefined ? new NodeSet() : EVERY_LINK
-        await walkDag({ root, seen, visit, reread, concurrency, signal })
+        await walkDag({ root, seen: seen ?? EVERY_LINK, visit, reread, concurrency, signal })
       }
       if (move?.from !== undefined) await this.#countDown(move.from, move.counts, signal, noteUnread)
       if (reporting !== undefined) report()
       return { bytes: size.bytes, added }
     } finally {
       this.#fetching--
+      seen?.clear()
       clearTimeout(reporting)
     }
   }

@@ -3,6 +3,7 @@
  * `import-files.ts`.
  */
 
+import { deserialize, serialize } from 'node:v8'
 import { packCid } from '../dag/cids.ts'
 import type { FileStat } from '../types.ts'
 import { type NamedNode, utf8Of } from './dag-pb.ts'
@@ -10,10 +11,14 @@ import { AddError } from './errors.ts'
 import type { DagNode } from './unixfs.ts'
 
 /**
- * Maximum number of files and directories below one directory, at any depth. Each takes about 250 bytes of memory until
- * the upload is complete.
+ * Maximum number of files and directories below one directory, at any depth. Each takes memory until the upload is
+ * complete: about 250 bytes, or 50 bytes and its name if it is a file in a packed directory.
  */
 const MAX_ENTRIES = 1_000_000
+/** Once an upload has this many entries, the files of each directory that it leaves are packed into one buffer. */
+const PACK_FROM_ENTRIES = 10_000
+/** Packing fewer files than this would save less memory than the buffer costs. */
+const MIN_PACKED_FILES = 4
 
 type FileEntry = Omit<NamedNode, 'name'>
 
@@ -30,7 +35,14 @@ type MakeDirectory<T> = (
 export class Directory {
   /** The mode and modification time that the caller sent for this directory. */
   stat: FileStat | undefined
-  readonly #entries = new Map<string, FileEntry | Directory>()
+  /** The subdirectories, and the files unless they are in `#packed`. */
+  #entries = new Map<string, FileEntry | Directory>()
+  /** The name, CID and size of each file, outside the JavaScript heap. */
+  #packed: Uint8Array | undefined
+  /** A directory is packed only once. An upload that alternates between directories would otherwise be very slow. */
+  #wasPacked = false
+  /** The directories on the path that `directoryAt` of this object has last returned, from the top down. */
+  #current: Directory[] | undefined
   /** Number of files and directories that `addFile` and `directoryAt` of this object have created, at any depth. */
   #count = 0
 
@@ -47,7 +59,8 @@ export class Directory {
   /** Returns the directory at a path, and creates it if missing. @throws {AddError} if part of the path is a file */
   directoryAt(path: readonly string[]): Directory {
     let directory: Directory = this
-    for (const name of path) {
+    this.#current ??= []
+    for (const [depth, name] of path.entries()) {
       let next = directory.#entries.get(name)
       if (next === undefined) {
         this.#countOne()
@@ -57,8 +70,44 @@ export class Directory {
       if (!(next instanceof Directory))
         throw new AddError('invalid-content', `the upload has "${path.join('/')}" below a file`)
       directory = next
+      if (this.#current[depth] === next) continue
+      this.#leave(depth)
+      this.#current.push(next)
+      next.#unpack()
     }
+    this.#leave(path.length)
     return directory
+  }
+
+  /** Shortens the current path to `depth` directories. */
+  #leave(depth: number): void {
+    while (this.#current!.length > depth) {
+      const left = this.#current!.pop()!
+      if (this.#count >= PACK_FROM_ENTRIES) left.#pack()
+    }
+  }
+
+  #pack(): void {
+    if (this.#wasPacked || this.#entries.size < MIN_PACKED_FILES) return
+    this.#wasPacked = true
+    const files: (string | number)[] = []
+    const directories = new Map<string, Directory>()
+    for (const [name, entry] of this.#entries) {
+      if (entry instanceof Directory) directories.set(name, entry)
+      else files.push(name, entry.packedCid, entry.dagBytes)
+    }
+    if (files.length === 0) return
+    // The bytes are copied, because the serializer allocates up to twice as many as it needs.
+    this.#packed = new Uint8Array(serialize(files))
+    this.#entries = directories
+  }
+
+  #unpack(): void {
+    if (this.#packed === undefined) return
+    const files = deserialize(this.#packed)
+    for (let at = 0; at < files.length; at += 3)
+      this.#entries.set(files[at], { packedCid: files[at + 1], dagBytes: files[at + 2] })
+    this.#packed = undefined
   }
 
   #countOne(): void {
@@ -72,7 +121,7 @@ export class Directory {
 
   /**
    * Creates the DAG nodes of this directory and all its subdirectories. Children are created before their parents, and
-   * siblings in the order of their names.
+   * siblings in the order of their names. It can be called only once, because it empties each directory to free memory.
    *
    * The method uses a stack instead of recursion. With recursive generators, each event would pass through one
    * generator for every level of the path, which is slow for deep paths.
@@ -95,13 +144,16 @@ export class Directory {
       const [name, entry] = next.value
       if (!(entry instanceof Directory))
         current.made.push({ name, packedCid: entry.packedCid, dagBytes: entry.dagBytes })
-      else if (keepsEmpty || entry.#entries.size > 0)
+      else if (keepsEmpty || entry.#entries.size > 0 || entry.#packed !== undefined)
         open.push(entry.#open(name, current.path === '' ? name : `${current.path}/${name}`))
     }
   }
 
   #open(name: string, path: string): OpenDirectory {
-    return { name, path, stat: this.stat, rest: sortedByName(this.#entries).values(), made: [] }
+    this.#unpack()
+    const rest = sortedByName(this.#entries).values()
+    this.#entries.clear()
+    return { name, path, stat: this.stat, rest, made: [] }
   }
 }
 

@@ -4,6 +4,9 @@
  * @packageDocumentation
  */
 
+export { LargeBlockSet } from '../embedded/store/large-block-set.ts'
+export { Scratch } from '../embedded/store/scratch.ts'
+export { SpillingStack } from '../embedded/store/spilling-stack.ts'
 export * from './add-files.ts'
 export * from './block-queue.ts'
 export { importCar } from './car.ts'

@@ -1,6 +1,6 @@
 /** Implements the API operations that upload content (`add`) and read it (`cat`). */
 
-import { type AbortOptions, retry, threadTurns } from '@quorate/base'
+import { type AbortOptions, limitGarbageInSteps, retry, threadTurns } from '@quorate/base'
 import {
   type AddedOutput,
   type AddOptions,
@@ -38,6 +38,8 @@ const CONCURRENT_WAITS = 32
  * be costly, because each such interruption causes a write to the caller and a message to the IPFS node.
  */
 const TURN_BYTES = 256 * 1024
+/** After this many blocks, an upload checks whether its garbage has grown so much that it should be collected. */
+const BLOCKS_PER_GARBAGE_CHECK = 4096
 
 export interface ContentOperationsComponents {
   readonly pins: Pins
@@ -67,6 +69,12 @@ export interface ContentOperationsInit {
    * @default no retries, so an upload waits only as long as a read does
    */
   readonly waitForLeaderMs?: number
+  /**
+   * The folder for the temporary files of large uploads.
+   *
+   * @default none, so their lists of blocks stay in memory
+   */
+  readonly folder?: string
 }
 
 type UploadRoots = Pick<AddedFiles, 'root' | 'others'>
@@ -135,14 +143,15 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     const plan = options.noPin
       ? undefined
       : await copies.plan(await this.#beside(difference?.base, options), call, handler?.maxCopies)
-    const car = plan !== undefined && handler === undefined && options.format === 'car' ? new CarBlocks() : undefined
-    const onBlock =
-      (car ?? watch ?? handler) &&
-      ((block: IpfsBlock): Promise<void> | undefined => {
-        car?.add(block)
-        watch?.(block.bytes.length)
-        return handler?.admit(block)
-      })
+    const isCar = plan !== undefined && handler === undefined && options.format === 'car'
+    using car = isCar ? new CarBlocks(this.#init.folder) : undefined
+    let blocks = 0
+    const onBlock = (block: IpfsBlock): Promise<void> | undefined => {
+      if (++blocks % BLOCKS_PER_GARBAGE_CHECK === 0) limitGarbageInSteps()
+      car?.add(block)
+      watch?.(block.bytes.length)
+      return handler?.admit(block)
+    }
     const added = addFiles({
       entries: files,
       options,

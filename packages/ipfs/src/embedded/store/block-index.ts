@@ -9,6 +9,7 @@
  */
 
 import { crc32 } from 'node:zlib'
+import { limitGarbageInSteps } from '@quorate/base'
 import { flushDriveCache, writeSafely } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
 import { decodePlace, encodePlace, type Place } from './pack-format.ts'
@@ -22,6 +23,8 @@ const TOTALS_KEY = '/totals'
 /** Upper estimate of the bytes that one change takes in the log of LevelDB. */
 const CHANGE_BYTES = 160
 const PAGE_ENTRIES = 512
+/** Work on many small blocks fills the heap with garbage. The heap is checked after this many changes. */
+const CHANGES_PER_GARBAGE_CHECK = 4096
 const BINARY = { keyEncoding: 'view' } as const
 
 /** A change of the index. Keys are latin1 strings. */
@@ -76,6 +79,7 @@ export class BlockIndex {
   lastPackAtStart = 0
   readonly #database: LevelDatastore['db']
   #sum = 0
+  #uncheckedChanges = 0
 
   constructor(database: LevelDatastore) {
     this.#database = database.db
@@ -132,6 +136,10 @@ export class BlockIndex {
     }
     await writeSafely(database, (latest.size + 1) * CHANGE_BYTES, write)
     await flushDriveCache(database.location)
+    this.#uncheckedChanges += latest.size
+    if (this.#uncheckedChanges < CHANGES_PER_GARBAGE_CHECK) return
+    this.#uncheckedChanges = 0
+    limitGarbageInSteps()
   }
 
   /** Corrects the sum of checksums by the difference that a scan found. The next write stores the corrected sum. */

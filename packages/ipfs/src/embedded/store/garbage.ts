@@ -25,12 +25,12 @@ import { Activity, Semaphore, type WorkerStatus } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type { BlockRemoval, Discard, WipeResult } from '../../connector.ts'
 import { blockKey, multihashKey, parseCid, rawCidOf } from '../../dag/cids.ts'
-import { MultihashSet } from '../../dag/multihash-set.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import type { PinRoot } from '../../types.ts'
 import type { BlockStore } from './block-store.ts'
 import type { DeletionGate, Survey } from './deletion-gate.ts'
 import type { DeletionPermit } from './deletion-permit.ts'
+import { LargeBlockSet } from './large-block-set.ts'
 import { Marker, type MarkerComponents, type PinStage } from './marker.ts'
 import { Marks, NoRoomForMarksError, type Range } from './marks.ts'
 import type { StoredPin } from './pin-store.ts'
@@ -60,8 +60,8 @@ export interface GarbageInit {
 }
 
 /** A set of blocks that garbage collection must keep until the set is passed to `Garbage.release`. */
-export class Hold {
-  readonly blocks = new MultihashSet()
+export interface Hold {
+  readonly blocks: LargeBlockSet
 }
 
 export interface GarbageComponents {
@@ -115,14 +115,20 @@ export class Garbage {
       : { ...status, state: 'failing', detail: blocker }
   }
 
+  /** Creates a set that spills into this node's temporary files. It protects nothing, and the caller disposes of it. */
+  newSet(): LargeBlockSet {
+    return new LargeBlockSet(new Scratch(this.#init.folder, this.#init.freeBytes))
+  }
+
   hold(): Hold {
-    const hold = new Hold()
+    const hold = { blocks: this.newSet() }
     this.#holds.add(hold)
     return hold
   }
 
   release(hold: Hold): void {
     this.#holds.delete(hold)
+    hold.blocks[Symbol.dispose]()
   }
 
   /** Runs `work`, which fetches a pin, and protects the pin's blocks from garbage collection until `work` ends. */

@@ -6,7 +6,7 @@
 import type { LevelDatastore } from 'datastore-level'
 import type { CID } from 'multiformats/cid'
 import type { LargestQuery, PinSizes } from '../../connector.ts'
-import { inlineBytes } from '../../dag/cids.ts'
+import { blockKey, inlineBytes } from '../../dag/cids.ts'
 import { walkDag } from '../../dag/dag-walk.ts'
 import { isLeafCodec } from '../../dag/links.ts'
 import { MultihashSet, NodeSet } from '../../dag/multihash-set.ts'
@@ -22,22 +22,17 @@ const MISSING = new Error('a block is missing')
 /** Adds up the sizes of blocks, counting each distinct block once. */
 export class SizeCount {
   bytes = 0
-  #first: CID | undefined
-  /**
-   * The blocks counted so far. The set is only created when a second block arrives, because many pins have just one
-   * block.
-   */
-  #counted: MultihashSet | undefined
+  #firstKey: string | undefined
+  readonly #counted: Pick<MultihashSet, 'add'>
+
+  /** @param counted - an empty set. It is only used once a second block arrives, because many pins have just one. */
+  constructor(counted: Pick<MultihashSet, 'add'>) {
+    this.#counted = counted
+  }
 
   add(cid: CID, bytes: number): void {
-    if (this.#first === undefined) this.#first = cid
-    else {
-      if (this.#counted === undefined) {
-        this.#counted = new MultihashSet()
-        this.#counted.add(this.#first)
-      }
-      if (!this.#counted.add(cid)) return
-    }
+    if (this.#firstKey === undefined) this.#firstKey = blockKey(cid)
+    else if (blockKey(cid) === this.#firstKey || !this.#counted.add(cid)) return
     this.bytes += bytes
   }
 }
@@ -88,7 +83,7 @@ export class StoredSizes {
    */
   async #measure({ cid: root, mode }: StoredPin, signal: AbortSignal): Promise<number | undefined> {
     const { blocks, pins } = this.#parts
-    const size = new SizeCount()
+    const size = new SizeCount(new MultihashSet())
     const read = async (cid: CID): Promise<Uint8Array> => {
       const bytes = inlineBytes(cid) ?? (await blocks.read(cid, signal))
       if (bytes === undefined) throw MISSING

@@ -1,6 +1,6 @@
 /**
- * Provides the memory and the temporary files for one pass of a garbage collection. The files are unlinked as soon as
- * they are opened, so the operating system frees them even after a crash.
+ * Provides the memory and the temporary files for one pass of a garbage collection, or for a list of blocks. The
+ * files are unlinked as soon as they are opened, so the operating system frees them even after a crash.
  */
 
 import { close, openSync, readSync, rmSync, writeSync } from 'node:fs'
@@ -38,9 +38,7 @@ export class ScratchFile {
    */
   read(bytes: Uint8Array, offset: number, checksum: number): void {
     if (readSync(this.#file, bytes, 0, bytes.length, offset) !== bytes.length || crc32(bytes) !== checksum)
-      throw new Error(
-        `the disk has lost or changed byte ${offset} or a later one of a temporary file of the collection`
-      )
+      throw new Error(`the disk has lost or changed byte ${offset} or a later one of a temporary list of blocks`)
   }
 
   /** Closes the file, and never rejects. It is asynchronous because freeing a large file takes time. */

@@ -1,6 +1,7 @@
 /**
  * A stack of strings that keeps its newest items in memory and spills the rest to disk. Garbage collection uses it for
  * the DAG nodes that it still has to read, because the author of a DAG can make their number arbitrarily large.
+ * An upload of a CAR file uses it for the list of its blocks.
  */
 
 import { crc32 } from 'node:zlib'
@@ -20,6 +21,7 @@ type Chunk = { readonly offset: number; readonly length: number; readonly checks
 export class SpillingStack {
   readonly #scratch: Scratch
   readonly #memoryBytes: number
+  readonly #maxHeldBytes: number
   readonly #chunks: Chunk[] = []
   #items: string[] = []
   #itemBytes = 0
@@ -27,7 +29,9 @@ export class SpillingStack {
   #fileBytes = 0
   #heldBytes = 0
 
-  constructor(scratch: Scratch, memoryBytes: number) {
+  /** @param maxHeldBytes - how many bytes of older items may stay in memory if the disk is full */
+  constructor(scratch: Scratch, memoryBytes: number, maxHeldBytes = MAX_HELD_BYTES) {
+    this.#maxHeldBytes = maxHeldBytes
     this.#scratch = scratch
     this.#memoryBytes = memoryBytes
   }
@@ -71,7 +75,7 @@ export class SpillingStack {
     }
     this.#chunks.push(bytes)
     this.#heldBytes += bytes.length
-    if (this.#heldBytes > MAX_HELD_BYTES)
+    if (this.#heldBytes > this.#maxHeldBytes)
       throw new IpfsRequestError('the disk has no room for the links of a very wide and deep DAG', 'no-space')
   }
 

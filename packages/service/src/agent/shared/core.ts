@@ -75,6 +75,7 @@ export function createCore(
       followerMode: config.cluster.followerMode,
       onlyStores,
       waitForLeaderMs: config.consensus.raft.waitForLeaderTimeoutMs,
+      folder: config.folder,
       repinGraceMs: repinGraceMs(config),
       onCollected: () => refreshMetric(config.informer.disk?.metricType ?? '')
     }

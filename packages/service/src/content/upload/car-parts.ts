@@ -37,7 +37,7 @@ import {
   unpackCid,
   walkDag
 } from '@quorate/ipfs/dag'
-import { AddError } from '@quorate/ipfs/import'
+import { AddError, LargeBlockSet, Scratch, SpillingStack } from '@quorate/ipfs/import'
 import { clusterClock, type Pins } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
@@ -56,6 +56,7 @@ const KEEP_PART_MS = 7 * 24 * 3_600_000
  */
 const MAX_PART_BLOCKS = 1_000_000
 const LINKS_PER_PAGE = 4096
+const PAGES_MEMORY_BYTES = 1024 * 1024
 /**
  * To find out whether a DAG is complete, an upload lists the blocks that the other CAR files of that DAG have brought.
  * This is the maximum length of that list. With more blocks, the upload may not notice that the DAG is complete. The
@@ -74,41 +75,73 @@ const UNKNOWN_ROOT = 'unknown'
  */
 const EMPTY_ROOT = 'bafkqaaa'
 
-/** Records which blocks one uploaded CAR file contains. */
-export class CarBlocks {
-  readonly all = new MultihashSet()
-  /** Nodes that have no links, so that a walk of the DAG does not have to read them. */
-  readonly leaves = new NodeSet()
-  readonly #pages: IpfsBlock[] = []
-  /** The links of the next page, encoded by `packCid`. CID objects would live long enough to bloat the heap. */
-  #page: string[] = []
+/** Records which blocks one uploaded CAR file contains. Long lists go into temporary files. */
+export class CarBlocks implements Disposable {
+  /** The number of distinct blocks. */
+  size = 0
+  readonly #all: LargeBlockSet
+  readonly #leaves: LargeBlockSet
+  readonly #scratch: Scratch
+  /** Each item is a page: `LINKS_PER_PAGE` links that are encoded by `packCid`, one after the other. */
+  readonly #pages: SpillingStack
+  /** The links of the next page. CID objects would live long enough to bloat the heap. */
+  readonly #page: string[] = []
+
+  /** @param folder - the folder for the temporary files. Without it, or without room in it, the lists stay in memory */
+  constructor(folder: string | undefined) {
+    const scratch = (): Scratch => (folder === undefined ? new Scratch('', () => 0) : new Scratch(folder))
+    this.#all = new LargeBlockSet(scratch())
+    this.#leaves = new LargeBlockSet(scratch())
+    this.#scratch = scratch()
+    this.#pages = new SpillingStack(this.#scratch, PAGES_MEMORY_BYTES, Number.POSITIVE_INFINITY)
+  }
 
   add(block: IpfsBlock): void {
     const cid = block.packedCid === undefined ? parseCid(block.cid) : unpackCid(block.packedCid)
     if (inlineBytes(cid) !== undefined) return
-    if (!isLeafCodec(cid) && !mayHaveLinks(cid, block.bytes)) this.leaves.add(cid)
-    if (!this.all.add(cid) || this.all.size > MAX_PART_BLOCKS) return
-    if (this.#page.push(packCid(CID.createV1(RAW, cid.multihash))) === LINKS_PER_PAGE) this.#closePage()
+    if (!isLeafCodec(cid) && !mayHaveLinks(cid, block.bytes)) this.#leaves.addBytes(cid.toV1().bytes)
+    if (!this.#all.add(cid) || ++this.size > MAX_PART_BLOCKS) return
+    if (this.#page.push(packCid(CID.createV1(RAW, cid.multihash))) === LINKS_PER_PAGE)
+      this.#pages.push(this.#page.splice(0).join(''))
+  }
+
+  has(cid: CID): boolean {
+    return this.#all.hasBytes(cid.multihash.bytes)
+  }
+
+  /** Whether the file has this node without links, although its codec allows them. A walk does not have to read it. */
+  hasLeaf(cid: CID): boolean {
+    return this.#leaves.hasBytes(cid.toV1().bytes)
   }
 
   /**
    * Builds the list of this CAR file's blocks, as a small DAG that links to each block with the `raw` codec. Pinning
-   * that DAG keeps exactly those blocks.
+   * that DAG keeps exactly those blocks. It can be called only once, because it uses up the pages.
    *
    * @returns the blocks of the list's own DAG. The last one is its root
    */
-  list(name: string): IpfsBlock[] {
-    if (this.all.size > MAX_PART_BLOCKS) {
-      const message = `a CAR file with a part of a DAG may have ${MAX_PART_BLOCKS} blocks, not ${this.all.size}`
+  takeList(name: string): IpfsBlock[] {
+    if (this.size > MAX_PART_BLOCKS) {
+      const message = `a CAR file with a part of a DAG may have ${MAX_PART_BLOCKS} blocks, not ${this.size}`
       throw new AddError('unacceptable-content', message)
     }
-    this.#closePage()
-    return [...this.#pages, blockOf({ name, pages: this.#pages.map(({ cid }) => parseCid(cid)) })]
+    const pages: IpfsBlock[] = []
+    for (let page: string | undefined = this.#page.join(''); page !== undefined; page = this.#pages.pop()) {
+      const links: CID[] = []
+      for (let rest: Uint8Array = Buffer.from(page, 'latin1'); rest.length > 0; ) {
+        const [cid, after] = CID.decodeFirst(rest)
+        links.push(cid)
+        rest = after
+      }
+      pages.unshift(blockOf(links))
+    }
+    return [...pages, blockOf({ name, pages: pages.map(({ cid }) => parseCid(cid)) })]
   }
 
-  #closePage(): void {
-    this.#pages.push(blockOf(this.#page.map(unpackCid)))
-    this.#page = []
+  [Symbol.dispose](): void {
+    this.#all[Symbol.dispose]()
+    this.#leaves[Symbol.dispose]()
+    void this.#scratch[Symbol.asyncDispose]()
   }
 }
 
@@ -145,7 +178,7 @@ export class CarParts {
     call: AbortOptions,
     kept?: MultihashSet
   ): Promise<string | undefined> {
-    if (!hasRoot(roots) && blocks.all.size > 0) return 'the CAR file has no root'
+    if (!hasRoot(roots) && blocks.size > 0) return 'the CAR file has no root'
     const { connector } = this.#parts
     const read = async (cid: CID, signal: AbortSignal): Promise<Uint8Array> =>
       inlineBytes(cid) ??
@@ -154,10 +187,10 @@ export class CarParts {
         : connector.getBlock(cid.toString(), { signal, isLocal: true })))
     let missing: CID | undefined
     const visit = async (cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> => {
-      if (missing !== undefined || blocks.leaves.has(cid)) return undefined
+      if (missing !== undefined) return undefined
       if (
         isLeafCodec(cid) &&
-        (blocks.all.has(cid) || kept?.has(cid) || (await connector.embedded?.hasStored?.(cid, { signal })))
+        (blocks.has(cid) || kept?.has(cid) || (await connector.embedded?.hasStored?.(cid, { signal })))
       )
         return undefined
       return await read(cid, signal).catch((error: unknown) => {
@@ -166,7 +199,8 @@ export class CarParts {
         return undefined
       })
     }
-    const seen = new NodeSet()
+    const walked = new NodeSet()
+    const seen = { add: (cid: CID) => !blocks.hasLeaf(cid) && walked.add(cid) }
     for (const root of roots) {
       await walkDag({ root: parseCid(root), seen, visit, reread: read, signal: call.signal }).catch(
         (error: unknown) => {
@@ -175,6 +209,7 @@ export class CarParts {
         }
       )
     }
+    walked.clear()
     return missing && `the DAG lacks block ${missing}, and is \`pinning\` until the rest arrives`
   }
 
@@ -185,13 +220,13 @@ export class CarParts {
     { pinOptions, copyTo }: CopyPlan,
     call: AbortOptions
   ): Promise<Shortfall | undefined> {
-    if (blocks.all.size === 0) return undefined
+    if (blocks.size === 0) return undefined
     const { connector, pins, copies } = this.#parts
     const [first, ...others] = roots.filter((some) => some !== EMPTY_ROOT)
     const root = first !== undefined && others.length === 0 && first.length <= 128 ? first : undefined
     const name = `part of ${root ?? 'a DAG'}`
     const metadata = { [PART_OF]: root ?? UNKNOWN_ROOT }
-    const list = blocks.list(name)
+    const list = blocks.takeList(name)
     const { cid } = list.at(-1)!
     async function* listed(): AsyncGenerator<IpfsBlock> {
       yield* list

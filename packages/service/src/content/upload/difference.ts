@@ -149,6 +149,8 @@ export class Difference {
     const strays = this.#fresh.size - this.#linked.size
     if (strays > 0) throw new BadRequestError(`the root ${root} does not reach ${strays} of the blocks that were sent`)
     this.#root = root
+    // Free the sets now, because pinning the root needs memory too.
+    for (const set of [this.#old, this.#opened, this.#fresh, this.#linked]) set.clear()
   }
 
   /** Decodes the frames, and takes the parts from the first one. */

@@ -1,7 +1,7 @@
 /**
  * Triggers JavaScript garbage collection early while the peer is under load, to keep the process small. V8 lets the
  * heap grow to three times its live data and does not return the pages afterwards. The garbage of dropped requests can
- * fill that space within a second. Used by `read-budget.ts` and `request-budget.ts`.
+ * fill that space within a second, and so can an upload of small blocks. Each thread checks its own heap.
  */
 
 import { getHeapStatistics } from 'node:v8'
@@ -56,7 +56,7 @@ const ballasts = new FinalizationRegistry<undefined>(() => (ballastBytes -= BALL
 /**
  * Like `limitGarbage`, but makes V8 collect incrementally, between other work. Memory is freed later than with a
  * blocking collection. In exchange, a large heap cannot block the thread for so long that a leader loses its
- * leadership. Used by `request-budget.ts`.
+ * leadership. Used by `request-budget.ts`, and by uploads of many blocks.
  */
 export function limitGarbageInSteps(): void {
   const nowMs = performance.now()
