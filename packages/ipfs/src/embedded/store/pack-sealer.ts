@@ -126,7 +126,10 @@ async function sealPack(
     list.add({ ...entry, leaf: blocks.leaves.codecOf(entry.key) })
     if (turn.isOver) await turn.pause()
   }
+  // With small blocks, each of the two lists and the record is half as large as the pack.
+  records.clear()
   const record = await blocks.tables.encode(list, start)
+  list.clear()
   if (!blocks.packs.sizes.has(pack)) return true
   if (damaged > 0 || blocks.losses !== losses || blocks.packs.sizes.get(pack) !== start) return false
   return hasRoom(record.length) && (await append(blocks, pack, start, record))

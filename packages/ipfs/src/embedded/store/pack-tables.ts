@@ -18,7 +18,7 @@
 import { createHmac, randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { errorCode } from '@quorate/base'
+import { errorCode, freeBytes, mappedBuffer } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 import type { BlockIndex, Change } from './block-index.ts'
 import { checksumOf } from './checksum.ts'
@@ -72,12 +72,24 @@ export class PackList {
 
   add({ key, place, leaf = 0 }: PackEntry): void {
     const end = this.#bytes + ENTRY_BYTES + key.length
-    if (end > this.#buffer.length) this.#buffer = Buffer.concat([this.encoded], 2 * end)
+    if (end > this.#buffer.length) {
+      const larger = Buffer.from(mappedBuffer(2 * end), 0, 2 * end)
+      larger.set(this.encoded)
+      freeBytes(this.#buffer)
+      this.#buffer = larger
+    }
     const buffer = this.#buffer
     let at = buffer.writeUInt8(key.length, this.#bytes)
     at += buffer.write(key, at, 'latin1')
     for (const value of [place.offset, place.bytes, place.checksum]) at = buffer.writeUInt32LE(value, at)
     this.#bytes = buffer.writeUInt16LE(leaf, at)
+  }
+
+  /** Empties the list, and frees its memory without waiting for the garbage collector. */
+  clear(): void {
+    freeBytes(this.#buffer)
+    this.#buffer = Buffer.alloc(0)
+    this.#bytes = 0
   }
 
   *[Symbol.iterator](): Generator<PackEntry> {
