@@ -3,6 +3,7 @@
  *
  *   npm run bench -- [--only=NAME,NAME] [--short] [--runs=N] [--profile=FOLDER] [--tree=FOLDER] [--file=FILE] [--files=N] [--cid-version=0|1]
  *                    [--blocks=N,N] [--kubo-blocks=N,N] [--part-blocks=N] [--packs=N] [--pins=N] [--rules=N]
+ *                    [--bytes=N] [--at-once=N] [--copies=N] [--owner]
  *
  * `--short` makes each benchmark as small as possible, to check that it runs. Its figures are meaningless.
  */
@@ -36,6 +37,9 @@ import { runReadsBench, shortReads } from './raft/reads.ts'
 import { runStoreBench, storeNames } from './store/run.ts'
 import { runSyncBench } from './sync.ts'
 import { runTreeWritesBench } from './tree-writes.ts'
+import { runIdleBench } from './uploads/idle.ts'
+import { runReplaceBench } from './uploads/replace.ts'
+import { runUploadsBench } from './uploads/run.ts'
 
 const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>> = {
   commits: (short) => runCommitsBench(short ? shortCommits : {}),
@@ -46,6 +50,10 @@ const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>>
   import: (short) => runImportBench(short ? 10_000 : undefined),
   owners: (short) => (short ? runOwnersBench(100, 10) : runOwnersBench()),
   'tree-writes': (short) => (short ? runTreeWritesBench(3_000, 3) : runTreeWritesBench(init.files)),
+  'small-uploads': () => runUploadsBench(init),
+  'single-uploads': () => runUploadsBench({ ...init, atOnce: 1 }),
+  replace: () => runReplaceBench(init),
+  idle: () => runIdleBench(init),
   sync: () => runSyncBench(init),
   'sync-large': () => runSyncBench(init, 200_000),
   membership: (short) => runMembershipBench(short ? shortMembership : {}),
@@ -83,12 +91,16 @@ const { values } = parseArgs({
     'part-blocks': text,
     pins: text,
     packs: text,
-    rules: text
+    rules: text,
+    bytes: text,
+    'at-once': text,
+    copies: text,
+    owner: { type: 'boolean' }
   }
 })
 
 function numberOf(
-  flag: 'runs' | 'files' | 'cid-version' | 'part-blocks' | 'packs' | 'pins' | 'rules',
+  flag: 'runs' | 'files' | 'cid-version' | 'part-blocks' | 'packs' | 'pins' | 'rules' | 'bytes' | 'at-once' | 'copies',
   form = /^[1-9]\d*$/,
   wanted = 'a whole number, 1 or more'
 ): number | undefined {
@@ -128,7 +140,11 @@ const init = {
   kuboBlocks: numbersOf('kubo-blocks'),
   partBlocks: numberOf('part-blocks'),
   pins: numberOf('pins'),
-  packs: numberOf('packs')
+  packs: numberOf('packs'),
+  bytes: numberOf('bytes'),
+  atOnce: numberOf('at-once'),
+  copies: numberOf('copies', /^[1-4]$/, 'from 1 to 4'),
+  asOwner: values.owner === true
 }
 const known = [...coldNames, ...Object.keys(benchmarks), ...storeNames, ...labNames, ...measureNames]
 const groups = new Map<string, readonly string[]>([

@@ -1,4 +1,4 @@
-/** Three peers of IPFS Cluster in Raft mode, each with a Kubo daemon, on loopback. Used by `run.ts` and `../cold/run.ts`. */
+/** Peers of IPFS Cluster in Raft mode, each with a Kubo daemon, on loopback. Used by `run.ts` and `../cold/run.ts`. */
 
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -10,13 +10,13 @@ import { Programs } from './programs.ts'
 const LOOPBACK = '/ip4/127.0.0.1/tcp'
 
 /** Undefined if it cannot be run here. */
-export async function startIpfsCluster({ withoutThird }: PeersInit): Promise<Peers | undefined> {
+export async function startIpfsCluster({ count, withoutThird }: PeersInit): Promise<Peers | undefined> {
   const name = 'IPFS Cluster and Kubo'
   const programs = await Programs.find(['ipfs', 'ipfs-cluster-service', 'ipfs-cluster-ctl'], name)
   if (programs === undefined) return undefined
   try {
     const clusterSecret = secret()
-    const nodes = await initKubos(programs)
+    const nodes = await initKubos(programs, count)
     const peers = await Promise.all(nodes.map((node, at) => initPeer(programs, `peer${at + 1}`, clusterSecret, node)))
     const start = async (at: number): Promise<void> => {
       await nodes[at]!.start(nodes.slice(0, at))
@@ -26,7 +26,7 @@ export async function startIpfsCluster({ withoutThird }: PeersInit): Promise<Pee
         throw new Error(`${String(error)}\n${output.text}`)
       })
     }
-    for (const at of withoutThird ? [0, 1] : [0, 1, 2]) await start(at)
+    for (const at of withoutThird ? [0, 1] : peers.keys()) await start(at)
     return {
       name,
       apis: peers.map(({ apiPort }) => `http://127.0.0.1:${apiPort}`),

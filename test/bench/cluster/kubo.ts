@@ -19,9 +19,11 @@ export interface KuboNode {
   start(others: readonly KuboNode[]): Promise<void>
 }
 
-/** Three nodes that do not run yet. */
-export function initKubos(programs: Programs): Promise<readonly KuboNode[]> {
-  return Promise.all([1, 2, 3].map((number) => initKubo(programs, join(programs.folder, `kubo${number}`))))
+/** Nodes that do not run yet. */
+export function initKubos(programs: Programs, count = 3): Promise<readonly KuboNode[]> {
+  return Promise.all(
+    Array.from({ length: count }, (_, at) => initKubo(programs, join(programs.folder, `kubo${at + 1}`)))
+  )
 }
 
 export async function initKubo(programs: Programs, path: string): Promise<KuboNode> {

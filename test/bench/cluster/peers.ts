@@ -1,6 +1,6 @@
 /** What the benchmarks know of a cluster, whichever system it is. */
 
-/** Three peers. The first one leads. */
+/** The peers of a cluster, normally three. The first one leads. */
 export interface Peers {
   readonly name: string
   readonly apis: readonly string[]
@@ -14,10 +14,14 @@ export interface Peers {
   quoratePids(): readonly number[]
   /** Starts the third peer, if `withoutThird` has left it out, and waits until it has joined. */
   startThird(): Promise<void>
+  /** Ends the last peer with SIGKILL. Only Quorate has this. */
+  killLast?(): Promise<unknown>
   stop(): Promise<void>
 }
 
 export interface PeersInit {
+  /** @default 3 */
+  readonly count?: number
   /** The third peer is initialised, and does not run. */
   readonly withoutThird?: boolean
   /** The peers of Quorate write CPU profiles to it. */

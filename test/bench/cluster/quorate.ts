@@ -1,4 +1,4 @@
-/** Three peers of Quorate, as their users start them. Used by `run.ts` and `../cold/run.ts`. */
+/** Peers of Quorate, as their users start them. Used by `run.ts` and `../cold/run.ts`. */
 
 import { resolve } from 'node:path'
 import { cleanUp, Daemon, defaultPrograms, freePort, secret, until } from '../../e2e/support/daemon.ts'
@@ -8,14 +8,14 @@ import { Programs } from './programs.ts'
 
 /** @param nodes - Kubo daemons for the peers, instead of the embedded IPFS nodes. Each starts with its peer. */
 export async function startQuorate(
-  { withoutThird, profileFolder }: PeersInit,
+  { count = 3, withoutThird, profileFolder }: PeersInit,
   nodes: readonly KuboNode[] = []
 ): Promise<Peers> {
   const [program, ...words] = defaultPrograms.service
   const profiling = profileFolder === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${resolve(profileFolder)}`]
   const programs = { ...defaultPrograms, service: [program!, ...profiling, ...words] }
   const clusterSecret = secret()
-  const gatewayPorts = await Promise.all([1, 2, 3].map(freePort))
+  const gatewayPorts = await Promise.all(Array.from({ length: count }, freePort))
   const daemons = await Promise.all(
     gatewayPorts.map((port, at) =>
       Daemon.init({
@@ -34,7 +34,7 @@ export async function startQuorate(
   }
   const pids = () => daemons.flatMap(({ pid }) => pid ?? [])
   try {
-    for (const at of withoutThird ? [0, 1] : [0, 1, 2]) await start(at)
+    for (const at of withoutThird ? [0, 1] : daemons.keys()) await start(at)
     // The first peer is to lead. It refuses if it does so already.
     await first.client.peersTransfer(first.id).catch(() => undefined)
     return {
@@ -46,6 +46,7 @@ export async function startQuorate(
       pids,
       quoratePids: pids,
       startThird: () => start(2),
+      killLast: () => daemons.at(-1)!.stop('SIGKILL'),
       stop: async () => {
         try {
           await Promise.all(daemons.map((daemon) => daemon.stop()))
@@ -66,7 +67,7 @@ export async function startQuorateWithKubo(init: PeersInit): Promise<Peers | und
   const programs = await Programs.find(['ipfs'], name)
   if (programs === undefined) return undefined
   try {
-    const peers = await startQuorate(init, await initKubos(programs))
+    const peers = await startQuorate(init, await initKubos(programs, init.count))
     return {
       ...peers,
       name,

@@ -109,19 +109,34 @@ const BOUNDARY = 'end-of-a-part'
 /** A file of random bytes, ready to be sent. Made in advance, because this takes as long as adding it. */
 export const randomUpload = (bytes: number): Buffer => uploadOf(randomBytes(bytes))
 
-export function uploadOf(content: Buffer): Buffer {
-  const head = `--${BOUNDARY}\r\nContent-Disposition: form-data; name="file"; filename="file"\r\n\r\n`
-  return Buffer.concat([Buffer.from(head), content, Buffer.from(`\r\n--${BOUNDARY}--\r\n`)])
+/** If there are several files, each becomes a pin of its own. */
+export function uploadOf(...contents: readonly Buffer[]): Buffer {
+  const parts = contents.flatMap((content, at) => [
+    Buffer.from(`--${BOUNDARY}\r\nContent-Disposition: form-data; name="file"; filename="file${at || ''}"\r\n\r\n`),
+    content,
+    Buffer.from('\r\n')
+  ])
+  return Buffer.concat([...parts, Buffer.from(`--${BOUNDARY}--\r\n`)])
 }
 
 /** @returns the CID of the file */
-export async function addFile(api: string, upload: Buffer, query = '', cidVersion = 1): Promise<string> {
+export async function addFile(
+  api: string,
+  upload: Buffer,
+  query = '',
+  cidVersion = 1,
+  token?: string
+): Promise<string> {
   const sent = request(
     `${api}/add?raw-leaves=${cidVersion === 1}&cid-version=${cidVersion}&stream-channels=false&${query}`,
     {
       method: 'POST',
       agent,
-      headers: { 'Content-Type': `multipart/form-data; boundary=${BOUNDARY}`, 'Content-Length': upload.length }
+      headers: {
+        'Content-Type': `multipart/form-data; boundary=${BOUNDARY}`,
+        'Content-Length': upload.length,
+        ...(token && { Authorization: `Bearer ${token}` })
+      }
     }
   )
   sent.end(upload)
