@@ -20,7 +20,16 @@ import { settle } from '../cold/scenario.ts'
 import { printMachine } from '../support/machine.ts'
 import { cpuMsOf } from '../support/process.ts'
 import { median, withSpread } from '../support/statistics.ts'
-import { allocatedTo, FILE_BYTES, idsOf, PATIENCE_MS, PEER_COUNT, queryOf, type UploadsInit, untilHeld } from './copies.ts'
+import {
+  allocatedTo,
+  FILE_BYTES,
+  idsOf,
+  PATIENCE_MS,
+  PEER_COUNT,
+  queryOf,
+  type UploadsInit,
+  untilHeld
+} from './copies.ts'
 import { startFloor } from './floor.ts'
 
 const GOAL = 3
@@ -59,7 +68,8 @@ async function ownerToken({ apis }: Peers, copies: number): Promise<string> {
 async function untilAllocating({ apis }: Peers): Promise<void> {
   for (const api of apis) {
     for (const metric of ['freespace', 'tag:group']) {
-      const hasAll = async () => ((await json(await read(`${api}/monitor/metrics/${metric}`))) as unknown[]).length === apis.length
+      const hasAll = async () =>
+        ((await json(await read(`${api}/monitor/metrics/${metric}`))) as unknown[]).length === apis.length
       await until(`${api} has the metric ${metric} of all peers`, hasAll, PATIENCE_MS)
     }
   }
