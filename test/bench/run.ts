@@ -3,7 +3,7 @@
  *
  *   npm run bench -- [--only=NAME,NAME] [--short] [--runs=N] [--profile=FOLDER] [--tree=FOLDER] [--file=FILE] [--files=N] [--cid-version=0|1]
  *                    [--blocks=N,N] [--kubo-blocks=N,N] [--part-blocks=N] [--packs=N] [--pins=N] [--rules=N]
- *                    [--bytes=N] [--at-once=N] [--copies=N] [--owner]
+ *                    [--bytes=N] [--at-once=N] [--copies=N] [--owner] [--idle-minutes=N] [--replace-seconds=N]
  *
  * `--short` makes each benchmark as small as possible, to check that it runs. Its figures are meaningless.
  */
@@ -30,13 +30,13 @@ import { runMembershipBench, shortMembership } from './membership/run.ts'
 import { runOwnersBench } from './owners.ts'
 import { runPageBench } from './page.ts'
 import { runFailoverBench, shortFailover } from './peers/failover.ts'
-import { runGrowthBench } from './peers/growth.ts'
 import { runSnapshotBench, shortSnapshot } from './peers/snapshot.ts'
 import { runCommitsBench, shortCommits } from './raft/commits.ts'
 import { runReadsBench, shortReads } from './raft/reads.ts'
 import { runStoreBench, storeNames } from './store/run.ts'
 import { runSyncBench } from './sync.ts'
 import { runTreeWritesBench } from './tree-writes.ts'
+import { HELD_PINS_NAME, runHeldPinsBench } from './uploads/held-pins.ts'
 import { runIdleBench } from './uploads/idle.ts'
 import { runReplaceBench } from './uploads/replace.ts'
 import { runUploadsBench } from './uploads/run.ts'
@@ -46,7 +46,6 @@ const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>>
   reads: (short) => runReadsBench(short ? shortReads : {}),
   failover: (short) => runFailoverBench(short ? shortFailover : {}),
   snapshot: (short) => runSnapshotBench(short ? shortSnapshot : {}),
-  growth: (short) => runGrowthBench(short ? [1_000, 10_000] : undefined),
   import: (short) => runImportBench(short ? 10_000 : undefined),
   owners: (short) => (short ? runOwnersBench(100, 10) : runOwnersBench()),
   'tree-writes': (short) => (short ? runTreeWritesBench(3_000, 3) : runTreeWritesBench(init.files)),
@@ -95,12 +94,14 @@ const { values } = parseArgs({
     bytes: text,
     'at-once': text,
     copies: text,
+    'idle-minutes': text,
+    'replace-seconds': text,
     owner: { type: 'boolean' }
   }
 })
 
 function numberOf(
-  flag: 'runs' | 'files' | 'cid-version' | 'part-blocks' | 'packs' | 'pins' | 'rules' | 'bytes' | 'at-once' | 'copies',
+  flag: Exclude<keyof typeof values, 'short' | 'owner'>,
   form = /^[1-9]\d*$/,
   wanted = 'a whole number, 1 or more'
 ): number | undefined {
@@ -144,6 +145,8 @@ const init = {
   bytes: numberOf('bytes'),
   atOnce: numberOf('at-once'),
   copies: numberOf('copies', /^[1-4]$/, 'from 1 to 4'),
+  idleMinutes: numberOf('idle-minutes'),
+  replaceSeconds: numberOf('replace-seconds'),
   asOwner: values.owner === true
 }
 const known = [...coldNames, ...Object.keys(benchmarks), ...storeNames, ...labNames, ...measureNames]
@@ -153,12 +156,15 @@ const groups = new Map<string, readonly string[]>([
   ['lab', labNames]
 ])
 const names = values.only?.split(',').flatMap((name) => groups.get(name) ?? name) ?? known
-const unknown = names.find((name) => name !== HOUR_NAME && !known.includes(name))
+/** These take more than an hour, so they run only if they are named. */
+const long = [HOUR_NAME, HELD_PINS_NAME]
+const unknown = names.find((name) => !long.includes(name) && !known.includes(name))
 if (unknown !== undefined)
-  refuse(`There is no benchmark ${unknown}. Choose from cold, store, lab, ${HOUR_NAME}, ${known.join(', ')}`)
+  refuse(`There is no benchmark ${unknown}. Choose from cold, store, lab, ${[...long, ...known].join(', ')}`)
 buildPrograms()
 await runColdBench(names, init)
 for (const [name, run] of Object.entries(benchmarks)) if (names.includes(name)) await run(init.short)
+if (names.includes(HELD_PINS_NAME)) await runHeldPinsBench(init)
 await runStoreBench(names, init)
 await runLabBench(names, init)
 // These share their peers.

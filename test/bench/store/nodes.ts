@@ -37,7 +37,7 @@ async function must(command: readonly string[], env: NodeJS.ProcessEnv = {}): Pr
   return stdout
 }
 
-const fill = (...words: readonly (string | number)[]): Promise<string> =>
+export const fill = (...words: readonly (string | number)[]): Promise<string> =>
   must([process.execPath, '--conditions=quorate-source', FILL, ...words.map(String)])
 
 /** A stopped peer that has run before. */

@@ -26,7 +26,7 @@ export function randomLeaf(files: number, isWanted = (_file: number) => true): F
 }
 
 /** Reads a block through the gateway. @throws if the answer is not that block */
-export async function readBlock({ gateway }: FilledNode, block: FileBlock): Promise<void> {
+export async function readBlock({ gateway }: Pick<FilledNode, 'gateway'>, block: FileBlock): Promise<void> {
   const [cid, { bytes }] = [cidOf(block), block]
   const response = await read(`${gateway}/ipfs/${cid}?format=raw`)
   const body = await buffer(response)

@@ -1,6 +1,6 @@
 /** What the system says about a process. Linux only: the figures are NaN elsewhere. */
 
-import { readFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 
 /** Of the counters of processor time in `/proc`. */
 const TICKS_PER_SECOND = 100
@@ -33,3 +33,6 @@ export async function peakResidentMb(pid: number): Promise<number> {
   const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '')
   return Math.round((Number(/^VmHWM:\s+(\d+) kB$/m.exec(status)?.[1]) * 1024) / 1e6)
 }
+
+/** Makes `peakResidentMb` start again from the memory that the process has now. */
+export const resetPeak = (pid: number): Promise<void> => writeFile(`/proc/${pid}/clear_refs`, '5')

@@ -205,6 +205,13 @@ export function isDamage(error: unknown): boolean {
 }
 
 /**
+ * LevelDB options for a database that can grow large. LevelDB maps each open table file into memory, and every page
+ * that was read counts as resident memory of the process until the file is closed. These are the smallest values that
+ * LevelDB accepts: 64 tables of 1 MiB, and ten other files.
+ */
+export const FEW_MAPPED_TABLES = { maxFileSize: 1024 * 1024, maxOpenFiles: 74 }
+
+/**
  * Opens the database of a datastore with `startSafely`.
  *
  * @throws {Error} if another process uses the folder or the database is damaged. LevelDB's error codes are in the chain

@@ -13,7 +13,7 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger, WorkerStatus } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
-import { ballastFolderFor, isDamage, keepReserve } from '@quorate/base/disk'
+import { ballastFolderFor, FEW_MAPPED_TABLES, isDamage, keepReserve } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import { DenyList } from '../deny/deny-list.ts'
 import { releaseTables } from '../deny/rule-table.ts'
@@ -115,7 +115,7 @@ export class EmbeddedNode {
     this.#init = init
     this.#logger = logger
     this.#denyList = init.awaitsDenyList === true ? DenyList.pending : DenyList.empty
-    this.#database = new LevelDatastore(join(init.folder, 'index'), { compression: false })
+    this.#database = new LevelDatastore(join(init.folder, 'index'), { compression: false, ...FEW_MAPPED_TABLES })
     this.blocks = new BlockStore({
       folder: init.folder,
       database: this.#database,

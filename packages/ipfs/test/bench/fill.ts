@@ -1,8 +1,9 @@
 /**
- * Fills a store for the benchmarks in `test/bench/store/`, and prints the roots of the pins.
+ * Fills a store for the benchmarks in `test/bench/store/`, and prints the roots of the pins (except for `held`).
  *
  *   fill.ts store <folder of a node> <small files> <large files>
  *   fill.ts pins <folder of a node> <pins>            one block for each pin
+ *   fill.ts held <folder of a node> <pins> <peer>     one peer's part of a cluster's pins (`holdersOf`), and some garbage
  *   fill.ts packs <folder of a node> <packs>          one block in each pack, and no pins
  *   fill.ts car <file> <small files>                  the same content as `store`, for Kubo
  */
@@ -10,16 +11,17 @@
 import { mkdirSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { FEW_MAPPED_TABLES } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import { BlockStore, openIndex, PinStore } from '../../src/embedded/store/index.ts'
 import { archive, section } from '../blocks.ts'
 import { BulkWriter } from './bulk-writer.ts'
-import { cidOf, type FileBlock, fileOf, isGarbage, leafOf, SHAPES, type Shape } from './numbered-files.ts'
+import { cidOf, type FileBlock, fileOf, holdersOf, isGarbage, leafOf, SHAPES, type Shape } from './numbered-files.ts'
 
 /** @param fill - resolves to the roots to pin */
 async function fillStore(folder: string, fill: (writer: BulkWriter) => Promise<readonly FileBlock[]>): Promise<void> {
   mkdirSync(folder, { recursive: true })
-  const database = new LevelDatastore(join(folder, 'index'), { compression: false })
+  const database = new LevelDatastore(join(folder, 'index'), { compression: false, ...FEW_MAPPED_TABLES })
   await openIndex(database, folder, console)
   const blocks = new BlockStore({ folder, database })
   blocks.open()
@@ -34,7 +36,7 @@ async function fillStore(folder: string, fill: (writer: BulkWriter) => Promise<r
   await blocks.close()
   await database.close()
   // Millions of single writes to a pipe fail, and `console.log` would not say so.
-  process.stdout.write(roots.map((root) => `${cidOf(root)}\n`).join(''))
+  if (kind !== 'held') process.stdout.write(roots.map((root) => `${cidOf(root)}\n`).join(''))
 }
 
 async function addFiles(writer: BulkWriter, shape: Shape, count: number): Promise<FileBlock[]> {
@@ -59,6 +61,18 @@ async function addPins(writer: BulkWriter, count: number): Promise<FileBlock[]> 
   return roots
 }
 
+async function addHeld(writer: BulkWriter, count: number, peer: number): Promise<FileBlock[]> {
+  const roots: FileBlock[] = []
+  for (let number = 0; number < count; number++) {
+    if (isGarbage(number)) writer.add(leafOf(SHAPES.small, number, 1))
+    if (!holdersOf(number).includes(peer)) continue
+    roots.push(leafOf(SHAPES.small, number, 0))
+    writer.add(roots.at(-1)!)
+    if (writer.isPackFull) await writer.endPack({ withTable: true })
+  }
+  return roots.sort((a, b) => (a.key < b.key ? -1 : 1))
+}
+
 async function addPacks(writer: BulkWriter, count: number): Promise<[]> {
   for (let pack = 1; pack <= count; pack++) {
     writer.add(leafOf(SHAPES.small, pack, 0))
@@ -78,9 +92,10 @@ function* carOf(count: number): Generator<Buffer> {
 }
 
 const [kind, path, count, largeCount] = process.argv.slice(2)
-if (path === undefined) throw new Error('usage: fill.ts store|pins|packs|car <path> <count>…')
+if (path === undefined) throw new Error('usage: fill.ts store|pins|held|packs|car <path> <count>…')
 if (kind === 'car') await writeFile(path, carOf(Number(count)))
 else if (kind === 'pins') await fillStore(path, (writer) => addPins(writer, Number(count)))
+else if (kind === 'held') await fillStore(path, (writer) => addHeld(writer, Number(count), Number(largeCount)))
 else if (kind === 'packs') await fillStore(path, (writer) => addPacks(writer, Number(count)))
 else {
   await fillStore(path, async (writer) => [

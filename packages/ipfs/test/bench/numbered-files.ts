@@ -81,3 +81,6 @@ export function fileOf(shape: Shape, file: number): readonly FileBlock[] {
 
 /** Every hundredth file has no pin. */
 export const isGarbage = (file: number): boolean => file % 100 === 50
+
+/** The positions of the two peers, out of four, that hold a file. The files take turns through all six pairs. */
+export const holdersOf = (file: number): readonly number[] => [file % 4, (file + 1 + (file % 3)) % 4]

@@ -4,7 +4,7 @@
  * disk (`level-writes.ts` of `@quorate/base`). Used mainly by `state/` and `pins/tracker/`.
  */
 
-import { openDatabase, reserveBytes, writeSafely } from '@quorate/base/disk'
+import { FEW_MAPPED_TABLES, openDatabase, reserveBytes, writeSafely } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import { Key } from 'interface-datastore'
 import { KeyFilter } from './key-filter.ts'
@@ -39,14 +39,13 @@ export function levelKey(key: string): Key {
 /**
  * LevelDB settings for a large pinset. Compression is off, because CIDs and the other short values do not compress. A
  * write buffer of 16 MB halves the number of level-0 files under full write load. LevelDB may keep two such buffers in
- * memory. At most 200 files of 4 MB are open, which limits the memory-mapped files when there are ten million pins.
+ * memory.
  */
 const MANY_PINS = {
   compression: false,
   cacheSize: 32 * 1024 * 1024,
   writeBufferSize: 16 * 1024 * 1024,
-  maxFileSize: 4 * 1024 * 1024,
-  maxOpenFiles: 200
+  ...FEW_MAPPED_TABLES
 }
 
 /**
