@@ -241,7 +241,7 @@ export const clusterShape = {
   stateSyncIntervalMs: duration('5m0s', 'How often the leader checks for expired pins.'),
   pinRecoverIntervalMs: duration(
     '12m0s',
-    'How often this peer retries its failed pins. It also retries them when it starts.'
+    'The longest pause before this peer retries a failed pin, and how often it compares the pinset with its IPFS node. With more than 10,000 pins, each comparison covers [only a part](../operate/monitoring.md#comparisons-with-the-ipfs-node).'
   ),
   mirrors: mirrorRules(
     'The pins of other datacenters that this one copies: all pins of a datacenter, or those whose name begins with `name` and whose metadata contains `metadata`. Set it on all servers. See [several datacenters](../operate/datacenters.md#mirrors).'

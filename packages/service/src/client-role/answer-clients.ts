@@ -41,7 +41,7 @@ export interface AnswerClientsComponents extends FollowComponents {
   readonly servers: Servers
   readonly pins: LocalPins
   readonly trash: Trash
-  readonly pinRecords: PinsetState['records']
+  readonly pinPages: PinsetState['pages']
   /** The operations of this server, the same ones that its REST API calls. */
   readonly peer: Pick<ClusterPeer, 'health' | 'peers'>
   readonly admission: Admission
@@ -158,11 +158,11 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
     for await (const page of pins.replacements({ signal }))
       yield* page.filter(({ owner }) => !isStoring || owner === '')
   })
-  rpc.handleStream(rpcMethods.pins.list, async function* ({ after, own }, { peer, signal }) {
+  rpc.handleStream(rpcMethods.pins.list, async function* ({ after, own, last }, { peer, signal }) {
     await caughtUp(after, signal)
     const id = Buffer.from(peer)
-    for await (const [, record] of components.pinRecords({ signal }))
-      if (!own || readPinHead(record, id).isHeld) yield record
+    for await (const page of components.pinPages({ signal, after: last }))
+      for (const { record } of page) if (!own || readPinHead(record, id).isHeld) yield record
   })
   handle(rpcMethods.pins.refresh, async ({ consistency, tokenId }, { signal }) => {
     const stale = await pins.refresh(consistency, { signal })

@@ -23,6 +23,7 @@ import {
 import {
   type ClaimOptions,
   clusterClock,
+  type PageOptions,
   type PinCall,
   type PinRecord,
   type PinRecordReader,
@@ -50,6 +51,9 @@ const methods = rpcMethods.pins
  * every second.
  */
 const FOLLOWED_INTERVAL_MS = 100
+/** A page of the client's own pins ends at this number of pins or of bytes. */
+const PAGE_PINS = 256
+const PAGE_BYTES = 64 * 1024
 
 /** Records how much of the replicated state a client has seen. */
 export class Seen {
@@ -129,21 +133,29 @@ export class RemotePins implements Pins {
     return {
       get: (cid) => this.get(cid),
       list: (options = {}) => decoded(this.#records(true, options)),
-      pages: async function* (this: RemotePins, options: AbortOptions = {}) {
-        for await (const record of this.#records(true, options)) yield [record]
+      pages: async function* (this: RemotePins, options: PageOptions = {}) {
+        const page: PinRecord[] = []
+        let bytes = 0
+        for await (const pin of this.#records(true, options)) {
+          bytes += pin.record.length
+          if (page.push(pin) < PAGE_PINS && bytes < PAGE_BYTES) continue
+          yield page.splice(0)
+          bytes = 0
+        }
+        if (page.length > 0) yield page
       }.bind(this),
       count: () => this.count()
     }
   }
 
   /**
-   * Streams the encoded pins. If the server fails, the next server starts again, and pins that were already yielded are
-   * skipped.
+   * Streams the encoded pins. If the server fails, the next server continues. A server of an older release starts at
+   * the first pin instead, so pins that were already yielded are skipped.
    */
-  async *#records(own: boolean, options: AbortOptions): AsyncGenerator<PinRecord> {
+  async *#records(own: boolean, { after, ...options }: PageOptions): AsyncGenerator<PinRecord> {
     const { link, seen } = this.#parts
-    let last = ''
-    const rows = link.stream('list the pins', methods.list, () => ({ after: seen.index, own }), options)
+    let last = after ?? ''
+    const rows = link.stream('list the pins', methods.list, () => ({ after: seen.index, own, last }), options)
     for await (const record of rows) {
       const id = readPinKey(record)
       if (id <= last) continue

@@ -149,7 +149,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
           ...common,
           rpc: network.rpc,
           records: state.peerRecords,
-          pinRecords: (options) => state.records(options),
+          pinPages: (options) => state.pages(options),
           tokens: () => state.tokens(),
           watchTokens: (listener) => state.watchTokens(listener),
           trust,

@@ -3,11 +3,12 @@
  * pinned. Each removal is a normal unpin command in the log.
  *
  * Only the leader runs it, so that each claim is removed once and no particular peer has to be up. A *sweep* of the
- * pinset is attempted every `state_sync_interval`, and when a server becomes the leader.
+ * pinset is attempted every `state_sync_interval`, and when a server becomes the leader. A sweep reads every pin, so
+ * it remembers the pins that expire next. Until these are used up, only they are read when their time has come.
  */
 
 import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
-import type { CidString } from '@quorate/client/api'
+import type { CidString, Pin } from '@quorate/client/api'
 import { type Claim, clusterClock, type PinsetChange, type PinsetListener } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
@@ -23,6 +24,10 @@ import type { ShardClaims, ShardNeeds } from '../shards/shard-claims.ts'
  * commits the shards first and the root last.
  */
 const ROOT_MS = 60 * 60 * 1000
+/** Maximum number of remembered expiries, which take about 12 MB. When there are more, the later half is forgotten. */
+const MAX_REMEMBERED = 100_000
+/** Takes the place of a CID among the remembered expiries, for the earliest expiry of the owners' pin requests. */
+const REQUESTS = ''
 
 export interface ExpiryComponents {
   readonly raft: Raft<OpResult>
@@ -64,11 +69,10 @@ export class Expiry extends LoopWorker {
   readonly #parts: ExpiryComponents
   readonly #intervalMs: number
   #isSweeping = false
-  /**
-   * No claim expires before this time, so sweeps are skipped until then. This matters because a sweep reads every pin,
-   * which is slow in a large pinset.
-   */
+  /** Every expiry before this time is in `#remembered`, so the pinset need not be read until then. */
   #earliestMs = 0
+  /** The earliest expiry of each CID that has one before `#earliestMs`. The pin may have changed since. */
+  readonly #remembered = new Map<CidString, number>()
   /**
    * Whether the cluster supported claims (feature level 8) at the last sweep of the pinset. When the cluster reaches
    * that level, a sweep is forced, which gives each existing sharded root its claims on its shards.
@@ -86,7 +90,9 @@ export class Expiry extends LoopWorker {
     using listeners = new DisposableStack()
     listeners.defer(this.#parts.raft.on('role', ({ role }) => role === 'leader' && this.#sweep()))
     listeners.defer(this.#parts.follow((change) => this.#onChange(change)))
-    listeners.defer(this.#parts.pinset.owners.onPending((_owner, _cid, expireAtMs) => this.#expiresAt(expireAtMs)))
+    listeners.defer(
+      this.#parts.pinset.owners.onPending((_owner, _cid, expireAtMs) => this.#expiresAt(expireAtMs, REQUESTS))
+    )
     do this.#sweep()
     while (await pause(this.#intervalMs, signal, { ref: false }))
   }
@@ -94,7 +100,7 @@ export class Expiry extends LoopWorker {
   #onChange(change: PinsetChange): void {
     if (change.type === 'restored') this.#earliestMs = 0
     else if (change.type === 'pin') {
-      for (const { pin } of change.claims ?? [change]) this.#expiresAt(pin.expireAtMs)
+      for (const { pin } of change.claims ?? [change]) this.#expiresAt(pin.expireAtMs, keyOf(pin))
       if (isPart(change.pin)) this.#expiresAt(change.pin.timestampMs + ROOT_MS)
       // A sharded root that was changed may have new replication factors. Force a sweep of the pinset, which copies
       // these factors to the root's shards.
@@ -113,10 +119,13 @@ export class Expiry extends LoopWorker {
   #sweep(): void {
     if (this.tasks.signal.aborted || this.#isSweeping || this.#parts.raft.status().role !== 'leader') return
     if (this.#hadClaims !== this.#parts.consensus.hasClaims()) this.#earliestMs = 0
-    if (this.#earliestMs > this.#now() || this.#parts.pausedFor?.() !== undefined) return
+    if (this.#parts.pausedFor?.() !== undefined) return
+    const nowMs = this.#now()
+    const readsAll = this.#earliestMs <= nowMs
+    if (!readsAll && !this.#remembered.values().some((expireAtMs) => expireAtMs <= nowMs)) return
     this.#isSweeping = true
     this.tasks.run(async (signal) => {
-      await this.#unpinExpired(signal).catch((error: unknown) => {
+      await (readsAll ? this.#unpinExpired(signal) : this.#unpinRemembered(signal)).catch((error: unknown) => {
         this.#earliestMs = 0
         this.activity.fail(error)
         if (!signal.aborted)
@@ -130,8 +139,30 @@ export class Expiry extends LoopWorker {
     return this.#parts.now?.() ?? clusterClock.now()
   }
 
-  #expiresAt(expireAtMs: number | undefined): void {
-    if (expireAtMs !== undefined && expireAtMs < this.#earliestMs) this.#earliestMs = expireAtMs
+  /** Notes an expiry. Without a `key` under which it can be remembered, the whole pinset is read at that time. */
+  #expiresAt(expireAtMs: number | undefined, key?: CidString): void {
+    if (expireAtMs === undefined || expireAtMs >= this.#earliestMs) return
+    const remembered = this.#remembered
+    if (key === undefined) this.#earliestMs = expireAtMs
+    else remembered.set(key, Math.min(expireAtMs, remembered.get(key) ?? expireAtMs))
+    if (remembered.size <= MAX_REMEMBERED) return
+    this.#earliestMs = Math.min(this.#earliestMs, Float64Array.from(remembered.values()).sort()[MAX_REMEMBERED / 2]!)
+    for (const [other, atMs] of remembered) if (atMs >= this.#earliestMs) remembered.delete(other)
+  }
+
+  /** Removes the expired claims of the remembered pins. The claims that remain are remembered again. */
+  async #unpinRemembered(signal: AbortSignal): Promise<void> {
+    const nowMs = await this.#parts.commonTime({ signal })
+    const due = [...this.#remembered].flatMap(([key, expireAtMs]) => (expireAtMs <= nowMs ? [key] : []))
+    this.activity.begin('pins checked', due.length)
+    let unpinned = 0
+    for (const key of due) {
+      signal.throwIfAborted()
+      this.#remembered.delete(key)
+      this.activity.advance()
+      unpinned += await (key === REQUESTS ? this.#endRequests(nowMs, signal) : this.#end(key, nowMs, undefined))
+    }
+    this.activity.finish(`${unpinned} unpinned`)
   }
 
   async #unpinExpired(signal: AbortSignal): Promise<void> {
@@ -141,6 +172,7 @@ export class Expiry extends LoopWorker {
     const sweptAtMs = await commonTime({ signal })
     // Reset the earliest expiry before the pinset is read, so that changes made during the sweep can lower it again.
     this.#earliestMs = Number.POSITIVE_INFINITY
+    this.#remembered.clear()
     this.#hadClaims = consensus.hasClaims()
     let needs: ShardNeeds | undefined
     for await (const listed of pinset.listClaims({ signal })) {
@@ -170,7 +202,7 @@ export class Expiry extends LoopWorker {
         const { pin } = request!
         const call = { signal, by: 'expiry', claimant: ownerClaimant(owner) }
         if ((pin.expireAtMs ?? Infinity) <= nowMs && (await consensus.logUnpinUnchanged(pin, call))) count++
-        else this.#expiresAt(pin.expireAtMs)
+        else this.#expiresAt(pin.expireAtMs, REQUESTS)
       }
     }
     return count
@@ -199,7 +231,7 @@ export class Expiry extends LoopWorker {
       if (await consensus.logUnpinUnchanged(pin, { ...call, claimant })) {
         count++
         logger.info({ cid, holder: claimant }, `unpinned ${reason}`)
-      } else this.#expiresAt(nowMs)
+      } else this.#expiresAt(nowMs, keyOf(pin))
     }
     if (former !== undefined) await shards.finish(cid, former, call)
     return count
@@ -233,7 +265,7 @@ export class Expiry extends LoopWorker {
     if (root !== undefined && (await this.#parts.shards.isPinned(root))) return undefined
     if (pin.expireAtMs !== undefined && pin.expireAtMs <= nowMs)
       return `a pin that has expired at ${new Date(pin.expireAtMs).toISOString()}`
-    this.#expiresAt(pin.expireAtMs)
+    this.#expiresAt(pin.expireAtMs, keyOf(pin))
     if (root === undefined) return undefined
     const lostAtMs = pin.timestampMs + ROOT_MS
     if (lostAtMs < nowMs) return 'a shard whose root is gone'
@@ -241,5 +273,8 @@ export class Expiry extends LoopWorker {
     return undefined
   }
 }
+
+/** The expiry of a shard is not remembered, because only a sweep finds out which roots still need the shard. */
+const keyOf = (pin: Pin): CidString | undefined => (isPart(pin) ? undefined : pin.cid)
 
 type EndedClaim = Claim & { readonly reason: string }

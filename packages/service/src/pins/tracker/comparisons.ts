@@ -2,6 +2,10 @@
  * Schedules the comparisons between the pinset and the pins of the IPFS node, and tracks whether the last result is
  * still valid. `reconcile.ts` performs each comparison. Used by `tracker.ts`.
  *
+ * All pins are compared at once whenever there is a reason to expect a difference: at startup, after pinset changes were
+ * dropped, when the IPFS node is available again, and when it has lost a pin. Without such a reason, a comparison runs
+ * every `pin_recover_interval`. In a large pinset it covers only a *slice*, and the next one continues after it.
+ *
  * A *run* of the embedded IPFS node is a period in which the node loses no pins. A restart or a loss of blocks starts a
  * new run. Kubo does not report runs.
  */
@@ -17,7 +21,7 @@ import { noteDamage } from '../../state/renewable-store.ts'
 import { isUnavailable } from './ipfs-watch.ts'
 import type { Listings } from './listing.ts'
 import type { OperationStore } from './operation-store.ts'
-import { reconcile } from './reconcile.ts'
+import { reconcile, type Slice } from './reconcile.ts'
 import type { Runner } from './runner.ts'
 
 /**
@@ -25,6 +29,15 @@ import type { Runner } from './runner.ts'
  * node has lost its pins.
  */
 const CHECK_MS = 30_000
+/** A pinset of up to this size is compared completely in each interval. Of a larger one, at least this many pins are. */
+const PINS_PER_INTERVAL = 10_000
+/** The slices are large enough to cover all pins in this time. */
+const PASS_MS = 24 * 3_600_000
+/**
+ * A slice has at least this many held CIDs. A peer that holds few of the pins compares less often instead, because the
+ * other pins have to be read too. For a client, its server reads them.
+ */
+const LEAST_SLICE_HELD = 1_000
 
 export interface ComparisonsComponents {
   readonly peerId: PeerIdString
@@ -52,6 +65,9 @@ export class Comparisons {
   readonly #components: ComparisonsComponents
   readonly #intervalMs: number
   #compareAgain = false
+  #hasFailed = false
+  /** The ID after which the next slice begins. */
+  #position: string | undefined
   /**
    * Identifies the *run* of the embedded IPFS node in which the last successful comparison took place. A run lasts
    * until the node restarts or loses blocks. This field is reset to undefined when the tracker drops a pinset change.
@@ -104,33 +120,55 @@ export class Comparisons {
     await this.running
   }
 
-  /** Starts a comparison. If one is already running, starts another when it has finished. */
+  /** Starts a comparison of all pins. If a comparison is already running, starts another when it has finished. */
   compare(): void {
+    if (this.running === undefined) this.#start(undefined)
+    else this.#compareAgain = true
+  }
+
+  #start(slice: Slice | undefined): void {
     if (this.#components.stopping.aborted) return
-    if (this.running !== undefined) {
-      this.#compareAgain = true
-      return
-    }
     this.#cancelTimer?.()
     this.#compareAgain = false
-    this.running = this.#compareOnce().then((nextMs) => this.#compareAfter(nextMs))
+    this.running = this.#compareOnce(slice).then(() => this.#wait(0))
+  }
+
+  /** Returns the time from the last comparison to the next, and its slice if it need not cover all pins. */
+  #plan(): { readonly delayMs: number; readonly slice?: Slice } {
+    const { pinset, store, connector } = this.#components
+    const intervalMs = this.#intervalMs
+    if (this.#hasFailed) return { delayMs: Math.min(CHECK_MS, intervalMs) }
+    const share = Math.max(PINS_PER_INTERVAL / pinset.count(), intervalMs / PASS_MS)
+    const isValid = this.isCompared && this.#comparedRun === connector.embedded?.run()
+    if (share >= 1 || !isValid) return { delayMs: intervalMs }
+    const held = Math.max(1, store.heldCount)
+    const heldCount = Math.min(held, Math.max(LEAST_SLICE_HELD, share * held))
+    return {
+      delayMs: Math.round((intervalMs * heldCount) / (share * held)),
+      slice: { after: this.#position, heldCount }
+    }
   }
 
   /**
-   * Schedules the next comparison in `delayMs`. It starts earlier if a periodic check finds that the IPFS node has lost
-   * its pins.
+   * Waits until the next comparison is due. It starts earlier if a periodic check finds that the IPFS node has lost its
+   * pins.
+   *
+   * @param waitedMs - the time since the last comparison
    */
-  #compareAfter(delayMs: number): void {
+  #wait(waitedMs: number): void {
     this.running = undefined
     if (this.#components.stopping.aborted) return
     if (this.#compareAgain) {
       this.compare()
       return
     }
-    const pauseMs = Math.min(delayMs, CHECK_MS)
-    this.#cancelTimer = this.#components.clock.after(pauseMs, () => {
-      if (pauseMs === delayMs) this.compare()
-      else this.running = this.#hasLostPins().then((lost) => this.#compareAfter(lost ? 0 : delayMs - pauseMs))
+    const leftMs = Math.max(0, this.#plan().delayMs - waitedMs)
+    this.#cancelTimer = this.#components.clock.after(Math.min(leftMs, CHECK_MS), () => {
+      if (leftMs <= CHECK_MS) return this.#start(this.#plan().slice)
+      this.running = this.#hasLostPins().then((hasLost) => {
+        this.#compareAgain ||= hasLost
+        this.#wait(waitedMs + CHECK_MS)
+      })
     })
   }
 
@@ -158,8 +196,8 @@ export class Comparisons {
     return false
   }
 
-  /** Runs one comparison, and returns the delay in milliseconds until the next. */
-  async #compareOnce(): Promise<number> {
+  /** Runs one comparison, of a slice or else of all pins. */
+  async #compareOnce(slice: Slice | undefined): Promise<void> {
     const { store, runner, logger, peerId, pinset, listings, connector, stopping: signal } = this.#components
     const run = connector.embedded?.run()
     const now = (): number => this.#components.clock.now()
@@ -167,10 +205,15 @@ export class Comparisons {
     try {
       const hasLostIndex =
         run !== this.#reconciledRun && (await connector.embedded?.hasLostIndex?.({ signal })) === true
-      const queued = await reconcile(
+      const { queued, lost, last } = await reconcile(
         { peerId, pinset, listings, store, hasLostIndex, now, onUpdate: (update) => runner.changed(update) },
-        signal
+        signal,
+        slice
       )
+      this.#hasFailed = false
+      this.#position = last
+      // A node that has lost one pin may have lost many, for example because it was restored from an old backup.
+      if (slice !== undefined && lost > 0) this.#compareAgain = true
       this.#reconciledRun = run
       // `run` identifies the period since the embedded node last started or lost blocks. It is undefined if the node
       // was still starting when the comparison began. The comparison has waited for the node in that case, so ask the
@@ -185,17 +228,19 @@ export class Comparisons {
         this.isCompared = true
       }
       runner.poke()
-      return this.#intervalMs
+      // Listing the pins of Kubo also removes the temporary pins of interrupted uploads, so do it once in each pass.
+      if (slice !== undefined && last === undefined && connector.embedded === undefined)
+        for await (const _pin of connector.pinLs({ signal }));
     } catch (error) {
-      if (signal.aborted) return this.#intervalMs
+      if (signal.aborted) return
       this.isCompared = false
+      this.#hasFailed = true
       // If the node is unavailable, the runner triggers a comparison as soon as the node responds again.
       if (isUnavailable(error)) runner.ipfsFailed(error)
       else if (isDamage(error)) {
         noteDamage(this.#components.folder)
         logger.error({ error }, 'the database of pending pins is damaged: restart this peer to replace it')
       } else if (!store.isFailing) logger.warn({ error }, 'cannot compare the pinset with the IPFS node')
-      return Math.min(CHECK_MS, this.#intervalMs)
     }
   }
 }

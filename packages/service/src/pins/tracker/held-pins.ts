@@ -10,11 +10,7 @@ export function heldPins(pinset: Pick<PinRecordReader, 'pages'>, peer: PeerIdStr
   return async function* (afterCid, signal) {
     const after = afterCid === undefined ? undefined : idOfCid(cidToBytes(afterCid))
     for await (const page of pinset.pages({ after, signal })) {
-      // On a client, `pages` ignores `after` and starts at the first pin, so the earlier pins are filtered out here.
-      yield page
-        .filter(({ id }) => id > (after ?? ''))
-        .map(({ record }) => decodePin(record).pin)
-        .filter((pin) => concerns(pin, peer))
+      yield page.map(({ record }) => decodePin(record).pin).filter((pin) => concerns(pin, peer))
     }
   }
 }

@@ -5,7 +5,7 @@
  * The embedded node is queried one page of CIDs at a time, so memory use does not depend on the number of pins. Kubo
  * cannot report which CIDs of a set it lacks, so its whole list of pins is read into memory first. Reading a million
  * pins takes a while, so pins that the tracker completes in the meantime are added to that list. Otherwise they would
- * appear to be missing.
+ * appear to be missing. A comparison of only a part of the pins asks Kubo about each of them instead.
  */
 
 import type { AbortOptions } from '@quorate/base'
@@ -21,6 +21,9 @@ import type { IpfsPinState } from './decide.ts'
  */
 const MAX_PINNED_SINCE = 100_000
 
+/** How many CIDs a partial listing asks Kubo about at a time. The connector combines them into few requests. */
+const ASKED_AT_ONCE = 64
+
 export interface AskedPin {
   /** The tracker's key for the CID (see `idOf` in `operation-store.ts`). */
   readonly id: string
@@ -30,6 +33,8 @@ export interface AskedPin {
 
 /** Answers which CIDs the IPFS node has pinned. It must be closed after use. */
 export interface IpfsPins {
+  /** Must be awaited before `states` is called for the same pins. It may be slow, so hold no lock meanwhile. */
+  prepare?(pins: readonly AskedPin[]): Promise<void>
   /**
    * Returns how the IPFS node has pinned the CID of each pin.
    *
@@ -88,6 +93,27 @@ export class Listings {
       throw error
     }
     return listing
+  }
+
+  /** Like `open`, but for few of the node's pins. It does not read Kubo's whole list. */
+  async openPartial(signal: AbortSignal): Promise<IpfsPins> {
+    const connector = this.#connector
+    if (connector.embedded !== undefined) return await this.open(signal)
+    const listing = new Listing(connector, { signal }, () => this.#open.delete(listing))
+    this.#open.add(listing)
+    const ask = async ({ cid }: AskedPin): Promise<void> => {
+      const mode = await connector.pinLsCid(cid, { signal })
+      if (mode !== undefined) listing.modes.set(cid, mode)
+    }
+    return {
+      prepare: async (pins) => {
+        listing.modes.clear()
+        for (let at = 0; at < pins.length; at += ASKED_AT_ONCE)
+          await Promise.all(pins.slice(at, at + ASKED_AT_ONCE).map(ask))
+      },
+      states: (pins) => listing.states(pins),
+      close: listing.close
+    }
   }
 }
 

@@ -54,7 +54,7 @@ export function nextOfOperation(operation: Operation, situation: OperationSituat
 export function nextOfSettled(status: TrackerStatus): string {
   switch (status) {
     case 'unexpectedly_unpinned':
-      return 'is pinned again at the next comparison with the IPFS node (pin_recover_interval); "recover" does it at once'
+      return 'is pinned again when it is next compared with the IPFS node (pin_recover_interval); "recover" does it at once'
     case 'cluster_error':
       return 'is known again as soon as the IPFS node answers; check that it runs'
     case 'remote':

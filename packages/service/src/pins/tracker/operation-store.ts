@@ -392,8 +392,9 @@ export class OperationStore {
   }
 
   /** Yields the CIDs that this peer has pinned for the cluster or has started to pin, in pages and sorted by CID. */
-  async *held(signal?: AbortSignal): AsyncGenerator<readonly { readonly id: string }[]> {
-    for await (const page of scanPages(this.#store, HELD_PREFIX, signal === undefined ? {} : { signal }))
+  async *held(signal?: AbortSignal, after = ''): AsyncGenerator<readonly { readonly id: string }[]> {
+    const range = { after: HELD_PREFIX + after, ...(signal && { signal }) }
+    for await (const page of scanPages(this.#store, HELD_PREFIX, range))
       yield page.map(([key]) => ({ id: key.slice(HELD_PREFIX.length) }))
   }
 

@@ -1,7 +1,7 @@
 /**
  * Compares the pinset with the pins of the IPFS node and with the CIDs that this peer has pinned for the cluster, and
- * queues the pins and unpins that are missing. `comparisons.ts` runs it at startup, every `pin_recover_interval`, after
- * a snapshot has replaced the state, and when the IPFS node becomes available again.
+ * queues the pins and unpins that are missing. `comparisons.ts` decides when it runs, and whether it compares all pins
+ * or only a slice of them.
  *
  * Pins that were made directly on the IPFS node are never removed. Pins that were made for the cluster are removed when
  * they are no longer in the pinset, even if this peer missed the change.
@@ -9,7 +9,7 @@
 
 import { defaultPinOptions, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { PinRecordReader } from '@quorate/ports'
-import { cidFromBytes, decodePin } from '../../state/pin-codec.ts'
+import { cidFromBytes, decodePin, readPinHead } from '../../state/pin-codec.ts'
 import { decideOnCompare } from './decide.ts'
 import type { IpfsPins, Listings } from './listing.ts'
 import { mergePages } from './merge.ts'
@@ -30,41 +30,76 @@ export interface ReconcileComponents {
   readonly onUpdate: (update: Update) => void
 }
 
+/** A part of the pins, in the order of their IDs. */
+export interface Slice {
+  /** The slice begins after this ID, or at the first pin if it is undefined. */
+  readonly after: string | undefined
+  /** The slice ends with the page in which it exceeds this number of held CIDs. */
+  readonly heldCount: number
+}
+
+interface Reconciled {
+  /** The number of operations that the comparison has queued. */
+  queued: number
+  /** How many of these operations replace a pin that the IPFS node has lost. */
+  lost: number
+  /** The ID at which a slice has ended. Undefined if the comparison has reached the end of the pinset. */
+  last: string | undefined
+}
+
 /**
- * Runs one comparison, and returns the number of operations that it queued.
+ * Runs one comparison, of a slice or else of all pins.
  *
  * @throws {IpfsUnavailableError | IpfsRequestError} if the IPFS node cannot list its pins
  */
-export async function reconcile(components: ReconcileComponents, signal: AbortSignal): Promise<number> {
-  const { pinset, listings, store } = components
-  const ipfs = await listings.open(signal)
+export async function reconcile(
+  components: ReconcileComponents,
+  signal: AbortSignal,
+  slice?: Slice
+): Promise<Reconciled> {
+  const { peerId, pinset, listings, store } = components
+  const peer = Buffer.from(peerId)
+  const after = slice?.after
+  const ipfs = await (slice === undefined ? listings.open(signal) : listings.openPartial(signal))
   try {
-    let queued = 0
-    for await (const page of mergePages([pinset.pages({ signal }), store.held(signal)])) {
-      const rows = page.map(([stored, held]) => ({
-        id: (stored ?? held)!.id,
-        pin: stored && decodePin(stored.record).pin
-      }))
-      queued += await settle(components, ipfs, rows)
+    const result: Reconciled = { queued: 0, lost: 0, last: undefined }
+    let heldLeft = slice?.heldCount ?? Number.POSITIVE_INFINITY
+    for await (const page of mergePages([pinset.pages({ signal, after }), store.held(signal, after)])) {
+      // There is nothing to compare for a pin that this peer neither holds nor should hold.
+      const rows = page
+        .filter(([stored, held]) => held !== undefined || readPinHead(stored!.record, peer).isHeld)
+        .map(([stored, held]) => ({ id: (stored ?? held)!.id, pin: stored && decodePin(stored.record).pin }))
+      if (rows.length === 0) continue
+      const queued = await settle(components, ipfs, rows)
+      result.queued += queued.length
+      result.lost += queued.filter(({ after }) => after.operation?.phase === 'error').length
+      heldLeft -= page.filter(([, held]) => held !== undefined).length
+      if (heldLeft < 0) return { ...result, last: rows.at(-1)!.id }
     }
-    return queued
+    return result
   } finally {
     ipfs.close()
   }
 }
 
+/** Compares one page of pins, and returns the updates that have queued an operation. */
 async function settle(
   components: ReconcileComponents,
   ipfs: IpfsPins,
   rows: readonly { id: string; pin: Pin | undefined }[]
-): Promise<number> {
+): Promise<readonly Update[]> {
   const { peerId, pinset, store, now } = components
+  const asked = rows.map(({ id, pin }) => {
+    const { cid, mode } = pin ?? placeholderPin(id)
+    return { id, cid, mode }
+  })
+  await ipfs.prepare?.(asked)
   return await store.exclusive(async () => {
     const entries = await store.entries(rows.map((row) => row.id))
     // Query the node only now, with the store locked and the entries read. Each pin then either still has its operation
     // in `entries`, or is already pinned on the node. If the node were queried earlier, a pin that completed in between
     // would show up in neither place, and would appear lost.
-    const states = await ipfs.states(rows.map(({ id, pin }) => ({ id, ...(pin ?? placeholderPin(id)) })))
+    const states = await ipfs.states(asked)
     const updates: Update[] = []
     for (const [position, { id, pin: listed }] of rows.entries()) {
       const before = entries[position]
@@ -80,7 +115,6 @@ async function settle(
     await store.write(updates)
     for (const update of updates) components.onUpdate(update)
     return updates.filter(({ before, after }) => after.operation !== undefined && after.operation !== before.operation)
-      .length
   })
 }
 

@@ -14,6 +14,11 @@ import type { PinsetState } from '../../state/pinset-state.ts'
 const TRASH_MS = 7 * 24 * 3_600_000
 /** Minimum time between two sweeps of the trash. It is long because a sweep reads every entry. */
 const SWEEP_INTERVAL_MS = 3_600_000
+/**
+ * A sweep reads the whole trash, so it is put off until an entry is due, but at most for this long. A new entry is not
+ * due for days, unless it comes from a backup.
+ */
+const LONGEST_INTERVAL_MS = 24 * 3_600_000
 
 export interface OldEntriesComponents {
   readonly state: Pick<PinsetState, 'trashPages' | 'owners' | 'claims'>
@@ -65,6 +70,7 @@ export class OldEntries extends LoopWorker {
     this.activity.begin('removed pins checked')
     let nowMs: number | undefined
     let purged = 0
+    let waitMs = LONGEST_INTERVAL_MS
     const sweep = async (page: readonly TrashEntry[], owner?: string): Promise<void> => {
       nowMs ??= await commonTime(options)
       const due = page.filter((entry) => endOf(entry) <= nowMs!)
@@ -75,6 +81,8 @@ export class OldEntries extends LoopWorker {
       const old = due.filter((_entry, at) => pins[at]?.claims.some(successorOf) !== true)
       await purgeEntries(consensus, old, options, owner)
       purged += old.length
+      const gone = new Set(old)
+      for (const entry of page) if (!gone.has(entry)) waitMs = Math.min(waitMs, endOf(entry) - nowMs)
       this.activity.advance(page.length)
     }
     for await (const page of state.trashPages(options)) await sweep(page)
@@ -84,6 +92,6 @@ export class OldEntries extends LoopWorker {
         page[0]!.owner
       )
     this.activity.finish(`${purged} purged`)
-    this.#nextSweepMs = performance.now() + SWEEP_INTERVAL_MS
+    this.#nextSweepMs = performance.now() + Math.max(SWEEP_INTERVAL_MS, waitMs)
   }
 }

@@ -7,6 +7,7 @@ import { silent, until } from '../../cluster/consensus/fakes.ts'
 import { stream, testCid, testPin } from '../../state/fixtures.ts'
 import { FakePinset } from '../tracker/fakes.ts'
 
+const TEMPLATE = testPin(0)
 const claimed = (pin: Pin) => ({ pin, claims: [{ claimant: 'operators' as const, pin }] })
 
 /** The leader of a cluster with a clock that the test moves. */
@@ -17,6 +18,7 @@ class Leader {
   pause: string | undefined
   reads = 0
   ticks = 0
+  timeRequests = 0
   readonly unpinned: string[] = []
   readonly #pinset = new FakePinset()
   readonly #changes = new ChangeFeed(0)
@@ -47,7 +49,10 @@ class Leader {
       },
       shards: {} as ExpiryComponents['shards'],
       follow: (listener) => this.#changes.follow(listener),
-      commonTime: async () => this.nowMs,
+      commonTime: async () => {
+        this.timeRequests++
+        return this.nowMs
+      },
       pausedFor: () => this.pause,
       followsSource: ({ pin }) => pin.name === 'copy',
       logger: silent,
@@ -60,6 +65,11 @@ class Leader {
     const pin = testPin(number, more)
     this.#pinset.pins.set(pin.cid, pin)
     this.#changes.publish({ type: 'pin', pin }, number)
+  }
+
+  /** Publishes a change without storing the pin. */
+  announce(cid: string, expireAtMs: number): void {
+    this.#changes.publish({ type: 'pin', pin: { ...TEMPLATE, cid, expireAtMs } }, 0)
   }
 
   unpin(cid: string): void {
@@ -92,7 +102,7 @@ describe('expired pins', () => {
     assert.deepEqual(leader.unpinned, [testCid(2)])
   })
 
-  it('are unpinned, and the pinset is read only when a pin can have expired', async () => {
+  it('are unpinned, and the pinset is read only once', async () => {
     const leader = new Leader()
     leader.pin(1, { expireAtMs: 5_000 })
     leader.expiry.start()
@@ -105,7 +115,30 @@ describe('expired pins', () => {
     await until(() => leader.unpinned.length === 2)
     await leader.expiry.stop()
     assert.deepEqual(leader.unpinned, [testCid(2), testCid(1)])
-    assert.equal(leader.reads, 3)
+    assert.equal(leader.reads, 1)
+  })
+
+  it('are unpinned in time if there are more than the leader can remember', async () => {
+    const leader = new Leader()
+    leader.expiry.start()
+    await until(() => leader.ticks > 10)
+    // Only three of these pins exist, which keeps the test quick.
+    for (let number = 10; number < 100_020; number++) leader.announce(`pin ${number}`, 10_000 + number)
+    leader.pin(1, { expireAtMs: 5_000 })
+    leader.pin(2, { expireAtMs: 90_000 })
+    leader.pin(3, { expireAtMs: 500_000 })
+    for (const [nowMs, reads] of [
+      [5_000, 1],
+      [90_000, 2],
+      [500_000, 2]
+    ] as const) {
+      const count = leader.unpinned.length
+      leader.nowMs = nowMs
+      await until(() => leader.unpinned.length > count)
+      assert.equal(leader.reads, reads)
+    }
+    await leader.expiry.stop()
+    assert.deepEqual(leader.unpinned, [1, 2, 3].map(testCid))
   })
 })
 
@@ -115,7 +148,7 @@ describe('a pin that has expired only by the clock of the leader', () => {
     leader.aheadMs = 10_000
     leader.pin(1, { expireAtMs: 5_000 })
     leader.expiry.start()
-    await until(() => leader.reads > 2)
+    await until(() => leader.timeRequests > 2)
     assert.deepEqual(leader.unpinned, [])
     leader.nowMs = 5_000
     await until(() => leader.unpinned.length === 1)

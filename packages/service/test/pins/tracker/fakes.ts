@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import type { AbortOptions, Logger } from '@quorate/base'
 import type { Pin, PinMode } from '@quorate/client/api'
 import type { EmbeddedFeatures, IpfsConnector, IpfsPinOptions } from '@quorate/ipfs'
-import type { PinRecord, PinRecordReader } from '@quorate/ports'
+import type { PageOptions, PinRecord, PinRecordReader } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import type { TrackerClock } from '../../../src/node/clock.ts'
 import { idOf } from '../../../src/pins/tracker/operation-store.ts'
@@ -228,8 +228,9 @@ export class FakePinset implements PinRecordReader {
     yield* [...this.pins.values()].sort((a, b) => Buffer.compare(bytes(a), bytes(b)))
   }
 
-  async *pages(options?: AbortOptions): AsyncGenerator<readonly PinRecord[]> {
-    for await (const pin of this.list(options)) yield [{ id: idOf(pin.cid), record: encodePin(pin) }]
+  async *pages(options?: PageOptions): AsyncGenerator<readonly PinRecord[]> {
+    for await (const pin of this.list(options))
+      if (idOf(pin.cid) > (options?.after ?? '')) yield [{ id: idOf(pin.cid), record: encodePin(pin) }]
   }
 
   count(): number {
