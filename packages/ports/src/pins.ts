@@ -6,6 +6,7 @@ import type {
   GlobalPinInfo,
   GlobalStatusCount,
   LargestPins,
+  PeerIdString,
   Pin,
   PinAnswer,
   PinClaims,
@@ -148,6 +149,14 @@ export interface PinPart {
   readonly reference?: CidString | undefined
 }
 
+export interface PlanCall extends AbortOptions {
+  /**
+   * The peer that receives the content, which is preferred among equally good holders. When a client asks a server for
+   * a plan, the receiver is always that client.
+   */
+  readonly receiver?: PeerIdString | undefined
+}
+
 export interface PinsetRequest extends PinRequest {
   readonly part?: PinPart | undefined
 }
@@ -212,7 +221,7 @@ export interface Pins extends PinsetReader {
    * Validates pin options and chooses the allocations for content that has not been uploaded yet. Nothing is committed,
    * and the CID of the returned pin is empty.
    */
-  plan(options: PinOptions, call?: AbortOptions): Promise<Pin>
+  plan(options: PinOptions, call?: PlanCall): Promise<Pin>
   /** Returns the claims on a CID. */
   claims(cid: CidString, call?: AbortOptions): Promise<PinClaims>
   /**

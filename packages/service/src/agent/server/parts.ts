@@ -83,6 +83,7 @@ export async function openServerParts(
   const server = { ...replicated, allocate, isAlive, monitor, pausedFor: () => features.hooks.pausedFor() }
   const { raft, state, consensus, readiness } = server
   members = server.members
+  parts.defer(server.pins.follow((change) => candidates.onChange(change)))
   watchClocks(network, server, parts)
 
   const repair = createRepair(node, server)

@@ -106,7 +106,7 @@ export class Copies {
   async plan(options: AddOptions, call: AbortOptions, maxCopies = 0): Promise<CopyPlan> {
     const { members, pins, ipfsNodeOf } = this.#components
     const pinOptions = { ...options, mode: 'recursive', pinUpdate: undefined } as const
-    const pin = await pins.plan(pinOptions, call)
+    const pin = await pins.plan(pinOptions, { ...call, receiver: this.#self })
     if (maxCopies > 0 && (isEverywhere(pin) || pin.replicationFactorMax > maxCopies)) {
       const replicationFactorMin = Math.min(leastCopies(pin, members), maxCopies)
       return await this.plan({ ...options, replicationFactorMin, replicationFactorMax: maxCopies }, call)

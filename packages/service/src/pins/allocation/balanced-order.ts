@@ -5,7 +5,7 @@
  * The first metric divides the peers into buckets. For a *partitionable* metric, such as a region tag, peers with the
  * same value share a bucket. For any other metric, such as free space, each peer gets a bucket of its own. The buckets
  * are sorted by the total weight of their peers' metrics, highest first. The next metric then divides each bucket in
- * the same way.
+ * the same way. Among buckets of equal weight, the one whose peers have had the fewest turns comes first.
  *
  * Finally, peers are taken from the buckets in turn, so that all regions, and all zones within a region, are used
  * evenly.
@@ -41,6 +41,8 @@ export interface Candidate {
    * other member.
    */
   readonly storing?: StoringCopies | undefined
+  /** Decides between members whose weights are all equal. The lowest comes first. @default 0 */
+  readonly turn?: number
 }
 
 /**
@@ -52,13 +54,15 @@ export interface Candidate {
 export function balancedOrder(candidates: readonly Candidate[], level = 0): readonly Candidate[] {
   const [first] = candidates
   if (first === undefined || candidates.length === 1) return candidates
-  if (level === first.metrics.length) return [...candidates].sort((a, b) => compareText(a.peer, b.peer))
+  if (level === first.metrics.length)
+    return [...candidates].sort((a, b) => (a.turn ?? 0) - (b.turn ?? 0) || compareText(a.peer, b.peer))
   const buckets = bucketsOf(candidates, level)
   if (buckets.length === 1) return balancedOrder(candidates, level + 1)
   // This runs for every pin, so the sort keys are computed once instead of in the comparator.
   const weighed = buckets.map((peers) => ({
     peers,
     weights: weightsOf(peers, level),
+    turn: peers.reduce((sum, { turn = 0 }) => sum + turn, 0),
     value: peers[0]!.metrics[level]?.value ?? '',
     firstPeer: peers.length === 1 ? peers[0]!.peer : peers.map(({ peer }) => peer).sort()[0]!
   }))
@@ -66,6 +70,7 @@ export function balancedOrder(candidates: readonly Candidate[], level = 0): read
     (a, b) =>
       // More weight comes first.
       compareNumbers(b.weights, a.weights) ||
+      a.turn - b.turn ||
       // Breaks ties, so that the result does not depend on the order of the input.
       compareText(a.value, b.value) ||
       compareText(a.firstPeer, b.firstPeer)

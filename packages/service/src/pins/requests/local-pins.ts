@@ -27,6 +27,7 @@ import {
   type Pins,
   type PinsetListener,
   type PinsetRequest,
+  type PlanCall,
   type ReadConsistency,
   type RemovalOptions,
   refuseProtected
@@ -349,15 +350,16 @@ export class LocalPins implements Pins {
     return this.#parts.state.scan(query, call)
   }
 
-  async plan(options: PinOptions): Promise<Pin> {
-    return this.#allocated(preparePin('', options, undefined, this.#init.replication, clusterClock.now()), undefined)
+  async plan(options: PinOptions, { receiver }: PlanCall = {}): Promise<Pin> {
+    const pin = preparePin('', options, undefined, this.#init.replication, clusterClock.now())
+    return this.#allocated(pin, undefined, receiver)
   }
 
-  #allocated(pin: Pin, existing: Pin | undefined): Pin {
+  #allocated(pin: Pin, existing: Pin | undefined, receiver?: PeerIdString): Pin {
     // The root of sharded content (`meta-pin`) gets no holders, because its blocks are stored in the shards.
     if (isEverywhere(pin) || pin.type === 'meta-pin') return pin
     const { userAllocations } = pin
-    return { ...pin, allocations: [...this.#parts.allocate({ pin, existing, userAllocations })] }
+    return { ...pin, allocations: [...this.#parts.allocate({ pin, existing, userAllocations, receiver })] }
   }
 
   async unpin(cid: CidString, call: WriteOptions & RemovalOptions & ClaimOptions = {}): Promise<Pin> {
