@@ -176,8 +176,8 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
   handle(rpcMethods.pins.claims, async ({ cid }, { signal }) => {
     return { json: JSON.stringify(pinClaimsCodec.encode(await pins.claims(cid, { signal }))) }
   })
-  handle(rpcMethods.pins.plan, async ({ options }) => {
-    const { replicationFactorMin, replicationFactorMax, allocations } = await pins.plan(options)
+  handle(rpcMethods.pins.plan, async ({ options }, { peer }) => {
+    const { replicationFactorMin, replicationFactorMax, allocations } = await pins.plan(options, { receiver: peer })
     return { replicationFactorMin, replicationFactorMax, allocations: [...allocations] }
   })
   handle(rpcMethods.pins.pin, async ({ cid, options, stamp, again, replaces, by }, { peer, signal }) => {
