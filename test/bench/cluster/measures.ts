@@ -22,6 +22,8 @@ export interface Figure {
   readonly unit: Unit
   /** For the embedded IPFS node. */
   readonly goal?: Goal
+  /** The goal for the first run, with the embedded IPFS node. */
+  readonly coldGoal?: Goal
   /** For each cluster. A value is undefined if it has no such feature, and infinite if the run was not waited for. */
   readonly values: readonly Runs<number | undefined>[]
 }
@@ -103,18 +105,26 @@ async function* content(clusters: readonly Peers[], size: Size): AsyncGenerator<
   }
 }
 
-async function* pins(clusters: readonly Peers[], size: Size): AsyncGenerator<Figure> {
-  for (const [at, peer] of ['the leader', 'a follower'].entries()) {
-    yield {
-      what: `pins at ${peer}, ${IN_FLIGHT} requests at a time`,
-      unit: '/s',
-      goal: { ratio: 2 },
-      values: await inTurns(clusters, moreRuns(size), async ({ apis }) => {
-        const cids = absentCids(size.pins)
-        return cids.length / (await secondsOf(() => pinEach(apis[at]!, cids, IN_FLIGHT)))
-      })
-    }
+/** @param at - the position of the peer that gets the requests. The first peer leads */
+async function singlePins(clusters: readonly Peers[], size: Size, at: number): Promise<Figure> {
+  return {
+    what: `pins at ${at === 0 ? 'the leader' : 'a follower'}, ${IN_FLIGHT} requests at a time`,
+    unit: '/s',
+    ...(at === 0 ? { goal: { ratio: 2.4 }, coldGoal: { ratio: 1.5 } } : { goal: { ratio: 2 } }),
+    values: await inTurns(clusters, moreRuns(size), async ({ apis }) => {
+      const cids = absentCids(size.pins)
+      return cids.length / (await secondsOf(() => pinEach(apis[at]!, cids, IN_FLIGHT)))
+    })
   }
+}
+
+async function* leaderPins(clusters: readonly Peers[], size: Size): AsyncGenerator<Figure> {
+  yield await singlePins(clusters, size, 0)
+}
+
+async function* pins(clusters: readonly Peers[], size: Size): AsyncGenerator<Figure> {
+  yield* leaderPins(clusters, size)
+  yield await singlePins(clusters, size, 1)
   const withoutWarmUp = { runs: size.runs, warmUps: 0 }
   const rates = await inTurns(clusters, withoutWarmUp, async ({ apis }) => {
     const cids = absentCids(size.bulkPins)
@@ -177,7 +187,7 @@ async function* lists(clusters: readonly Peers[], { listedPins, runs, warmUps }:
 }
 
 /** Lists first, because they count all pins, and absent pins last, because they keep the peers busy. */
-export const measures = { lists, content, pins }
+export const measures = { lists, content, 'leader-pins': leaderPins, pins }
 export type MeasureName = keyof typeof measures
 
 async function pinAll(api: string, cids: readonly string[]): Promise<void> {

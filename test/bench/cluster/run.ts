@@ -4,6 +4,8 @@
  *
  *   npm run bench -- --only=content,pins,lists
  *
+ * `--only=leader-pins` measures only the first row of `pins`. Its cold figure then comes from a cluster that has just started.
+ *
  * `PEERS_BIN` names a folder with the programs `ipfs`, `ipfs-cluster-service` and `ipfs-cluster-ctl`.
  */
 
@@ -37,6 +39,7 @@ export async function runClusterBench(
       const theirs = await startIpfsCluster({})
       if (theirs !== undefined) clusters.push(theirs)
       for (const name of names) {
+        if (name === 'leader-pins' && names.includes('pins')) continue
         for await (const figure of measures[name](clusters, size))
           print(figure, clusters, start === startQuorate && !short)
       }
@@ -46,9 +49,9 @@ export async function runClusterBench(
   }
 }
 
-function print({ what, unit, goal, values }: Figure, clusters: readonly Peers[], hasGoals: boolean): void {
+function print({ what, unit, goal, coldGoal, values }: Figure, clusters: readonly Peers[], hasGoals: boolean): void {
   const columnsOf = (runs: readonly (readonly (number | undefined)[])[]) =>
     clusters.map(({ name }, at) => ({ name, values: runs[at]!.filter((value) => value !== undefined) }))
-  printRow(`${what}, cold`, unit, columnsOf(values.map(({ cold }) => [cold])))
+  printRow(`${what}, cold`, unit, columnsOf(values.map(({ cold }) => [cold])), hasGoals ? coldGoal : undefined)
   printRow(what, unit, columnsOf(values.map(({ counted }) => counted)), hasGoals ? goal : undefined)
 }
