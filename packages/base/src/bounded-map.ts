@@ -2,6 +2,12 @@
 
 export class BoundedMap<Key, Value> extends Map<Key, Value> {
   readonly #maxSize: number
+  /**
+   * Yields the oldest key. It is reused while the map stays full, because a new iterator has to skip the place of every
+   * evicted entry that V8 has not removed yet. It is dropped when nothing is evicted, because an iterator that does not
+   * advance keeps all former tables of its map in memory.
+   */
+  #oldest: Iterator<Key> | undefined
 
   constructor(maxSize: number) {
     super()
@@ -11,7 +17,10 @@ export class BoundedMap<Key, Value> extends Map<Key, Value> {
   override set(key: Key, value: Value): this {
     this.delete(key)
     super.set(key, value)
-    if (this.size > this.#maxSize) this.delete(this.keys().next().value as Key)
+    if (this.size > this.#maxSize) {
+      this.#oldest ??= this.keys()
+      this.delete(this.#oldest.next().value as Key)
+    } else this.#oldest = undefined
     return this
   }
 }

@@ -105,9 +105,9 @@ export class ByteWriter {
   }
 
   string(text: string): this {
+    if (text === '') return this.u8(0)
     const count = Buffer.byteLength(text)
     this.varint(count)
-    if (count === 0) return this
     this.#reserve(count)
     this.#length += this.#buffer.write(text, this.#length, 'utf8')
     return this
@@ -198,9 +198,11 @@ export class ByteReader {
   }
 
   string(encoding: 'utf8' | 'hex' = 'utf8'): string {
+    const count = this.varint()
+    if (count === 0) return ''
     const bytes = this.#bytes
     this.#buffer ??= Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-    return this.#buffer.toString(encoding, this.skip(this.varint()), this.#offset)
+    return this.#buffer.toString(encoding, this.skip(count), this.#offset)
   }
 
   /**

@@ -12,6 +12,8 @@
  * there is no leader.
  */
 const MAX_GATHER_MS = 25
+/** The callers of a smaller batch are not waited for (`returnMs`), because a light load gains nothing from waiting. */
+const MIN_RETURNING = 8
 
 /**
  * Makes the call for one batch.
@@ -31,6 +33,14 @@ export interface CallGroupsInit<Item> {
    * in progress.
    */
   readonly busyCount?: () => number
+  /**
+   * How long the callers of a large batch count as in progress after their call has finished. Remote callers need some
+   * time to send their next items, which arrive one by one. Without this wait, the first of them start batches of 1, 1,
+   * 2 and 4 items.
+   *
+   * @default 0
+   */
+  readonly returnMs?: number
 }
 
 interface Caller<Item, Result> {
@@ -52,6 +62,9 @@ export class CallGroups<Item, Result = void> {
   #next = new Group<Item, Result>()
   /** Number of items in the calls that are still running. */
   #sentCount = 0
+  /** Number of callers that were answered within `returnMs` and have not added another item yet. */
+  #returning = 0
+  #returnTimer: NodeJS.Timeout | undefined
   #turnEnd: NodeJS.Immediate | undefined
   #timer: NodeJS.Timeout | undefined
 
@@ -75,6 +88,7 @@ export class CallGroups<Item, Result = void> {
     const caller: Caller<Item, Result> = { item, result: Promise.withResolvers() }
     group.callers.add(caller)
     group.bytes += bytes
+    if (this.#returning > 0) this.#returning--
     const onAbort = (): void => {
       group.callers.delete(caller)
       caller.result.reject(signal?.reason)
@@ -93,7 +107,8 @@ export class CallGroups<Item, Result = void> {
   #schedule(): void {
     const { size } = this.#next.callers
     if (size === 0) return
-    if (size >= this.#sentCount + (this.#init.busyCount?.() ?? 0)) this.#turnEnd ??= setImmediate(() => this.#send())
+    const inProgress = this.#sentCount + this.#returning + (this.#init.busyCount?.() ?? 0)
+    if (size >= inProgress) this.#turnEnd ??= setImmediate(() => this.#send())
     else this.#timer ??= setTimeout(() => this.#send(), MAX_GATHER_MS)
   }
 
@@ -118,6 +133,18 @@ export class CallGroups<Item, Result = void> {
       for (const { result } of callers) result.reject(error)
     }
     this.#sentCount -= size
+    if (size >= MIN_RETURNING) this.#expect(size)
     this.#schedule()
+  }
+
+  #expect(count: number): void {
+    const { returnMs = 0 } = this.#init
+    if (returnMs === 0) return
+    this.#returning += count
+    clearTimeout(this.#returnTimer)
+    this.#returnTimer = setTimeout(() => {
+      this.#returning = 0
+      this.#schedule()
+    }, returnMs)
   }
 }

@@ -40,6 +40,26 @@ describe('CallGroups', () => {
     await all
   })
 
+  for (const [count, answer] of [
+    [4, 'until half of them are back'],
+    [1, 'for at most returnMs']
+  ] as const)
+    it(`waits for the callers of a large batch ${answer}`, async () => {
+      const sizes: number[] = []
+      groups = new CallGroups(async (records) => void sizes.push(records().length), { ...limits, returnMs: 5 })
+      await Promise.all(Array.from({ length: 8 }, (_, pin) => add(pin)))
+      for (let pin = 0; pin < count; pin++) {
+        void add(pin)
+        await nextTurn()
+      }
+      if (count === 1) {
+        assert.deepEqual(sizes, [8])
+        mock.timers.tick(5)
+        await nextTurn()
+      }
+      assert.deepEqual(sizes, [8, count])
+    })
+
   it('gathers pins until they are as many as those in progress, or for 25 ms', async () => {
     for (const pin of [1, 2, 3, 4, 5]) {
       void add(pin)

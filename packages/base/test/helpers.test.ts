@@ -37,6 +37,9 @@ it('runs locked work in order, also after a failure', async () => {
 it('drops the entry that was set longest ago', () => {
   const map = new BoundedMap<string, number>(2).set('a', 1).set('b', 2).set('a', 3).set('c', 4)
   assert.deepEqual(Object.fromEntries(map), { a: 3, c: 4 })
+  assert.deepEqual([...map.set('d', 5).set('c', 6).set('e', 7).set('f', 8).keys()], ['e', 'f'])
+  map.clear()
+  assert.deepEqual([...map.set('a', 1).set('b', 2).set('c', 3).keys()], ['b', 'c'])
 })
 
 it('waits for tasks at the stop, and begins none afterwards', async () => {

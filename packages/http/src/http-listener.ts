@@ -559,7 +559,10 @@ export function checkHook(check: (request: FastifyRequest, reply: FastifyReply) 
 }
 
 /** The path of a request, without the query. */
-export const pathOf = (request: IncomingMessage): string => (request.url ?? '/').split('?', 1)[0]!
+export function pathOf({ url = '/' }: IncomingMessage): string {
+  const question = url.indexOf('?')
+  return question === -1 ? url : url.slice(0, question)
+}
 
 function header(request: IncomingMessage, name: string): string | undefined {
   const value = request.headers[name]

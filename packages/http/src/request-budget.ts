@@ -75,7 +75,12 @@ interface Account {
   bytes: number
 }
 
-const shares = new WeakMap<IncomingMessage, RequestShare>()
+/** The property under which a request has its share. A `WeakMap` would slow down V8's garbage collection. */
+const SHARE = Symbol('share')
+
+interface Charged extends IncomingMessage {
+  [SHARE]?: RequestShare
+}
 
 export class RequestBudget {
   maxBytes = 256 * MIB
@@ -96,14 +101,15 @@ export class RequestBudget {
    * @throws {ApiError} `rate-limited` if the account has too many requests or no memory left
    */
   begin(name: string | undefined, response: ServerResponse): void {
-    if (response.destroyed || shares.has(response.req)) return
+    const request: Charged = response.req
+    if (response.destroyed || request[SHARE] !== undefined) return
     const account = name === undefined ? this.#operators : this.#accountOf(name)
     const bytes = name === undefined ? 0 : REQUEST_BYTES
     if (name !== undefined && account.shares.size >= MAX_REQUESTS)
       throw new ApiError('rate-limited', `${name} has ${MAX_REQUESTS} running requests here already`, RETRY)
     if (name !== undefined && !this.#fits(account, bytes)) throw refusalOf(account)
     const share = new RequestShare(this, account, response)
-    shares.set(response.req, share)
+    request[SHARE] = share
     account.shares.add(share)
     if (name !== undefined) {
       this.#accounts.set(name, account)
@@ -111,7 +117,7 @@ export class RequestBudget {
       this.#timer ??= setInterval(() => this.#look(), LOOK_MS).unref()
     }
     this.count(share, bytes)
-    response.once('close', () => {
+    response.on('close', () => {
       this.count(share, -share.bytes)
       account.shares.delete(share)
       if (account.shares.size === 0 && this.#accounts.get(account.name) === account) this.#accounts.delete(account.name)
@@ -284,7 +290,7 @@ export const requestBudget: RequestBudget = new RequestBudget()
  * @returns the tracker, or undefined if the budget does not track this request
  */
 export function linkShare(request: IncomingMessage, signal: AbortSignal): RequestShare | undefined {
-  const share = shares.get(request)
+  const share = (request as Charged)[SHARE]
   if (share !== undefined) memoryBySignal.set(signal, share)
   return share
 }

@@ -126,7 +126,7 @@ export class ClusterClock {
 
   /** Returns the lower and the upper median of the clocks, as offsets from the system clock. */
   #offsets(): { readonly earliestMs: number; readonly latestMs: number } {
-    if (this.#readings.length === 0) return { earliestMs: 0, latestMs: 0 }
+    if (this.#readings.every(agrees)) return { earliestMs: 0, latestMs: 0 }
     const lows = this.#countsOwn ? [0] : []
     const highs = [...lows]
     for (const reading of this.#readings) {
@@ -145,6 +145,10 @@ export class ClusterClock {
     }
   }
 }
+
+/** Whether a server's clock was equal to the system clock, and the system clock has not jumped since. */
+const agrees = (reading: ClockReading): boolean =>
+  Math.abs(reading.timeMs - reading.systemMs) <= TOLERANCE_MS + reading.errorMs && jumpSince(reading) === 0
 
 /**
  * Returns how far the system clock has jumped relative to `performance.now()` since a reading. Returns 0 if the jump is

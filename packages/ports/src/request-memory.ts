@@ -37,8 +37,23 @@ export interface RequestMemory {
   giveWay(signal: AbortSignal): Promise<unknown> | undefined
 }
 
-/** Maps the abort signal of a request to its memory account. Background work has no entry. */
-export const memoryBySignal: WeakMap<AbortSignal, RequestMemory> = new WeakMap()
+const MEMORY = Symbol('memory')
+
+interface RequestSignal extends AbortSignal {
+  [MEMORY]?: RequestMemory
+}
+
+/**
+ * Maps the abort signal of a request to its memory account. Background work has no entry. The account is a property of
+ * the signal, because V8's young collections do not free the entries of a `WeakMap` cheaply, and an account refers to
+ * the whole request.
+ */
+export const memoryBySignal = {
+  get: (signal: RequestSignal): RequestMemory | undefined => signal[MEMORY],
+  set(signal: RequestSignal, memory: RequestMemory): void {
+    signal[MEMORY] = memory
+  }
+}
 
 /** Calls `hold` for the request that `signal` belongs to. Does nothing if there is no such request. */
 export const holdMemory = (bytes: number, signal: AbortSignal | undefined): Promise<unknown> | undefined =>

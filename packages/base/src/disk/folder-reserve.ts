@@ -8,7 +8,8 @@
  */
 
 import { mkdirSync, statSync } from 'node:fs'
-import { resolve, sep } from 'node:path'
+import { isAbsolute, resolve, sep } from 'node:path'
+import { BoundedMap } from '../bounded-map.ts'
 import type { Logger } from '../types.ts'
 import { type DiskReserve, openDiskReserve, type SpendOptions } from './disk-reserve.ts'
 import { spaceOf } from './operating-system.ts'
@@ -64,8 +65,15 @@ export function ballastFolderFor(folder: string, beside: string): string {
   }
 }
 
+/** The normalized form of the absolute paths that were written to lately. A database asks with each of its writes. */
+const normalized = new BoundedMap<string, string>(64)
+
 function reserveOf(path: string): ReturnType<typeof reserves.get> {
-  const inside = resolve(path) + sep
+  let inside = normalized.get(path)
+  if (inside === undefined) {
+    inside = resolve(path) + sep
+    if (isAbsolute(path)) normalized.set(path, inside)
+  }
   for (const [folder, kept] of reserves) if (inside.startsWith(folder)) return kept
   return undefined
 }

@@ -112,22 +112,26 @@ export function checkPinDepth(json: JsonObject): void {
   )
 }
 
+/** Writes the members of a pin as JSON text, several times as fast as the declared codec. */
+function writeMembers(pin: Pin): string {
+  const { userAllocations, metadata: entries } = pin
+  const metadataText = Object.keys(entries).length === 0 ? '{}' : encodeJson(mapToJson(entries, (value) => value))
+  return (
+    `"replication_factor_min":${pin.replicationFactorMin},"replication_factor_max":${pin.replicationFactorMax}` +
+    `,"name":${writeString(pin.name)},"mode":"${pin.mode}","shard_size":${pin.shardSizeBytes}` +
+    `,"user_allocations":${userAllocations.length === 0 ? 'null' : encodeJson(userAllocations)}` +
+    `,"expire_at":"${formatTime(pin.expireAtMs)}","metadata":${metadataText}` +
+    `,"pin_update":${encodeJson(pin.pinUpdate ?? null)},"origins":${encodeJson(pin.origins)}` +
+    `,"cid":"${pin.cid}","type":"${pin.type}","allocations":${encodeJson(pin.allocations)},"max_depth":${pin.maxDepth}` +
+    `,"reference":${encodeJson(pin.reference ?? null)},"timestamp":"${formatTime(pin.timestampMs)}"` +
+    (pin.protected ? ',"protected":true' : '')
+  )
+}
+
 export const pinCodec: Codec<Pin> = {
   ...declared,
 
-  encodeLine: (pin) => {
-    const { userAllocations } = pin
-    const options =
-      `"replication_factor_min":${pin.replicationFactorMin},"replication_factor_max":${pin.replicationFactorMax}` +
-      `,"name":${writeString(pin.name)},"mode":"${pin.mode}","shard_size":${pin.shardSizeBytes}` +
-      `,"user_allocations":${userAllocations.length === 0 ? 'null' : encodeJson(userAllocations)}` +
-      `,"expire_at":"${formatTime(pin.expireAtMs)}","metadata":${encodeJson(mapToJson(pin.metadata, (value) => value))}` +
-      `,"pin_update":${encodeJson(pin.pinUpdate ?? null)},"origins":${encodeJson(pin.origins)}`
-    const rest =
-      `"cid":"${pin.cid}","type":"${pin.type}","allocations":${encodeJson(pin.allocations)},"max_depth":${pin.maxDepth}` +
-      `,"reference":${encodeJson(pin.reference ?? null)},"timestamp":"${formatTime(pin.timestampMs)}"`
-    return `{${options},${rest}${pin.protected ? ',"protected":true' : ''}}`
-  },
+  encodeLine: (pin) => `{${writeMembers(pin)}}`,
 
   decode: (json) => {
     const pin = declared.decode(json)
@@ -143,6 +147,8 @@ const warned = s.object('pin', { ...clusterOptions, ...pinFields, protected: pro
 /** The codec for the response to a request that changes a pin. The pin may carry a `warning`. */
 export const changedPinCodec: Codec<Pin> = {
   encode: warned.encode,
+  encodeLine: (pin) =>
+    `{${writeMembers(pin)}${pin.warning === undefined ? '' : `,"warning":${writeString(pin.warning)}`}}`,
   schema: warned.schema,
   decode: (json) => ({ ...warned.decode(json), ...pinCodec.decode(json) })
 }

@@ -19,6 +19,7 @@ import {
   peerInfoCodec,
   pinCodec,
   pinTypes,
+  routes,
   trackerStatuses,
   versionCodec
 } from '@quorate/client/api'
@@ -190,6 +191,8 @@ describe('the tuned encoders of long lists', () => {
       timestampMs: timeMs
     })
     assertAgreement(pinCodec, pins)
+    const warned = fc.tuple(pins, maybe(words)).map(([pin, warning]) => ({ ...pin, ...(warning && { warning }) }))
+    assertAgreement(routes.pin.answer.codec, warned)
   })
 
   it('write a status as its declaration does, also if a copy differs from the last one in a single field', () => {

@@ -3,15 +3,18 @@
  * up the CID in its state and in its tracker. In LevelDB, a read that finds nothing takes as long as writing the pin.
  * Used by `ShortReads` in `level-store.ts`.
  *
- * The filter is never stored. Once a peer has made many reads, the filter loads the existing keys in the background.
- * Until that is done, it answers "maybe" for every key. Deleted keys are not removed from the filter.
+ * The filter is never stored. It loads the existing keys in the background: at the first read if they are few, and
+ * otherwise once the peer has made many reads. Until that is done, it answers "maybe" for every key. Deleted keys are
+ * not removed from the filter.
  */
 
 /** The filter has 2^19 words of 32 bits, which is 2 MiB. Each key sets three bits in one word. */
 const WORD_BITS = 19
 /** The filter is not used for a database with more keys than this, because nearly every answer would be "maybe". */
 const MAX_KEYS = 2_000_000
-/** Number of reads after which the filter is loaded. A peer with fewer reads would gain nothing from it. */
+/** A database with at most this many keys is loaded at the first read. */
+const FEW_KEYS = 500
+/** Number of reads after which a larger database is loaded. A peer with fewer reads would gain nothing from it. */
 const READS_BEFORE_FILLING = 1000
 /**
  * Only this many characters at the end of a key are hashed, because keys end with a hash already. Keys with the same
@@ -47,19 +50,23 @@ export class KeyFilter {
 
   /** Returns false if the database certainly does not have the key, and true if it might. */
   mayHave(key: string): boolean {
-    if (++this.#readCount === READS_BEFORE_FILLING) void this.#fill()
-    if (!this.#isComplete || !key.startsWith(this.#prefix)) return true
+    if (!this.#isComplete) {
+      if (++this.#readCount === 1) void this.#fill(FEW_KEYS)
+      else if (this.#readCount === READS_BEFORE_FILLING) void this.#fill(MAX_KEYS)
+      return true
+    }
+    if (!key.startsWith(this.#prefix)) return true
     const hash = hashOf(key)
     return (~this.#words[wordOf(hash)]! & bitsOf(hash)) === 0
   }
 
-  async #fill(): Promise<void> {
+  async #fill(maxKeys: number): Promise<void> {
     let count = 0
     try {
       for await (const page of this.#list()) {
         for (const [key] of page) this.add(key)
         count += page.length
-        if (count > MAX_KEYS) return
+        if (count > maxKeys) return
       }
       this.#isComplete = true
     } catch {

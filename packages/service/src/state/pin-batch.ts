@@ -109,13 +109,16 @@ export class PinBatch {
       this.pins.addKeys(operation, keys)
     }
     await this.#read(store, [...keys])
+    if (this.#values.size === 0) return
     const linked = new Set([...this.#values].flatMap(([key, value]) => linkedKeys(key, value)))
     if (linked.size > 0) await this.#read(store, [...linked.difference(keys)])
   }
 
   async #read(store: StateStore, keys: string[]): Promise<void> {
     const values = await store.getMany(keys)
-    for (const [position, key] of keys.entries()) this.#values.set(key, values[position])
+    values.forEach((value, position) => {
+      if (value !== undefined) this.#values.set(keys[position]!, value)
+    })
   }
 
   /**

@@ -33,6 +33,13 @@ const PIN_TYPES: readonly PinType[] = ['pin', 'meta-pin', 'clusterdag-pin', 'sha
  */
 const PROTECTED = 0x80
 
+/**
+ * All decoded pins share these empty values. Thousands of recent pins stay in memory, and V8 copies each of their
+ * objects twice before it counts as old.
+ */
+const NO_STRINGS: readonly string[] = Object.freeze([])
+const NO_METADATA: Pin['metadata'] = Object.freeze({})
+
 /** @throws {TypeError} if `cid` is not a CID in canonical form */
 export function cidToBytes(cid: CidString): Uint8Array {
   try {
@@ -113,9 +120,7 @@ export function decodePin(record: Uint8Array): { pin: Pin; cidBytes: Uint8Array 
   const name = reader.string()
   const allocations = readStrings(reader)
   const origins = readStrings(reader)
-  const metadataCount = reader.count(2)
-  const metadata: [string, string][] = []
-  for (let index = 0; index < metadataCount; index++) metadata.push([reader.string(), reader.string()])
+  const metadata = readMetadata(reader)
   const pinUpdate = readOptionalCid(reader)
   const reference = readOptionalCid(reader)
   reader.end()
@@ -127,19 +132,17 @@ export function decodePin(record: Uint8Array): { pin: Pin; cidBytes: Uint8Array 
     name,
     mode: modeOf(maxDepth),
     shardSizeBytes,
-    userAllocations: [],
+    userAllocations: NO_STRINGS,
     expireAtMs: expireAtSeconds === 0 ? undefined : expireAtSeconds * 1000,
-    // `fromEntries` also handles the key `__proto__`, which an assignment would treat as the prototype.
-    metadata: Object.fromEntries(metadata),
+    metadata,
     pinUpdate,
     origins,
     allocations,
     maxDepth,
     reference,
-    timestampMs: timestampSeconds * 1000,
-    ...((typeByte & PROTECTED) !== 0 && { protected: true })
+    timestampMs: timestampSeconds * 1000
   }
-  return { pin, cidBytes }
+  return { pin: (typeByte & PROTECTED) === 0 ? pin : { ...pin, protected: true }, cidBytes }
 }
 
 /**
@@ -213,9 +216,19 @@ function writeStrings(writer: ByteWriter, items: readonly string[]): void {
 
 function readStrings(reader: ByteReader): readonly string[] {
   const count = reader.count(1)
+  if (count === 0) return NO_STRINGS
   const items: string[] = []
   for (let index = 0; index < count; index++) items.push(reader.string())
   return items
+}
+
+function readMetadata(reader: ByteReader): Pin['metadata'] {
+  const count = reader.count(2)
+  if (count === 0) return NO_METADATA
+  const entries: [string, string][] = []
+  for (let index = 0; index < count; index++) entries.push([reader.string(), reader.string()])
+  // `fromEntries` also handles the key `__proto__`, which an assignment would treat as the prototype.
+  return Object.fromEntries(entries)
 }
 
 function writeOptionalCid(writer: ByteWriter, cid: CidString | undefined): void {
@@ -224,6 +237,6 @@ function writeOptionalCid(writer: ByteWriter, cid: CidString | undefined): void 
 }
 
 function readOptionalCid(reader: ByteReader): CidString | undefined {
-  const bytes = reader.bytes()
-  return bytes.length === 0 ? undefined : cidFromBytes(bytes)
+  const length = reader.varint()
+  return length === 0 ? undefined : cidFromBytes(reader.raw(length))
 }

@@ -31,6 +31,17 @@ describe('KeyFilter', () => {
     assert.equal(denied(filter, [...stored, ...written, '/other/prefix']), 0)
   })
 
+  it('reads a small database at the first question, and a large one only after many', async () => {
+    const small = new KeyFilter('/p/', async function* () {
+      yield [[stored[0]!, undefined] as const]
+    })
+    const large = filterUntil(Promise.resolve())
+    for (const filter of [small, large]) assert.ok(filter.mayHave(missing[0]!))
+    await nextTurn()
+    assert.deepEqual([small.mayHave(stored[0]!), small.mayHave(missing[0]!)], [true, false])
+    assert.equal(denied(large, missing.slice(0, 100)), 0)
+  })
+
   it('denies nothing if the database cannot be read to its end', async () => {
     const filter = filterUntil(Promise.reject(new Error('damaged')))
     denied(filter, missing)

@@ -20,12 +20,13 @@ const MAX_CALL_BYTES = 1024 * 1024
 /**
  * Sends operations to a leader.
  *
+ * @param call - is aborted when no writer waits any more. The function may also abort it itself
  * @returns one outcome for each operation, in the same order, after this peer has applied the operations too
  */
 type CallLeader = (
   leader: PeerIdString,
   ops: readonly Uint8Array[],
-  signal: AbortSignal
+  call: AbortController
 ) => Promise<readonly ProposeOutcome[]>
 
 type Committed = Exclude<ProposeOutcome, { error: unknown }>
@@ -98,7 +99,7 @@ export class Forwarder {
       }
     }
     const ops = writes.map(({ op }) => op)
-    this.#call(leader, ops, controller.signal)
+    this.#call(leader, ops, controller)
       .then(
         (outcomes) => {
           for (const [at, write] of writes.entries()) settle(write, leader, outcomes[at])

@@ -73,6 +73,8 @@ import { WriteSession } from './write-session.ts'
  */
 const RETRY_FIRST_MS = 10
 const RETRY_LONGEST_MS = 250
+/** After a command with many pins, the next command waits at most this long for the further pins of those callers. */
+const CALLERS_RETURN_MS = 5
 
 export interface RaftConsensusComponents {
   readonly raft: Raft<OpResult>
@@ -140,7 +142,8 @@ export class RaftConsensus {
   readonly #pinGroups = new CallGroups<Uint8Array>((records, signal) => this.#commitPins(records, { signal }), {
     maxItems: batchLimits.changes,
     maxBytes: batchLimits.bytes,
-    bytesOf: ({ length }) => length
+    bytesOf: ({ length }) => length,
+    returnMs: CALLERS_RETURN_MS
   })
 
   constructor(components: RaftConsensusComponents, init: RaftConsensusInit) {
@@ -149,9 +152,10 @@ export class RaftConsensus {
     components.rpc.handle(rpcMethods.consensus.propose, async ({ ops }, { signal }) => ({
       outcomes: await Promise.all(ops.map((op) => this.#proposeForPeer(op, signal)))
     }))
-    this.#forwarder = new Forwarder(async (leader, ops, signal) => {
-      const { outcomes } = await this.#askWhileItLeads(leader, signal, (call) =>
-        components.rpc.call(leader, rpcMethods.consensus.propose, { ops: [...ops] }, { signal: call })
+    this.#forwarder = new Forwarder(async (leader, ops, call) => {
+      const { signal } = call
+      const { outcomes } = await this.#askWhileItLeads(leader, call, () =>
+        components.rpc.call(leader, rpcMethods.consensus.propose, { ops: [...ops] }, { signal })
       )
       const last = Math.max(0, ...outcomes.map((outcome) => ('error' in outcome ? 0 : outcome.index)))
       await components.raft.waitApplied(last, { signal })
@@ -494,8 +498,9 @@ export class RaftConsensus {
     const { membership, rpc } = this.#components
     return this.withLeader(what, options, async (leader, signal) => {
       if (leader === this.#init.id) return await membership[change](peer, { signal })
-      await this.#askWhileItLeads(leader, signal, (call) =>
-        rpc.call(leader, rpcMethods.consensus[change], { peer }, { signal: call })
+      const call = new AbortController()
+      await this.#askWhileItLeads(leader, call, () =>
+        rpc.call(leader, rpcMethods.consensus[change], { peer }, { signal: AbortSignal.any([signal, call.signal]) })
       )
     })
   }
@@ -680,25 +685,20 @@ export class RaftConsensus {
   }
 
   /**
-   * Calls the leader, and aborts the call if another leader is elected. Otherwise a leader that hangs would block the
+   * Calls the leader, and aborts `call` if another leader is elected. Otherwise a leader that hangs would block the
    * call until the deadline. After such an abort, it is unknown whether the new leader has the operation in its log.
    */
-  async #askWhileItLeads<T>(
-    leader: PeerIdString,
-    signal: AbortSignal,
-    ask: (signal: AbortSignal) => Promise<T>
-  ): Promise<T> {
+  async #askWhileItLeads<T>(leader: PeerIdString, call: AbortController, ask: () => Promise<T>): Promise<T> {
     const current = this.leader()
     // The leader may have changed while the operation was queued. The `role` listener below would miss that change,
     // because its event has already fired. So fail here. Nothing has been sent yet, so a retry is safe.
     if (current !== undefined && current !== leader) throw new NotLeaderError(current)
-    const replaced = new AbortController()
     const off = this.#components.raft.on('role', ({ leader: now }) => {
       const by = now === undefined ? undefined : peerOf(now)
-      if (by !== undefined && by !== leader) replaced.abort(new LeaderReplacedError(leader, by))
+      if (by !== undefined && by !== leader) call.abort(new LeaderReplacedError(leader, by))
     })
     try {
-      return await ask(AbortSignal.any([signal, replaced.signal]))
+      return await ask()
     } finally {
       off()
     }

@@ -55,19 +55,26 @@ export function preparePin(
   checkExpiry(options, nowMs)
   const type = part?.type ?? 'pin'
   if (existing !== undefined) checkRepin(options, existing, type)
-  return {
-    ...options,
-    metadata: unmanaged(options.metadata),
-    replicationFactorMin: min,
-    replicationFactorMax: max,
+  // The options are named one by one, in the order of `decodePin`, so that V8 sees the same shape for all pins.
+  const pin: Pin = {
     cid,
     type,
+    replicationFactorMin: min,
+    replicationFactorMax: max,
+    name: options.name,
+    mode: options.mode,
+    shardSizeBytes: options.shardSizeBytes,
+    userAllocations: options.userAllocations,
+    expireAtMs: options.expireAtMs,
+    metadata: unmanaged(options.metadata),
+    pinUpdate: options.pinUpdate,
+    origins: options.origins,
     allocations: [],
     maxDepth: type === 'shard-pin' ? SHARD_DEPTH : options.mode === 'direct' ? DIRECT_DEPTH : RECURSIVE_DEPTH,
     reference: part?.reference,
-    timestampMs: nowMs,
-    ...(existing?.protected === true && { protected: true })
+    timestampMs: nowMs
   }
+  return options.protected === true || existing?.protected === true ? { ...pin, protected: true } : pin
 }
 
 /**

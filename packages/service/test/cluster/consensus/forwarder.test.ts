@@ -19,7 +19,7 @@ const result = { ok: true, kind: 'pin' }
 
 function setUp() {
   const calls: Call[] = []
-  const forwarder = new Forwarder((leader, ops, signal) => {
+  const forwarder = new Forwarder((leader, ops, { signal }) => {
     const { promise, resolve, reject } = Promise.withResolvers<readonly ProposeOutcome[]>()
     const numbers = ops.map(([first]) => first!)
     const answer = (outcomes = numbers.map((index): ProposeOutcome => ({ index, result }))) => resolve(outcomes)
