@@ -4,6 +4,7 @@
  * @packageDocumentation
  */
 
+export { everyBeat, nextBeat, untilBeat } from './beat.ts'
 export { BoundedMap } from './bounded-map.ts'
 export { ByteReader, ByteWriter, MalformedError, readWhole } from './byte-codec.ts'
 export { CallGroups, type CallGroupsInit } from './call-groups.ts'

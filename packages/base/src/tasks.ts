@@ -1,6 +1,6 @@
 /** Background tasks that belong to a component and are stopped together with it. */
 
-import { pause } from './pause.ts'
+import { nextBeat } from './beat.ts'
 import { Activity, type BackgroundWorker, type WorkerStatus } from './workers.ts'
 
 type Work = (signal: AbortSignal) => Promise<unknown>
@@ -26,10 +26,10 @@ export class Tasks {
     this.#running.add(running)
   }
 
-  /** Repeats the work with a pause before each run. The timer does not keep the process alive. */
+  /** Repeats the work with a pause before each run, which may end early on a beat (`beat.ts`). */
   every(pauseMs: number, work: (signal: AbortSignal) => unknown): void {
     this.run(async (signal) => {
-      while (await pause(pauseMs, signal, { ref: false })) await work(signal)
+      while (await nextBeat(pauseMs, signal)) await work(signal)
     })
   }
 

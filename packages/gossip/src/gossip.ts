@@ -125,6 +125,8 @@ class Libp2pGossip implements Gossip {
   #idleCheckMs = 0
   #nextDuplicateWarningMs = 0
   #ticker: NodeJS.Timeout | undefined
+  /** When `#ticker` fires, on the clock of `performance.now`. */
+  #tickMs = 0
   #saving: NodeJS.Timeout | undefined
 
   constructor(init: GossipInit, record: MemberRecord) {
@@ -160,7 +162,7 @@ class Libp2pGossip implements Gossip {
       },
       onRefused: (peerId, reason) => this.#onRefused(peerId, reason)
     })
-    this.#ticker = setInterval(() => this.#onTick(), DEFAULT_OPTIONS.tickMs)
+    this.#planTick()
     this.#init.signal?.addEventListener('abort', () => void this.close(), { once: true })
     if (this.#init.signal?.aborted === true) await this.close()
     await this.#remember(remembered)
@@ -235,7 +237,7 @@ class Libp2pGossip implements Gossip {
   async close(): Promise<void> {
     if (this.#closed.signal.aborted) return
     this.#closed.abort(new Error('the gossip of this node was closed'))
-    clearInterval(this.#ticker)
+    clearTimeout(this.#ticker)
     clearTimeout(this.#saving)
     await this.#links.stop()
     await this.#save()
@@ -243,7 +245,26 @@ class Libp2pGossip implements Gossip {
 
   // --- the core ------------------------------------------------------------------------------------------------------
 
+  /**
+   * Sets the timer to the first tick that can have work. Ticks fall on multiples of `tickMs`, where they share a
+   * wake-up with the other periodic checks of the process.
+   */
+  #planTick(): void {
+    if (this.#closed.signal.aborted) return
+    const { tickMs } = DEFAULT_OPTIONS
+    const nowMs = performance.now()
+    // An overdue tick stays, because frequent messages would otherwise postpone it again and again.
+    if (this.#ticker !== undefined && this.#tickMs <= nowMs) return
+    const dueMs = this.#paused.size > 0 ? 0 : Math.min(this.#core.dueMs, this.#idleCheckMs) - performance.timeOrigin
+    const atMs = Math.ceil(Math.max(dueMs, nowMs) / tickMs) * tickMs
+    if (this.#ticker !== undefined && atMs === this.#tickMs) return
+    clearTimeout(this.#ticker)
+    this.#tickMs = atMs
+    this.#ticker = setTimeout(() => this.#onTick(), Math.ceil(atMs - nowMs) + 1)
+  }
+
   #onTick(): void {
+    this.#ticker = undefined
     this.#busyMs = 0
     for (const peerId of this.#paused) this.#links.resume(peerId)
     this.#paused.clear()
@@ -272,6 +293,7 @@ class Libp2pGossip implements Gossip {
     if (effects.duplicate !== undefined) this.#warnOfDuplicate(effects.duplicate)
     if (effects.changed.size > 0) this.#onChanged(effects)
     for (const wake of this.#waiting) wake()
+    this.#planTick()
   }
 
   #listed(peerId: string): ReturnType<GossipCore['entry']> {
@@ -411,6 +433,7 @@ class Libp2pGossip implements Gossip {
     if (this.#busyMs > MAX_BUSY_MS && !this.#paused.has(peerId)) {
       this.#paused.add(peerId)
       this.#links.pause(peerId)
+      this.#planTick()
     }
     return undefined
   }

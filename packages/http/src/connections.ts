@@ -11,7 +11,7 @@
 
 import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
-import { noteConnection } from '@quorate/base'
+import { everyBeat, noteConnection } from '@quorate/base'
 import { ApiError, errorCodes } from '@quorate/client/api'
 import type { ErrorResponse } from './error-response.ts'
 import { limitPipelining } from './pipelining.ts'
@@ -92,7 +92,7 @@ export class Connections {
    */
   #evictable: Connection[] = []
   readonly #sendQueues = new SendQueues()
-  #sweeper: NodeJS.Timeout | undefined
+  #sweeper: Disposable | undefined
   /** Time between two sweeps. It is at most a quarter of the shortest timeout. */
   readonly sweepIntervalMs: number
 
@@ -123,8 +123,8 @@ export class Connections {
       this.#begin(request.socket, request, response)
     )
     limitPipelining(server)
-    this.#sweeper = setInterval(() => this.#sweep(performance.now()), this.sweepIntervalMs).unref()
-    server.on('close', () => clearInterval(this.#sweeper))
+    this.#sweeper = everyBeat(this.sweepIntervalMs, () => this.#sweep(performance.now()))
+    server.on('close', () => this.#sweeper?.[Symbol.dispose]())
   }
 
   /** Answers a request that is not valid HTTP, arrives too slowly or has a header that is too large. */

@@ -12,6 +12,7 @@
  */
 
 import { randomBytes } from 'node:crypto'
+import { untilBeat } from '../beat.ts'
 import { Lock } from '../lock.ts'
 import { errorMessage } from '../thrown.ts'
 import type { TextLogger } from '../types.ts'
@@ -230,7 +231,7 @@ class Reserve implements DiskReserve {
         .finally(() => {
           this.#checked.resolve()
           this.#checked = Promise.withResolvers()
-          this.#watch(intervalMs)
+          this.#watch(clock === systemTimers ? untilBeat(intervalMs) : intervalMs)
         })
     })
   }

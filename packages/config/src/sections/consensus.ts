@@ -43,9 +43,13 @@ export const raftShape = {
     '2s',
     'How long the read of a pin waits for a quorum. After that, this peer answers from its own data, which may be stale (header `X-Quorate-Stale`).'
   ),
-  heartbeatTimeoutMs: duration('450ms', 'Sets how often the leader sends heartbeats: six times in this period.', {
-    minMs: 5
-  }),
+  heartbeatTimeoutMs: duration(
+    '450ms',
+    'Sets how often the leader sends heartbeats: six times in this period. An idle leader sends as few as half as many, but more than three in each `election_timeout`.',
+    {
+      minMs: 5
+    }
+  ),
   electionTimeoutMs: duration(
     '450ms',
     'A server that hears from no leader starts an election after this time, or up to twice as long. It must not be below `heartbeat_timeout`.',

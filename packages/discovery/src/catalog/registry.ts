@@ -7,7 +7,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { errorMessage, Lock, type Logger, type Startable } from '@quorate/base'
+import { errorMessage, everyBeat, Lock, type Logger, type Startable } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 import type {
   Check,
@@ -62,7 +62,7 @@ export class ServiceRegistry implements Startable {
   readonly #listeners = new Set<() => void>()
   #current: NodeServices | undefined
   readonly #writing = new Lock()
-  #ownTimer: NodeJS.Timeout | undefined
+  #ownTimer: Disposable | undefined
   #isStarted = false
 
   constructor(init: RegistryInit) {
@@ -85,7 +85,7 @@ export class ServiceRegistry implements Startable {
 
   async stop(): Promise<void> {
     this.#isStarted = false
-    clearInterval(this.#ownTimer)
+    this.#ownTimer?.[Symbol.dispose]()
     for (const check of this.#running.values()) check.stop()
     this.#running.clear()
     await this.#writing.idle()
@@ -153,8 +153,8 @@ export class ServiceRegistry implements Startable {
       this.#own = own
       this.#changed()
     }
-    clearInterval(this.#ownTimer)
-    this.#ownTimer = setInterval(update, OWN_INTERVAL_MS).unref()
+    this.#ownTimer?.[Symbol.dispose]()
+    this.#ownTimer = everyBeat(OWN_INTERVAL_MS, update)
     update()
   }
 

@@ -108,6 +108,16 @@ export class Detector {
     })
   }
 
+  /** Returns the earliest time at which `onTick` can have work, unless another input arrives. */
+  dueMs(neighbours: ReadonlySet<string>): number {
+    let dueMs = this.#requests.length > 0 ? 0 : Number.POSITIVE_INFINITY
+    for (const { peerId, silentSinceMs, heardMs } of this.#links.values()) {
+      if (!neighbours.has(peerId)) continue
+      dueMs = Math.min(dueMs, silentSinceMs === undefined ? heardMs + this.#options.probeIntervalMs : 0)
+    }
+    return dueMs
+  }
+
   onMessage(from: Link, { body }: Message): void {
     if (body.type === 'probe-request') this.#onRequest(from, body.target)
     else if (body.type === 'probe-result') this.#onResult(from, body.target, body.reached)

@@ -21,7 +21,7 @@ import { mergeAccusations, suspicionTimeoutMs } from './suspicion.ts'
 import { type Entry, MemberTable } from './table.ts'
 import type { Accusation, Effects, Forced, Input, MemberRecord, Message } from './types.ts'
 
-/** If more than this number of ticks pass between two steps, the process is assumed to have been stalled. */
+/** If more than this number of necessary ticks are missing, the process is assumed to have been stalled. */
 const STALL_TICKS = 5
 /**
  * Interval at which an accusation is sent again while its member is suspect. A lost message would hide an accuser, and
@@ -94,6 +94,7 @@ export class GossipCore {
   #reconnectMs: number
   #serverLinkMs = 0
   #forgetMs: number
+  #dueMs = 0
   /**
    * Sequence number of the last ping that was sent before this node published its current record. A peer that
    * acknowledges a later ping has received that record.
@@ -171,14 +172,26 @@ export class GossipCore {
    */
   step(nowMs: number, input: Input): Effects {
     const effects = noEffects()
-    const gapMs = nowMs - this.#step.nowMs
+    const gapMs = nowMs - Math.max(this.#step.nowMs, this.#dueMs - this.#options.tickMs)
     this.#step.nowMs = nowMs
     this.#step.effects = effects
     if (gapMs > STALL_TICKS * this.#options.tickMs) this.#onStall(gapMs)
     this.#take(input)
     this.#links.flush()
     if (this.#linksChanged) this.#updateLinks()
+    this.#dueMs = this.#findDueMs()
     return effects
+  }
+
+  /** Ticks before this time would do nothing, so the caller may leave them out. Each step can change the time. */
+  get dueMs(): number {
+    return this.#dueMs
+  }
+
+  #findDueMs(): number {
+    if (this.#suspects.size > 0 || this.#contacts.size > 0 || this.#links.hasNews) return 0
+    // A client that may need a link to a server has a neighbour that is silent, so the detector asks for every tick.
+    return Math.min(this.#detector.dueMs(this.#neighbours), this.#reconnectMs, this.#forgetMs)
   }
 
   #take(input: Input): void {

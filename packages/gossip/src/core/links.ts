@@ -161,6 +161,12 @@ export class Links {
     this.#step.effects.messages.push({ to: link.peerId, message })
   }
 
+  /** Whether `flush` has news left to send. */
+  get hasNews(): boolean {
+    for (const link of this.#links.values()) if (link.up && link.news.size > 0) return true
+    return false
+  }
+
   /** Sends the queued news on each link, unless that link sent news within the last `newsIntervalMs`. */
   flush(): void {
     const { nowMs } = this.#step

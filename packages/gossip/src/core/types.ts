@@ -100,7 +100,7 @@ export interface Message {
 }
 
 export type Input =
-  /** Lets the core check its timers. The caller must send this every `tickMs`. */
+  /** Lets the core check its timers. The caller must send this every `tickMs`, from the core's `dueMs` on. */
   | { readonly type: 'tick' }
   | { readonly type: 'message'; readonly from: string; readonly message: Message }
   /** A peer has opened a link, and has sent its own record. */

@@ -56,6 +56,22 @@ const accuses = (peerId: string, changes: Partial<Accusation> = {}): Update => (
 })
 
 describe('a node', () => {
+  it('needs no tick until a neighbour is due for a ping, and does not take the missing ticks for a stall', () => {
+    const node = new Node()
+    node.hear('a', says(record('a')))
+    node.core.step(0, { type: 'up', peerId: 'a' })
+    node.wait(100)
+    node.hear('a')
+    node.wait(100)
+    assert.equal(node.core.dueMs, 100 + DEFAULT_OPTIONS.probeIntervalMs)
+    const { messages } = node.core.step(node.core.dueMs, { type: 'tick' })
+    assert.deepEqual(
+      messages.map(({ message }) => message.body.type),
+      ['ping']
+    )
+    assert.deepEqual([node.core.health, node.core.dueMs], [0, 0])
+  })
+
   it('gives an accused member time to contradict, whatever it is told', () => {
     const node = new Node()
     node.hear('a', says(record('b')), accuses('b'), accuses('b', { forced: 'left' }))

@@ -294,6 +294,7 @@ class Driver<Result> implements Raft<Result> {
     const from = effects.length
     this.#parts.core.step(input, nowMs, effects)
     this.#parts.recorder?.note(input, nowMs, effects, from)
+    if (this.#parts.calm.note(input, nowMs, effects, from)) this.#parts.ticker.hurry()
   }
 
   #carryOut(effect: Effect): void {

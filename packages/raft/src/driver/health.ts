@@ -77,7 +77,7 @@ class FadingLatencies {
 export interface HealthMonitorInit {
   readonly clock: Clock
   readonly electionTimeoutMs: number
-  /** Between two calls of `tick`, if nothing holds them up. Milliseconds. */
+  /** From the previous call of `tick` to the next, if nothing holds it up. It may change. Milliseconds. */
   readonly tickMs: number
   /** @param cause - the measure with the worst score, in words */
   readonly onChanged: (health: Health, cause: string) => void

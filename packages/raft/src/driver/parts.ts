@@ -12,6 +12,7 @@ import type { CoreInit, Entry, Envelope, Health, Input, LogBase, NodeId, RaftCor
 import type { Clock } from '../ports.ts'
 import { checksum } from '../storage/checksum.ts'
 import { Applier, DIGEST_EVERY_ENTRIES } from './applier.ts'
+import { Calm } from './calm.ts'
 import { Checkpointer } from './checkpointer.ts'
 import { systemClock } from './clock.ts'
 import { Emitter } from './emitter.ts'
@@ -32,6 +33,11 @@ import { Ticker } from './ticker.ts'
 /** A barrier without a signal is given up after this many election timeouts. */
 const READ_PATIENCE_TIMEOUTS = 10
 const TICKS_PER_HEARTBEAT = 3
+/**
+ * A calm node ticks once in two heartbeat intervals, but at least once in this part of an election timeout. Three
+ * heartbeats then still fit into the timeout, so one lost heartbeat starts no election.
+ */
+const SLOW_TICK_SHARE = 0.3
 
 export interface Parts<Result> {
   readonly clock: Clock
@@ -51,6 +57,7 @@ export interface Parts<Result> {
   readonly proposals: Proposals<Result>
   readonly reads: Reads
   readonly requests: Requests
+  readonly calm: Calm
   readonly ticker: Ticker
 }
 
@@ -101,7 +108,14 @@ export function makeParts<Result>(
   const meter = new Meter(clock.now(), core.status(clock.now()).lastIndex)
   const recorder = components.flightRecords === undefined ? undefined : new FlightRecorder(core, clock.now())
   const outgoing = new Outgoing(send)
-  const health = new HealthMonitor({ clock, electionTimeoutMs, tickMs, onChanged: onHealth })
+  const health = new HealthMonitor({
+    clock,
+    electionTimeoutMs,
+    get tickMs() {
+      return ticker.plannedMs
+    },
+    onChanged: onHealth
+  })
   const writer = new LogWriter({
     storage: meter.meterWrites(health.watch(storage), clock),
     onPersisted,
@@ -144,11 +158,16 @@ export function makeParts<Result>(
   })
   const proposals = new Proposals<Result>(maxEntryBytes, wake, meter)
   const reads = new Reads(clock, READ_PATIENCE_TIMEOUTS * electionTimeoutMs, start.appliedIndex, wake, meter)
-  const ticker = new Ticker(clock, tickMs, electionTimeoutMs / 2, () => {
-    meter.onTick(clock.now(), tickMs)
+  const slowMs = Math.min(2 * heartbeatMs, SLOW_TICK_SHARE * electionTimeoutMs)
+  const calm = new Calm(electionTimeoutMs, slowMs)
+  const tick = (): void => {
+    meter.onTick(clock.now(), ticker.plannedMs)
     health.tick()
     input({ type: 'tick' })
-  })
+  }
+  // A heartbeat must be due at every slow tick. Otherwise the leader would send one only at every second tick.
+  const slow = slowMs > heartbeatMs + tickMs ? { intervalMs: slowMs, calm } : undefined
+  const ticker: Ticker = new Ticker(clock, tickMs, electionTimeoutMs / 2, tick, slow)
   const made = { clock, core, emitter, meter, recorder, outgoing, health, writer, applier, snapshotter, exchange }
-  return { ...made, checkpointer, proposals, reads, ticker, inbox: new Inbox(), requests: new Requests() }
+  return { ...made, checkpointer, proposals, reads, calm, ticker, inbox: new Inbox(), requests: new Requests() }
 }

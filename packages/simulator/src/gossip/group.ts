@@ -356,7 +356,7 @@ export class GossipGroup {
     if (event.a !== node.boot) return true
     if (event.kind === EventKind.tick) {
       if (node.state !== 'running') return true
-      this.#step(node, { type: 'tick' })
+      if (this.nowMs >= node.core.dueMs) this.#step(node, { type: 'tick' })
       this.#world.schedule(this.#options.tickMs * 1000, EventKind.tick, node.index, node.boot, 0, undefined)
       return true
     }

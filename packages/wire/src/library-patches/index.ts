@@ -7,5 +7,5 @@
 
 export { ignoreBitswapTimeout } from './bitswap-streams.ts'
 export { acceptIpfsForms } from './busboy.ts'
-export { countBytes } from './counted-stream.ts'
+export { countBytes, lastReceivedMs } from './counted-stream.ts'
 export { announceListenAddresses } from './listen-addresses.ts'

@@ -4,7 +4,7 @@
  * (`event-hub.ts`).
  */
 
-import { errorMessage, type Logger, pause } from '@quorate/base'
+import { errorMessage, type Logger, nextBeat } from '@quorate/base'
 import type {
   Alert,
   ClusterEvent,
@@ -86,14 +86,13 @@ export class ClusterWatch {
 
   async #repeat(intervalMs: number, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
     while (!signal.aborted) {
-      const beganMs = performance.now()
       try {
         await work()
       } catch (error) {
         if (!signal.aborted)
           this.#parts.logger.debug({ reason: errorMessage(error) }, 'cannot read the state of the cluster')
       }
-      await pause(Math.max(0, beganMs + intervalMs - performance.now()), signal, { ref: false })
+      await nextBeat(intervalMs, signal)
     }
   }
 

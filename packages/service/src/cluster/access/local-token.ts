@@ -11,10 +11,10 @@
 import { generateKeyPairSync, privateDecrypt, publicEncrypt, randomBytes } from 'node:crypto'
 import { chmod, lstat, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorCode, errorMessage, type Logger, pause } from '@quorate/base'
+import { errorCode, errorMessage, type Logger, pause, untilBeat } from '@quorate/base'
 import * as z from 'zod'
 
-const LOOK_INTERVAL_MS = 500
+const LOOK_INTERVAL_MS = 1000
 const ANSWER_INTERVAL_MS = 50
 /**
  * How long the daemon waits for the cluster to commit the token. The command waits longer (`WAIT_MS`), so that it can
@@ -62,7 +62,7 @@ export type CreateToken = (name: string, uid: number, signal: AbortSignal) => Pr
 export function serveLocalTokens(folder: string, create: CreateToken, logger: Pick<Logger, 'warn'>): AsyncDisposable {
   const stopping = new AbortController()
   const running = (async () => {
-    while (await pause(LOOK_INTERVAL_MS, stopping.signal)) {
+    while (await pause(untilBeat(LOOK_INTERVAL_MS), stopping.signal)) {
       const names = (await readdir(folder).catch(() => [])).filter((name) => FILE_NAME.test(name))
       const warn = (error: unknown): void => logger.warn(`cannot answer admin-token: ${errorMessage(error)}`)
       await Promise.all(names.map((name) => answer(join(folder, name), create, stopping.signal).catch(warn)))

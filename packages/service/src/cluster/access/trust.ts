@@ -6,7 +6,7 @@
  * @see docs/decisions/0049-members-that-only-store.md
  */
 
-import { errorMessage, type Logger } from '@quorate/base'
+import { errorMessage, everyBeat, type Logger } from '@quorate/base'
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
 import type { ClusterSection, ServiceConfig } from '@quorate/config'
 import { readInviteOnly, writeInviteOnly } from '../../node/data-folder/invite-only-file.ts'
@@ -56,7 +56,7 @@ export class Trust {
   #saved: string | undefined
   #saving: Promise<void> | undefined
   #isFailing = false
-  #timer: NodeJS.Timeout | undefined
+  #timer: Disposable | undefined
 
   private constructor(init: TrustInit, remembered: readonly PeerIdString[] | undefined) {
     this.#init = init
@@ -75,11 +75,11 @@ export class Trust {
 
   follow(source: RightsSource): void {
     this.#source = source
-    this.#timer ??= setInterval(() => this.#save(), SAVE_INTERVAL_MS).unref()
+    this.#timer ??= everyBeat(SAVE_INTERVAL_MS, () => this.#save())
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#timer)
+    this.#timer?.[Symbol.dispose]()
     await this.#saving
     this.#save()
     await this.#saving

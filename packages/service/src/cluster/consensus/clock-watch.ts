@@ -4,7 +4,7 @@
  * the other servers. A client asks one server for the status of all servers.
  */
 
-import { type AbortOptions, errorCode, Tasks, Wakeup } from '@quorate/base'
+import { type AbortOptions, errorCode, Tasks, untilBeat, Wakeup } from '@quorate/base'
 import { olderPeers, type PeerIdString, type RaftPeer } from '@quorate/client/api'
 import { type ClockReading, type ClusterClock, jumpSince } from '@quorate/ports'
 
@@ -61,7 +61,7 @@ export class ClockWatch implements AsyncDisposable {
         await this.#read(this.#others().filter(this.#isDue), signal)
         const isMissing = !components.clock.isKnown || this.#others().some((server) => !this.#readings.has(server))
         const isQuick = isMissing && ('one' in components.ask || !components.clock.isKnown)
-        await this.#wakeup.wait(isQuick ? CHECK_WHILE_MISSING_MS : CHECK_MS, signal, { ref: false })
+        await this.#wakeup.wait(isQuick ? CHECK_WHILE_MISSING_MS : untilBeat(CHECK_MS), signal, { ref: false })
       }
     })
   }

@@ -11,8 +11,7 @@
  * `raft-consensus.ts` forwards requests to the leader. The joining peer runs `cluster/bootstrap/join.ts`.
  */
 
-import type { AbortOptions, Logger } from '@quorate/base'
-import { Lock, retry } from '@quorate/base'
+import { type AbortOptions, everyBeat, Lock, type Logger, retry } from '@quorate/base'
 import { ApiError, type Founding, LastPeerError, type MultiaddrString, type PeerIdString } from '@quorate/client/api'
 import { type MembershipChange, type NodeId, nodeNameOf, peerOf, type Raft } from '@quorate/raft'
 import { encodeOperation, type OpResult } from '../../state/ops.ts'
@@ -28,6 +27,8 @@ import { MAX_SILENCE_MS, VoterChoice } from './voter-choice.ts'
 
 /** How often the leader checks whether a learner has caught up. */
 const PROMOTION_INTERVAL_MS = 100
+/** How often a server checks for dead voters and new learners while there is no learner. */
+const IDLE_INTERVAL_MS = 1000
 /**
  * How long a removal waits for enough of the other voters to respond. The wait is needed because a newly elected leader
  * has not heard from any voter yet.
@@ -86,6 +87,8 @@ const without = (names: readonly NodeId[], peer: PeerIdString): NodeId[] =>
 export class Membership {
   private readonly parts: MembershipComponents
   private readonly clusterId: string
+  private idleTimer: Disposable | undefined
+  /** Runs only while there are learners. */
   private timer: NodeJS.Timeout | undefined
   private promoting = false
   private readonly choice = new VoterChoice()
@@ -98,12 +101,26 @@ export class Membership {
   }
 
   start(): void {
-    this.timer = setInterval(() => void this.promote(), PROMOTION_INTERVAL_MS)
-    this.timer.unref()
+    this.idleTimer = everyBeat(IDLE_INTERVAL_MS, () => {
+      if (this.timer === undefined) void this.promote()
+      this.watchLearners()
+    })
+    this.watchLearners()
   }
 
   stop(): void {
+    this.idleTimer?.[Symbol.dispose]()
+    this.idleTimer = undefined
+    this.watchLearners()
+  }
+
+  private watchLearners(): void {
+    if (this.idleTimer !== undefined && this.parts.raft.status().config.learners.length > 0) {
+      this.timer ??= setInterval(() => void this.promote(), PROMOTION_INTERVAL_MS).unref()
+      return
+    }
     clearInterval(this.timer)
+    this.timer = undefined
   }
 
   /**
@@ -306,6 +323,7 @@ export class Membership {
       const { voters, learners } = this.parts.raft.status().config
       const target = next({ voters, learners })
       if (target !== undefined) await this.parts.raft.changeMembers(target, options)
+      this.watchLearners()
     })
   }
 

@@ -1,5 +1,5 @@
 /**
- * Decides which server to promote to a voter or to demote to a learner. The leader calls it several times a second
+ * Decides which server to promote to a voter or to demote to a learner. The leader calls it at least once a second
  * (`membership.ts`).
  *
  * - A learner is promoted after it has been caught up for `STABLE_MS`. The delay keeps out a server that fails again

@@ -4,7 +4,7 @@
  * `peerstore` file.
  */
 
-import { errorMessage, type Logger, pause, Tasks } from '@quorate/base'
+import { errorMessage, type Logger, nextBeat, Tasks } from '@quorate/base'
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import type { PeerRecords } from '../../state/pinset-state.ts'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
@@ -45,7 +45,7 @@ export class PeerRecordPublisher {
       this.#parts.logger.debug({ error: errorMessage(error) }, 'cannot publish the addresses of this peer yet')
     this.#tasks.run(async (signal) => {
       do await this.#sync().catch(report)
-      while (await pause(CHECK_INTERVAL_MS, signal, { ref: false }))
+      while (await nextBeat(CHECK_INTERVAL_MS, signal))
     })
   }
 

@@ -10,7 +10,7 @@
  * the members, so callers can ask any server. `health.ts` serves the alerts.
  */
 
-import type { Logger } from '@quorate/base'
+import { everyBeat, type Logger } from '@quorate/base'
 import type { Alert, PeerIdString } from '@quorate/client/api'
 import type { Members, PeerMonitor } from '@quorate/ports'
 import { systemClock, type TrackerClock } from '../../node/clock.ts'
@@ -134,7 +134,7 @@ export class Alerts {
   #known = new Map<string, Raised>()
   /** The members that this peer has reached at least once. */
   #met: ReadonlySet<PeerIdString> = new Set()
-  #timer: NodeJS.Timeout | undefined
+  #timer: Disposable | undefined
 
   constructor(components: AlertsComponents) {
     this.#parts = components
@@ -142,12 +142,11 @@ export class Alerts {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.check(), CHECK_INTERVAL_MS)
-    this.#timer.unref()
+    this.#timer = everyBeat(CHECK_INTERVAL_MS, () => this.check())
   }
 
   stop(): void {
-    clearInterval(this.#timer)
+    this.#timer?.[Symbol.dispose]()
   }
 
   /** Updates the alerts. Called by the timer. */

@@ -4,11 +4,22 @@
  * metric's time to live starts when it arrives.
  *
  * An informer is a component that measures some of the metrics. Each informer runs again after half of its time to
- * live, or sooner after a failure. A server that has just connected gets all current metrics immediately. Created by
+ * live, or sooner after a failure. Informers with the same time to live run at the same moment, and their metrics are
+ * sent in one call. A server that has just connected gets all current metrics immediately. Created by
  * `agent/shared/exchange.ts`.
  */
 
-import { errorMessage, type Logger, pause, type Startable, Tasks, Wakeup } from '@quorate/base'
+import {
+  Deadline,
+  errorMessage,
+  type Logger,
+  nextBeat,
+  pause,
+  type Startable,
+  Tasks,
+  untilBeat,
+  Wakeup
+} from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Informer } from '@quorate/ports'
 import { type RpcRequest, rpcMethods } from '../rpc/methods.ts'
@@ -17,6 +28,10 @@ import type { PeerRpc } from '../rpc/peer-rpc.ts'
 type PushedMetric = RpcRequest<typeof rpcMethods.monitor.push>['metrics'][number]
 
 const PUSH_TIMEOUT_MS = 5_000
+/** The limit of `rpcMethods.monitor.push`. */
+const METRICS_PER_PUSH = 64
+/** How long the metrics of a periodic measurement wait for those of the other informers. */
+const GATHER_MS = 20
 /** How often to check for newly connected servers. */
 const NEWCOMER_INTERVAL_MS = 500
 
@@ -40,6 +55,8 @@ export class MetricsExchange implements Startable {
   readonly #informed = new Set<PeerIdString>()
   /** For each informer, the wakeup that triggers its next measurement early. */
   readonly #waiting = new Map<string, Wakeup>()
+  /** The names of the metrics that wait to be sent together. */
+  readonly #gathered = new Set<string>()
   /** False if this peer failed to store one of its own metrics, because it did not know yet that it is a member. */
   #hasOwnMetrics = true
 
@@ -76,18 +93,20 @@ export class MetricsExchange implements Startable {
   async #measureLoop(informer: Informer, signal: AbortSignal): Promise<void> {
     const wakeup = new Wakeup()
     this.#waiting.set(informer.name, wakeup)
+    // The first measurement is sent immediately, and so is one that `refresh` has asked for.
+    let isUrgent = true
     while (!signal.aborted) {
       let failed = false
       try {
-        const measured = await informer.measure({
-          signal: AbortSignal.any([signal, AbortSignal.timeout(informer.ttlMs)])
-        })
+        using deadline = new Deadline(informer.ttlMs, signal)
+        const measured = await informer.measure({ signal: deadline.signal })
         const metrics = measured.map((metric) => ({ ...metric, ttlMs: informer.ttlMs }))
         for (const metric of metrics) {
           this.#latest.set(metric.name, { metric, expireAtMs: performance.now() + metric.ttlMs })
           if (!this.#components.put(this.#id, metric)) this.#hasOwnMetrics = false
         }
-        if (metrics.length > 0) this.#pushToAll(metrics)
+        if (isUrgent || informer.ttlMs < 10 * GATHER_MS) this.#pushToAll(metrics)
+        else for (const { name } of metrics) this.#gather(name)
       } catch (error) {
         failed = true
         if (!signal.aborted)
@@ -96,8 +115,22 @@ export class MetricsExchange implements Startable {
             'cannot measure a metric'
           )
       }
-      await wakeup.wait(informer.ttlMs / (failed ? 4 : 2), signal, { ref: false })
+      const intervalMs = informer.ttlMs / (failed ? 4 : 2)
+      const isWoken = await wakeup.wait(untilBeat(intervalMs, intervalMs), signal, { ref: false })
+      isUrgent = isWoken || failed
     }
+  }
+
+  #gather(name: string): void {
+    const isFirst = this.#gathered.size === 0
+    this.#gathered.add(name)
+    if (!isFirst) return
+    this.#tasks.run(async (signal) => {
+      if (!(await pause(GATHER_MS, signal, { ref: false }))) return
+      const metrics = this.#current().filter((metric) => this.#gathered.has(metric.name))
+      this.#gathered.clear()
+      this.#pushToAll(metrics)
+    })
   }
 
   /**
@@ -110,7 +143,7 @@ export class MetricsExchange implements Startable {
       for (const peer of this.#informed) if (!here.has(peer)) this.#informed.delete(peer)
       for (const peer of this.#components.servers()) if (here.has(peer)) this.#inform(peer)
       this.#hasOwnMetrics ||= this.#current().every((metric) => this.#components.put(this.#id, metric))
-      await pause(NEWCOMER_INTERVAL_MS, signal, { ref: false })
+      await nextBeat(NEWCOMER_INTERVAL_MS, signal)
     }
   }
 
@@ -132,16 +165,19 @@ export class MetricsExchange implements Startable {
   }
 
   #pushToAll(metrics: PushedMetric[]): void {
+    if (metrics.length === 0) return
     const here = this.#components.connected()
     for (const peer of this.#components.servers()) if (peer !== this.#id && here.has(peer)) this.#push(peer, metrics)
   }
 
-  #push(peer: PeerIdString, metrics: PushedMetric[]): void {
+  #push(peer: PeerIdString, all: PushedMetric[]): void {
+    const metrics = all.slice(0, METRICS_PER_PUSH)
     this.#components.rpc
       .call(peer, rpcMethods.monitor.push, { metrics }, { signal: this.#tasks.signal, timeoutMs: PUSH_TIMEOUT_MS })
       .catch((error: unknown) => {
         this.#informed.delete(peer)
         this.#components.logger.debug({ peer, error: errorMessage(error) }, 'cannot send metrics to a member')
       })
+    if (all.length > METRICS_PER_PUSH) this.#push(peer, all.slice(METRICS_PER_PUSH))
   }
 }

@@ -3,13 +3,16 @@
  * for as long as the outage lasted. Without this class, peers that can reach each other again would stay disconnected
  * for that time. Created by `network.ts`.
  *
+ * A ping opens a stream and costs about ten messages, so a peer whose connections deliver data is not pinged.
+ *
  * A peer may also be silent because it is busy. Its connections are then kept, because an old connection is closed only
  * if a new one works while the old one still does not respond. If a peer's last response was slow, it gets more time
  * before it is dialled, because the handshakes would add to its load.
  */
 
 import type { Connection, PeerId } from '@libp2p/interface'
-import { pause } from '@quorate/base'
+import { nextBeat, pause } from '@quorate/base'
+import { lastReceivedMs } from '@quorate/wire/library-patches'
 import type { ClusterHost } from './host.ts'
 
 const times = {
@@ -19,12 +22,23 @@ const times = {
    * Added to `pauseMs` once for each connected peer, so that a large cluster does not spend too much time on checks.
    */
   pausePerPeerMs: 200,
+  /**
+   * A peer is not pinged while each of its connections has delivered data within this time. Neighbours in gossip
+   * exchange a message at least every 1.1 s.
+   */
+  quietMs: 1300,
   /** A peer that does not respond to a ping within this time is dialled again. */
   pingWaitMs: 1000,
   /** The upper limit of `pingWaitMs` plus the extra time that a slow peer gets. */
   maxPingWaitMs: 10_000,
   dialMs: 2000
 }
+
+/**
+ * How often in each pause the connections are examined for silence. A connection that falls silent is thus pinged
+ * within less than a pause, although `quietMs` must pass first.
+ */
+const LOOKS_PER_PAUSE = 3
 
 export class StaleConnections {
   /** The peers that are connected but do not answer. */
@@ -51,18 +65,29 @@ export class StaleConnections {
 
   async #checkAll(): Promise<void> {
     const { signal } = this.#stopping
-    while (!signal.aborted) {
+    // The peers that were pinged in the current pause.
+    const pinged = new Set<string>()
+    for (let look = 0; !signal.aborted; look++) {
+      if (look % LOOKS_PER_PAUSE === 0) pinged.clear()
       const peers = this.#libp2p.getPeers()
       for (const peer of peers) {
-        if (this.#checking.has(peer.toString())) continue
+        if (pinged.has(peer.toString()) || this.#checking.has(peer.toString()) || this.#deliversData(peer)) continue
+        pinged.add(peer.toString())
         this.#checking.add(peer.toString())
         void this.#check(peer).finally(() => {
           this.#checking.delete(peer.toString())
           this.silent.delete(peer.toString())
         })
       }
-      await pause(this.#times.pauseMs + peers.length * this.#times.pausePerPeerMs, signal, { ref: false })
+      await nextBeat((this.#times.pauseMs + peers.length * this.#times.pausePerPeerMs) / LOOKS_PER_PAUSE, signal)
     }
+  }
+
+  #deliversData(peer: PeerId): boolean {
+    const sinceMs = performance.now() - this.#times.quietMs
+    return this.#libp2p
+      .getConnections(peer)
+      .every(({ streams }) => streams.some((stream) => lastReceivedMs(stream) > sinceMs))
   }
 
   async #check(peer: PeerId): Promise<void> {

@@ -7,7 +7,7 @@
  * (`known-nodes.ts`), so that it is available without a leader.
  */
 
-import { errorMessage, type Logger } from '@quorate/base'
+import { errorMessage, everyBeat, type Logger } from '@quorate/base'
 import type { IpfsId, MultiaddrString, PeerIdString } from '@quorate/client/api'
 import type { IpfsConnector, SwarmRoles } from '@quorate/ipfs'
 import type { Members } from '@quorate/ports'
@@ -77,7 +77,7 @@ export class SwarmPeering {
   #isComplete = false
   /** The file with the known nodes. Undefined until it has been read. */
   #file: KnownNodesFile | undefined
-  #comparing: NodeJS.Timeout | undefined
+  #comparing: Disposable | undefined
   readonly #stopping = new AbortController()
   #lastId: IpfsId | undefined
   #lastFailure: string | undefined
@@ -134,7 +134,7 @@ export class SwarmPeering {
       this.#remembered.add(peer)
     }
     this.#readers ??= known?.readers
-    this.#comparing = setInterval(() => this.#compare(membership), MEMBERS_INTERVAL_MS).unref()
+    this.#comparing = everyBeat(MEMBERS_INTERVAL_MS, () => this.#compare(membership))
     this.#compare(membership)
     this.#connectSoon()
   }
@@ -142,7 +142,7 @@ export class SwarmPeering {
   /** Stops all timers, and resolves once any running write of the file has finished. */
   async stop(): Promise<void> {
     this.#stopping.abort()
-    clearInterval(this.#comparing)
+    this.#comparing?.[Symbol.dispose]()
     clearTimeout(this.#connecting)
     clearTimeout(this.#asking)
     await this.#file?.settled()

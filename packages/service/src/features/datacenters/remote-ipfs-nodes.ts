@@ -8,7 +8,7 @@
  *   to the nodes of members.
  */
 
-import { pause, readUpTo } from '@quorate/base'
+import { nextBeat, readUpTo } from '@quorate/base'
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import type { HttpDatacenters, Informer } from '@quorate/ports'
 import * as z from 'zod'
@@ -85,7 +85,7 @@ export class RemoteIpfsNodes {
     while (!signal.aborted) {
       if (isLeader()) await this.#find(signal).catch(() => undefined)
       else this.#found = undefined
-      await pause(LOOK_INTERVAL_MS, signal, { ref: false })
+      await nextBeat(LOOK_INTERVAL_MS, signal)
     }
   }
 

@@ -3,7 +3,7 @@
  * versions that an earlier leader has left staged.
  */
 
-import { type AbortOptions, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
+import { type AbortOptions, LoopWorker, nextBeat, pause, type WorkerStatus } from '@quorate/base'
 import type { IpfsConnector, TreeEdit } from '@quorate/ipfs'
 import { clusterClock } from '@quorate/ports'
 import type { StoredTree, StoredTrees } from '../../state/stored-tree.ts'
@@ -37,7 +37,7 @@ export class Upkeep extends LoopWorker {
 
   protected async run(signal: AbortSignal): Promise<void> {
     const { trees, isLeader, queue } = this.#parts
-    while (await pause(INTERVAL_MS, signal, { ref: false }))
+    while (await nextBeat(INTERVAL_MS, signal))
       for (const tree of isLeader() ? trees().values() : []) {
         if (tree.staged !== undefined) queue.tidy(tree.id)
         if (this.#busy.has(tree.id) || !clusterClock.hasPassed(tree.expiresAtMs ?? Infinity)) continue

@@ -6,7 +6,7 @@
  * Only the pending pins are in the replicated state, so a new leader starts their attempts from the beginning.
  */
 
-import { Backoff, backoffMs, Deadline, errorMessage, LoopWorker, pause } from '@quorate/base'
+import { Backoff, backoffMs, Deadline, errorMessage, LoopWorker, nextBeat } from '@quorate/base'
 import { ApiError, type CidString, formatDuration, type Pin } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import type { OwnedContent, PendingClaims } from '@quorate/ports'
@@ -23,6 +23,8 @@ const MAX_UNCOPIED_OF_OWNER = 16
 const WINDOW = 256
 /** How often the worker checks whether this server is the leader and whether a retry is due. */
 const LOOK_MS = 250
+/** Replaces `LOOK_MS` while no pin is pending. A new pending pin wakes the worker immediately. */
+const IDLE_LOOK_MS = 1000
 /** An attempt is aborted if no block arrives for this long, or for `pin_timeout` if that is shorter. */
 const STALL_MS = 30_000
 /** A pin fails when it has made no progress for this many times `pin_timeout`. */
@@ -102,7 +104,8 @@ export class FetchWorker extends LoopWorker {
         this.#forgetExcept(new Set())
         this.activity.wait('standby', 'the leader fetches the pins of owners')
       }
-      await pause(LOOK_MS, this.#woken.signal, { ref: false })
+      const isIdle = this.#queues.size === 0 && [...this.#parts.pending.owners()].length === 0
+      await nextBeat(isIdle ? IDLE_LOOK_MS : LOOK_MS, this.#woken.signal)
     }
     stopListening()
   }

@@ -9,7 +9,7 @@
  * such trees instead, and the leader has them deleted in large groups.
  */
 
-import { type AbortOptions, backoffMs, Deadline, errorMessage, LoopWorker, pause } from '@quorate/base'
+import { type AbortOptions, backoffMs, Deadline, errorMessage, LoopWorker, nextBeat } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { Discard, PinRoot } from '@quorate/ipfs'
 import type { Member, Members, PinsetChange } from '@quorate/ports'
@@ -99,7 +99,7 @@ export class Sweeper extends LoopWorker {
   protected async run(signal: AbortSignal): Promise<void> {
     using listeners = new DisposableStack()
     listeners.defer(this.#parts.pins.follow((change) => this.#onChange(change)))
-    for (let pauseMs = LOOK_MS; await pause(pauseMs, signal, { ref: false }); ) {
+    for (let pauseMs = LOOK_MS; await nextBeat(pauseMs, signal); ) {
       const beganMs = performance.now()
       await this.#round({ signal }).catch((error: unknown) => signal.aborted || this.activity.fail(error))
       pauseMs = Math.min(LONGEST_PAUSE_MS, Math.max(LOOK_MS, PAUSE_FACTOR * (performance.now() - beganMs)))

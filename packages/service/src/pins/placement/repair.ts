@@ -9,7 +9,7 @@
  * The previous holder keeps its copy until the new copies are confirmed (`copies-confirmed.ts`).
  */
 
-import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, pauseOrThrow } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger, LoopWorker, nextBeat, pauseOrThrow } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import type { Members, PinsetChange, PinsetListener, PinsetReader } from '@quorate/ports'
 import { isEverywhere } from '../requests/pin-request.ts'
@@ -132,7 +132,7 @@ export class Repair extends LoopWorker {
     using listeners = new DisposableStack()
     listeners.defer(this.#parts.follow((change) => this.#onChange(change)))
     do await this.#check(signal)
-    while (await pause(CHECK_INTERVAL_MS, signal, { ref: false }))
+    while (await nextBeat(CHECK_INTERVAL_MS, signal))
   }
 
   #onChange(change: PinsetChange): void {

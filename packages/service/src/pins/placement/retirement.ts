@@ -10,7 +10,7 @@
  * - All content has a verified copy on the remaining members (`all-copies.ts`).
  */
 
-import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, pauseOrThrow } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger, LoopWorker, nextBeat, pause, pauseOrThrow } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Members, PinsetReader } from '@quorate/ports'
 import { namesakesOf } from '../../cluster/monitor/informers/predecessors.ts'
@@ -85,7 +85,7 @@ export class Retirement extends LoopWorker {
       const due = this.#successions.find(({ sinceMs }) => this.#now() - sinceMs >= graceMs)
       if (due === undefined) this.#showWaiting(graceMs)
       else await this.#attempt(due, signal)
-    } while (await pause(this.#intervalMs, signal, { ref: false }))
+    } while (await nextBeat(this.#intervalMs, signal))
   }
 
   #now(): number {

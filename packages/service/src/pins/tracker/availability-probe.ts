@@ -9,11 +9,12 @@
  * The probe asks about newly queued pins first, and then works through the rest of the queue (the "older" pins).
  */
 
-import { Backoff, BoundedMap, Tasks } from '@quorate/base'
+import { Backoff, BoundedMap, Tasks, untilBeat } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { pauseOn, type TrackerClock } from '../../node/clock.ts'
 import type { OperationStore, Update } from './operation-store.ts'
+import { TRIAL_MS } from './run.ts'
 import type { Runner } from './runner.ts'
 
 /**
@@ -97,7 +98,9 @@ export class AvailabilityProbe {
     while (!this.#tasks.signal.aborted) {
       // Errors are ignored here, because the components that depend on the IPFS node and the store report them.
       if (runner.isHeldUp && runner.preferredCount <= MAX_PREFERRED) await this.#askBoth().catch(() => undefined)
-      await pauseOn(clock, PAUSE_MS, this.#tasks.signal)
+      // A pin that starts now cannot hold up the runner before `TRIAL_MS` has passed.
+      const isIdle = this.#new.size === 0 && !runner.isHeldUp
+      await pauseOn(clock, isIdle ? untilBeat(TRIAL_MS) : PAUSE_MS, this.#tasks.signal)
     }
   }
 

@@ -77,6 +77,16 @@ describe('the metrics of a peer', () => {
     assert.deepEqual(kept.slice(0, 3), ['a m 1 10', 'a m 2 10', 'a m 3 10'])
   })
 
+  it('are sent in one call if they are measured at the same interval', async (context) => {
+    const { pushes } = await setUp(context, [
+      informer('x', 400, async () => [metric('x')]),
+      informer('y', 400, async () => [metric('y')])
+    ])
+    await until(() => pushes.length >= 3)
+    pushes.length = 0
+    await until(() => pushes.some((push) => push.toSorted().join() === 'b,x,y'))
+  })
+
   it('arrive even if another informer fails or hangs, which is then retried', async (context) => {
     let failedCount = 0
     const { kept } = await setUp(context, [

@@ -59,6 +59,23 @@ describe('a connection that carries no data any more', () => {
     await near.libp2p.services.ping.ping(old.remotePeer)
   })
 
+  it('is not pinged while data arrives, and is replaced when the data stops', async (context) => {
+    await using pair = await connectedPair()
+    const { near, far, path, old } = pair
+    await far.libp2p.handle('/test/1', (stream) => void stream.send(Uint8Array.of(1)))
+    await once(await old.newStream('/test/1'), 'message')
+    const pings = context.mock.method(near.libp2p.services.ping, 'ping')
+    const looks = context.mock.method(near.libp2p, 'getPeers')
+    {
+      using _checks = disposable(new StaleConnections(near.libp2p, { ...times, quietMs: 600_000 }))
+      await until(() => looks.mock.callCount() > 6)
+    }
+    assert.equal(pings.mock.callCount(), 0)
+    path.freeze()
+    using _checks = disposable(new StaleConnections(near.libp2p, { ...times, quietMs: 200 }))
+    await until(() => old.status !== 'open')
+  })
+
   it('stays if the peer was only busy', async () => {
     await using pair = await connectedPair()
     const { near, far, path, old } = pair

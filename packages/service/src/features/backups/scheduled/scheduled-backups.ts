@@ -9,7 +9,7 @@
  * server blocks the others only for the metric's time to live.
  */
 
-import { errorMessage, type Logger, LoopWorker, pause, retry, type WorkerStatus } from '@quorate/base'
+import { errorMessage, type Logger, LoopWorker, pause, retry, untilBeat, type WorkerStatus } from '@quorate/base'
 import {
   type BackupContent,
   type BackupFailure,
@@ -102,7 +102,8 @@ export class ScheduledBackups extends LoopWorker {
           this.#parts.logger.debug({ error: errorMessage(error) }, 'cannot check the schedule of backups')
       })
       // The jitter keeps two servers from claiming the turn at the same moment again and again.
-      const pauseMs = (this.#init.checkIntervalMs ?? CHECK_INTERVAL_MS) * (0.5 + Math.random())
+      const intervalMs = this.#init.checkIntervalMs ?? CHECK_INTERVAL_MS
+      const pauseMs = this.#parts.run === undefined ? untilBeat(intervalMs) : intervalMs * (0.5 + Math.random())
       await pause(pauseMs, signal, { ref: false })
     }
   }

@@ -5,7 +5,7 @@
  * All progress is stored in the replicated state, so a new leader continues where the previous one stopped.
  */
 
-import { type AbortOptions, Backoff, errorMessage, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
+import { type AbortOptions, Backoff, errorMessage, LoopWorker, nextBeat, type WorkerStatus } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
 import type { CidString } from '@quorate/client/api'
 import { clusterClock, ownerIn } from '@quorate/ports'
@@ -56,7 +56,7 @@ export class FollowUpdater extends LoopWorker {
   }
 
   protected async run(signal: AbortSignal): Promise<void> {
-    while (await pause(TICK_MS, signal, { ref: false })) this.#tick()
+    while (await nextBeat(TICK_MS, signal)) this.#tick()
   }
 
   override status(): WorkerStatus {

@@ -4,7 +4,7 @@
  * announces all names again.
  */
 
-import { backoffMs, errorMessage, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
+import { backoffMs, errorMessage, type Logger, LoopWorker, nextBeat, type WorkerStatus } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { type Announcement, clusterClock } from '@quorate/ports'
 import type { PinsetState } from '../../../state/pinset-state.ts'
@@ -61,7 +61,7 @@ export class Republisher extends LoopWorker {
 
   protected async run(signal: AbortSignal): Promise<void> {
     const unwatch = this.#parts.state.watchNames(() => queueMicrotask(() => this.#check()))
-    while (await pause(CHECK_INTERVAL_MS, signal, { ref: false })) this.#check()
+    while (await nextBeat(CHECK_INTERVAL_MS, signal)) this.#check()
     unwatch()
   }
 

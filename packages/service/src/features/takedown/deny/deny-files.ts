@@ -10,7 +10,7 @@ import { hash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { chmod, copyFile, mkdir, readdir, rename, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { Activity, errorCode, errorMessage, Lock, type Logger, pause, Tasks, type WorkerStatus } from '@quorate/base'
+import { Activity, errorCode, errorMessage, Lock, type Logger, nextBeat, Tasks, type WorkerStatus } from '@quorate/base'
 import { exists, syncFile, syncFolder } from '@quorate/base/disk'
 import { decodeWithLineFeeds, isInvalidText } from '@quorate/client/api'
 import { extendsTable, type LineProblem, parseDenylist, type RuleTable } from '@quorate/ipfs/dag'
@@ -88,7 +88,7 @@ export class DenyFiles implements AsyncDisposable {
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
-    while (await pause(POLL_MS, signal, { ref: false })) {
+    while (await nextBeat(POLL_MS, signal)) {
       await this.#lock.run(async () => {
         for (const file of this.#files) if (await file.refresh(false, signal)) this.#publish()
       })
