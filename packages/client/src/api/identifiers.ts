@@ -100,7 +100,7 @@ export function cidFromBytes(bytes: Uint8Array): CidString {
  */
 export function digestBytes(cid: CidString): number {
   const plain = plainCidToBytes(cid)
-  return plain === undefined ? decodeCid(cid).multihash.size : (plain[3] as number)
+  return plain === undefined ? decodeCid(cid).multihash.size : (plain[isVersion0(cid) ? 1 : 3] as number)
 }
 
 function decodeCid(text: string): CID {

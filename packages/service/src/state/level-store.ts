@@ -4,6 +4,7 @@
  * disk (`level-writes.ts` of `@quorate/base`). Used mainly by `state/` and `pins/tracker/`.
  */
 
+import { limitGarbageInSteps } from '@quorate/base'
 import { FEW_MAPPED_TABLES, openDatabase, reserveBytes, writeSafely } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import { Key } from 'interface-datastore'
@@ -27,6 +28,8 @@ const PAGE_BYTES = 64 * 1024
  */
 const ALL_PAGES_ENTRIES = 16 * 1024
 const SHORTEST_PAGE_ENTRIES = 8
+/** A scan limits the garbage in the heap each time it has read this many pages. */
+const PAGES_PER_GARBAGE_CHECK = 16
 
 /**
  * Converts a string to a datastore key without normalizing it. The string must begin with `/` and must not contain
@@ -243,8 +246,9 @@ export async function* scanPages(
   })
   openScans++
   try {
-    for (let entries = FIRST_PAGE_ENTRIES; ; entries = PAGE_ENTRIES) {
+    for (let entries = FIRST_PAGE_ENTRIES, pages = 1; ; entries = PAGE_ENTRIES, pages++) {
       signal?.throwIfAborted()
+      if (pages % PAGES_PER_GARBAGE_CHECK === 0) limitGarbageInSteps()
       const page = await iterator.nextv(Math.min(entries, longestPage()))
       if (page.length === 0) return
       yield page

@@ -175,6 +175,7 @@ export class BlockIndex {
         return [key, value]
       })
       await visit(entries)
+      limitGarbageInSteps()
     }
   }
 
