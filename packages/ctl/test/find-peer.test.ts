@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { assertRun, FakePeer, ipfsPeer, json, nothing, peerA, peerB, run, stream } from './harness.ts'
+import { assertRun, cid, FakePeer, ipfsPeer, json, nothing, peerA, peerB, refuse, run, stream } from './harness.ts'
 
 const start = (...names: [string, string]): Promise<FakePeer> =>
   FakePeer.start({
@@ -99,4 +99,18 @@ it('refuses a name unless exactly one lost member has a replacement of its role'
     assert.ok(code !== 0 && nodes.every(({ id }) => err.includes(id)), `${why}: ${err}`)
     assert.ok(peer.requests.every((request) => request.startsWith('GET ')))
   }
+})
+
+it('ends the drain of an unreachable member if its removal fails', async () => {
+  const removed = { pin: { cid }, removed_at: '2020-01-01T00:00:00Z', by: '', kept_until: '2200-01-01T00:00:00Z' }
+  await using peer = await FakePeer.start({
+    'GET /peers': stream([JSON.stringify({ id: peerB, error: 'no answer' })]),
+    'GET /pins': stream([]),
+    'GET /trash': stream([JSON.stringify(removed)]),
+    [`POST /peers/${peerB}/drain`]: stream([]),
+    [`DELETE /peers/${peerB}`]: refuse(500, 'the disk is full'),
+    [`DELETE /peers/${peerB}/drain`]: nothing
+  })
+  assert.match((await run(peer, ['peers', 'rm', peerB])).err, /the disk is full/)
+  assert.equal(peer.requests.at(-1), `DELETE /peers/${peerB}/drain`)
 })

@@ -11,6 +11,7 @@ import { errorMessage } from '../io.ts'
 import { counted, printable } from '../layout.ts'
 
 const MAX_SHOWN = 5
+const UNDRAIN_TIMEOUT_MS = 5000
 
 export const command: Command = {
   examples: ['peers rm machine3'],
@@ -25,11 +26,23 @@ export const command: Command = {
     const label = name === peer ? peer : `${printable(name)} (${peer})`
     // Only an unreachable member needs these warnings. A reachable member's pins are moved to other peers before it is
     // removed.
-    if (member !== undefined && member.error !== '') {
-      await warnOfOnlyCopies(context, peer, label)
-      await warnOfKeptContent(context, peer, label)
+    let isDrained = false
+    try {
+      if (member !== undefined && member.error !== '') {
+        await warnOfOnlyCopies(context, peer, label)
+        await warnOfKeptContent(context, peer, label, () => {
+          isDrained = true
+        })
+      }
+      await client.peerRemove(peer, { signal })
+    } catch (error) {
+      // The peer stays a member, so it must be allowed to get pins again, even if the user has cancelled the command.
+      if (isDrained)
+        await client
+          .peerUndrain(peer, { signal: AbortSignal.timeout(UNDRAIN_TIMEOUT_MS) })
+          .catch(() => context.warn(`${label} may still be draining. To end that, run "peers drain --cancel ${peer}"`))
+      throw error
     }
-    await client.peerRemove(peer, { signal })
     if (member === undefined) await context.warn(`${peer} was not a member of this cluster`)
     else if (name !== peer)
       await context.io.writeErr(`removed ${label}${member.error === '' ? '' : ', which did not answer'}\n`)
@@ -73,10 +86,11 @@ async function warnOfOnlyCopies(context: Context, peer: string, name: string): P
 
 /**
  * Warns if the peer may have the only copy of content that the trash keeps for removed pins. Such content does not
- * appear in any status, so this starts a drain of the peer and takes the count from its first progress report. If
- * the removal then fails, the peer stays in the draining state until `peers drain --cancel`.
+ * appear in any status, so this starts a drain of the peer and takes the count from its first progress report.
+ *
+ * @param onDrain - called before the drain is started
  */
-async function warnOfKeptContent(context: Context, peer: string, name: string): Promise<void> {
+async function warnOfKeptContent(context: Context, peer: string, name: string, onDrain: () => void): Promise<void> {
   const { client, signal } = context
   let count = 0
   try {
@@ -85,7 +99,9 @@ async function warnOfKeptContent(context: Context, peer: string, name: string): 
       isAnyKept = keptUntilMs > Date.now()
       if (isAnyKept) break
     }
-    for await (const { removed = 0 } of isAnyKept ? client.peerDrain(peer, { signal }) : []) {
+    if (!isAnyKept) return
+    onDrain()
+    for await (const { removed = 0 } of client.peerDrain(peer, { signal })) {
       count = removed
       break
     }
