@@ -481,6 +481,12 @@ export interface EmbeddedFeatures {
   linkCounts?(root: CidString, nodes: readonly CidString[], options?: AbortOptions): Promise<LinkCounts | undefined>
   /** Like `pinLsCid`, for many CIDs in one call. */
   pinLsMany(cids: readonly CidString[], options?: AbortOptions): Promise<readonly (PinMode | undefined)[]>
+  /**
+   * Pins many small DAGs recursively, with the same guarantees as `pin`. It asks only the sources, asks them only once,
+   * and returns within seconds. The outcome is undefined for a DAG that it has not pinned, for example because the DAG
+   * is large or a block is missing. It is `fetched` if every block was fetched or read, and `pinned` otherwise.
+   */
+  pinSmall?(cids: readonly CidString[], options?: AbortOptions): Promise<readonly ('fetched' | 'pinned' | undefined)[]>
   /** Returns the CIDs whose root block is stored on this node or on one of its sources. */
   findNear(cids: readonly CidString[], options?: AbortOptions): Promise<readonly CidString[]>
   /**

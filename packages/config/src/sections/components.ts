@@ -12,7 +12,7 @@ export const statelessShape = {
   maxPinQueueSize: integer(1_000_000, 'The queue is on disk, and has no limit.', { min: 1, omit: true, inert: true }),
   concurrentPins: integer(
     32,
-    'Maximum number of pins that this peer processes at the same time. Up to eight new versions of trees are pinned in addition.',
+    'Maximum number of pins that this peer processes at the same time. Up to eight new versions of trees are pinned in addition. So are small pins whose content another member has, if many pins are waiting and the peer runs the embedded node.',
     { min: 1 }
   ),
   priorityPinMaxAgeMs: duration('24h0m0s', 'Pins younger than this are processed before older ones.'),

@@ -98,6 +98,13 @@ export class BlockLoader {
     return data
   }
 
+  /** Like `fetch` for a pin, but resolves to undefined if the sources do not deliver the block at the first request. */
+  async fetchFromSources(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    const data = builtInBytes(cid) ?? (await this.#parts.network().exchange.askOnce(cid, signal))
+    if (data !== undefined) await this.#parts.writer.store(cid, data, true)
+    return data
+  }
+
   /** Fetches a pinned block that a garbage collection has found to be missing or damaged. */
   async restore(cid: CID, signal: AbortSignal): Promise<Uint8Array> {
     this.#parts.logger.warn({ cid: cid.toString() }, 'a pinned block is missing or damaged and is fetched again')

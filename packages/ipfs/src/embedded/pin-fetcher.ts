@@ -35,6 +35,14 @@ const MAX_ADDED_NODES = 50_000
 /** Makes a walk visit a DAG node once for each link to it, so that the links can be counted. */
 const EVERY_LINK = { add: () => true }
 
+/**
+ * The limits of a small DAG. Hundreds of these are fetched at a time, so each may need only little memory for its links,
+ * and may request only few blocks at a time.
+ */
+const SMALL = { blocks: 32, bytes: 1024 * 1024, linkBytes: 2048, wants: 2 }
+/** Ends the fetch of a DAG that is not small, or not at hand. It is created once, because creating an error is slow. */
+export const NOT_SMALL = new Error('the DAG needs an ordinary pin')
+
 export interface FetchedDag {
   /** The size of the pin. */
   readonly bytes: number
@@ -66,25 +74,32 @@ export class PinFetcher {
     this.#components = components
   }
 
+  /** Whether the rate of fetching is limited. */
+  get isThrottled(): boolean {
+    return Number.isFinite(this.#components.bandwidth.usefulWants)
+  }
+
   /**
    * Fetches all missing blocks of a pin. Resolves when the block store has every block, although the blocks may not be
    * durable yet.
    *
    * @param fetch - fetches one missing block and stores it
    * @param move - the table that says which branches can be skipped. Its counts are changed to those of this pin.
+   * @param isSmall - whether to throw `NOT_SMALL` as soon as the DAG exceeds the limits of a small one
    */
   async fetchAll(
     { cid: root, mode }: StoredPin,
     fetch: ReadBlock,
     signal: AbortSignal,
     onProgress: (progress: PinProgress) => void,
-    move?: Pick<TableMove, 'counts' | 'from'>
+    move?: Pick<TableMove, 'counts' | 'from'>,
+    isSmall = false
   ): Promise<FetchedDag> {
     const { bandwidth } = this.#components
     const counts = move?.counts
     using counted = this.#components.garbage.newSet()
     const size = counts ?? new SizeCount(counted)
-    const seen = counts === undefined ? new NodeSet() : undefined
+    let seen: NodeSet | undefined
     let added = move?.from === undefined ? undefined : new NodeSet()
     let blocks = 0
     let bytes = 0
@@ -103,6 +118,7 @@ export class PinFetcher {
       reporting ??= setTimeout(report, PROGRESS_INTERVAL_MS)
     }
     const visit = async (cid: CID, visitSignal: AbortSignal): Promise<Uint8Array | undefined> => {
+      if (isSmall && (blocks >= SMALL.blocks || bytes > SMALL.bytes)) throw NOT_SMALL
       if (counts?.isFull === true) await counts.makeRoom()
       if (counts?.up(cid) === false) {
         // In a new table, only this walk can have counted the node. Otherwise the branch is skipped without a check.
@@ -132,31 +148,43 @@ export class PinFetcher {
       }
       size.add(cid, data?.byteLength ?? storedBytes!)
       blocks++
-      reporting ??= setTimeout(report, PROGRESS_INTERVAL_MS)
+      if (!isSmall) reporting ??= setTimeout(report, PROGRESS_INTERVAL_MS)
+      if (data === undefined || !(isFetched || isSmall)) return data
+      const { length } = data
+      const hasLinks = mayHaveLinks(cid, data)
+      if (isSmall && hasLinks && length > SMALL.linkBytes) throw NOT_SMALL
       if (!isFetched) return data
-      const { length } = data!
-      const hasLinks = mayHaveLinks(cid, data!)
-      if (!hasLinks) returnPiece(data!)
+      if (!hasLinks) returnPiece(data)
       await bandwidth.spend(length, visitSignal)
       return hasLinks ? data : undefined
     }
-    this.#fetching++
+    // Small DAGs are not counted, because hundreds of them would leave a large DAG with one request at a time.
+    if (!isSmall) this.#fetching++
     try {
-      if (mode === 'direct' || isLeafCodec(root)) await visit(root, signal)
-      else {
+      // The root is visited first, because many DAGs have no other block, and setting up a walk costs more than that.
+      signal.throwIfAborted()
+      let rootBytes = await visit(root, signal)
+      if (rootBytes !== undefined && mode !== 'direct' && !isLeafCodec(root)) {
+        const visitBelow: typeof visit = (cid, visitSignal) => {
+          const known = rootBytes
+          rootBytes = undefined
+          return known === undefined ? visit(cid, visitSignal) : Promise.resolve(known)
+        }
+        seen = counts === undefined ? new NodeSet() : undefined
         const reread = (cid: CID, rereadSignal: AbortSignal) => this.#components.read(cid, rereadSignal)
         const concurrency = () =>
           Math.min(
             Math.max(CONCURRENT_VISITS, this.#components.usefulWants()),
             Math.ceil(Math.min(MAX_FETCHES, bandwidth.usefulWants) / this.#fetching)
           )
-        await walkDag({ root, seen: seen ?? EVERY_LINK, visit, reread, concurrency, signal })
+        const walk = { root, seen: seen ?? EVERY_LINK, visit: visitBelow, reread, signal }
+        await walkDag({ ...walk, concurrency: isSmall ? () => SMALL.wants : concurrency })
       }
       if (move?.from !== undefined) await this.#countDown(move.from, move.counts, signal, noteUnread)
-      if (reporting !== undefined) report()
+      if (isSmall || reporting !== undefined) report()
       return { bytes: size.bytes, added }
     } finally {
-      this.#fetching--
+      if (!isSmall) this.#fetching--
       seen?.clear()
       clearTimeout(reporting)
     }

@@ -9,6 +9,7 @@
  * that is not possible or in doubt, the whole DAG is walked.
  */
 
+import { Deadline } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type { PinCheck, PinProgress } from '../connector.ts'
 import { assertHashKnown, parseCid } from '../dag/cids.ts'
@@ -20,7 +21,7 @@ import type { CidString, MultiaddrString, PinMode, PinRoot } from '../types.ts'
 import type { BlockLoader } from './block-loader.ts'
 import { type FetchControl, LineageTurns } from './lineage-turns.ts'
 import type { Network } from './network.ts'
-import type { PinFetcher } from './pin-fetcher.ts'
+import { NOT_SMALL, type PinFetcher } from './pin-fetcher.ts'
 import { StaleTableError } from './store/block-counts.ts'
 import type { Change } from './store/block-index.ts'
 import type { BlockStore } from './store/block-store.ts'
@@ -32,12 +33,17 @@ import type { IndexRebuild } from './store/index-rebuild.ts'
 import { isComplete } from './store/pin-audit.ts'
 import { type PinLine, type PinStore, pinLine, type StoredPin } from './store/pin-store.ts'
 
+/** `pinSmall` gives up on the DAGs that it has not fetched after this time. */
+const SMALL_PINS_MS = 3000
+
 /** The fields of `IpfsPinOptions` that can be sent to the node's worker thread. */
 export interface NodePinOptions extends TableHint {
   readonly mode: PinMode
   readonly origins?: readonly MultiaddrString[] | undefined
   readonly isAtRemote?: boolean | undefined
   readonly pinnedAtMs?: number | undefined
+  /** Set by `pinSmall`. The pin then fails if the DAG is large, or if the sources do not deliver a block at once. */
+  readonly isSmall?: boolean
 }
 
 export interface PinnerComponents {
@@ -106,6 +112,25 @@ export class Pinner {
     await this.#fetchAndWrite(pin, options, { signal, report: nextReport() }, signal)
   }
 
+  /** Implements `EmbeddedFeatures.pinSmall`. The pins share requests and syncs simply because they run together. */
+  async pinSmall(cids: readonly CidString[], signal: AbortSignal): Promise<('fetched' | 'pinned' | undefined)[]> {
+    // So many requests at once would exceed a limit on the rate.
+    if (this.#parts.fetcher.isThrottled) return []
+    using deadline = new Deadline(SMALL_PINS_MS, signal)
+    return await Promise.all(
+      cids.map((cid) => {
+        let isRead = false
+        const onProgress = ({ unreadBlocks }: PinProgress): void => {
+          isRead = unreadBlocks === 0
+        }
+        return this.pin(cid, { mode: 'recursive', isSmall: true }, deadline.signal, onProgress).then(
+          () => (isRead ? 'fetched' : 'pinned'),
+          () => undefined
+        )
+      })
+    )
+  }
+
   /** Resolves when the fetches that outlive their cancelled pins have ended. Call it after `stopped` has aborted. */
   ended(): Promise<void> {
     return this.#turns.ended()
@@ -144,24 +169,20 @@ export class Pinner {
     const { mark: since, losses } = blocks
     let isWritten = false
     await garbage.whilePinning(pin, async () => {
-      const { origins = [], isAtRemote = false } = options
+      const { origins = [], isAtRemote = false, isSmall = false } = options
       const isRepair = pins.isIncomplete(cid)
       let progress: PinProgress = { blocks: 0, bytes: 0 }
       const report = (change: Partial<PinProgress>): void => {
         progress = { ...progress, ...change }
         control.report(progress)
       }
-      using supply = this.#parts.network().supplyOf(
-        {
-          root: cid,
-          origins,
-          isStoredBefore: isRepair || isAtRemote,
-          onReport: (providerReport) => report({ providerReport })
-        },
-        signal
-      )
+      const onReport = (providerReport: string): void => report({ providerReport })
+      const wish = { root: cid, origins, isStoredBefore: isRepair || isAtRemote, onReport }
+      using supply = isSmall ? undefined : this.#parts.network().supplyOf(wish, signal)
       const fetch = rebuild.before(
         (block, fetchSignal) => {
+          if (supply === undefined)
+            return loader.fetchFromSources(block, fetchSignal).then((data) => data ?? Promise.reject(NOT_SMALL))
           onRequest?.(1)
           return loader
             .fetch(block, fetchSignal, isRepair ? 'repair' : 'pin', supply.ask)
@@ -169,7 +190,7 @@ export class Pinner {
         },
         { blocks, pinnedAtMs: options.pinnedAtMs, onWait: (isWaiting) => report({ isWaiting }) }
       )
-      const { bytes, added } = await fetcher.fetchAll(pin, fetch, signal, report, move)
+      const { bytes, added } = await fetcher.fetchAll(pin, fetch, signal, report, move, isSmall)
       signal.throwIfAborted()
       const write = (changes: readonly Change[]): Promise<void> => {
         // The blocks of a cancelled version are announced too, because the next version will skip them.

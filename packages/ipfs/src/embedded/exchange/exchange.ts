@@ -65,6 +65,8 @@ interface Want {
 export class Exchange {
   readonly #components: ExchangeComponents
   readonly #wants = new Map<string, Want>()
+  /** The running calls of `askOnce`, each with its block once that has arrived. */
+  readonly #tries = new Map<string, { asked?: Promise<void>; bytes?: Uint8Array }>()
   readonly #stopped = new AbortController()
   /** The running pauses before the sources are asked again, keyed by their duration in ms. */
   readonly #pauses = new Map<number, Promise<unknown>>()
@@ -128,6 +130,20 @@ export class Exchange {
     }
   }
 
+  /** Asks only the sources for a block, and only once. Resolves to undefined if they do not deliver it. */
+  async askOnce(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    signal.throwIfAborted()
+    this.#stopped.signal.throwIfAborted()
+    const key = blockKey(cid)
+    const attempt = this.#tries.get(key) ?? {}
+    // The attempt must be registered before the request, because the block may arrive synchronously.
+    this.#tries.set(key, attempt)
+    attempt.asked ??= this.#components.askSources(cid, signal)
+    await attempt.asked
+    this.#tries.delete(key)
+    return attempt.bytes
+  }
+
   /**
    * Requests the missing blocks from the sources immediately, without waiting for the next retry. Call this when a
    * source has connected.
@@ -140,7 +156,11 @@ export class Exchange {
 
   /** Must be called when a verified block has arrived from another node. */
   received(cid: CID, bytes: Uint8Array): void {
-    this.#settle(blockKey(cid), bytes)
+    const key = blockKey(cid)
+    const attempt = this.#tries.get(key)
+    // The only caller of `want` may free the buffer, so the two cannot share it.
+    if (attempt !== undefined) attempt.bytes = this.#wants.has(key) ? new Uint8Array(bytes) : bytes
+    this.#settle(key, bytes)
   }
 
   /** Must be called when a block was stored on this node. Completes all pending requests for the block. */

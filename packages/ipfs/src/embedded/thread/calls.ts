@@ -71,6 +71,7 @@ export const calls = {
   ...directCalls,
   pin: ({ node, signal, progress }: NodeCall<never, PinProgress>, cid: CidString, options: NodePinOptions) =>
     node.pinner.pin(cid, options, signal, progress),
+  pinSmall: ({ node, signal }, cids: readonly CidString[]) => node.pinner.pinSmall(cids, signal),
   unpin: ({ node }, cid: CidString) => node.pinner.unpin(cid),
   pinLs: ({ node }) => node.pinner.list(),
   pinLsMany: async ({ node }, cids: string) => {

@@ -54,6 +54,9 @@ const DEFAULT_LIMITS: EmbeddedLimits = {
  */
 const WORKERS_TIMEOUT_MS = 5000
 
+/** The node ends `pinSmall` by itself well before this time, unless it hangs. */
+const SMALL_PINS_TIMEOUT_MS = 10_000
+
 /** Maximum number of roots that `spare` remembers. */
 const MAX_SPARED = 50_000
 
@@ -91,6 +94,7 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     },
     pin: (cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom, signal, onProgress }) =>
       thread.call('pin', [cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom }], { signal, onProgress }),
+    pinSmall: (cids, options) => thread.ask('pinSmall', [cids], options, SMALL_PINS_TIMEOUT_MS),
     async unpin(cid, options) {
       if (limits.unpinDisable)
         throw new IpfsRequestError('ipfs unpinning is disallowed by configuration on this peer', 'bad-request')

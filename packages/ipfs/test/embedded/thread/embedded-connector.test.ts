@@ -273,6 +273,25 @@ describe('the embedded node', { timeout: 300_000 }, () => {
     )
   })
 
+  it('pins many small DAGs in one call, and leaves out those that are large or incomplete', async () => {
+    const [target, source] = [await create(), await create()]
+    await connect(target, source)
+    const [single, shared, own, absent] = [randomBlock(), randomBlock(), randomBlock(), randomBlock()]
+    const many = Array.from({ length: 40 }, () => randomBlock())
+    const [first, second] = [node([shared]), node([shared, own])]
+    const [large, incomplete] = [node(many), node([single, absent])]
+    await source.connector.putBlocks(streamOf([single, shared, first, second, large, incomplete, ...many]))
+    await target.connector.putBlocks(streamOf([own]))
+    // The source may need a moment to learn that the target belongs to its cluster.
+    await target.connector.getBlock(many[0]!.cid, { signal: patience() })
+    const cids = [single, first, second, large, incomplete, absent].map(({ cid }) => cid)
+    const outcomes = await target.connector.embedded!.pinSmall!([...cids, 'no CID'])
+    assert.deepEqual(outcomes, ['fetched', 'fetched', 'pinned', undefined, undefined, undefined, undefined])
+    const pins = await collect(target.connector.pinLs())
+    assert.deepEqual(pins.map(({ cid }) => cid).sort(), cids.slice(0, 3).sort())
+    for (const pin of pins) assert.equal((await target.connector.verifyPin!(pin)).isWhole, true)
+  })
+
   it('knows which content it or a connected node has', async () => {
     const [near, far] = [await create(), await create()]
     await connect(near, far)

@@ -9,18 +9,18 @@
  * The previous holder keeps its copy until the new copies are confirmed (`copies-confirmed.ts`).
  */
 
-import { type AbortOptions, errorMessage, type Logger, LoopWorker, nextBeat, pauseOrThrow } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger, LoopWorker, untilBeat, Wakeup } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import type { Members, PinsetChange, PinsetListener, PinsetReader } from '@quorate/ports'
+import type { Raft } from '@quorate/raft'
 import { isEverywhere } from '../requests/pin-request.ts'
 
-/** How often the leader checks for lost peers. */
+/** How often the leader checks for lost peers. It also checks at once when a server is added or removed. */
 const CHECK_INTERVAL_MS = 1_000
 /** Delay before retrying the pins for which too few peers were available. */
 const RETRY_INTERVAL_MS = 60_000
-/** Moves are committed in groups of this size with a pause after each, so that they do not delay other writes. */
-const GROUP_PINS = 64
-const GROUP_PAUSE_MS = 100
+/** Moves are committed in groups of this size, one group at a time. Another write thus waits for one group at most. */
+const GROUP_PINS = 256
 /** Maximum number of changed pins that are remembered for the next check. If there are more, all pins are checked. */
 const MAX_CHANGED_PINS = 10_000
 
@@ -33,6 +33,8 @@ export interface RepairComponents {
    * @returns a function that stops the notifications
    */
   readonly follow: (listener: PinsetListener) => () => void
+  /** Reports the changes of the set of servers. @default they are noticed at the next regular check */
+  readonly raft?: Pick<Raft<unknown>, 'on'>
   readonly isLeader: () => boolean
   /** Whether a peer is currently reachable. Always true for this peer. */
   readonly isAlive: (peer: PeerIdString) => boolean
@@ -131,8 +133,12 @@ export class Repair extends LoopWorker {
   protected async run(signal: AbortSignal): Promise<void> {
     using listeners = new DisposableStack()
     listeners.defer(this.#parts.follow((change) => this.#onChange(change)))
-    do await this.#check(signal)
-    while (await nextBeat(CHECK_INTERVAL_MS, signal))
+    const wakeup = new Wakeup()
+    listeners.defer(this.#parts.raft?.on('config', ({ committed }) => committed && wakeup.wake()) ?? (() => undefined))
+    while (!signal.aborted) {
+      await this.#check(signal)
+      await wakeup.wait(untilBeat(CHECK_INTERVAL_MS), signal, { ref: false })
+    }
   }
 
   #onChange(change: PinsetChange): void {
@@ -242,10 +248,10 @@ export class Repair extends LoopWorker {
       peers.filter((peer) => !uncounted.has(peer)).length < pin.replicationFactorMin
     let moved = 0
     let incomplete = 0
-    let group: Promise<boolean>[] = []
+    const group: { readonly pin: Pin; readonly to: readonly PeerIdString[] }[] = []
     const finishGroup = async (): Promise<void> => {
-      moved += (await Promise.all(group)).filter(Boolean).length
-      group = []
+      const moves = group.splice(0).map(({ pin, to }) => reallocate(pin.cid, pin.allocations, to, { signal }))
+      moved += (await Promise.all(moves)).filter(Boolean).length
     }
     for await (const pin of pins) {
       this.activity.advance()
@@ -260,10 +266,9 @@ export class Repair extends LoopWorker {
       if (isTooFew(chosen, pin)) incomplete++
       const to = planMove(pin, chosen, lost, current)
       if (to === undefined) continue
-      group.push(reallocate(pin.cid, pin.allocations, to, { signal }))
+      group.push({ pin, to })
       if (group.length < GROUP_PINS) continue
       await finishGroup()
-      await pauseOrThrow(GROUP_PAUSE_MS, signal, { ref: false })
       if (!isLeader()) return { moved, incomplete }
     }
     await finishGroup()

@@ -6,7 +6,7 @@
 
 import type { StoredOperation } from './operation.ts'
 
-/** Number of operations that are read from the database at a time. */
+/** Minimum number of operations that are read from the database at a time. */
 const PAGE = 64
 /** A sentinel that sorts after every database key of a queue. */
 const NONE = '~'
@@ -39,12 +39,13 @@ export class LaneQueue {
     this.#last = range.last
   }
 
-  /** Returns the first operation for which `skip` returns false. Calls must not overlap. */
-  async next(skip: (id: string) => boolean): Promise<StoredOperation | undefined> {
+  /** Returns the first `count` operations for which `skip` returns false. Calls must not overlap. */
+  async first(count: number, skip: (id: string) => boolean): Promise<readonly StoredOperation[]> {
     for (;;) {
-      for (const stored of this.#ahead.values()) if (!skip(stored.id)) return stored
-      if (this.#from > this.#last) return undefined
-      await this.#readAhead()
+      const found: StoredOperation[] = []
+      for (const stored of this.#ahead.values()) if (!skip(stored.id) && found.push(stored) >= count) return found
+      if (this.#from > this.#last) return found
+      await this.#readAhead(Math.max(PAGE, count))
     }
   }
 
@@ -68,16 +69,16 @@ export class LaneQueue {
     }
   }
 
-  async #readAhead(): Promise<void> {
+  async #readAhead(limit: number): Promise<void> {
     const from = this.#from
     this.#changed = NONE
-    const keys = await this.#reader.keys({ gte: from, lte: this.#last, limit: PAGE })
+    const keys = await this.#reader.keys({ gte: from, lte: this.#last, limit })
     const operations = await this.#reader.operations(keys)
     const end = keys.at(-1)
-    // If one of these keys changed during the read, discard the result. `next` then reads the keys again.
+    // If one of these keys changed during the read, discard the result. `first` then reads the keys again.
     if (this.#from !== from || (end !== undefined && this.#changed <= end)) return
     for (const [at, stored] of operations.entries()) if (stored !== undefined) this.#ahead.set(keys[at]!, stored)
     if (end !== undefined) this.#from = `${end}\0`
-    if (keys.length < PAGE && this.#changed === NONE) this.#last = end ?? ''
+    if (keys.length < limit && this.#changed === NONE) this.#last = end ?? ''
   }
 }

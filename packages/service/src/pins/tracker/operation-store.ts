@@ -99,6 +99,8 @@ export interface Update {
    * @default the record is left unchanged
    */
   readonly kept?: Retention | false | undefined
+  /** True if the operation must wait for its turn, which means that `takeNewest` does not return it. */
+  readonly isBackground?: boolean
   readonly id: string
   readonly before: Entry
   readonly after: Entry
@@ -292,9 +294,10 @@ export class OperationStore {
     if (this.#isFailing) this.onFailing()
     this.#isFailing = false
     for (const { id, after } of updates) this.#known.set(id, after)
+    const background = new Set(updates.filter(({ isBackground }) => isBackground).map(({ id }) => id))
     for (const { lane, key, stored, isNew } of moved) {
       this.#queues.get(lane)?.changed(key, stored)
-      if (isNew) this.#remember(lane, stored!.id)
+      if (isNew && !background.has(stored!.id)) this.#remember(lane, stored!.id)
     }
     this.onWritten(updates)
   }
@@ -340,12 +343,16 @@ export class OperationStore {
    * Calls for the same queue must not overlap.
    */
   async next(lane: Lane, skip: (id: string) => boolean): Promise<Scheduled | undefined> {
-    const stored = await this.#queues.get(lane)?.next(skip)
-    if (stored === undefined) return undefined
-    const { id, operation } = stored
-    // Cache the entry, because it will be read again to start the operation and to complete it.
-    this.#known.set(id, { operation, held: true })
-    return { id, dueAtMs: operation.dueAtMs }
+    const [stored] = await this.first(lane, 1, skip)
+    return stored && { id: stored.id, dueAtMs: stored.operation.dueAtMs }
+  }
+
+  /** Like `next`, for up to `count` operations. */
+  async first(lane: Lane, count: number, skip: (id: string) => boolean): Promise<readonly StoredOperation[]> {
+    const found = (await this.#queues.get(lane)?.first(count, skip)) ?? []
+    // Cache the entries, because they will be read again to start the operations and to complete them.
+    for (const { id, operation } of found) this.#known.set(id, { operation, held: true })
+    return found
   }
 
   /**

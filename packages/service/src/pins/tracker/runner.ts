@@ -20,7 +20,8 @@
  * - A pin is *preferred*, which means tried before all others, if a caller is waiting for it or if
  *   `availability-probe.ts` has found its content.
  *
- * New versions of trees have `TREE_SLOTS` further slots, because every write to a tree waits for its pins.
+ * New versions of trees have `TREE_SLOTS` further slots, because every write to a tree waits for its pins. Small pins
+ * whose content a member has need no slot either if many of them are waiting (`rounds.ts`).
  *
  * While the IPFS node is unavailable, no operation is started and no attempt is counted as failed. `ipfs-watch.ts`
  * polls the node until it responds.
@@ -33,6 +34,7 @@ import { IpfsWatch, isUnavailable } from './ipfs-watch.ts'
 import type { Attempt } from './next-step.ts'
 import { isDue, type Lane, type Operation, sameWork, type TrackerConfig } from './operation.ts'
 import type { OperationStore, Scheduled, Update } from './operation-store.ts'
+import { Rounds } from './rounds.ts'
 import { graceMsOf, Run, type RunComponents, TRIAL_MS } from './run.ts'
 
 /** Maximum number of concurrent unpins. Unpins that run together share one disk sync. */
@@ -56,10 +58,15 @@ export interface RunnerComponents extends RunComponents {
   readonly onPinned: (id: string) => void
 }
 
+/** An operation that the IPFS node has carried out. */
+type Completed = Pick<Run, 'id' | 'operation'> & Partial<Pick<Run, 'kept' | 'isObsolete'>>
+
 export class Runner {
   readonly #components: RunnerComponents
   readonly #config: TrackerConfig
   readonly #runs = new Map<string, Run>()
+  readonly #rounds: Rounds
+  readonly #isRunning = (id: string): boolean => this.#runs.has(id) || this.#rounds.has(id)
   /** True between `start` and `stop`. */
   #active = false
   #pumping = false
@@ -76,7 +83,7 @@ export class Runner {
   readonly #ipfs: IpfsWatch
   readonly #ended = new Set<Promise<void>>()
   /** Successful attempts whose results have not been written to the store yet. */
-  #completed: Run[] = []
+  #completed: Completed[] = []
   #completing: Promise<void> = Promise.resolve()
 
   constructor(components: RunnerComponents, config: TrackerConfig) {
@@ -87,6 +94,7 @@ export class Runner {
       pinTimeoutMs: limit(config.pinTimeoutMs),
       unpinTimeoutMs: limit(config.unpinTimeoutMs)
     }
+    this.#rounds = new Rounds(components, this.#config)
     this.#ipfs = new IpfsWatch(components, () => {
       components.onIpfsBack()
       this.poke()
@@ -102,7 +110,7 @@ export class Runner {
    * True while the runner chooses operations or writes results, but not while it waits for the IPFS node or a timer.
    */
   get busy(): boolean {
-    return this.#pumping || [...this.#runs.values()].some((run) => run.settling)
+    return this.#pumping || this.#rounds.isRunning || [...this.#runs.values()].some((run) => run.settling)
   }
 
   /** Returns the running pins that have stalled, longest stalled first. */
@@ -136,6 +144,7 @@ export class Runner {
     this.#active = false
     this.#cancelWake?.()
     this.#ipfs.stop()
+    this.#rounds.stop()
     for (const run of this.#runs.values()) run.end('stopped')
     await Promise.all(this.#ended)
   }
@@ -152,6 +161,7 @@ export class Runner {
     if (operation?.kind !== 'pin') {
       this.#preferred.delete(update.id)
       this.#waitingTrees.delete(update.id)
+      this.#rounds.forget(update.id)
     } else if (lineageOf(operation.pin) !== undefined && this.#waitingTrees.size < MAX_WAITING_TREES)
       this.#waitingTrees.add(update.id)
     const run = this.#runs.get(update.id)
@@ -212,8 +222,8 @@ export class Runner {
     this.#cancelWake = undefined
     const pauseMs = (): number => this.#pausedUntilMs - this.#components.clock.elapsed()
     while (this.#active && this.#ipfs.error === undefined && pauseMs() <= 0) {
-      const started = (await this.#startTree()) || (await this.#startUnpin()) || (await this.#startPin())
-      if (!started) break
+      const started = (await this.#startTree()) || (await this.#startUnpin()) || (await this.#startRound())
+      if (!started && !(await this.#startPin())) break
     }
     if (!this.#active || this.#ipfs.error !== undefined) return
     const wakeAtMs = await this.#nextDue()
@@ -236,7 +246,7 @@ export class Runner {
     for (const id of this.#waitingTrees) {
       if (this.#runningTrees.size >= TREE_SLOTS) break
       // An aborted attempt for the same CID may still be running. The pin then starts when that attempt has ended.
-      if (this.#runs.has(id)) continue
+      if (this.#isRunning(id)) continue
       this.#waitingTrees.delete(id)
       const operation = await this.#components.store.get(id)
       if (operation?.kind !== 'pin' || !isDue(operation.dueAtMs, this.#config, this.#now())) continue
@@ -252,6 +262,16 @@ export class Runner {
   async #startUnpin(): Promise<boolean> {
     if (this.#running('unpin').length >= CONCURRENT_UNPINS) return false
     return await this.#startFrom('unpin')
+  }
+
+  async #startRound(): Promise<boolean> {
+    const pins = await this.#rounds.take((id) => this.#runs.has(id) || this.#preferred.has(id))
+    if (pins.length === 0) return false
+    const round = this.#rounds.perform(pins).then(async (done) => {
+      await Promise.all(done.map((pin) => this.#complete(pin)))
+    })
+    this.#track(round, pins[0]!.operation, () => this.#rounds.end(pins))
+    return true
   }
 
   async #startPin(): Promise<boolean> {
@@ -286,7 +306,8 @@ export class Runner {
   async #startFresh(trial: boolean): Promise<boolean> {
     if (!trial) this.#newestNext = !this.#newestNext
     for (const lane of ['fresh-priority', 'fresh'] as const) {
-      if ((trial || this.#newestNext) && (await this.#startNewest(lane, trial))) return true
+      const isNewest = trial || this.#newestNext || this.#rounds.isRunning
+      if (isNewest && (await this.#startNewest(lane, trial))) return true
       if (await this.#startFrom(lane, trial)) return true
     }
     return false
@@ -294,6 +315,8 @@ export class Runner {
 
   async #startPreferred(): Promise<boolean> {
     for (const id of this.#preferred) {
+      // The pin stays preferred while it is in a round, because the round may pass it over.
+      if (this.#rounds.has(id)) continue
       this.#preferred.delete(id)
       const operation = await this.#components.store.get(id)
       if (operation?.kind !== 'pin' || (operation.phase === 'error' && !operation.stalled) || this.#runs.has(id))
@@ -305,15 +328,18 @@ export class Runner {
   }
 
   async #peekFresh(): Promise<boolean> {
-    return ((await this.#peek('fresh-priority')) ?? (await this.#peek('fresh'))) !== undefined
+    const next = (lane: Lane) => this.#components.store.next(lane, this.#isRunning)
+    return ((await next('fresh-priority')) ?? (await next('fresh'))) !== undefined
   }
 
+  /** Returns the first operation of a lane that is not running, unless the next round will take it. */
   async #peek(lane: Lane): Promise<Scheduled | undefined> {
-    return await this.#components.store.next(lane, (id) => this.#runs.has(id))
+    const next = await this.#components.store.next(lane, this.#isRunning)
+    return next !== undefined && lane.startsWith('fresh') && this.#rounds.expects(next.id) ? undefined : next
   }
 
   async #startNewest(lane: Lane, trial: boolean): Promise<boolean> {
-    return await this.#start(await this.#components.store.takeNewest(lane, (id) => this.#runs.has(id)), trial)
+    return await this.#start(await this.#components.store.takeNewest(lane, this.#isRunning), trial)
   }
 
   async #startFrom(lane: Lane, trial = false): Promise<boolean> {
@@ -378,16 +404,24 @@ export class Runner {
   #begin(id: string, operation: Operation, trial: boolean): void {
     const run = new Run(this.#components, this.#config, { id, operation, trial, onStalled: () => this.poke() })
     this.#runs.set(id, run)
-    const ended = this.#attempt(run)
+    this.#rounds.forget(id)
+    this.#track(this.#attempt(run), operation, () => {
+      run.cancelTimer()
+      this.#runs.delete(id)
+      this.#runningTrees.delete(id)
+    })
+  }
+
+  /** Waits in the background for an attempt or a round, and then starts the next operations. */
+  #track(work: Promise<void>, { pin }: Operation, onEnded: () => void): void {
+    const ended = work
       .catch((error: unknown) => {
         this.#pausedUntilMs = this.#components.clock.elapsed() + UNWRITTEN_PAUSE_MS
         if (this.#components.store.isFailing) return
-        this.#components.logger.error({ cid: run.operation.pin.cid, error }, 'cannot record an attempt')
+        this.#components.logger.error({ cid: pin.cid, error }, 'cannot record an attempt')
       })
       .finally(() => {
-        run.cancelTimer()
-        this.#runs.delete(id)
-        this.#runningTrees.delete(id)
+        onEnded()
         this.#ended.delete(ended)
         this.poke()
       })
@@ -405,6 +439,7 @@ export class Runner {
       return await this.#components.store.exclusive(() => this.#recordFailure(run, failure, hangs))
     }
     run.settling = true
+    if (run.operation.kind === 'pin') this.#rounds.onPinned()
     await this.#complete(run)
   }
 
@@ -439,7 +474,7 @@ export class Runner {
    * Records a successful attempt. All attempts that complete while this call waits for the store's lock are written in
    * the same batch.
    */
-  #complete(run: Run): Promise<void> {
+  #complete(run: Completed): Promise<void> {
     this.#completed.push(run)
     if (this.#completed.length > 1) return this.#completing
     const { store } = this.#components
@@ -447,14 +482,18 @@ export class Runner {
       const runs = this.#completed.filter(({ isObsolete }) => !isObsolete)
       this.#completed = []
       const entries = await store.entries(runs.map(({ id }) => id))
-      const updates = runs.flatMap(({ id, operation: { kind }, kept }, at) => {
+      const updates = runs.flatMap(({ id, operation, kept }, at) => {
         const before = entries[at]!
-        return before.operation === undefined
+        // The operation may have been replaced while a round ran, because a round is not aborted for one of its pins.
+        return before.operation === undefined || !sameWork(before.operation, operation)
           ? []
-          : [{ id, before, after: { operation: undefined, held: kind === 'pin' }, kept }]
+          : [{ id, before, after: { operation: undefined, held: operation.kind === 'pin' }, kept }]
       })
       await store.write(updates)
-      for (const { id, after } of updates) if (after.held) this.#components.onPinned(id)
+      for (const { id, after } of updates) {
+        this.#preferred.delete(id)
+        if (after.held) this.#components.onPinned(id)
+      }
     })
     return this.#completing
   }

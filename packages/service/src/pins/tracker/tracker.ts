@@ -63,6 +63,11 @@ import { pinInfoOf, StatusReader, statusOf } from './status.ts'
 /** Maximum number of changes that are written to disk in one batch. */
 const DRAIN_CHANGES = 500
 /**
+ * In a batch of this many changes, a pin that has only moved does not count as one of the newest pins. A repair would
+ * otherwise bury the pins that users make in the meantime.
+ */
+const MANY_CHANGES = 32
+/**
  * Pause between two batches of pinset changes that are written to disk. Under load, the pause lets more changes collect
  * in each batch. Fewer and larger batches are cheaper, because most of the cost of a batch is fixed. The pause is
  * skipped if a request is waiting for a change to be written.
@@ -580,7 +585,8 @@ export class LocalPinTracker implements PinTracker {
       const [before, change] = [entries[position], changes.get(id)]
       if (before === undefined || change === undefined) continue
       const after = decideOnChange(before, change, this.#components.peerId, this.#clock.now())
-      if (after !== before) updates.push({ id, before, after })
+      const isMoved = change.type === 'pin' && change.before?.timestampMs === change.pin.timestampMs
+      if (after !== before) updates.push({ id, before, after, isBackground: isMoved && ids.length >= MANY_CHANGES })
     }
     return updates
   }

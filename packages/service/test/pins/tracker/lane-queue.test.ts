@@ -52,7 +52,7 @@ describe('the queue of a lane', () => {
       fc.asyncProperty(fc.array(due, { maxLength: 200 }), fc.array(step, { maxLength: 60 }), async (dues, steps) => {
         const lane = laneOf(dues)
         const skipped = new Set<string>()
-        const next = async () => (await lane.queue.next((id) => skipped.has(id)))?.id
+        const next = async () => (await lane.queue.first(1, (id) => skipped.has(id)))[0]?.id
         for (const { kind, due } of steps) {
           if (kind === 'add') lane.add(due)
           else if (kind === 'remove') lane.remove(due)

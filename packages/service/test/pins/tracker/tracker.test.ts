@@ -978,3 +978,83 @@ it('runs the versions of a tree beside the other pins, with their lineage, and f
   assert.equal(await peer.statusOf(newest), 'pinned')
   assert.equal(peer.tracker.queuedPinCount(), 3)
 })
+
+describe('a long queue of small pins', () => {
+  /** A peer whose node completes in a round every pin that is not in `hangs` or `large`. */
+  async function start(t: TestContext, onRound: (cids: readonly string[], peer: Peer) => unknown = () => undefined) {
+    const rounds: (readonly string[])[] = []
+    const large = new Set<string>()
+    const peer = await Peer.start(t, {}, (peer) =>
+      peer.ipfs.embed({
+        async pinSmall(cids) {
+          rounds.push(cids)
+          await onRound(cids, peer)
+          return cids.map((cid) => {
+            if (large.has(cid) || peer.ipfs.hangs.has(cid)) return undefined
+            peer.ipfs.pins.set(cid, 'recursive')
+            return 'fetched'
+          })
+        }
+      })
+    )
+    return { peer, rounds, large }
+  }
+  const numbers = (length: number): number[] => Array.from({ length }, (_, number) => number)
+
+  it('is pinned in rounds, which leave large pins and pins with options to the ordinary slots', async (t) => {
+    const { peer, rounds, large } = await start(t)
+    const cids = numbers(1500).map((number) => peer.pin(number, number % 50 ? {} : { mode: 'direct', maxDepth: 0 }))
+    for (const [number, cid] of cids.entries()) if (number % 50 === 1) large.add(cid)
+    await peer.settle()
+    assert.equal(Object.keys(await peer.all('pinned')).length, cids.length)
+    for (const [number, cid] of cids.entries())
+      assert.equal(peer.ipfs.pins.get(cid), number % 50 ? 'recursive' : 'direct')
+    assert.ok(rounds.some(({ length }) => length > 200))
+    assert.equal(new Set(rounds.flat()).size, rounds.flat().length, 'no pin is in two rounds')
+    assert.ok(peer.ipfs.mostAtOnce <= config.concurrentPins)
+    assert.deepEqual(peer.reported, [], 'no pin has failed')
+  })
+
+  it('causes no round if nobody has the content', async (t) => {
+    const { peer, rounds } = await start(t)
+    for (const number of numbers(200)) peer.ipfs.hangs.add(peer.pin(number))
+    await peer.clock.advance(20_000)
+    assert.deepEqual(rounds, [])
+  })
+
+  it('is pinned in the ordinary slots if the rounds fail', async (t) => {
+    const { peer, rounds } = await start(t, () => Promise.reject(new Error('no answer')))
+    for (const number of numbers(200)) peer.pin(number)
+    await peer.settle()
+    assert.notDeepEqual(rounds, [])
+    assert.equal(peer.ipfs.pins.size, 200)
+  })
+
+  it('does not keep a pin that is removed while its round runs', async (t) => {
+    const { peer, rounds } = await start(t, async ([cid], peer) => {
+      peer.unpin(cid!)
+      assert.equal(await peer.statusOf(cid!), 'unpin_queued')
+    })
+    for (const number of numbers(200)) peer.pin(number)
+    await peer.settle()
+    assert.equal(peer.pinset.pins.size, 200 - rounds.length)
+    assert.notDeepEqual(rounds, [])
+    assert.deepEqual(new Set(peer.ipfs.pins.keys()), new Set(peer.pinset.pins.keys()))
+  })
+
+  it('lets a new pin through, however many pins are moved to this peer before and after it', async (t) => {
+    const peer = await Peer.start(t)
+    const moveHere = async (from: number, count: number): Promise<void> => {
+      for (const number of numbers(count)) peer.ipfs.hangs.add(peer.pin(from + number, { allocations: ['peerA'] }))
+      await peer.settle()
+      for (const number of numbers(count)) peer.change(testCid(from + number), { allocations: [SELF] })
+      await peer.clock.advance(1)
+    }
+    await moveHere(0, 100)
+    const cid = peer.pin(5000)
+    await moveHere(100, 1100)
+    for (const call of peer.ipfs.calls.slice(0, 2)) call.resolve()
+    await peer.settle()
+    assert.equal(await peer.statusOf(cid), 'pinned')
+  })
+})
