@@ -110,6 +110,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Consensus.transfer': { to: id },
     'Consensus.status': null,
     'Tracker.status': { cid },
+    'Tracker.offer': { cid, blocks: [{ cid, bytes: Uint8Array.of(1) }] },
     'Tracker.statusAll': { filter: ['pinned'] },
     'Tracker.count': null,
     'Tracker.releaseKept': null,

@@ -74,7 +74,8 @@ describe('blocked ports', { skip: await skipWithoutFirewall() }, () => {
   })
 
   it('lets add say which copies are missing and why, and ends the wait for them', async () => {
-    const { code, stdout, stderr } = await c.attempt('echo content > file && quorate-ctl add -Q file', {
+    // A smaller file would not need the blocked port, because its blocks travel between the peers themselves.
+    const { code, stdout, stderr } = await c.attempt('head -c 200000 /dev/urandom > file && quorate-ctl add -Q file', {
       timeoutMs: DOCTOR_MS
     })
     assert.equal(code, 0)

@@ -54,6 +54,8 @@ export interface IpfsPinOptions extends AbortOptions {
    * version that it has fetched. Like `updateFrom`, this is a hint: a wrong value only costs time.
    */
   readonly lineage?: string | undefined
+  /** Blocks of the DAG that the caller has at hand. The embedded node verifies and stores them before it fetches any. */
+  readonly blocks?: readonly IpfsBlock[] | undefined
   /**
    * Called when the pin makes progress. Pinning has no timeout of its own, so the caller must cancel a pin that has
    * stalled.
@@ -82,6 +84,9 @@ export interface BlockCopies {
   /** How many of these nodes the upload waits for, as long as they keep making progress. */
   readonly count: number
 }
+
+/** An upload is *small* if its blocks stay within these limits. They can then be passed to `pin` as `blocks`. */
+export const SMALL_UPLOAD = { blocks: 32, bytes: 128 * 1024 } as const
 
 export interface PutBlocksOptions extends AbortOptions {
   /** Other nodes that should receive the blocks too. The Kubo connector ignores this option. */

@@ -195,6 +195,11 @@ export interface Pins extends PinsetReader {
    */
   pin(cid: CidString, options: PinOptions, call?: PinCall): Promise<Pin>
   /**
+   * Like `pin`, for a CID that is neither pinned nor in the trash. It never changes an existing pin, even one that this
+   * node has not heard of yet. If it resolves to undefined, the CID was not new, and the caller must use `pin`.
+   */
+  pinIfNew?(cid: CidString, options: PinOptions, call?: AbortOptions): Promise<Pin | undefined>
+  /**
    * Returns a pin as the API shows it. Unlike `get`, it leaves out the options of superseded claims, and returns
    * undefined for a pin that is {@link Hidden}.
    */

@@ -6,6 +6,7 @@
 
 import type { AbortOptions, Startable } from '@quorate/base'
 import type { CidString, PinInfo, PinInfoShort, StatusCounts, TrackerStatus } from '@quorate/client/api'
+import type { IpfsBlock } from '@quorate/ipfs'
 import type { PageOptions, PinRecord, PinsetChange } from './pins.ts'
 
 /** An entry in one peer's list of copies: the encoded pin, and the status of its copy on that peer. */
@@ -62,6 +63,11 @@ export interface PinTracker extends Startable {
   onChange(change: PinsetChange): void
   /** Returns the status of this peer's copy of a pin. The status is `unpinned` if the CID is not in the pinset. */
   status(cid: CidString, options?: StatusOptions): Promise<CopyStatus>
+  /**
+   * Provides the blocks for a pin that is about to be committed, and waits briefly for that pin. Resolves to true if
+   * this peer has completed its copy. False says nothing about the copy.
+   */
+  offer(cid: CidString, blocks: readonly IpfsBlock[]): Promise<boolean>
   /**
    * Yields the status of every copy, or only of the copies whose status is in `filter`. Pins that are being removed are
    * included.

@@ -11,7 +11,7 @@
 
 import { Deadline } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import type { PinCheck, PinProgress } from '../connector.ts'
+import type { IpfsBlock, PinCheck, PinProgress } from '../connector.ts'
 import { assertHashKnown, parseCid } from '../dag/cids.ts'
 import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { assertCodecKnown, isLeafCodec } from '../dag/links.ts'
@@ -44,6 +44,7 @@ export interface NodePinOptions extends TableHint {
   readonly pinnedAtMs?: number | undefined
   /** Set by `pinSmall`. The pin then fails if the DAG is large, or if the sources do not deliver a block at once. */
   readonly isSmall?: boolean
+  readonly blocks?: readonly IpfsBlock[] | undefined
 }
 
 export interface PinnerComponents {

@@ -112,6 +112,27 @@ export class Uploads implements BlockSink {
       await store(cid, bytes)
   }
 
+  /**
+   * Stores the blocks that were sent along with a pin, and protects them while `pin` runs. A block that cannot be stored
+   * is left out, so that the pin fetches it or fails in the usual way.
+   */
+  async before(blocks: readonly IpfsBlock[], pin: () => Promise<void>): Promise<void> {
+    const hold = this.hold()
+    try {
+      for (const block of blocks) {
+        try {
+          const cid = parseCid(block.cid)
+          if (inlineBytes(cid) === undefined) await this.keep(cid, block.bytes, hold)
+        } catch {
+          break
+        }
+      }
+      await pin()
+    } finally {
+      this.release(hold)
+    }
+  }
+
   end(uploadId: number): void {
     const upload = this.#uploads.get(uploadId)
     if (upload === undefined) return

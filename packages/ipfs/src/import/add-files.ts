@@ -4,7 +4,7 @@
  */
 
 import { threadTurns } from '@quorate/base'
-import type { BlockCopies, IpfsBlock, IpfsConnector } from '../connector.ts'
+import { type BlockCopies, type IpfsBlock, type IpfsConnector, SMALL_UPLOAD } from '../connector.ts'
 import type { AddEntry, CidString, ImportOptions, ImportOutput } from '../types.ts'
 import { BlockQueue } from './block-queue.ts'
 import { AddError } from './errors.ts'
@@ -28,6 +28,11 @@ export interface AddFilesInit extends ImportCall {
   readonly encoded?: { read(): AsyncIterable<IpfsBlock>; readonly root: CidString } | undefined
   readonly connector: Pick<IpfsConnector, 'putBlocks'>
   readonly copyTo?: BlockCopies | undefined
+  /**
+   * Called with all blocks of a small upload that has one root, just before they are stored. If it returns true, the
+   * caller takes care of the copies, and `copyTo` is not used.
+   */
+  readonly copySmall?: ((root: CidString, blocks: readonly IpfsBlock[]) => boolean) | undefined
   /**
    * Called with each block before it is stored. The block is stored once the returned promise resolves. The callback
    * must not keep a reference to the bytes.
@@ -64,16 +69,26 @@ export async function* addFiles({
   encoded,
   connector,
   copyTo,
+  copySmall,
   onBlock,
   denyList,
   signal
 }: AddFilesInit): AsyncGenerator<ImportOutput, AddedFiles> {
   const queue = new BlockQueue()
-  const abandoned = new AbortController()
-  const putSignal = signal === undefined ? abandoned.signal : AbortSignal.any([signal, abandoned.signal])
-  const putting = connector.putBlocks(queue, { signal: putSignal, ...(copyTo === undefined ? {} : { copyTo }) })
-  // If storing fails, nothing empties the queue any more. Fail the queue, or `queue.push` below would wait forever.
-  putting.catch((error) => queue.fail(error))
+  let abandoned: AbortController | undefined
+  const put = (putSignal: AbortSignal | undefined, to: BlockCopies | undefined) => {
+    const stored = connector.putBlocks(queue, { ...(putSignal && { signal: putSignal }), ...(to && { copyTo: to }) })
+    // If storing fails, nothing empties the queue any more. Fail the queue, or `queue.push` below would wait forever.
+    stored.catch((error) => queue.fail(error))
+    return stored
+  }
+  const putWhileReading = () => {
+    abandoned = new AbortController()
+    return put(signal === undefined ? abandoned.signal : AbortSignal.any([signal, abandoned.signal]), copyTo)
+  }
+  // As long as the upload may turn out to be small, its blocks only wait in the queue.
+  let putting = copySmall === undefined ? putWhileReading() : undefined
+  let bytes = 0
   const top = new Set<CidString>()
   let finished = false
   let blocks = 0
@@ -83,15 +98,20 @@ export async function* addFiles({
       const step = await importing.next()
       if (step.done === true) {
         queue.end()
+        top.delete(step.value)
+        putting ??= put(signal, top.size === 0 && copySmall?.(step.value, queue.blocks) === true ? undefined : copyTo)
         const { release } = await putting
         finished = true
-        top.delete(step.value)
         return { root: step.value, others: [...top], release }
       }
       if ('block' in step.value) {
         if (++blocks % BLOCKS_PER_TURN === 0) await threadTurns.next()
-        if (onBlock !== undefined) await onBlock(step.value.block)
-        await queue.push(step.value.block)
+        const { block } = step.value
+        if (onBlock !== undefined) await onBlock(block)
+        bytes += block.bytes.length
+        if (blocks > SMALL_UPLOAD.blocks || bytes > SMALL_UPLOAD.bytes) putting ??= putWhileReading()
+        // `copySmall` may still need the bytes when they are stored, so they must not be moved to another thread.
+        await queue.push(putting === undefined ? { ...block, isTransferable: false } : block)
       } else {
         const { output } = step.value
         if (isTopEntry(output)) top.add(output.cid!)
@@ -108,8 +128,8 @@ export async function* addFiles({
     if (!finished) {
       await importing.return('').catch(() => undefined)
       queue.end()
-      abandoned.abort()
-      await putting.then(
+      abandoned?.abort()
+      await putting?.then(
         ({ release }) => release(),
         () => undefined
       )

@@ -19,6 +19,11 @@ export class BlockQueue implements AsyncIterable<IpfsBlock> {
   /** Only one side waits at a time: the producer if the queue is full, the consumer if it is empty. */
   readonly #wakeup = new Wakeup()
 
+  /** The blocks that are waiting. */
+  get blocks(): readonly IpfsBlock[] {
+    return [...this.#blocks]
+  }
+
   async push(block: IpfsBlock): Promise<void> {
     while (this.#bytes >= QUEUE_BYTES && this.#failure === undefined) await this.#wakeup.wait()
     if (this.#failure !== undefined) throw this.#failure.error

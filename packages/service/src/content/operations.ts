@@ -7,6 +7,7 @@ import {
   type CidString,
   InvalidPinError,
   type PeerIdString,
+  type Pin,
   parseContentPath,
   type Shortfall
 } from '@quorate/client/api'
@@ -29,8 +30,11 @@ import { type Copies, type CopyPlan, worse } from './upload/copies.ts'
 import { TopNames, withDefaultName } from './upload/default-name.ts'
 import type { ShardedUploads } from './upload/sharded-uploads.ts'
 
-/** An upload first checks that the IPFS node responds. The check is skipped for this long after it has succeeded. */
-const IPFS_TRUST_MS = 1_000
+/**
+ * An upload first checks that the IPFS node responds, and that there is a leader. Each check is skipped for this long
+ * after it has succeeded.
+ */
+const TRUST_MS = 1_000
 /** Maximum number of pins of one upload whose copies are awaited concurrently. */
 const CONCURRENT_WAITS = 32
 /**
@@ -82,6 +86,7 @@ type UploadRoots = Pick<AddedFiles, 'root' | 'others'>
 interface PinningOfUpload {
   readonly plan: CopyPlan
   readonly car: CarBlocks | undefined
+  readonly mayLag: boolean
   readonly pinRoot: AddCall['pinRoot']
   readonly handler: AddCall['handler']
   readonly warn: AddCall['warn']
@@ -96,6 +101,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   readonly #carParts: CarParts
   /** Until when this peer's IPFS node is assumed to be available, as a value of `performance.now()`. */
   #ipfsTrustedUntilMs = 0
+  #leaderTrustedUntilMs = 0
 
   constructor(components: ContentOperationsComponents, init: ContentOperationsInit) {
     this.#parts = components
@@ -135,7 +141,10 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     const { connector, copies, denyList } = this.#parts
     const names = asked.autoName === true && asked.name === '' && pinRoot === undefined ? new TopNames() : undefined
     const files = inTurns(names?.watch(entries) ?? entries)
-    await Promise.all([this.#askIpfs(call), options.noPin ? undefined : this.#awaitLeader(call)])
+    const isPlain = !options.noPin && !options.shard && (pinRoot ?? handler ?? difference) === undefined
+    /** If this is true, this peer's pinset may lack recent changes, and `#pinUpload` must allow for that. */
+    const mayLag = isPlain && options.format !== 'car' && performance.now() < this.#leaderTrustedUntilMs
+    await Promise.all([this.#askIpfs(call), options.noPin || mayLag ? undefined : this.#awaitLeader(call)])
     if (options.shard && !options.noPin) {
       yield* this.#parts.sharded.add(files, options, { ...call, denyList }, names)
       return
@@ -152,12 +161,20 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       watch?.(block.bytes.length)
       return handler?.admit(block)
     }
+    let offer: Disposable | undefined
+    const mayOffer = plan && connector.embedded && options.format !== 'car' && difference === undefined
     const added = addFiles({
       entries: files,
       options,
       encoded: difference,
       connector,
       copyTo: plan?.copyTo,
+      copySmall: mayOffer
+        ? (root, blocks) => {
+            offer = copies.offers.send(root, blocks, plan.holders)
+            return offer !== undefined
+          }
+        : undefined,
       onBlock,
       denyList,
       ...call
@@ -174,7 +191,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       const upload = step.value
       let shortfall: Shortfall | undefined
       try {
-        const pinning = { car, pinRoot, handler, warn, defaultName: names?.nameOf }
+        const pinning = { car, mayLag, pinRoot, handler, warn, defaultName: names?.nameOf }
         if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, ...pinning }, call)
         else if (handler !== undefined) await handler.keep(rootsOf(upload), options)
         else for (const cid of rootsOf(upload)) connector.embedded?.spare?.({ cid, mode: 'recursive' })
@@ -183,6 +200,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       }
       if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
     } finally {
+      offer?.[Symbol.dispose]()
       await added.return?.(undefined as never)
     }
   }
@@ -199,12 +217,17 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
    */
   async #pinUpload(
     { root, others }: UploadRoots,
-    { plan, car, pinRoot, handler, warn, defaultName }: PinningOfUpload,
+    { plan, car, mayLag, pinRoot, handler, warn, defaultName }: PinningOfUpload,
     call: AbortOptions
   ): Promise<Shortfall | undefined> {
     const { copies } = this.#parts
     const roots = rootsOf({ root, others })
     const options = { ...plan.pinOptions, ...(defaultName !== undefined && { defaultName }) }
+    if (mayLag) {
+      const pin = others.length === 0 ? await this.#pinIfNew(root, options, call) : undefined
+      if (pin !== undefined) return await copies.wait(pin, call)
+      await this.#awaitLeader(call)
+    }
     const repair = root === '' ? undefined : await copies.repairer(roots, call)
     let shortfall: Shortfall | undefined
     if (pinRoot !== undefined && others.length > 0)
@@ -225,13 +248,26 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   }
 
   /**
+   * Pins content that the cluster does not have yet. New content has no name, holders or copies that must be taken into
+   * account, so this peer need not catch up with the leader first, which costs as much as the pin itself.
+   *
+   * @returns undefined if the cluster turns out to have the content
+   */
+  async #pinIfNew(root: CidString, options: UploadPinOptions, call: AbortOptions): Promise<Pin | undefined> {
+    const { defaultName, ...given } = options
+    const pin = await this.#parts.pins.pinIfNew?.(root, { ...given, name: defaultName?.(root) ?? given.name }, call)
+    if (pin !== undefined) this.#leaderTrustedUntilMs = performance.now() + TRUST_MS
+    return pin
+  }
+
+  /**
    * Throws if the IPFS node is unavailable. A success is cached briefly, so that many small uploads do not each ask the
    * node.
    */
   async #askIpfs(call: AbortOptions): Promise<void> {
     if (performance.now() < this.#ipfsTrustedUntilMs) return
     await this.#parts.connector.id(call)
-    this.#ipfsTrustedUntilMs = performance.now() + IPFS_TRUST_MS
+    this.#ipfsTrustedUntilMs = performance.now() + TRUST_MS
   }
 
   /**
@@ -342,6 +378,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       timeoutMs: this.#init.waitForLeaderMs ?? 0,
       isTemporary: (error) => (error as Error).name === 'ConsensusUnavailableError'
     })
+    this.#leaderTrustedUntilMs = performance.now() + TRUST_MS
   }
 }
 

@@ -69,8 +69,10 @@ export const directCalls = {
  */
 export const calls = {
   ...directCalls,
-  pin: ({ node, signal, progress }: NodeCall<never, PinProgress>, cid: CidString, options: NodePinOptions) =>
-    node.pinner.pin(cid, options, signal, progress),
+  pin({ node, signal, progress }: NodeCall<never, PinProgress>, cid: CidString, options: NodePinOptions) {
+    const pin = () => node.pinner.pin(cid, options, signal, progress)
+    return options.blocks?.length ? node.uploads.before(options.blocks, pin) : pin()
+  },
   pinSmall: ({ node, signal }, cids: readonly CidString[]) => node.pinner.pinSmall(cids, signal),
   unpin: ({ node }, cid: CidString) => node.pinner.unpin(cid),
   pinLs: ({ node }) => node.pinner.list(),

@@ -92,8 +92,11 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     setEmbedder(embedder) {
       thread.embedder = embedder
     },
-    pin: (cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom, signal, onProgress }) =>
-      thread.call('pin', [cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom }], { signal, onProgress }),
+    pin: (cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom, blocks, signal, onProgress }) =>
+      thread.call('pin', [cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom, blocks }], {
+        signal,
+        onProgress
+      }),
     pinSmall: (cids, options) => thread.ask('pinSmall', [cids], options, SMALL_PINS_TIMEOUT_MS),
     async unpin(cid, options) {
       if (limits.unpinDisable)

@@ -43,6 +43,7 @@ export function connectCopyCalls(parts: CopyCallsComponents): AllCopyCalls {
     return await tracker().check(request, caller !== id && storingOf(caller) !== undefined, options)
   }
   rpc.handle(rpcMethods.tracker.check, (request, { peer, signal }) => check(peer, request, { signal }))
+  rpc.handle(rpcMethods.tracker.offer, ({ cid, blocks }) => tracker().offer(cid, blocks))
   rpc.handle(rpcMethods.ipfs.checkContent, async ({ roots }, { signal }) => ({
     states: await checkContent(connector, roots, { signal })
   }))

@@ -139,12 +139,8 @@ export class RaftConsensus {
    * Groups concurrent pins into one command. Each command needs a timeout, a sequence number, a log entry and a stored
    * result. That overhead costs more than the pin itself.
    */
-  readonly #pinGroups = new CallGroups<Uint8Array>((records, signal) => this.#commitPins(records, { signal }), {
-    maxItems: batchLimits.changes,
-    maxBytes: batchLimits.bytes,
-    bytesOf: ({ length }) => length,
-    returnMs: CALLERS_RETURN_MS
-  })
+  readonly #pinGroups = this.#groupsOfPins(false)
+  readonly #newPinGroups = this.#groupsOfPins(true)
 
   constructor(components: RaftConsensusComponents, init: RaftConsensusInit) {
     this.#components = components
@@ -175,6 +171,22 @@ export class RaftConsensus {
     // A client's write carries its own sequence number, so it cannot share a command with other writes.
     if (options.stamp === undefined) await this.#pinGroups.add(record, options.signal)
     else await this.#commitPins(() => [record], options)
+  }
+
+  /** Like `logPin`, but leaves the pinset unchanged if the CID is pinned when the command is applied. */
+  async logNewPin(pin: Pin, { signal }: AbortOptions = {}): Promise<void> {
+    checkPin(pin)
+    if (pin.protected === true) this.#requireProtection()
+    await this.#newPinGroups.add(encodePin(pin), signal)
+  }
+
+  #groupsOfPins(onlyNew: boolean): CallGroups<Uint8Array> {
+    return new CallGroups((records, signal) => this.#commitPins(records, { signal, onlyNew }), {
+      maxItems: batchLimits.changes,
+      maxBytes: batchLimits.bytes,
+      bytesOf: ({ length }) => length,
+      returnMs: CALLERS_RETURN_MS
+    })
   }
 
   async #commitPins(records: () => readonly Uint8Array[], options: PinsWriteOptions): Promise<void> {

@@ -56,6 +56,7 @@ import {
   raftPeer,
   roots,
   session,
+  smallUpload,
   status,
   statusPage
 } from './schemas.ts'
@@ -219,6 +220,8 @@ export const rpcMethods = {
   },
   tracker: {
     status: unary('Tracker.status', 'member', { cid, isAwaited: z.boolean().optional() }, pinInfo),
+    /** Sends the blocks of a small upload (`content/upload/offers.ts`). Peers up to release 0.14.0 lack this method. */
+    offer: unary('Tracker.offer', 'member', { cid, blocks: smallUpload }, z.boolean()),
     /** Returns only the status values of the given copies, in the order of the request. */
     statuses: unary(
       'Tracker.statuses',

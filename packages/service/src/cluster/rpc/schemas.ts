@@ -20,6 +20,7 @@ import {
   trackerStatuses
 } from '@quorate/client/api'
 import { MAX_PEERNAME_BYTES } from '@quorate/config'
+import { SMALL_UPLOAD } from '@quorate/ipfs'
 import type { CopyLabel, CopyStatus, ListedCopy } from '@quorate/ports'
 import { MAX_PROOF_BYTES } from '@quorate/raft'
 import * as z from 'zod'
@@ -256,6 +257,13 @@ export const joined = z.object({
 export const pinRecord = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
 /** Bytes that are decoded elsewhere, such as the request of a forwarded call. */
 export const encoded = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
+
+export const smallUpload = z
+  .array(z.object({ cid, bytes: encoded }))
+  .max(SMALL_UPLOAD.blocks)
+  .refine((blocks) => blocks.reduce((sum, { bytes }) => sum + bytes.length, 0) <= SMALL_UPLOAD.bytes, {
+    error: `the blocks have more than ${SMALL_UPLOAD.bytes} bytes`
+  })
 /** An access token in the encoding of `state/access-token.ts`. */
 export const tokenRecord = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
 

@@ -26,6 +26,7 @@ import type { CheckQuery, CopyCalls } from '../../pins/placement/checked-copy.ts
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { STATUS_TIMEOUT_MS } from '../../pins/status/global-status.ts'
 import { PARTS_UNTIL } from '../../state/marks.ts'
+import { Offers } from './offers.ts'
 import { repairCopy } from './repair-copies.ts'
 
 /**
@@ -90,12 +91,14 @@ export interface WaitOptions extends AbortOptions {
 }
 
 export class Copies {
+  readonly offers: Offers
   readonly #components: CopiesComponents
   readonly #self: PeerIdString
 
   constructor(components: CopiesComponents, self: PeerIdString) {
     this.#components = components
     this.#self = self
+    this.offers = new Offers(components, self)
   }
 
   /**
@@ -160,7 +163,9 @@ export class Copies {
       },
       signal: call.signal ?? new AbortController().signal
     }
-    let copies = await awaitCopies({ ...asking, holders, count })
+    const confirmed = await this.offers.confirmed(cid, holders, count)
+    for (const peer of confirmed ?? []) missing.delete(peer)
+    let copies = confirmed?.length ?? (await awaitCopies({ ...asking, holders, count }))
     if (isSharded) return await this.#waitForShards(cid, call)
     // A storing member could report a copy that it does not have. So if any holder is an ordinary member, at least one
     // such holder must confirm its copy too.

@@ -73,6 +73,7 @@ export interface LocalPinsComponents {
   readonly consensus: Pick<
     RaftConsensus,
     | 'logPin'
+    | 'logNewPin'
     | 'logPins'
     | 'logUnpin'
     | 'logProtection'
@@ -200,6 +201,19 @@ export class LocalPins implements Pins {
     if (warning !== undefined) warn?.(warning, cid)
     const isShared = existing?.claims.some(({ claimant }) => claimant !== OPERATORS) === true
     return (isShared ? await state.listed(cid) : undefined) ?? pin
+  }
+
+  async pinIfNew(cid: CidString, options: PinOptions, call: AbortOptions = {}): Promise<Pin | undefined> {
+    const { state, consensus } = this.#parts
+    this.#refuseErased(cid)
+    const before = await state.withEntry(cid)
+    if ((before.pin ?? before.entry) !== undefined || !consensus.hasClaims()) return undefined
+    const pin = this.#prepare({ cid, options }, undefined, undefined)
+    await consensus.logNewPin(pin, call).catch(unlessErased)
+    this.#refuseErased(cid)
+    // This server has now applied all earlier commands, so it can tell whether one of them pinned the CID.
+    const after = await state.get(cid)
+    return after !== undefined && Buffer.compare(encodePin(after), encodePin(pin)) === 0 ? pin : undefined
   }
 
   async #replace(old: CidString, pin: Pin, call: WriteOptions & RemovalOptions): Promise<void> {

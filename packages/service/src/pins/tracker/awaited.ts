@@ -2,9 +2,13 @@
  * Lets a status request wait until this peer has finished pinning a CID (long polling). The `add` command sends such a
  * request to each peer. Without long polling, it would have to ask repeatedly, and for a small file those requests
  * would cost more than copying the file. Used by `tracker.ts`.
+ *
+ * A small upload sends an *offer* instead (`content/upload/offers.ts`). An offer waits in the same way, and brings the
+ * blocks with it. They stay in memory, and reach the IPFS node only if the pin is committed and allocated to this peer.
  */
 
 import type { AbortOptions } from '@quorate/base'
+import type { IpfsBlock } from '@quorate/ipfs'
 import type { TrackerClock } from '../../node/clock.ts'
 import type { Update } from './operation-store.ts'
 
@@ -23,6 +27,7 @@ const MAX_WAITS = 64
 export class AwaitedPins {
   readonly #clock: TrackerClock
   readonly #waits = new Map<string, Set<(isMade: boolean) => void>>()
+  readonly #offers = new Map<string, { readonly blocks: readonly IpfsBlock[]; isTaken: boolean }>()
   #count = 0
 
   constructor(clock: TrackerClock) {
@@ -69,6 +74,34 @@ export class AwaitedPins {
       waits.delete(resolve)
       if (waits.size === 0) this.#waits.delete(id)
     }
+  }
+
+  /**
+   * Keeps the blocks for the next attempt to pin `id`, and waits like `read`. Resolves to true if an attempt that got
+   * these blocks has completed the pin.
+   */
+  async offer(id: string, blocks: readonly IpfsBlock[]): Promise<boolean> {
+    if (this.#offers.has(id) || this.#count >= MAX_WAITS) return false
+    const offer = { blocks, isTaken: false }
+    this.#offers.set(id, offer)
+    try {
+      const isMade = await this.read(
+        id,
+        async (made) => made,
+        (made) => !made,
+        {}
+      )
+      return isMade && offer.isTaken
+    } finally {
+      this.#offers.delete(id)
+    }
+  }
+
+  /** Returns the offered blocks to an attempt that is about to pin `id` recursively. */
+  take(id: string): readonly IpfsBlock[] | undefined {
+    const offer = this.#offers.get(id)
+    if (offer !== undefined) offer.isTaken = true
+    return offer?.blocks
   }
 
   /** Wakes the requests whose pins have completed or failed. Must be called after each write to the operation store. */

@@ -5,7 +5,7 @@
 
 import { errorMessage } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
-import { type IpfsConnector, IpfsRequestError, type PinProgress, type PinRoot } from '@quorate/ipfs'
+import { type IpfsBlock, type IpfsConnector, IpfsRequestError, type PinProgress, type PinRoot } from '@quorate/ipfs'
 import { clusterClock, type KeptLookUp, type Retention } from '@quorate/ports'
 import type { TrackerClock } from '../../node/clock.ts'
 import { awaitsParts, lineageOf, MIRRORED_FROM } from '../../state/marks.ts'
@@ -67,6 +67,8 @@ export interface RunComponents {
    * it.
    */
   readonly onFetched: (root: PinRoot) => void
+  /** Returns the blocks that an upload has sent ahead of its pin. */
+  readonly offered: (id: string) => readonly IpfsBlock[] | undefined
   readonly reasonToKeep: ReasonToKeep
   readonly repairInKubo: KuboRepair
   readonly lookUp: KeptLookUp
@@ -267,6 +269,7 @@ export class Run {
       origins: pin.origins.slice(0, MAX_ORIGINS),
       isAtRemote: MIRRORED_FROM in pin.metadata,
       updateFrom,
+      blocks: pin.mode === 'recursive' ? this.#components.offered(this.id) : undefined,
       // The tree of a mirrored datacenter has the same mark as this cluster's tree, but is unrelated to it.
       lineage: lineage === undefined || source === undefined ? lineage : `${lineage} from ${source}`,
       pinnedAtMs: pin.timestampMs - clusterClock.offsetMs(),

@@ -28,7 +28,7 @@ import {
   type StatusCounts,
   type TrackerStatus
 } from '@quorate/client/api'
-import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
+import type { IpfsBlock, IpfsConnector, PinRoot } from '@quorate/ipfs'
 import type {
   CopyLabel,
   CopyStatus,
@@ -200,6 +200,7 @@ export class LocalPinTracker implements PinTracker {
         onIpfsBack: () => comparisons.compare(),
         onPinned: (id) => this.#listings.pinned(id),
         onFetched: (root) => checks.fetched(root),
+        offered: (id) => this.#awaited.take(id),
         repairInKubo,
         reasonToKeep: this.#components.reasonToKeep ?? (async () => undefined),
         lookUp,
@@ -403,6 +404,10 @@ export class LocalPinTracker implements PinTracker {
       options
     )
     return { ...info, blockCount: runner.attemptOf(id)?.blocks ?? 0 }
+  }
+
+  offer(cid: CidString, blocks: readonly IpfsBlock[]): Promise<boolean> {
+    return this.#awaited.offer(idOf(cid), blocks)
   }
 
   async *statusAll(

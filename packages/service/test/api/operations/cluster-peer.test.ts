@@ -118,7 +118,7 @@ function setUp({
       const pin = await state.get(cid)
       return pin && { pin, claims: [{ claimant: 'operators' as const, pin }] }
     },
-    withEntry: () => assert.fail('not used'),
+    withEntry: async (cid: string) => ({ pin: await state.get(cid), entry: undefined }),
     names: () => new Map(),
     series: () => new Map(),
     denials: { isErased: () => false } as unknown as LocalPinsComponents['state']['denials'],
@@ -135,6 +135,7 @@ function setUp({
       {
         consensus: {
           logPin: async (pin) => void logged.push(pin),
+          logNewPin: async (pin) => void logged.push(pin),
           logPins: async (records) => void logged.push(...records.map((record) => decodePin(record).pin)),
           logUnpin: async (cid) => (await state.get(cid)) ?? Promise.reject(new PinNotFoundError()),
           logProtection: async () => undefined,
@@ -146,7 +147,7 @@ function setUp({
           ...consensus
         },
         state,
-        shards: {} as LocalPinsComponents['shards'],
+        shards: { rootsOf: async () => [] } as unknown as LocalPinsComponents['shards'],
         changes: new ChangeFeed(0),
         allocate: allocate ?? (() => ['b', 'c'])
       },
@@ -578,6 +579,68 @@ describe('an upload', () => {
     const [made] = await collect(peer.content.add(listOf(file), { ...defaultAddOptions, name: 'n' }))
     const expected = [`put ${made?.cid}`, `pin ${made?.cid}`, 'b unpinned', 'b pinning', 'b pinned', 'release']
     assert.deepEqual(events, expected)
+  })
+
+  /** An embedded node that records how it is asked to store blocks. */
+  const embeddedFor = (events: string[]): Partial<IpfsConnector> => ({
+    embedded: {} as NonNullable<IpfsConnector['embedded']>,
+    async putBlocks(blocks, options) {
+      for await (const _block of blocks);
+      events.push(options?.copyTo === undefined ? 'store' : 'store and push')
+      return { release: () => events.push('release') }
+    }
+  })
+  const uploadOf = (content: string | Buffer) => listOf({ ...file, content: listOf(Buffer.from(content)) })
+  const twoCopies = { ...defaultAddOptions, replicationFactorMin: 2, replicationFactorMax: 2 }
+
+  it('sends a small file to each holder in one call, and commits it only when it is stored here', async () => {
+    const events: string[] = []
+    const logPin = async () => void events.push('commit')
+    const { peer, rpc } = setUp({ connector: embeddedFor(events), consensus: { logPin } })
+    rpc.onCall = async () => true
+    const [made] = await collect(peer.content.add(uploadOf('small'), twoCopies))
+    assert.equal(made?.shortfall, undefined)
+    assert.deepEqual(events, ['store', 'commit', 'release'])
+    assert.deepEqual(rpc.calls, ['b Tracker.offer', 'c Tracker.offer'])
+  })
+
+  it('asks for the status if a holder refuses a small file, and pushes a larger file', async () => {
+    for (const [bytes, how] of [
+      [128_000, 'store'],
+      [132_000, 'store and push']
+    ] as const) {
+      const events: string[] = []
+      const { peer, rpc } = setUp({ connector: embeddedFor(events) })
+      rpc.onCall = async (id) => {
+        if (!rpc.calls.at(-1)!.endsWith('offer')) return infoOf(cidA, id)
+        return id === 'b' || Promise.reject(named('RpcRefusedError', { code: 'forbidden' }))
+      }
+      await collect(peer.content.add(uploadOf(Buffer.alloc(bytes)), twoCopies))
+      assert.equal(events[0], how)
+      assert.ok(rpc.calls.includes('c Tracker.status'))
+    }
+  })
+
+  it('does not catch up before new content, but keeps the name that another peer has just given it', async () => {
+    const pins: Pin[] = []
+    let barriers = 0
+    let elsewhere: Partial<Pin> | undefined
+    const { peer, rpc, logged } = setUp({
+      pins,
+      connector: embeddedFor([]),
+      consensus: {
+        readBarrier: async () => void barriers++,
+        logNewPin: async (pin) => void pins.push({ ...pin, ...elsewhere })
+      }
+    })
+    rpc.onCall = async () => true
+    const add = (text: string) => collect(peer.content.add(uploadOf(text), { ...twoCopies, autoName: true }))
+    await add('first')
+    await add('second')
+    assert.deepEqual([barriers, logged.length, pins.length], [1, 1, 1])
+    elsewhere = { name: 'given elsewhere' }
+    await add('third')
+    assert.equal(logged.at(-1)?.name, 'given elsewhere')
   })
 
   it('pins every file and directory at its top, unless it is wrapped', async () => {

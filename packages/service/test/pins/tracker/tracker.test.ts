@@ -247,6 +247,41 @@ describe('the tracker', () => {
     assert.equal((await answers[0])?.status, 'pinned')
   })
 
+  it('gives offered blocks to the node only with a recursive pin that is allocated to this peer', async (t) => {
+    const peer = await Peer.start(t)
+    const cids = [1, 2, 3, 4].map(testCid)
+    const blocksOf = (cid: string) => [{ cid, bytes: Buffer.from(cid) }]
+    for (const cid of cids) peer.ipfs.hangs.add(cid)
+    const answers = cids.map((cid) => peer.tracker.offer(cid, blocksOf(cid)))
+    peer.pin(1)
+    peer.pin(2, { mode: 'direct' })
+    peer.pin(3, { allocations: ['peerA'] })
+    await peer.settle()
+    assert.deepEqual(peer.ipfs.begun.toSorted(), [`pin ${cids[0]}`, `pin ${cids[1]}`].sort())
+    const running = cids.slice(0, 2).map((cid) => peer.ipfs.pending(cid)!)
+    assert.deepEqual(
+      running.map(({ options }) => options.blocks),
+      [blocksOf(cids[0]!), undefined]
+    )
+    for (const pin of running) pin.resolve()
+    await peer.settle()
+    await peer.clock.advance(1_000)
+    assert.deepEqual(await Promise.all(answers), [true, false, false, false])
+    peer.pin(4)
+    await peer.settle()
+    assert.equal(peer.ipfs.pending(cids[3]!)!.options.blocks, undefined, 'the blocks are forgotten after a second')
+  })
+
+  it('keeps the blocks of only a limited number of offers', async (t) => {
+    const peer = await Peer.start(t)
+    let refused = 0
+    const offers = Array.from({ length: 200 }, (_, at) => peer.tracker.offer(testCid(at), []).then(() => refused++))
+    await peer.settle()
+    assert.equal(refused, 200 - 64)
+    await peer.clock.advance(1_000)
+    await Promise.all(offers)
+  })
+
   it('tells a caller who waits for a copy after a second how many blocks have arrived', async (t) => {
     const peer = await Peer.start(t)
     peer.ipfs.hangs.add(testCid(1))
