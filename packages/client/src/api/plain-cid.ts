@@ -1,8 +1,8 @@
 /**
  * A fast conversion between text and bytes for the most common CIDs, called *plain* here. A plain CID either has
  * version 0, or has version 1, is written in base32, and uses one byte each for its codec, hash function and digest
- * length. This code is ten times as fast as the `CID` class of `multiformats`, which matters because every pin in a list
- * or in the log is converted. `identifiers.ts` uses that library for all other CIDs.
+ * length. This code is ten times as fast as the `CID` class of `multiformats`, which matters because every pin in a
+ * list or in the log is converted. `identifiers.ts` uses that library for all other CIDs.
  */
 
 const LETTER_B = 0x62

@@ -19,6 +19,12 @@ import { isEverywhere } from '../requests/pin-request.ts'
 const CHECK_INTERVAL_MS = 1_000
 /** Delay before retrying the pins for which too few peers were available. */
 const RETRY_INTERVAL_MS = 60_000
+/**
+ * Maximum number of pins with too few copies that are remembered for a retry. If there are more, all pins are checked
+ * as soon as a retry has helped, and otherwise every `FULL_RETRY_INTERVAL_MS`.
+ */
+const MAX_INCOMPLETE_PINS = 10_000
+const FULL_RETRY_INTERVAL_MS = 3_600_000
 /** Moves are committed in groups of this size, one group at a time. Another write thus waits for one group at most. */
 const GROUP_PINS = 256
 /** Maximum number of changed pins that are remembered for the next check. If there are more, all pins are checked. */
@@ -103,7 +109,12 @@ export class Repair extends LoopWorker {
    */
   #settled: string | undefined
   #retryAtMs = Number.POSITIVE_INFINITY
-  #incomplete = 0
+  #fullRetryAtMs = 0
+  /** The pins that have too few copies, and the number of such pins that did not fit into the set. */
+  readonly #incomplete = new Set<CidString>()
+  #unlistedCount = 0
+  /** The number of pins with too few copies at the end of the last pass. */
+  #missingCount = 0
   #lostPeers: ReadonlySet<PeerIdString> = new Set()
   #members: ReadonlySet<PeerIdString> = new Set()
   /**
@@ -127,7 +138,7 @@ export class Repair extends LoopWorker {
    * Returns the number of pins that had too few copies at the last check, or undefined if this peer is not the leader.
    */
   missingCopiesCount(): number | undefined {
-    return this.#parts.isLeader() ? this.#incomplete : undefined
+    return this.#parts.isLeader() ? this.#missingCount : undefined
   }
 
   protected async run(signal: AbortSignal): Promise<void> {
@@ -174,16 +185,27 @@ export class Repair extends LoopWorker {
   }
 
   /**
-   * Checks all pins if the members or the lost peers have changed, or if a retry is due. Otherwise checks only the
-   * changed pins.
+   * Checks all pins if the members or the lost peers have changed. Otherwise checks only the changed pins, and the
+   * pins with too few copies if a retry is due.
    */
   async #repair(lost: ReadonlySet<PeerIdString>, signal: AbortSignal): Promise<void> {
     const { members, pinset, logger } = this.#parts
     const situation = `${members.ids().join()}|${[...lost].sort().join()}|${[...this.#uncounted()].join()}`
     const isNew = situation !== this.#settled
     const changed = this.#changed
-    const all = isNew || this.#now() >= this.#retryAtMs || changed === undefined
-    if (!all && changed.size === 0) return
+    const isRetry = this.#now() >= this.#retryAtMs
+    const isFullRetry = isRetry && this.#unlistedCount > 0 && this.#now() >= this.#fullRetryAtMs
+    const all = isNew || isFullRetry || changed === undefined
+    if (!all && !isRetry && changed.size === 0) return
+    const listedBefore = this.#incomplete.size
+    if (all) {
+      this.#incomplete.clear()
+      this.#unlistedCount = 0
+      this.#fullRetryAtMs = this.#now() + FULL_RETRY_INTERVAL_MS
+    } else {
+      if (isRetry) for (const cid of this.#incomplete) changed.add(cid)
+      for (const cid of changed) this.#incomplete.delete(cid)
+    }
     this.#changed = new Set()
     this.activity.begin('pins checked', all ? pinset.count() : changed.size)
     const { moved, incomplete } = await this.#pass(lost, all ? pinset.list({ signal }) : this.#pinsOf(changed))
@@ -193,12 +215,15 @@ export class Repair extends LoopWorker {
         { pins: incomplete, lost: [...lost] },
         'some pins have too few copies: not enough peers are available'
       )
-    if (all) [this.#incomplete, this.#retryAtMs] = [0, Number.POSITIVE_INFINITY]
-    this.#incomplete += incomplete
-    if (incomplete > 0) this.#retryAtMs = this.#now() + RETRY_INTERVAL_MS
+    const hasHelped = isRetry && !all && (moved > 0 || this.#incomplete.size < listedBefore)
+    if (hasHelped && this.#unlistedCount > 0) this.#changed = undefined
+    const missing = this.#incomplete.size + this.#unlistedCount
+    if (all || isRetry) this.#retryAtMs = Number.POSITIVE_INFINITY
+    if (missing > 0) this.#retryAtMs = Math.min(this.#retryAtMs, this.#now() + RETRY_INTERVAL_MS)
     this.#settled = situation
-    if (this.#incomplete === 0) this.activity.finish(`${moved} moved`)
-    else this.activity.fail(`not enough peers are available. Pins with too few copies: ${this.#incomplete}`)
+    this.#missingCount = missing
+    if (missing === 0) this.activity.finish(`${moved} moved`)
+    else this.activity.fail(`not enough peers are available. Pins with too few copies: ${missing}`)
   }
 
   #now(): number {
@@ -263,7 +288,11 @@ export class Repair extends LoopWorker {
       const mayMove = this.#graceMs !== undefined || isUnallocated || pin.allocations.some((peer) => lost.has(peer))
       if (complete || !mayMove) continue
       const chosen = choose(pin, lost)
-      if (isTooFew(chosen, pin)) incomplete++
+      if (isTooFew(chosen, pin)) {
+        incomplete++
+        if (this.#incomplete.size < MAX_INCOMPLETE_PINS) this.#incomplete.add(pin.cid)
+        else this.#unlistedCount++
+      }
       const to = planMove(pin, chosen, lost, current)
       if (to === undefined) continue
       group.push({ pin, to })

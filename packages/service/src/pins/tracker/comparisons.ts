@@ -2,9 +2,9 @@
  * Schedules the comparisons between the pinset and the pins of the IPFS node, and tracks whether the last result is
  * still valid. `reconcile.ts` performs each comparison. Used by `tracker.ts`.
  *
- * All pins are compared at once whenever there is a reason to expect a difference: at startup, after pinset changes were
- * dropped, when the IPFS node is available again, and when it has lost a pin. Without such a reason, a comparison runs
- * every `pin_recover_interval`. In a large pinset it covers only a *slice*, and the next one continues after it.
+ * All pins are compared at once whenever there is a reason to expect a difference: at startup, after pinset changes
+ * were dropped, when the IPFS node is available again, and when it has lost a pin. Otherwise a comparison runs every
+ * `pin_recover_interval`. In a large pinset it covers only a *slice*, and the next one continues after it.
  *
  * A *run* of the embedded IPFS node is a period in which the node loses no pins. A restart or a loss of blocks starts a
  * new run. Kubo does not report runs.
@@ -29,7 +29,7 @@ import type { Runner } from './runner.ts'
  * node has lost its pins.
  */
 const CHECK_MS = 30_000
-/** A pinset of up to this size is compared completely in each interval. Of a larger one, at least this many pins are. */
+/** At least this many pins are compared in each interval, so a smaller pinset is compared completely. */
 const PINS_PER_INTERVAL = 10_000
 /** The slices are large enough to cover all pins in this time. */
 const PASS_MS = 24 * 3_600_000

@@ -6,7 +6,7 @@ import { planMove, Repair } from '../../../src/pins/placement/repair.ts'
 import { ChangeFeed } from '../../../src/state/change-feed.ts'
 import { silent, until } from '../../cluster/consensus/fakes.ts'
 import { staticMembers } from '../../cluster/members/static-members.ts'
-import { testCid, testPin } from '../../state/fixtures.ts'
+import { stream, testCid, testPin } from '../../state/fixtures.ts'
 import { FakePinset } from '../tracker/fakes.ts'
 
 const pinAt = (number: number, allocations: string[], min = 2, max = 2): Pin =>
@@ -88,6 +88,49 @@ describe('a repair', () => {
     assert.deepEqual((moves[4] as unknown[]).slice(1), [restored.cid, ['a'], ['a', 'c']])
     assert.deepEqual((moves[3] as unknown[]).slice(1), [limited.cid, [], ['a', 'c']])
   })
+
+  for (const [count, reads] of [
+    [1, 1],
+    [10_001, 2]
+  ] as const) {
+    it(`retries ${count} pins with too few copies, and does not read the pinset while that is in vain`, async (t) => {
+      const pinset = new FakePinset()
+      for (let number = 0; number < count; number++) pinset.pins.set(testCid(number), pinAt(number, ['a']))
+      const list = t.mock.method(pinset, 'list', () => stream([...pinset.pins.values()])).mock
+      let [nowMs, choices, moves, available] = [0, 0, 0, ['a']]
+      const repair = new Repair(
+        {
+          members: staticMembers('a', 'b'),
+          pinset,
+          follow: () => () => undefined,
+          isLeader: () => true,
+          isAlive: () => true,
+          choose: () => {
+            choices++
+            return available
+          },
+          reallocate: async (cid, _from, to) => {
+            pinset.pins.set(cid, { ...pinset.pins.get(cid)!, allocations: [...to] })
+            return ++moves > 0
+          },
+          logger: silent,
+          now: () => nowMs
+        },
+        2_000
+      )
+      t.after(() => repair.stop())
+      repair.start()
+      const hasTried = (times: number): boolean => choices >= times && repair.status().state === 'failing'
+      await until(() => hasTried(count))
+      nowMs += 60_000
+      await until(() => hasTried(count + Math.min(count, 10_000)))
+      assert.deepEqual([list.callCount(), repair.missingCopiesCount()], [1, count])
+      available = ['a', 'b']
+      nowMs += 60_000
+      await until(() => moves === count && repair.status().state === 'idle')
+      assert.deepEqual([list.callCount(), repair.missingCopiesCount()], [reads, 0])
+    })
+  }
 
   it('moves the pins of a client that holds none any more', async () => {
     const pinset = new FakePinset()
