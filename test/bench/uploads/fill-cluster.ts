@@ -8,7 +8,7 @@
 import { join } from 'node:path'
 import { type FileBlock, holdersOf, leafOf, SHAPES } from '../../../packages/ipfs/test/bench/numbered-files.ts'
 import { folderLayout } from '../../../packages/service/src/node/data-folder/paths.ts'
-import { OperationStore } from '../../../packages/service/src/pins/tracker/operation-store.ts'
+import { type Entry, OperationStore } from '../../../packages/service/src/pins/tracker/operation-store.ts'
 import { placeholderPin } from '../../../packages/service/src/pins/tracker/reconcile.ts'
 import { openCurrentGeneration } from '../../../packages/service/src/state/generations.ts'
 import { encodePin } from '../../../packages/service/src/state/pin-codec.ts'
@@ -16,7 +16,7 @@ import { PIN_PREFIX, StateStore } from '../../../packages/service/src/state/stat
 import type { Daemon } from '../../e2e/support/daemon.ts'
 import { fill } from '../store/nodes.ts'
 
-const BATCH_PINS = 10_000
+const BATCH_PINS = 1_000
 /** The default settings. The store uses them only to schedule operations, and there are none. */
 const TRACKER_CONFIG = {
   concurrentPins: 10,
@@ -35,38 +35,33 @@ export async function fillCluster(daemons: readonly Daemon[], count: number): Pr
 }
 
 async function fillDatabases(daemons: readonly Daemon[], count: number): Promise<void> {
-  await using opened = new AsyncDisposableStack()
-  const peers = []
-  for (const { folder } of daemons) {
-    const folders = folderLayout(folder)
-    const name = await openCurrentGeneration(folders.state)
-    const state = opened.adopt((await StateStore.open(join(folders.state, name), name))!, (store) => store.close())
-    const tracker = opened.adopt(await OperationStore.open(folders.tracker, TRACKER_CONFIG), (store) => store.close())
-    peers.push({ state, tracker })
-  }
-  // LevelDB takes keys much faster in their order.
-  const pins = Array.from({ length: count }, (_, number) => ({
-    number,
-    id: Buffer.from(blockOf(number).key, 'latin1').toString('hex')
-  })).sort((a, b) => (a.id < b.id ? -1 : 1))
   const common = { replicationFactorMin: 2, replicationFactorMax: 2, timestampMs: Date.now() }
-  const hold = { before: { operation: undefined, held: false }, after: { operation: undefined, held: true } }
-  while (pins.length > 0) {
-    const some = pins.splice(0, BATCH_PINS)
-    const writes = some.map(({ number, id }) => {
-      const allocations = holdersOf(number).map((at) => daemons[at]!.id)
-      const value = encodePin({ ...placeholderPin(id), ...common, name: `pin ${number}`, allocations })
-      return { key: PIN_PREFIX + id, value }
+  // LevelDB takes keys much faster in their order.
+  const pins = Array.from({ length: count }, (_, number) => {
+    const id = Buffer.from(blockOf(number).key, 'latin1').toString('hex')
+    const holders = holdersOf(number)
+    const allocations = holders.map((at) => daemons[at]!.id)
+    return {
+      id,
+      holders,
+      value: encodePin(Object.assign(placeholderPin(id), common, { name: `pin ${number}`, allocations }))
+    }
+  }).sort((a, b) => (a.id < b.id ? -1 : 1))
+  const [before, after] = [false, true].map((held) => ({ operation: undefined, held })) as [Entry, Entry]
+  const fillPeer = async ({ folder }: Daemon, peer: number): Promise<void> => {
+    const folders = folderLayout(folder)
+    await using opened = new AsyncDisposableStack()
+    const tracker = opened.adopt(await OperationStore.open(folders.tracker, TRACKER_CONFIG), (store) => store.close())
+    await StateStore.fill(join(folders.state, await openCurrentGeneration(folders.state)), async (state) => {
+      for (let at = 0; at < count; at += BATCH_PINS) {
+        const some = pins.slice(at, at + BATCH_PINS)
+        await state.load(some.map(({ id, value }) => ({ key: PIN_PREFIX + id, value })))
+        await tracker.write(
+          some.filter(({ holders }) => holders.includes(peer)).map(({ id }) => ({ id, before, after }))
+        )
+      }
+      await state.write([], { ...state.totals, pinCount: count })
     })
-    await Promise.all(
-      peers.flatMap(({ state, tracker }, at) => [
-        state.load(writes),
-        tracker.write(some.filter(({ number }) => holdersOf(number).includes(at)).map(({ id }) => ({ id, ...hold })))
-      ])
-    )
   }
-  for (const { state } of peers) {
-    await state.write([], { ...state.totals, pinCount: count })
-    await state.flush()
-  }
+  await Promise.all(daemons.map(fillPeer))
 }

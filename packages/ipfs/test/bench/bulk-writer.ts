@@ -53,8 +53,8 @@ export class BulkWriter {
     this.#pack.set(bytes, place.offset)
     this.#bytes = place.offset + bytes.length
     this.#list.add({ key, place, leaf: isLeaf ? DAG_PB : undefined })
-    this.#keep(placeChange(key, place))
-    if (isLeaf) this.#keep(leafChange(key, DAG_PB))
+    this.keep(placeChange(key, place))
+    if (isLeaf) this.keep(leafChange(key, DAG_PB))
   }
 
   async endPack({ withTable }: { readonly withTable: boolean }): Promise<void> {
@@ -73,8 +73,8 @@ export class BulkWriter {
     if (this.#bytes > 0) await this.endPack({ withTable: true })
     let writing: Promise<void> | undefined
     for (const [, { chunks }] of [...this.#buckets].sort(([a], [b]) => a - b)) {
-      const batch = db.batch()
       for (const chunk of chunks) {
+        const batch = db.batch()
         for (let at = 0; chunk[at] !== 0; ) {
           const valueAt = at + 2 + chunk[at]!
           const end = valueAt + chunk[at + 1]!
@@ -82,19 +82,20 @@ export class BulkWriter {
           batch.put(chunk.subarray(at + 2, valueAt), chunk.subarray(valueAt, end), { keyEncoding: 'view' })
           at = end
         }
+        await writing
+        writing = batch.write()
       }
-      await writing
-      writing = batch.write()
     }
     await writing
     this.#blocks.index.correctSum({ hasSum: true, difference: this.#sum })
     await this.#blocks.index.write(this.#changes)
   }
 
-  #keep(change: Change): void {
+  /** Keeps an entry until the end. Entries whose key is a path should come roughly in their order. */
+  keep(change: Change): void {
     if (change.type === 'del') return
     const { key, value } = change
-    const name = (key.charCodeAt(0) << 8) | key.charCodeAt(key.length - DIGEST_BYTES)
+    const name = (key.charCodeAt(0) << 8) | key.charCodeAt(key.startsWith('/') ? 1 : key.length - DIGEST_BYTES)
     let bucket = this.#buckets.get(name)
     if (bucket === undefined) {
       bucket = { chunks: [], used: CHUNK_BYTES }

@@ -13,6 +13,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { FEW_MAPPED_TABLES } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
+import type { Change } from '../../src/embedded/store/block-index.ts'
 import { BlockStore, openIndex, PinStore } from '../../src/embedded/store/index.ts'
 import { archive, section } from '../blocks.ts'
 import { BulkWriter } from './bulk-writer.ts'
@@ -21,17 +22,21 @@ import { cidOf, type FileBlock, fileOf, holdersOf, isGarbage, leafOf, SHAPES, ty
 /** @param fill - resolves to the roots to pin */
 async function fillStore(folder: string, fill: (writer: BulkWriter) => Promise<readonly FileBlock[]>): Promise<void> {
   mkdirSync(folder, { recursive: true })
-  const database = new LevelDatastore(join(folder, 'index'), { compression: false, ...FEW_MAPPED_TABLES })
+  // Sorted keys stay in tables of the write buffer's size. A node writes in random order, and gets the smaller tables.
+  const options = { compression: false, ...FEW_MAPPED_TABLES, writeBufferSize: FEW_MAPPED_TABLES.maxFileSize }
+  const database = new LevelDatastore(join(folder, 'index'), options)
   await openIndex(database, folder, console)
   const blocks = new BlockStore({ folder, database })
   blocks.open()
   const writer = new BulkWriter(blocks)
   const roots = await fill(writer)
-  const pins = new PinStore({ database, blocks })
-  for (let at = 0; at < roots.length; at += 10_000) {
-    const some = roots.slice(at, at + 10_000)
-    await Promise.all(some.map((root) => pins.put(cidOf(root), 'recursive', blocks.mark, root.dagBytes)))
+  // The pins go through the writer too, which is several times as fast as the store's own writes.
+  const commit = async (changes: readonly Change[]): Promise<void> => {
+    for (const change of changes) writer.keep(change)
   }
+  const pins = new PinStore({ database, blocks: { commit } as BlockStore })
+  for (const root of roots.toSorted((a, b) => (a.key < b.key ? -1 : 1)))
+    await pins.put(cidOf(root), 'recursive', blocks.mark, root.dagBytes)
   await writer.finish(database)
   await blocks.close()
   await database.close()
@@ -70,7 +75,7 @@ async function addHeld(writer: BulkWriter, count: number, peer: number): Promise
     writer.add(roots.at(-1)!)
     if (writer.isPackFull) await writer.endPack({ withTable: true })
   }
-  return roots.sort((a, b) => (a.key < b.key ? -1 : 1))
+  return roots
 }
 
 async function addPacks(writer: BulkWriter, count: number): Promise<[]> {

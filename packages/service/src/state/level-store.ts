@@ -40,14 +40,14 @@ export function levelKey(key: string): Key {
 }
 
 /**
- * LevelDB settings for a large pinset. Compression is off, because CIDs and the other short values do not compress. A
- * write buffer of 16 MB halves the number of level-0 files under full write load. LevelDB may keep two such buffers in
- * memory.
+ * LevelDB settings for a large pinset. Compression is off, because CIDs and the other short values do not compress. The
+ * write buffer is small because its size counts many times in the resident memory: LevelDB may keep two buffers, and
+ * maps up to twelve level-0 tables of the same size.
  */
 const MANY_PINS = {
   compression: false,
   cacheSize: 32 * 1024 * 1024,
-  writeBufferSize: 16 * 1024 * 1024,
+  writeBufferSize: 4 * 1024 * 1024,
   ...FEW_MAPPED_TABLES
 }
 
@@ -58,12 +58,18 @@ const MANY_PINS = {
  */
 const LOG_PART = 0.5
 
-/** Opens or creates the database in `folder`. @throws {Error} the errors of `openDatabase` */
-export async function openLevelStore(folder: string): Promise<LevelDatastore> {
+/**
+ * Opens or creates the database in `folder`.
+ *
+ * @param isSorted - true if the keys will be written in their order. LevelDB then turns each write buffer into one
+ *   table and never splits it, so the buffer must be as small as a table should be
+ * @throws {Error} the errors of `openDatabase`
+ */
+export async function openLevelStore(folder: string, isSorted = false): Promise<LevelDatastore> {
   const longestLogBytes = Math.floor(LOG_PART * (reserveBytes(folder) ?? Number.POSITIVE_INFINITY))
   const store = new LevelDatastore(folder, {
     ...MANY_PINS,
-    writeBufferSize: Math.min(MANY_PINS.writeBufferSize, longestLogBytes)
+    writeBufferSize: Math.min(isSorted ? MANY_PINS.maxFileSize : MANY_PINS.writeBufferSize, longestLogBytes)
   })
   await openDatabase(store, folder)
   return store

@@ -584,14 +584,14 @@ class LevelPinsetState implements PinsetState {
   async #restore(index: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const old = this.#store
     const name = await nextGeneration(this.#folder, old.name)
-    const fresh = await StateStore.open(join(this.#folder, name), name)
-    if (fresh === undefined) throw new Error(`cannot restore the state: ${join(this.#folder, name)} is not empty`)
+    let fresh: StateStore | undefined
     try {
-      await fill(fresh, index, chunks)
-      await fresh.flush()
+      await StateStore.fill(join(this.#folder, name), (store) => fill(store, index, chunks))
+      fresh = await StateStore.open(join(this.#folder, name), name)
+      if (fresh === undefined) throw new Error(`cannot restore the state: ${join(this.#folder, name)} is damaged`)
       await makeCurrent(this.#folder, name)
     } catch (error) {
-      await fresh.close()
+      await fresh?.close()
       await rm(join(this.#folder, name), { recursive: true, force: true })
       throw error
     }

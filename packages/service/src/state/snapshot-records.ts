@@ -45,7 +45,7 @@ import { decodeTree, treeKey } from './stored-tree.ts'
  */
 const RESTORE_BATCH_ENTRIES = 2000
 /** The maximum size of one batch of a restore. */
-const RESTORE_BATCH_BYTES = 4 * 1024 * 1024
+const RESTORE_BATCH_BYTES = 256 * 1024
 
 /** Yields all records of a database view, in the order of the snapshot format. */
 export async function* recordsOf(

@@ -141,6 +141,21 @@ export class StateStore {
     }
   }
 
+  /**
+   * Opens the database in `folder` only for `load`, which writes many keys in their order. The database is then synced
+   * and closed.
+   */
+  static async fill(folder: string, load: (store: StateStore) => Promise<void>): Promise<void> {
+    const store = await openLevelStore(folder, true)
+    try {
+      const state = new StateStore('', store, await readTotals(store))
+      await load(state)
+      await state.flush()
+    } finally {
+      await store.close()
+    }
+  }
+
   get totals(): Totals {
     return this.#totals
   }

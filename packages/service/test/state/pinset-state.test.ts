@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdir, readdir, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, stat, writeFile } from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -39,6 +39,23 @@ describe('the state', () => {
     const byBytes = [1, 2, 3].map(testCid).sort((a, b) => Buffer.compare(CID.parse(a).bytes, CID.parse(b).bytes))
     assert.deepEqual(listed, byBytes)
     await state.close()
+  })
+
+  it('restores a snapshot into small tables, because each open table is mapped into memory', async (t) => {
+    const source = await openPinsetState({ folder: await temporaryFolder(t) })
+    const metadata = { filler: 'x'.repeat(1_500) }
+    const pins = Array.from({ length: 4_000 }, (_, at): Operation => ({ kind: 'pin', pin: testPin(at, { metadata }) }))
+    await source.apply(commands(1, pins), pins.length)
+    const { index, chunks } = await snapshotChunks(source)
+    await source.close()
+    const folder = await temporaryFolder(t)
+    const state = await openPinsetState({ folder })
+    await state.restore(index, stream(chunks))
+    assert.equal(state.count(), pins.length)
+    await state.close()
+    const tables = (await readdir(join(folder, 'gen-2'))).filter((name) => name.endsWith('.ldb'))
+    const sizes = await Promise.all(tables.map(async (name) => (await stat(join(folder, 'gen-2', name))).size))
+    assert.ok(sizes.length > 1 && Math.max(...sizes) < 1.6 * 2 ** 20, `the tables have ${sizes} bytes`)
   })
 
   it('ends a page of found pins early if they are large, and continues with the next one', async (t) => {
