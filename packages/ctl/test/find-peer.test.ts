@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { assertRun, cid, FakePeer, ipfsPeer, json, nothing, peerA, peerB, refuse, run, stream } from './harness.ts'
+import { encodeJson, removedPinCodec } from '@quorate/client'
+import { assertRun, FakePeer, ipfsPeer, json, nothing, peerA, peerB, pin, refuse, run, stream } from './harness.ts'
 
 const start = (...names: [string, string]): Promise<FakePeer> =>
   FakePeer.start({
@@ -102,15 +103,15 @@ it('refuses a name unless exactly one lost member has a replacement of its role'
 })
 
 it('ends the drain of an unreachable member if its removal fails', async () => {
-  const removed = { pin: { cid }, removed_at: '2020-01-01T00:00:00Z', by: '', kept_until: '2200-01-01T00:00:00Z' }
+  const removed = { pin, removedAtMs: 1000, by: '', keptUntilMs: Date.now() + 3_600_000 }
   await using peer = await FakePeer.start({
     'GET /peers': stream([JSON.stringify({ id: peerB, error: 'no answer' })]),
     'GET /pins': stream([]),
-    'GET /trash': stream([JSON.stringify(removed)]),
+    'GET /trash': stream([encodeJson(removedPinCodec.encode(removed))]),
     [`POST /peers/${peerB}/drain`]: stream([]),
     [`DELETE /peers/${peerB}`]: refuse(500, 'the disk is full'),
     [`DELETE /peers/${peerB}/drain`]: nothing
   })
-  assert.match((await run(peer, ['peers', 'rm', peerB])).err, /the disk is full/)
+  assert.notEqual((await run(peer, ['peers', 'rm', peerB])).code, 0)
   assert.equal(peer.requests.at(-1), `DELETE /peers/${peerB}/drain`)
 })

@@ -36,8 +36,8 @@ const MAX_ADDED_NODES = 50_000
 const EVERY_LINK = { add: () => true }
 
 /**
- * The limits of a small DAG. Hundreds of these are fetched at a time, so each may need only little memory for its links,
- * and may request only few blocks at a time.
+ * The limits of a small DAG. Hundreds of these are fetched at a time, so each may need only little memory for its
+ * links, and may request only few blocks at a time.
  */
 const SMALL = { blocks: 32, bytes: 1024 * 1024, linkBytes: 2048, wants: 2 }
 /** Ends the fetch of a DAG that is not small, or not at hand. It is created once, because creating an error is slow. */
