@@ -15,7 +15,7 @@
 import type { MessageStream, StreamMuxerFactory } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { WireProtocolError } from '../errors.ts'
-import type { Bytes } from './fewer-copies.ts'
+import { type Bytes, SMALL_MESSAGE_BYTES } from './fewer-copies.ts'
 
 const HEADER_BYTES = 12
 const DATA = 0
@@ -46,6 +46,15 @@ interface Header {
 const compact = (part: Uint8Array): Uint8Array =>
   part.buffer.byteLength > MAX_BUFFER_PER_BYTE * part.length ? new Uint8Array(part) : part
 
+const uint32At = (bytes: Uint8Array, at: number): number =>
+  ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0
+
+function headerOf(bytes: Uint8Array): Header {
+  if (bytes[0] !== 0) throw new WireProtocolError(`Cannot read a frame of yamux: its version is ${bytes[0]}, not 0`)
+  const flag = (bytes[2]! << 8) | bytes[3]!
+  return { type: bytes[1]!, flag, streamID: uint32At(bytes, 4), length: uint32At(bytes, 8) }
+}
+
 /** Decodes yamux frames. A data frame that arrives in several chunks is emitted as several smaller frames. */
 export class YamuxDecoder {
   /** The received bytes that are not decoded yet. Between calls, this is less than one header. */
@@ -56,6 +65,15 @@ export class YamuxDecoder {
   /** @throws {WireProtocolError} if the bytes are not frames of yamux */
   *emitFrames(bytes: Bytes): Generator<{ readonly header: Header; readonly data?: Uint8ArrayList }> {
     const received = this.#received
+    // Most chunks are exactly one small frame of data, which needs no buffering.
+    if (this.#rest === undefined && received.byteLength === 0 && bytes.byteLength < SMALL_MESSAGE_BYTES) {
+      const frame = bytes.subarray()
+      const header = frame.length > HEADER_BYTES ? headerOf(frame) : undefined
+      if (header?.type === DATA && header.length === frame.length - HEADER_BYTES) {
+        yield { header, data: Uint8ArrayList.fromUint8Arrays([compact(frame.subarray(HEADER_BYTES))], header.length) }
+        return
+      }
+    }
     received.append(bytes)
     while (received.byteLength >= (this.#rest === undefined ? HEADER_BYTES : 1)) {
       const header = this.#rest ?? this.#takeHeader()
@@ -77,15 +95,9 @@ export class YamuxDecoder {
   }
 
   #takeHeader(): Header {
-    const bytes = Buffer.from(this.#received.subarray(0, HEADER_BYTES))
+    const bytes = this.#received.subarray(0, HEADER_BYTES)
     this.#received.consume(HEADER_BYTES)
-    if (bytes[0] !== 0) throw new WireProtocolError(`Cannot read a frame of yamux: its version is ${bytes[0]}, not 0`)
-    return {
-      type: bytes[1]!,
-      flag: bytes.readUInt16BE(2),
-      streamID: bytes.readUInt32BE(4),
-      length: bytes.readUInt32BE(8)
-    }
+    return headerOf(bytes)
   }
 }
 

@@ -10,8 +10,9 @@
  */
 
 import { type Cipheriv, createCipheriv, createHmac } from 'node:crypto'
-import type { AbortOptions, MultiaddrConnection } from '@libp2p/interface'
+import { type AbortOptions, type MultiaddrConnection, StreamMessageEvent } from '@libp2p/interface'
 import { AbstractMultiaddrConnection, type SendResult } from '@libp2p/utils'
+import { asError } from '@quorate/base'
 
 /** The chunks that a libp2p stream sends together. */
 type Chunks = Parameters<AbstractMultiaddrConnection['sendData']>[0]
@@ -52,7 +53,7 @@ export class SealedConnection extends AbstractMultiaddrConnection {
     this.#outbound = cipherFrom(secret, ourNonce, theirNonce)
     const inbound = cipherFrom(secret, theirNonce, ourNonce)
     inner.addEventListener('message', ({ data }) => {
-      for (const chunk of data instanceof Uint8Array ? [data] : data) this.onData(inbound.update(chunk))
+      for (const chunk of data instanceof Uint8Array ? [data] : data) this.#receive(inbound.update(chunk))
     })
     inner.addEventListener('drain', () => this.onMuxerDrain())
     inner.addEventListener('close', ({ error, local }) => {
@@ -62,7 +63,27 @@ export class SealedConnection extends AbstractMultiaddrConnection {
     })
   }
 
-  override sendData(data: Chunks): SendResult {
+  /** Passes bytes on without the detour through the read buffer, if they would leave that buffer immediately. */
+  #receive(bytes: Uint8Array): void {
+    const isDirect = this.status === 'open' && this.readStatus === 'readable' && this.readBufferLength === 0
+    if (isDirect && this.listenerCount('message') > 0) this.dispatchEvent(new StreamMessageEvent(bytes))
+    else this.onData(bytes)
+  }
+
+  /** Sends bytes without the detour through the write buffer, if nothing has to wait. */
+  override send(data: Uint8Array | Chunks): boolean {
+    if (this.writeStatus !== 'writable' || this.writableNeedsDrain || this.writeBufferLength > 0)
+      return super.send(data)
+    try {
+      this.writableNeedsDrain = !this.sendData(data).canSendMore
+    } catch (error) {
+      this.abort(asError(error))
+      throw error
+    }
+    return !this.writableNeedsDrain
+  }
+
+  override sendData(data: Uint8Array | Chunks): SendResult {
     return { sentBytes: data.byteLength, canSendMore: this.#inner.send(this.#outbound.update(data.subarray())) }
   }
 

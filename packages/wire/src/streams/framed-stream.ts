@@ -78,7 +78,8 @@ interface QueuedFrame {
 }
 
 /** Encodes frames with their headers. Small parts are concatenated, because encryption has a fixed cost per chunk. */
-function* chunksOf(frames: readonly QueuedFrame[]): Generator<Uint8Array> {
+function chunksOf(frames: readonly QueuedFrame[]): Uint8Array[] {
+  const chunks: Uint8Array[] = []
   let small: Uint8Array[] = []
   for (const { parts, bytes } of frames) {
     const header = Buffer.allocUnsafe(FRAME_HEADER_BYTES)
@@ -89,12 +90,13 @@ function* chunksOf(frames: readonly QueuedFrame[]): Generator<Uint8Array> {
         small.push(part)
         continue
       }
-      if (small.length > 0) yield Buffer.concat(small)
+      if (small.length > 0) chunks.push(Buffer.concat(small))
       small = []
-      yield part
+      chunks.push(part)
     }
   }
-  if (small.length > 0) yield Buffer.concat(small)
+  if (small.length > 0) chunks.push(Buffer.concat(small))
+  return chunks
 }
 
 export const partsOf = (frame: Frame): readonly Uint8Array[] => (frame instanceof Uint8Array ? [frame] : frame)
@@ -252,7 +254,8 @@ export class FramedStream {
     else this.#queue.splice(0, count)
     this.#queuedBytes -= bytes
     try {
-      const canSendMore = this.#stream.send(Uint8ArrayList.fromUint8Arrays([...chunksOf(frames)]))
+      const chunks = chunksOf(frames)
+      const canSendMore = this.#stream.send(chunks.length === 1 ? chunks[0]! : Uint8ArrayList.fromUint8Arrays(chunks))
       if (!canSendMore) this.#blocked = this.#stream.writableNeedsDrain
     } catch (error) {
       this.abort(asError(error))

@@ -64,6 +64,7 @@ export class Pool {
   readonly #filter: ClusterFilter
   readonly #joinErrors: JoinErrors
   readonly #forgetNames: () => void
+  #members: { readonly source: unknown; readonly list: readonly GroupMember[] } | undefined
   #isFormer = false
   #hasLeft = false
   #waitingFor = ''
@@ -148,8 +149,11 @@ export class Pool {
   readonly nameOf = (peer: PeerIdString): string =>
     this.gossip.members().find(({ peerId }) => peerId === peer)?.name ?? peer
 
+  /** Returns the same array until a member changes. */
   members(): readonly GroupMember[] {
-    return asGroupMembers(this.gossip.members())
+    const source = this.gossip.members()
+    if (this.#members?.source !== source) this.#members = { source, list: asGroupMembers(source) }
+    return this.#members.list
   }
 
   /** Returns true if no other node is alive. */

@@ -19,9 +19,9 @@ export interface RaftMembersComponents {
   readonly consensus: { peers(): readonly PeerIdString[] }
   /** Returns the peer records in the state. The same array instance is returned until a record changes. */
   readonly records: () => readonly PeerRecord[]
-  /** Returns the peers that this node is connected to, including itself. */
+  /** Returns the peers that this node is connected to, including itself. A change gives a new set. */
   readonly connected: () => ReadonlySet<PeerIdString>
-  /** Returns the nodes that gossip knows. */
+  /** Returns the nodes that gossip knows. A change gives a new array. */
   readonly gossiped: () => readonly GroupMember[]
 }
 
@@ -39,6 +39,8 @@ export class RaftMembers implements Members {
   readonly #self: { readonly id: PeerIdString; readonly peername: string }
   /** The IDs are cached, because every write needs them. */
   #known: KnownMembers | undefined
+  /** The list is cached with the objects from which it was made, because many periodic checks read it. */
+  #listed: { readonly sources: readonly object[]; readonly members: readonly Member[] } | undefined
 
   /** @param self - this node. Its current name may differ from the name in the replicated state */
   constructor(components: RaftMembersComponents, self: { readonly id: PeerIdString; readonly peername: string }) {
@@ -60,6 +62,13 @@ export class RaftMembers implements Members {
   }
 
   list(): readonly Member[] {
+    const sources = [this.#current(), this.#parts.connected(), this.#parts.gossiped()]
+    if (this.#listed?.sources.every((source, at) => source === sources[at]) !== true)
+      this.#listed = { sources, members: this.#makeList() }
+    return this.#listed.members
+  }
+
+  #makeList(): readonly Member[] {
     const records = new Map(this.#parts.records().map((record) => [record.peerId, record]))
     const connected = this.#parts.connected()
     const servers = new Set(this.servers())

@@ -69,9 +69,11 @@ export class StaleConnections {
     const pinged = new Set<string>()
     for (let look = 0; !signal.aborted; look++) {
       if (look % LOOKS_PER_PAUSE === 0) pinged.clear()
-      const peers = this.#libp2p.getPeers()
-      for (const peer of peers) {
-        if (pinged.has(peer.toString()) || this.#checking.has(peer.toString()) || this.#deliversData(peer)) continue
+      const connections = this.#libp2p.getConnections()
+      const sinceMs = performance.now() - this.#times.quietMs
+      for (const { remotePeer: peer, streams } of connections) {
+        if (streams.some((stream) => lastReceivedMs(stream) > sinceMs)) continue
+        if (pinged.has(peer.toString()) || this.#checking.has(peer.toString())) continue
         pinged.add(peer.toString())
         this.#checking.add(peer.toString())
         void this.#check(peer).finally(() => {
@@ -79,15 +81,9 @@ export class StaleConnections {
           this.silent.delete(peer.toString())
         })
       }
-      await nextBeat((this.#times.pauseMs + peers.length * this.#times.pausePerPeerMs) / LOOKS_PER_PAUSE, signal)
+      const peerCount = new Set(connections.map(({ remotePeer }) => remotePeer.toString())).size
+      await nextBeat((this.#times.pauseMs + peerCount * this.#times.pausePerPeerMs) / LOOKS_PER_PAUSE, signal)
     }
-  }
-
-  #deliversData(peer: PeerId): boolean {
-    const sinceMs = performance.now() - this.#times.quietMs
-    return this.#libp2p
-      .getConnections(peer)
-      .every(({ streams }) => streams.some((stream) => lastReceivedMs(stream) > sinceMs))
   }
 
   async #check(peer: PeerId): Promise<void> {

@@ -65,7 +65,7 @@ describe('a connection that carries no data any more', () => {
     await far.libp2p.handle('/test/1', (stream) => void stream.send(Uint8Array.of(1)))
     await once(await old.newStream('/test/1'), 'message')
     const pings = context.mock.method(near.libp2p.services.ping, 'ping')
-    const looks = context.mock.method(near.libp2p, 'getPeers')
+    const looks = context.mock.method(near.libp2p, 'getConnections')
     {
       using _checks = disposable(new StaleConnections(near.libp2p, { ...times, quietMs: 600_000 }))
       await until(() => looks.mock.callCount() > 6)
