@@ -104,6 +104,8 @@ class Driver<Result> implements Raft<Result> {
   #turnPending = false
   #leads = false
   #lastTicket = 0
+  /** The time of the previous turn. The time of the core must never go back. */
+  #turnMs = Number.NEGATIVE_INFINITY
   /** The space left on the disk of the log. */
   #space: SpaceLeft = 'enough'
 
@@ -265,9 +267,14 @@ class Driver<Result> implements Raft<Result> {
     const inputs = this.#parts.inbox.take()
     const nowMs = this.#parts.clock.now()
     this.#parts.meter.onTurn(inputs.length)
+    const skippedMs = this.#parts.ticker.takeSkipped(nowMs)
+    if (skippedMs !== undefined) this.#step({ type: 'tick' }, Math.max(skippedMs, this.#turnMs), effects)
+    this.#turnMs = nowMs
     let count = 0
     while (count < inputs.length) {
-      this.#step(inputs[count++]!, nowMs, effects)
+      const input = inputs[count++]!
+      this.#step(input, nowMs, effects)
+      if (input.type === 'tick') this.#parts.ticker.onProcessed(nowMs)
       if (count % 64 === 0 && this.#parts.clock.now() - nowMs > MAX_TURN_MS) break
     }
     if (count < inputs.length) {

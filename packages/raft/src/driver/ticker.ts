@@ -30,6 +30,8 @@ export class Ticker {
   #plannedMs: number
   /** Whether the timer of a slow tick is running. */
   #isSlow = false
+  /** The time of the last quick tick that the current slow interval leaves out. */
+  #skippedMs: number | undefined
   #stopped = false
 
   /** @param stallMs - if more time than this has passed since the previous tick, the event loop was blocked */
@@ -69,6 +71,23 @@ export class Ticker {
     if (plannedMs >= this.#plannedMs) return
     this.#cancel?.()
     this.#schedule(plannedMs, plannedMs - sinceMs)
+  }
+
+  /** Notes that the core has processed a tick. */
+  onProcessed(nowMs: number): void {
+    this.#skippedMs = this.#isSlow ? nowMs + this.#plannedMs - this.#intervalMs : undefined
+  }
+
+  /**
+   * Returns the time of a tick that the core must be given first, if a slow tick is late. The core takes a long gap
+   * between two ticks for a pause of the process, and then restarts its timeouts. The planned part of the gap must not
+   * count, or a short delay would postpone an election.
+   */
+  takeSkipped(nowMs: number): number | undefined {
+    const skippedMs = this.#skippedMs
+    if (skippedMs === undefined || nowMs <= skippedMs + 3 * this.#intervalMs) return undefined
+    this.#skippedMs = undefined
+    return skippedMs
   }
 
   #schedule(plannedMs: number, delayMs = plannedMs): void {

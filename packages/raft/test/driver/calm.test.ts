@@ -36,7 +36,7 @@ function start() {
   }
   /** The pauses before the ticks after `fromMs`. */
   const gaps = (fromMs: number) => new Set(ticks.flatMap((ms, at) => (ms > fromMs ? ms - ticks[at - 1]! : [])))
-  return { clock, ticks, step, pass, gaps }
+  return { clock, ticker, ticks, step, pass, gaps }
 }
 
 describe('the ticks of a node', () => {
@@ -79,6 +79,18 @@ describe('the ticks of a node', () => {
     const lateMs = clock.now()
     pass(1000, 'a')
     assert.deepEqual(gaps(lateMs), new Set([QUICK_MS]))
+  })
+
+  it('that were left out are made up for once, if a slow tick is late', () => {
+    const { clock, ticker, pass } = start()
+    ticker.onProcessed(0)
+    assert.equal(ticker.takeSkipped(300), undefined)
+    pass(1000, 'a')
+    const tickMs = clock.now()
+    ticker.onProcessed(tickMs)
+    assert.equal(ticker.takeSkipped(tickMs + SLOW_MS), undefined)
+    assert.equal(ticker.takeSkipped(tickMs + TIMEOUT_MS / 2), tickMs + SLOW_MS - QUICK_MS)
+    assert.equal(ticker.takeSkipped(tickMs + TIMEOUT_MS), undefined)
   })
 
   it('are slow on a leader without peers', () => {
