@@ -1,8 +1,8 @@
 /**
- * Decides whether a node may tick slowly (`ticker.ts`). An idle node spends most of its processor time on ticks in which
- * nothing happens, and on heartbeats. A node is *calm* if it has seen only heartbeats and their answers for a while,
- * and if no election timeout can end before the next slow tick. So a silent peer is noticed as early as with quick
- * ticks. Created by `parts.ts`, and informed by `driver.ts` of each step of the core.
+ * Decides whether a node may tick slowly (`ticker.ts`). An idle node spends most of its processor time on ticks in
+ * which nothing happens, and on heartbeats. A node is *calm* if it has seen only heartbeats and their answers for a
+ * while, and if no election timeout can end before the next slow tick. So a silent peer is noticed as early as with
+ * quick ticks. Created by `parts.ts`, and informed by `driver.ts` of each step of the core.
  */
 
 import type { Message } from '../core/messages.ts'
