@@ -7,7 +7,7 @@
  * its data blocks. Each block is followed by one byte for its compression type and by its CRC-32C.
  */
 
-import { readdir, readFile } from 'node:fs/promises'
+import { open, readdir } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { ByteReader, MalformedError } from '@quorate/base'
@@ -38,6 +38,7 @@ export class DamagedTableError extends MalformedError {}
 export async function openVerifiedStore(folder: string): Promise<LevelDatastore> {
   // Check before opening the database, because a compaction would give damaged records new, valid checksums.
   const suspects: string[] = []
+  const isIntact = createTableCheck()
   for (const name of (await readdir(folder).catch(ifMissing([]))).filter((each) => each.endsWith('.ldb')))
     if (!(await isIntact(join(folder, name)))) suspects.push(name)
   const store = await openLevelStore(folder)
@@ -64,9 +65,28 @@ const ifMissing =
     throw error
   }
 
-async function isIntact(path: string): Promise<boolean> {
-  const table = await readFile(path).catch(ifMissing(undefined))
-  return table !== undefined && isIntactTable(table)
+/**
+ * Returns a function that checks one table file at a time. It reads all files into the same buffer, because the process
+ * would keep much of the memory of hundreds of separate ones.
+ */
+function createTableCheck(): (path: string) => Promise<boolean> {
+  let buffer = Buffer.alloc(0)
+  const read = async (path: string): Promise<Buffer> => {
+    await using file = await open(path)
+    const { size } = await file.stat()
+    if (size > buffer.length) buffer = Buffer.allocUnsafeSlow(2 * size)
+    let length = 0
+    while (length < size) {
+      const { bytesRead } = await file.read(buffer, length, size - length)
+      if (bytesRead === 0) break
+      length += bytesRead
+    }
+    return buffer.subarray(0, length)
+  }
+  return async (path) => {
+    const table = await read(path).catch(ifMissing(undefined))
+    return table !== undefined && isIntactTable(table)
+  }
 }
 
 export function isIntactTable(table: Buffer): boolean {

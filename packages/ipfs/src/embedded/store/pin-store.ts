@@ -18,6 +18,7 @@
  * garbage collection.
  */
 
+import { limitGarbageInSteps } from '@quorate/base'
 import type { LevelDatastore } from 'datastore-level'
 import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
@@ -114,6 +115,8 @@ export class PinStore {
     // this method.
     const keys = cids.map((cid) => PREFIX + (cid.startsWith('b') ? cid : base32.encode(parseCid(cid).bytes)))
     const values = await this.#database.getMany(keys)
+    // Only comparisons of many pins ask about this many at once.
+    if (cids.length >= PAGE_PINS / 2) limitGarbageInSteps()
     return values.map((value, at) =>
       value === undefined || this.#isIncomplete(keys[at]!.slice(PREFIX.length)) ? undefined : modeOf(value)
     )
@@ -164,7 +167,11 @@ export class PinStore {
 
   /** Lists all pins, including the incomplete ones, from a snapshot of the index. */
   async *list(): AsyncGenerator<StoredPin> {
-    for await (const value of this.#database.values({ gt: PREFIX, lt: PREFIX_END })) yield decode(value)
+    let count = 0
+    for await (const value of this.#database.values({ gt: PREFIX, lt: PREFIX_END })) {
+      if (++count % PAGE_PINS === 0) limitGarbageInSteps()
+      yield decode(value)
+    }
   }
 }
 
