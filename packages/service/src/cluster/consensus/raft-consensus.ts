@@ -63,6 +63,7 @@ import { proposeHere } from './full-disk.ts'
 import { namesIn, peersOf } from './member-names.ts'
 import type { Membership } from './membership.ts'
 import { errorOfOwner } from './owner-errors.ts'
+import { ProposalPace } from './proposal-pace.ts'
 import { describeQuorum } from './quorum-report.ts'
 import { onClusterTime, removalNow } from './removal-time.ts'
 import { WriteSession } from './write-session.ts'
@@ -133,6 +134,7 @@ export class RaftConsensus {
   /** Caches the result of `peers` for the most recent configuration. */
   #members: { readonly config: ClusterConfig; readonly peers: readonly PeerIdString[] } | undefined
   readonly #session = new WriteSession()
+  readonly #pace = new ProposalPace()
   readonly #forwarder: Forwarder
   #hasWarnedOfTrash = false
   /**
@@ -634,9 +636,13 @@ export class RaftConsensus {
     op: Uint8Array,
     signal: AbortSignal
   ): Promise<{ index: number; result: OpResult }> {
-    if (leader === this.#init.id) return await proposeHere(this.#components.raft, op, signal)
+    if (leader === this.#init.id) return await this.#proposeHere(op, signal)
     const { index, result } = await this.#forwarder.propose(leader, op, signal)
     return { index, result: result as OpResult }
+  }
+
+  #proposeHere(op: Uint8Array, signal: AbortSignal): Promise<{ index: number; result: OpResult }> {
+    return this.#pace.run(op.length, () => proposeHere(this.#components.raft, op, signal))
   }
 
   /**
@@ -647,7 +653,7 @@ export class RaftConsensus {
     try {
       const { removal } = checkCommand(op)
       const dated = removal === undefined ? op : await onClusterTime(op, removal, signal)
-      const { index, result } = await proposeHere(this.#components.raft, dated, signal)
+      const { index, result } = await this.#proposeHere(dated, signal)
       return { index, result }
     } catch (error) {
       const { name = '', code, reason } = error as Error & { code?: unknown; reason?: unknown }
