@@ -192,7 +192,7 @@ describe('the routes of backups', () => {
     const [before, series] = [await a.client.versions.list('www'), await source.series!(signal)]
     await a.client.unpin(cids[0]!)
     await destination.restore([lineOf(cids[0]!)], asBlocks(blocks), signal)
-    const notes = await destination.restoreSeries!([{ version: 2 }, ...series], false, signal)
+    const notes = await destination.restoreSeries!([{ version: 2 }, ...series!], false, signal)
     assert.match(notes.join('\n'), /^versions or follows stay ordinary pins: .*format 2.*$/)
     assert.deepEqual(await client.client.versions.list('www'), before)
   })

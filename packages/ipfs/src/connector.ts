@@ -54,7 +54,9 @@ export interface IpfsPinOptions extends AbortOptions {
    * version that it has fetched. Like `updateFrom`, this is a hint: a wrong value only costs time.
    */
   readonly lineage?: string | undefined
-  /** Blocks of the DAG that the caller has at hand. The embedded node verifies and stores them before it fetches any. */
+  /**
+   * Blocks of the DAG that the caller has at hand. The embedded node verifies and stores them before it fetches any.
+   */
   readonly blocks?: readonly IpfsBlock[] | undefined
   /**
    * Called when the pin makes progress. Pinning has no timeout of its own, so the caller must cancel a pin that has

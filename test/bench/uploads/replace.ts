@@ -73,7 +73,11 @@ export async function runReplaceBench(init: UploadsInit): Promise<void> {
   const values: number[] = []
   for (let run = 0; run < runs; run++) {
     const peers = await startQuorate({ count: PEER_COUNT, profileFolder: init.profileFolder })
-    values.push(await measure(peers, files, bytes, copies).finally(() => peers.stop()))
+    try {
+      values.push(await measure(peers, files, bytes, copies))
+    } finally {
+      await peers.stop()
+    }
   }
   printRow('replaced copies', '/s', [{ name: 'Quorate', values }])
 }

@@ -25,7 +25,15 @@ export {
   writeFileAtomically
 } from './file-system.ts'
 export { assertFree, ballastFolderFor, keepReserve, reserveBytes, withRoom } from './folder-reserve.ts'
-export { FEW_MAPPED_TABLES, isDamage, makeDurable, openDatabase, repairLog, startSafely, writeSafely } from './level-writes.ts'
+export {
+  FEW_MAPPED_TABLES,
+  isDamage,
+  makeDurable,
+  openDatabase,
+  repairLog,
+  startSafely,
+  writeSafely
+} from './level-writes.ts'
 export {
   type DiskSpace,
   flushDriveCache,

@@ -113,8 +113,8 @@ export class Uploads implements BlockSink {
   }
 
   /**
-   * Stores the blocks that were sent along with a pin, and protects them while `pin` runs. A block that cannot be stored
-   * is left out, so that the pin fetches it or fails in the usual way.
+   * Stores the blocks that were sent along with a pin, and protects them while `pin` runs. A block that cannot be
+   * stored is left out, so that the pin fetches it or fails in the usual way.
    */
   async before(blocks: readonly IpfsBlock[], pin: () => Promise<void>): Promise<void> {
     const hold = this.hold()

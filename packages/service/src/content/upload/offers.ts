@@ -1,7 +1,7 @@
 /**
  * The short path of a small upload (decision 0084). The blocks travel to each holder in one call, which is answered
- * when that holder has pinned them. This replaces pushing the blocks between the IPFS nodes, ending the push, and asking
- * for the status. Used by `copies.ts`. The holder's side is `pins/tracker/awaited.ts`.
+ * when that holder has pinned them. This replaces pushing the blocks between the IPFS nodes, ending the push, and
+ * asking for the status. Used by `copies.ts`. The holder's side is `pins/tracker/awaited.ts`.
  *
  * An offer only saves time. A holder that refuses or misses it fetches the blocks like those of any other pin.
  */
