@@ -64,9 +64,8 @@ export const clientMethods = {
     ),
     /**
      * Lists the pins, ordered by the bytes of their CIDs. With `own`, it lists only the pins that are allocated to the
-     * calling peer.
+     * calling peer. With `last`, the list begins after that ID. Servers before 0.15.0 ignore `last`.
      */
-    /** Lists the pins whose ID follows `last`. Servers before 0.15.0 ignore `last`. */
     list: stream('Pins.list', 'member', { after, own: z.boolean(), last: z.string().optional() }, pinRecord),
     replacements: stream(
       'Pins.replacements',
