@@ -19,6 +19,8 @@ import { isEverywhere } from '../requests/pin-request.ts'
 const CHECK_INTERVAL_MS = 1_000
 /** Delay before retrying the pins for which too few peers were available. */
 const RETRY_INTERVAL_MS = 60_000
+/** The first retry after a change of the members comes sooner, because a new member has not sent its metrics yet. */
+const FIRST_RETRY_MS = 5_000
 /**
  * Maximum number of pins with too few copies that are remembered for a retry. If there are more, all pins are checked
  * as soon as a retry has helped, and otherwise every `FULL_RETRY_INTERVAL_MS`.
@@ -219,7 +221,8 @@ export class Repair extends LoopWorker {
     if (hasHelped && this.#unlistedCount > 0) this.#changed = undefined
     const missing = this.#incomplete.size + this.#unlistedCount
     if (all || isRetry) this.#retryAtMs = Number.POSITIVE_INFINITY
-    if (missing > 0) this.#retryAtMs = Math.min(this.#retryAtMs, this.#now() + RETRY_INTERVAL_MS)
+    const retryMs = isNew ? FIRST_RETRY_MS : RETRY_INTERVAL_MS
+    if (missing > 0) this.#retryAtMs = Math.min(this.#retryAtMs, this.#now() + retryMs)
     this.#settled = situation
     this.#missingCount = missing
     if (missing === 0) this.activity.finish(`${moved} moved`)

@@ -132,6 +132,32 @@ describe('a repair', () => {
     })
   }
 
+  it('soon tries again if a new member had not sent its metrics yet', async (t) => {
+    const pinset = new FakePinset()
+    pinset.pins.set(testCid(1), pinAt(1, ['a']))
+    let [nowMs, moves, available] = [0, 0, ['a']]
+    const repair = new Repair(
+      {
+        members: staticMembers('a', 'b'),
+        pinset,
+        follow: () => () => undefined,
+        isLeader: () => true,
+        isAlive: () => true,
+        choose: () => available,
+        reallocate: async () => ++moves > 0,
+        logger: silent,
+        now: () => nowMs
+      },
+      2_000
+    )
+    t.after(() => repair.stop())
+    repair.start()
+    await until(() => repair.status().state === 'failing')
+    available = ['a', 'b']
+    nowMs += 5_000
+    await until(() => moves === 1)
+  })
+
   it('moves the pins of a client that holds none any more', async () => {
     const pinset = new FakePinset()
     const pin = pinAt(1, ['b'], 1, 1)
