@@ -15,7 +15,8 @@ async function openBed(context: TestContext): Promise<Bed> {
 
 /** Adds a file on one host, and waits until the other one has its own copy. */
 async function copies(from: Host, to: Host): Promise<void> {
-  const cid = (await from.run(`echo ${Math.random()} > file && quorate-ctl add --quieter file`)).trim()
+  // A smaller file would not test the address of the IPFS node, because it travels between the peers themselves.
+  const cid = (await from.run('head -c 200000 /dev/urandom > file && quorate-ctl add --quieter file')).trim()
   await until(`the copy on ${to.name}`, async () => /PINNED/.test(await to.run(`quorate-ctl status --local ${cid}`)))
 }
 
