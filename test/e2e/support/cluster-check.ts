@@ -113,14 +113,18 @@ interface AddedFile {
   readonly origin: string
 }
 
-/** Adds a file with one line. @returns the CID */
-export async function addText(host: Host, text: string): Promise<string> {
-  return (await host.run(`echo ${text} > check.txt && quorate-ctl add -Q check.txt`)).trim()
+/** A shorter file would not test the links between the IPFS nodes, because it travels between the peers themselves. */
+const LINES = 4000
+
+/** Adds a file that repeats one line. @returns the CID */
+export async function addText(host: Host, text: string, lines = 1): Promise<string> {
+  const write = `for line in $(seq ${lines}); do echo ${text}; done > check.txt`
+  return (await host.run(`${write} && quorate-ctl add -Q check.txt`)).trim()
 }
 
 async function addFile({ host }: Node, isForAllDatacenters: boolean): Promise<AddedFile> {
   const text = randomUUID()
-  const cid = await addText(host, text)
+  const cid = await addText(host, text, LINES)
   // The manual says to repeat this command until it succeeds.
   if (isForAllDatacenters) {
     await eventually('all datacenters have the pin', () => host.run(`quorate-ctl --dc all pin add --no-status ${cid}`))
@@ -137,6 +141,6 @@ async function checkCopies(host: Host, files: readonly AddedFile[]): Promise<voi
       const { code } = await run(['grep', '--recursive', '--quiet', '--exclude=check.txt', text, host.disk], [])
       assert.equal(code, 0, 'the pin is reported as pinned, but the content is not on the disk')
     })
-    assert.equal((await host.http(`${API}/ipfs/${cid}`)).body, `${text}\n`)
+    assert.equal((await host.http(`${API}/ipfs/${cid}`)).body, `${text}\n`.repeat(LINES))
   }
 }
