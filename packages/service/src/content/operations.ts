@@ -117,7 +117,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
    * is delayed until the minimum number of copies is on disk. If the minimum cannot be reached, the item has a
    * `shortfall`, which says why copies are missing.
    *
-   * If the IPFS node or the leader is unavailable, the call fails before it yields the first item.
+   * If the IPFS node or the leader has been unavailable for a second, the call fails before it yields the first item.
    */
   async *add(entries: AsyncIterable<AddEntry>, asked: AddOptions, call: AddCall = {}): AsyncIterable<AddedOutput> {
     try {
@@ -141,9 +141,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     const { connector, copies, denyList } = this.#parts
     const names = asked.autoName === true && asked.name === '' && pinRoot === undefined ? new TopNames() : undefined
     const files = inTurns(names?.watch(entries) ?? entries)
-    const isPlain = !options.noPin && !options.shard && (pinRoot ?? handler ?? difference) === undefined
     /** If this is true, this peer's pinset may lack recent changes, and `#pinUpload` must allow for that. */
-    const mayLag = isPlain && options.format !== 'car' && performance.now() < this.#leaderTrustedUntilMs
+    const mayLag = (pinRoot ?? handler ?? difference) === undefined && this.#mayLag(options)
     await Promise.all([this.#askIpfs(call), options.noPin || mayLag ? undefined : this.#awaitLeader(call)])
     if (options.shard && !options.noPin) {
       yield* this.#parts.sharded.add(files, options, { ...call, denyList }, names)
@@ -203,6 +202,16 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       offer?.[Symbol.dispose]()
       await added.return?.(undefined as never)
     }
+  }
+
+  /**
+   * Whether an upload may begin without catching up with the leader. It may not in a cluster that denies content,
+   * because its blocks must be checked against the current list.
+   */
+  #mayLag({ noPin, shard, format }: AddOptions): boolean {
+    const { pins, denyList } = this.#parts
+    const isPlain = !noPin && !shard && format !== 'car' && denyList?.get().isEmpty !== false
+    return isPlain && pins.pinIfNew !== undefined && performance.now() < this.#leaderTrustedUntilMs
   }
 
   /** Prefers the holders of a previous version, because any other peer would have to fetch the unchanged content. */
