@@ -56,7 +56,7 @@ const ballasts = new FinalizationRegistry<undefined>(() => (ballastBytes -= BALL
 /**
  * Like `limitGarbage`, but makes V8 collect incrementally, between other work. Memory is freed later than with a
  * blocking collection. In exchange, a large heap cannot block the thread for so long that a leader loses its
- * leadership. Used by `request-budget.ts`, and by uploads of many blocks.
+ * leadership. Used by `request-budget.ts`, and by long uploads, scans and repairs.
  */
 export function limitGarbageInSteps(): void {
   const nowMs = performance.now()

@@ -9,7 +9,7 @@
  * that is not possible or in doubt, the whole DAG is walked.
  */
 
-import { Deadline } from '@quorate/base'
+import { Deadline, limitGarbageInSteps } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type { IpfsBlock, PinCheck, PinProgress } from '../connector.ts'
 import { assertHashKnown, parseCid } from '../dag/cids.ts'
@@ -117,6 +117,7 @@ export class Pinner {
   async pinSmall(cids: readonly CidString[], signal: AbortSignal): Promise<('fetched' | 'pinned' | undefined)[]> {
     // So many requests at once would exceed a limit on the rate.
     if (this.#parts.fetcher.isThrottled) return []
+    limitGarbageInSteps()
     using deadline = new Deadline(SMALL_PINS_MS, signal)
     return await Promise.all(
       cids.map((cid) => {

@@ -16,7 +16,7 @@
  * If changes are lost in a crash or because the inbox overflows, the next comparison finds them.
  */
 
-import { type AbortOptions, errorMessage, type Logger, Wakeup } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger, limitGarbageInSteps, Wakeup } from '@quorate/base'
 import {
   ApiError,
   type CidString,
@@ -586,13 +586,17 @@ export class LocalPinTracker implements PinTracker {
     const ids = [...changes.keys()]
     const entries = await store.entries(ids)
     const updates: Update[] = []
+    let hasMoves = false
     for (const [position, id] of ids.entries()) {
       const [before, change] = [entries[position], changes.get(id)]
       if (before === undefined || change === undefined) continue
       const after = decideOnChange(before, change, this.#components.peerId, this.#clock.now())
       const isMoved = change.type === 'pin' && change.before?.timestampMs === change.pin.timestampMs
       if (after !== before) updates.push({ id, before, after, isBackground: isMoved && ids.length >= MANY_CHANGES })
+      hasMoves ||= isMoved
     }
+    // A repair can move pins for many minutes, in which V8 would let the heap grow to three times its live data.
+    if (hasMoves) limitGarbageInSteps()
     return updates
   }
 
