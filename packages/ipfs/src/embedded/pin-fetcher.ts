@@ -22,6 +22,7 @@ import type { TableMove } from './store/count-tables.ts'
 import type { Garbage } from './store/garbage.ts'
 import { SizeCount } from './store/pin-sizes.ts'
 import type { StoredPin } from './store/pin-store.ts'
+import { SharedLinks } from './store/shared-links.ts'
 
 /**
  * Maximum number of blocks that all pins together request at a time. The running pins divide this number among
@@ -99,6 +100,7 @@ export class PinFetcher {
     const counts = move?.counts
     using counted = this.#components.garbage.newSet()
     const size = counts ?? new SizeCount(counted)
+    const shared = move?.from && new SharedLinks(move.counts, move.from, (cid) => this.#readOld(cid, signal))
     let seen: NodeSet | undefined
     let added = move?.from === undefined ? undefined : new NodeSet()
     let blocks = 0
@@ -120,7 +122,7 @@ export class PinFetcher {
     const visit = async (cid: CID, visitSignal: AbortSignal): Promise<Uint8Array | undefined> => {
       if (isSmall && (blocks >= SMALL.blocks || bytes > SMALL.bytes)) throw NOT_SMALL
       if (counts?.isFull === true) await counts.makeRoom()
-      if (counts?.up(cid) === false) {
+      if ((shared ?? counts)?.up(cid) === false) {
         // In a new table, only this walk can have counted the node. Otherwise the branch is skipped without a check.
         if (move?.from !== undefined) noteUnread()
         return undefined
@@ -149,6 +151,7 @@ export class PinFetcher {
       size.add(cid, data?.byteLength ?? storedBytes!)
       blocks++
       if (!isSmall) reporting ??= setTimeout(report, PROGRESS_INTERVAL_MS)
+      if (data !== undefined && shared !== undefined) await shared.before(cid, data)
       if (data === undefined || !(isFetched || isSmall)) return data
       const { length } = data
       const hasLinks = mayHaveLinks(cid, data)
@@ -180,7 +183,7 @@ export class PinFetcher {
         const walk = { root, seen: seen ?? EVERY_LINK, visit: visitBelow, reread, signal }
         await walkDag({ ...walk, concurrency: isSmall ? () => SMALL.wants : concurrency })
       }
-      if (move?.from !== undefined) await this.#countDown(move.from, move.counts, signal, noteUnread)
+      if (move?.from !== undefined) await this.#countDown(move.from, move.counts, shared!, signal, noteUnread)
       if (isSmall || reporting !== undefined) report()
       return { bytes: size.bytes, added }
     } finally {
@@ -190,20 +193,32 @@ export class PinFetcher {
     }
   }
 
+  async #readOld(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    const { blocks } = this.#components
+    return blocks.leaves.isLeaf(cid) ? undefined : await blocks.read(cid, signal)
+  }
+
   /** Removes the links of the previous version from the counts. It reads only the blocks that have lost all links. */
-  async #countDown(root: CID, counts: BlockCounts, signal: AbortSignal, onRemoved: () => void): Promise<void> {
+  async #countDown(
+    root: CID,
+    counts: BlockCounts,
+    shared: SharedLinks,
+    signal: AbortSignal,
+    onRemoved: () => void
+  ): Promise<void> {
     const { blocks } = this.#components
     const read = async (cid: CID): Promise<Uint8Array> => {
-      const bytes = inlineBytes(cid) ?? (await blocks.read(cid, signal))
+      const bytes = inlineBytes(cid) ?? shared.take(cid) ?? (await blocks.read(cid, signal))
       if (bytes === undefined) throw new StaleTableError(`block ${cid} of the previous version is missing`)
       return bytes
     }
     const visit = async (cid: CID): Promise<Uint8Array | undefined> => {
       if (counts.isFull) await counts.makeRoom()
-      if (!counts.down(cid)) return undefined
+      if (!shared.down(cid)) return undefined
       onRemoved()
       return blocks.leaves.isLeaf(cid) ? undefined : await read(cid)
     }
     await walkDag({ root, seen: EVERY_LINK, visit, reread: read, concurrency: () => 1, signal })
+    await shared.finish()
   }
 }

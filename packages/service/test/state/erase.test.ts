@@ -18,8 +18,9 @@ const list: EraseOperation = { kind: 'erase-list', erased, blocks: [7, 8].map((a
 const end: EraseOperation = { kind: 'erase', erased, endings, isComplete: true, isRepeat: false }
 
 async function open(t: TestContext): Promise<PinsetState> {
-  const state = await openPinsetState({ folder: await temporaryFolder(t) })
+  // Hooks run in the order in which they were added, and the state must close before its folder is deleted.
   t.after(() => state.close())
+  const state = await openPinsetState({ folder: await temporaryFolder(t) })
   return state
 }
 

@@ -34,8 +34,9 @@ const switchTo = (tree: string, revision: number, root: string, more: Partial<Sw
 })
 
 async function open(t: TestContext) {
-  const state = await openPinsetState({ folder: await temporaryFolder(t) })
+  // Hooks run in the order in which they were added, and the state must close before its folder is deleted.
   t.after(() => state.close())
+  const state = await openPinsetState({ folder: await temporaryFolder(t) })
   const apply = async (...some: readonly Operation[]): Promise<string> => {
     const index = state.appliedIndex()
     const results = await state.apply(commands(index + 1, some), index + some.length)

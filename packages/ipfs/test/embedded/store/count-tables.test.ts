@@ -215,6 +215,20 @@ it('reads only what has changed, also for a copy, after a collection, a restart,
   }
 })
 
+it('reads no count for the links that a changed folder shares with its previous version', async (t) => {
+  const holder = await Holder.start(t)
+  const folders = holder.folders(100)
+  await holder.pin(holder.folder(folders))
+  const { index } = holder.ipfs.blocks
+  const get = t.mock.method(index, 'get')
+  const files = Array.from({ length: 30 }, (_, file) => holder.file(file === 0 ? 'new' : ` 7 ${file}`))
+  const root = holder.folder(folders.with(7, holder.folder(files)))
+  await holder.pin(root)
+  const counts = get.mock.calls.filter(({ arguments: [key] }) => key.startsWith('/count/'))
+  assert.equal(counts.length, 6, 'the root, the folder and the file of each version')
+  await holder.assertPinned(root)
+})
+
 it('pins by difference with updateFrom, from the second update on', async (t) => {
   const holder = await Holder.start(t)
   const large = holder.folder(holder.folders(20))

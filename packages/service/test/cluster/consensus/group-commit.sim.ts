@@ -155,7 +155,9 @@ class Cluster {
 
 describe('pins that are committed in groups', () => {
   before(() => {
-    mock.timers.enable({ apis: ['setTimeout'] })
+    mock.timers.enable({ apis: ['setTimeout', 'Date'] })
+    // The leader's pace depends on how long its commits take.
+    performance.now = () => Date.now()
     // Imports from `node:timers/promises` follow the virtual time only after this.
     syncBuiltinESMExports()
   })
