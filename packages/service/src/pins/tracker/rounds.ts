@@ -8,7 +8,7 @@
  * its place in the queue, does not count as failed, and later runs in one of the `concurrent_pins` slots.
  *
  * Rounds only run while they pay. They start after some ordinary attempts have succeeded, grow while they complete
- * quickly, and shrink otherwise. A queue of content that nobody has therefore causes no rounds at all.
+ * quickly, and shrink otherwise. So no round runs if no member has the content of the waiting pins.
  */
 
 import { lineageOf, MIRRORED_FROM } from '../../state/marks.ts'
