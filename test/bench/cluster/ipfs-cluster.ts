@@ -21,7 +21,10 @@ export async function startIpfsCluster({ count, withoutThird }: PeersInit): Prom
     const start = async (at: number): Promise<void> => {
       await nodes[at]!.start(nodes.slice(0, at))
       const joining = at === 0 ? [] : ['--bootstrap', peers[0]!.address]
-      const output = programs.start('ipfs-cluster-service', ['daemon', ...joining], peers[at]!.env)
+      // On loopback its DHT finds no addresses, so followers could not send blocks to each other without this list.
+      const earlier = peers.slice(0, at).map(({ address }) => address)
+      const env = { ...peers[at]!.env, ...(at > 0 && { CLUSTER_PEERADDRESSES: earlier.join() }) }
+      const output = programs.start('ipfs-cluster-service', ['daemon', ...joining], env)
       await until(`peer ${at + 1} of IPFS Cluster is ready`, () => output.text.includes('READY')).catch((error) => {
         throw new Error(`${String(error)}\n${output.text}`)
       })
