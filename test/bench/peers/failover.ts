@@ -11,6 +11,7 @@
  * - kill: `kill -9` of the leader's process. It is restarted, and catches up before the next fault.
  * - stop: SIGSTOP of the leader's process, for longer than the gap. Its connections stay open, but it does not answer.
  * - transfer: leadership is transferred, as for maintenance.
+ * - idle stop: SIGSTOP of the leader of an idle cluster, which sends fewer heartbeats. The clients begin at the fault.
  *
  * `test/bench/run.ts` calls `runFailoverBench`.
  */
@@ -40,6 +41,8 @@ const STEADY_MS = 500
 const AFTER_MS = 500
 /** The longest time for which a leader hangs. */
 const HANG_MS = 10_000
+/** After this long without writes, the peers have slowed their ticks down. */
+const IDLE_MS = 4000
 const BOUNDS_MS = [25, 50, 100, 150, 200, 300, 400, 600, 800, 1000, 1500, 2000, 3000]
 
 interface Round {
@@ -64,6 +67,9 @@ export async function runFailoverBench(options: FailoverBenchOptions = {}): Prom
     report('kill -9 of the leader', await rounds(kills, daemons, kill), { p50Ms: 150, p99Ms: 400 })
     report('SIGSTOP of the leader', await rounds(stops, daemons, hang), { p99Ms: 2000 })
     report('planned transfer', await rounds(transfers, daemons, transfer), { p99Ms: 50 })
+    const idleGaps: number[] = []
+    while (idleGaps.length < stops) idleGaps.push(await idleRound(daemons))
+    if (stops > 0) console.log(`  SIGSTOP of an idle leader, ${stops} times: ${spread(idleGaps)}; goal: p99 2000 ms`)
     for (const daemon of daemons) await daemon.stop()
   } finally {
     await cleanUp(daemons)
@@ -115,6 +121,22 @@ async function round(daemons: readonly Daemon[], fault: Fault): Promise<Round> {
     await delay(AFTER_MS)
     await Promise.all(writers.map((writer) => writer.stop()))
     return { ...longestGaps(writers, faultMs), refusals: writers.flatMap(({ refusals }) => refusals) }
+  } finally {
+    await repair()
+    await Promise.all(writers.map((writer) => writer.stop()))
+  }
+}
+
+/** @returns the time from the fault until the first acknowledged write */
+async function idleRound(daemons: readonly Daemon[]): Promise<number> {
+  const leader = await settledLeader(daemons)
+  await delay(IDLE_MS)
+  const faultMs = performance.now()
+  const repair = await hang(leader)
+  const writers = daemons.filter((daemon) => daemon !== leader).map((daemon) => new Writer(daemon))
+  try {
+    await until('both clients write', () => writers.every(({ acks }) => acks.length > 0), HANG_MS)
+    return Math.min(...writers.map(({ acks }) => acks[0]!.atMs)) - faultMs
   } finally {
     await repair()
     await Promise.all(writers.map((writer) => writer.stop()))

@@ -82,6 +82,8 @@ async function measure(peers: Peers, uploads: readonly Buffer[], load: Load): Pr
   await settle(peers)
   const [startCpuMs, startMs] = [await cpuMsOf(peers.pids()), performance.now()]
   const cids = await send(peers.apis, uploads, load, token)
+  // This is an upper limit for the result, and it is known even if some copies never appear.
+  console.log(`  ${peers.name} acknowledged ${textOf([(1000 * cids.length) / (performance.now() - startMs)], '/s')}`)
   const held = await allocatedTo(peers, ids)
   await untilHeld(peers, held)
   const rate = (1000 * cids.length) / (performance.now() - startMs)
