@@ -5,7 +5,7 @@
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
-import { errorCode, errorMessage, type Logger } from '@quorate/base'
+import { errorCode, errorMessage, type Logger, pause } from '@quorate/base'
 import { peerIdOf } from '@quorate/config'
 import { StartError } from '@quorate/config/errors'
 import { writeFoundingId } from '../../node/data-folder/founding-file.ts'
@@ -62,6 +62,13 @@ export interface JoinInit {
   readonly signal: AbortSignal
 }
 
+/**
+ * A connection can close under a healthy join. On a local network, both peers find each other by mDNS and dial at the
+ * same time, and libp2p closes a duplicate connection that the other side may have just chosen for its request.
+ */
+const MAX_ATTEMPTS = 4
+const RETRY_AFTER_MS = 250
+
 const NOT_A_SERVER = 'that peer accepts no joins, because it is a client, or not in a cluster itself yet'
 
 /**
@@ -69,40 +76,57 @@ const NOT_A_SERVER = 'that peer accepts no joins, because it is a client, or not
  *
  * @throws {StartError} if no peer agrees. The message lists each address with the reason
  */
-export async function askToJoin({ libp2p, rpc, logger }: JoinComponents, init: JoinInit): Promise<JoinAnswer> {
-  const self = libp2p.peerId.toString()
+export async function askToJoin(components: JoinComponents, init: JoinInit): Promise<JoinAnswer> {
   const failures: string[] = []
   for (const address of init.addresses) {
-    init.signal.throwIfAborted()
-    try {
-      if (peerIdOf(address) === self) throw new Error('this is the address of this peer itself')
-      const signal = AbortSignal.any([init.signal, AbortSignal.timeout(init.dialTimeoutMs)])
-      const connection = await libp2p.dial(multiaddr(address), { signal })
-      const target = connection.remotePeer.toString()
-      logger.info({ address, peer: target }, 'asking to join')
-      const request = {
-        peername: init.peername,
-        datacenter: init.datacenter,
-        session: init.session,
-        addresses: libp2p.getMultiaddrs().map(String),
-        incarnation: init.incarnation,
-        ...(init.current === undefined ? {} : { current: init.current })
+    for (let attempt = 1; ; attempt++) {
+      init.signal.throwIfAborted()
+      try {
+        return await askAt(address, components, init)
+      } catch (error) {
+        if (init.signal.aborted) throw error
+        if (attempt < MAX_ATTEMPTS && closedBeforeRequest(error)) {
+          await pause(RETRY_AFTER_MS, init.signal)
+          continue
+        }
+        failures.push(`${address}: ${dialFailure(error)}`)
+        components.logger.warn({ address, reason: dialFailure(error) }, 'cannot join the cluster through this address')
+        break
       }
-      const options = { signal: init.signal, timeoutMs: init.answerTimeoutMs }
-      return await rpc.call(target, rpcMethods.cluster.join, request, options).catch((error: unknown) => {
-        // Only a server that already has a cluster handles this method.
-        if (errorCode(error) === 'unknown-method') throw new Error(NOT_A_SERVER, { cause: error })
-        // libp2p may report a connection as open before the other side has decided to refuse it.
-        const refused = (error as Error).name === 'RpcUnreachableError' && connection.status !== 'open'
-        throw refused ? new Error(CLOSED_AT_ONCE, { cause: error }) : error
-      })
-    } catch (error) {
-      if (init.signal.aborted) throw error
-      failures.push(`${address}: ${dialFailure(error)}`)
-      logger.warn({ address, reason: dialFailure(error) }, 'cannot join the cluster through this address')
     }
   }
   throw new StartError(`cannot join a cluster; nothing on this peer was changed. ${failures.join('; ')}`)
+}
+
+/** Returns whether the peer was reached, but the connection closed before the peer could receive the request. */
+function closedBeforeRequest(error: unknown): boolean {
+  if (!(error instanceof Error)) return false
+  if (error.name === 'RpcUnreachableError') return errorCode(error) === 'dial-failed'
+  return error.name === 'ConnectionClosedError' || closedBeforeRequest(error.cause)
+}
+
+async function askAt(address: string, { libp2p, rpc, logger }: JoinComponents, init: JoinInit): Promise<JoinAnswer> {
+  if (peerIdOf(address) === libp2p.peerId.toString()) throw new Error('this is the address of this peer itself')
+  const signal = AbortSignal.any([init.signal, AbortSignal.timeout(init.dialTimeoutMs)])
+  const connection = await libp2p.dial(multiaddr(address), { signal })
+  const target = connection.remotePeer.toString()
+  logger.info({ address, peer: target }, 'asking to join')
+  const request = {
+    peername: init.peername,
+    datacenter: init.datacenter,
+    session: init.session,
+    addresses: libp2p.getMultiaddrs().map(String),
+    incarnation: init.incarnation,
+    ...(init.current === undefined ? {} : { current: init.current })
+  }
+  const options = { signal: init.signal, timeoutMs: init.answerTimeoutMs }
+  return await rpc.call(target, rpcMethods.cluster.join, request, options).catch((error: unknown) => {
+    // Only a server that already has a cluster handles this method.
+    if (errorCode(error) === 'unknown-method') throw new Error(NOT_A_SERVER, { cause: error })
+    // libp2p may report a connection as open before the other side has decided to refuse it.
+    const refused = (error as Error).name === 'RpcUnreachableError' && connection.status !== 'open'
+    throw refused ? new Error(CLOSED_AT_ONCE, { cause: error }) : error
+  })
 }
 
 /**

@@ -220,6 +220,38 @@ describe('a joiner', () => {
     })
   })
 
+  it('asks again if the connection closes before the request is sent', async () => {
+    let dials = 0
+    const { asked, answer: joining } = ask(
+      [c],
+      () => {
+        if (++dials === 1) throw named('ConnectionClosedError', {})
+        return peer('c')
+      },
+      async () => {
+        if (dials === 2) throw named('RpcUnreachableError', { code: 'dial-failed' })
+        return answer
+      }
+    )
+    assert.deepEqual(await joining, answer)
+    assert.equal(asked.length, 2)
+  })
+
+  for (const [code, attempts] of [
+    ['dial-failed', 4],
+    ['connection-lost', 1]
+  ] as const) {
+    it(`gives up after ${attempts} attempts that end with ${code}`, async () => {
+      const { asked, answer: failing } = ask(
+        [c],
+        () => peer('c'),
+        () => Promise.reject(named('RpcUnreachableError', { code }))
+      )
+      await assert.rejects(failing, { name: 'StartError' })
+      assert.equal(asked.length, attempts)
+    })
+  }
+
   it('learns that the peer it asked cannot admit it', async () => {
     const refusal = named('RpcRefusedError', { code: 'unknown-method', message: 'There is no method Cluster.join' })
     const { answer: failing } = ask(
