@@ -59,7 +59,7 @@ const table = {
   unauthorized: {
     status: 401,
     retryable: false,
-    meaning: 'Credentials are missing or wrong.',
+    meaning: 'The request has no credentials, or its credentials are wrong.',
     message: 'unauthorized: no auth provided',
     pattern: /^unauthorized/
   },
@@ -67,21 +67,21 @@ const table = {
     status: 403,
     retryable: false,
     meaning:
-      'The request comes from a web page of another origin, contains an unknown host name, comes from a datacenter without this permission, or has a token of an owner or for some names that may not do this. Nothing was changed.',
+      'The request is not allowed, for a reason other than the caller’s role. The message gives the reason, and [the common causes](#causes-of-forbidden) are listed below. Nothing was changed.',
     message: 'forbidden'
   },
   'role-missing': {
     status: 403,
     retryable: false,
     meaning:
-      'The credentials are valid, but their role does not allow this request. The message names the role that is needed.',
+      'The credentials are valid, but their role does not allow this request. The message says which role is required.',
     message: 'this request needs another role',
     pattern: /^this request needs the role /
   },
   'route-not-found': {
     status: 404,
     retryable: false,
-    meaning: 'The path does not exist.',
+    meaning: 'The API has no route with this path.',
     message: 'not found'
   },
   'pin-not-found': {
@@ -94,7 +94,7 @@ const table = {
   'member-not-found': {
     status: 404,
     retryable: false,
-    meaning: 'No node of the group has this name.',
+    meaning: 'The cluster knows no node with this name.',
     message: 'No node found with this name',
     pattern: /^No node found with name/
   },
@@ -108,32 +108,33 @@ const table = {
   'owner-not-found': {
     status: 404,
     retryable: false,
-    meaning: 'No owner has this name.',
+    meaning: 'No owner (tenant) has this name.',
     message: 'there is no such owner'
   },
   'owner-exists': {
     status: 409,
     retryable: false,
-    meaning: 'An owner has this name already. Nothing was changed.',
+    meaning: 'An owner (tenant) with this name already exists. Nothing was changed.',
     message: 'the owner exists already'
   },
   'owner-in-use': {
     status: 409,
     retryable: false,
     meaning:
-      'The owner still has pins or names, or other content whose deletion was not confirmed with `purge-trash`. Nothing was changed.',
+      'The owner (tenant) cannot be removed, because it still has content or IPNS names. If only content in the trash and uploads without a pin are left, repeat the request with `purge-trash=true`. Nothing was changed.',
     message: 'the owner still has content'
   },
   'over-quota': {
     status: 413,
     retryable: false,
-    meaning: 'The content would take an owner past a limit. The message has the usage and the limit.',
+    meaning:
+      'The request would exceed one of the limits of an owner (tenant). The message states the usage and the limit.',
     message: 'the quota is used up'
   },
   'content-denied': {
     status: 410,
     retryable: false,
-    meaning: 'The operators have denied or erased this content, or a denylist has it.',
+    meaning: 'The content is blocked, because the operators have denied or erased it, or because it is on a denylist.',
     message: 'this content is not available here'
   },
   'denial-not-found': {
@@ -152,38 +153,39 @@ const table = {
   'name-exists': {
     status: 409,
     retryable: false,
-    meaning: 'The cluster has an IPNS name with this label or key already. Nothing was changed.',
+    meaning: 'The cluster already has an IPNS name with this label or key. Nothing was changed.',
     message: 'the name exists already'
   },
   'name-changed': {
     status: 409,
     retryable: false,
-    meaning: 'Another request has changed the IPNS name in the meantime. This one changed nothing.',
+    meaning: 'Another request changed the IPNS name while this request was running. This request changed nothing.',
     message: 'the name has changed'
   },
   'unknown-datacenter': {
     status: 404,
     retryable: false,
-    meaning: 'No datacenter that this one knows has this name. The message lists the known ones.',
+    meaning: 'The requested datacenter is unknown. The message lists the known datacenters.',
     message: 'there is no such datacenter',
     pattern: /^there is no datacenter /
   },
   'datacenter-unreachable': {
     status: 503,
     retryable: true,
-    meaning: 'No server of the other datacenter answers, or the one that was asked failed before it had answered.',
+    meaning:
+      'No server of the requested datacenter could be reached, or the server that received the request failed before it responded.',
     message: 'the datacenter could not be reached'
   },
   'method-not-allowed': {
     status: 405,
     retryable: false,
-    meaning: 'The path does not support this method.',
+    meaning: 'The path does not support this HTTP method. The header `Allow` lists the methods that it supports.',
     message: 'method not allowed'
   },
   'request-timeout': {
     status: 408,
     retryable: true,
-    meaning: 'The request did not arrive within the time limit.',
+    meaning: 'The caller sent the request too slowly, and the peer timed out while reading it.',
     message: 'the request did not arrive in time'
   },
   'too-large': {
@@ -196,13 +198,14 @@ const table = {
     status: 429,
     retryable: true,
     meaning:
-      'The caller has sent more requests than `rate_limit` allows, or the request needs more memory or work than the peer has left for readers. Nothing was changed. The header `Retry-After` says how long to wait.',
+      'The caller has sent more requests than `rate_limit` allows, or the peer has too little memory or capacity left for this request. Nothing was changed. The header `Retry-After` says how many seconds to wait.',
     message: 'too many requests'
   },
   'invalid-pin': {
     status: 400,
     retryable: false,
-    meaning: 'The options of a pin contradict each other, the configuration, or the existing pin.',
+    meaning:
+      'The options of the pin conflict with each other, with the configuration, or with the existing pin of this CID.',
     message: 'invalid pin',
     pattern: /^(cluster\.replication_factor_|pin\.ExpireAt set before|cannot repin |this pin type cannot be updated)/
   },
@@ -210,27 +213,29 @@ const table = {
     status: 409,
     retryable: false,
     meaning:
-      'The pin is protected against removal. Remove the protection first. For an erasure, it may also be a protected pin that could not be searched. Nothing was changed.',
+      'The request would remove a protected pin, so remove the protection first. An erasure also fails with this error if a protected pin could not be searched for the content to erase. Nothing was changed.',
     message: 'the pin is protected'
   },
   'not-enough-allocations': {
     status: 500,
     retryable: true,
-    meaning: 'Fewer running peers with free space than the replication factor requires.',
+    meaning: 'Too few peers are running and have free space to meet the minimum replication factor.',
     message: 'not enough peers to allocate CID',
     pattern: /^not enough peers to allocate CID/
   },
   'no-leader': {
     status: 500,
     retryable: true,
-    meaning: 'There was no leader in time for a write, because no majority of the servers is connected.',
+    meaning:
+      'A write timed out while waiting for a leader. No leader can be elected until a majority of the servers is connected.',
     message: 'timed out waiting for leader: context deadline exceeded',
     pattern: /^timed out waiting for leader/
   },
   'consensus-unavailable': {
     status: 503,
     retryable: true,
-    meaning: 'There was no quorum in time for a linearizable read, or it is unknown whether a write was applied.',
+    meaning:
+      'A majority of the servers did not respond in time. For a linearizable read, the peer could not confirm that its data is current. For a write, it is unknown whether the change was applied.',
     message: 'no quorum could be reached',
     pattern: /^no quorum could be reached/
   },
@@ -245,32 +250,33 @@ const table = {
     status: 409,
     retryable: false,
     meaning:
-      'The peer cannot be removed: it has the only copy of some pins, and no other peer can take them, or too few of the other servers answer. It is still a member.',
+      'The peer was not removed, for one of two reasons. Either it has the only copy of some pins and no other peer can store them, or too few of the remaining servers respond to form a majority without it.',
     message: 'the cluster needs the peer'
   },
   'transfer-refused': {
     status: 400,
     retryable: false,
     meaning:
-      'The given peer cannot become leader, because it already is the leader or does not vote. Nothing was changed.',
+      'Leadership cannot be transferred to the given peer, because that peer is already the leader or is not a voter. Nothing was changed.',
     message: 'cannot hand leadership over'
   },
   'transfer-failed': {
     status: 503,
     retryable: true,
-    meaning: 'The other peer did not become leader in time, or a third peer did.',
+    meaning:
+      'A leadership transfer failed: the chosen peer did not become leader in time, or a different peer became leader.',
     message: 'leadership was not handed over'
   },
   'peer-unreachable': {
     status: 500,
     retryable: true,
-    meaning: 'A peer that is needed for this request did not answer.',
+    meaning: 'Another peer that is needed for this request did not respond.',
     message: 'the peer could not be reached'
   },
   'read-only': {
     status: 500,
     retryable: false,
-    meaning: 'This peer accepts no writes, because it is configured as a follower.',
+    meaning: 'This peer refuses writes, because `cluster.follower_mode` is set in its configuration.',
     message: 'this peer is configured to be in follower mode. Write operations are disabled',
     pattern: /^this peer is configured to be in follower mode/
   },
@@ -278,7 +284,7 @@ const table = {
     status: 507,
     retryable: true,
     meaning:
-      'The disk of the leader is full, and no other server can take over. Nothing was pinned. Pins can still be removed.',
+      'The leader’s disk is full, and no other server can take over as leader. Nothing was pinned. Pins can still be removed.',
     message: 'the disk is full'
   },
   'ipfs-error': {
@@ -298,32 +304,34 @@ const table = {
     status: 504,
     retryable: true,
     meaning:
-      'The IPFS node did not answer within `ipfs_request_timeout`. Usually it is searching for content that no node has.',
+      'The IPFS node did not respond within `ipfs_request_timeout`. Usually it is searching the network for content that no node has.',
     message: 'the IPFS node did not answer in time'
   },
   'content-not-found': {
     status: 404,
     retryable: false,
-    meaning: 'A part of the path does not exist.',
+    meaning: 'The content path cannot be resolved, because a file or folder in it does not exist.',
     message: 'the path leads nowhere'
   },
   'file-exists': {
     status: 409,
     retryable: false,
-    meaning: 'The tree already has a file or folder at this path. Nothing was changed.',
+    meaning:
+      'A file or folder already exists at this path in the tree (the replicated folder behind `/files`). Nothing was changed.',
     message: 'the path exists already'
   },
   'file-changed': {
     status: 409,
     retryable: false,
-    meaning: 'The path in the tree does not have the CID that the request expects. Nothing was changed.',
+    meaning:
+      'A path in the tree (the replicated folder behind `/files`) does not have the CID that the request expects, for example in `if-cid`. Nothing was changed.',
     message: 'the path has changed'
   },
   'add-failed': {
     status: 500,
     retryable: false,
     meaning:
-      'No IPFS node could store the blocks of an upload. Peers of IPFS Cluster also return this for malformed content.',
+      'No IPFS node could store the blocks of an upload. The client library also reports this code when an IPFS Cluster peer rejects malformed content.',
     message: 'adding failed',
     pattern: /^(failed to put block on all destinations|only CAR files with a single root|cannot wrap a CAR file)/
   },
@@ -331,7 +339,7 @@ const table = {
     status: 503,
     retryable: true,
     meaning:
-      'The peer is starting, or waits for its cluster. Nothing was changed. The message has the reason, and `Retry-After` the time to wait.',
+      'The peer is starting or waiting for its cluster, or the request needs a feature that is disabled until all servers are upgraded. Nothing was changed. The message gives the reason, and the header `Retry-After` says how many seconds to wait.',
     message: 'this peer is not ready yet',
     pattern: /^this peer is not ready yet/
   },
@@ -345,19 +353,19 @@ const table = {
     status: 503,
     retryable: true,
     meaning:
-      'The peer serves as many streams of events, or requests of backups, as it can. Use another peer, or try again later.',
+      'The peer has reached its limit of concurrent requests of this kind, such as event streams or backup requests. Use another peer, or try again later.',
     message: 'too many streams of events are open'
   },
   'response-timeout': {
     status: 503,
     retryable: true,
-    meaning: 'The response took longer than `write_timeout`. The request may have been completed.',
+    meaning: 'The response took longer than `write_timeout` allows. The operation may still have been carried out.',
     message: 'the answer took longer than write_timeout allows'
   },
   internal: {
     status: 500,
     retryable: false,
-    meaning: 'An unexpected error. The log of the peer has the details.',
+    meaning: 'An unexpected error occurred. The peer’s log has the details.',
     message: 'internal error'
   }
 }

@@ -134,56 +134,58 @@ export const agentRoutes = {
   agent: route('GET', '/agent', {
     role: 'read',
     answer: objectOf(agentInfoCodec),
-    meaning: 'The name and the cluster of this node, and what it waits for.'
+    meaning: 'Returns the name of this node, its cluster, and what the node is waiting for, if anything.'
   }),
   members: route('GET', '/agent/members', {
     role: 'read',
     query: membersQuery,
     answer: streamOf(groupMemberCodec),
     meaning:
-      'All servers and clients, including those that have left or failed. With `wan=true` the servers of all datacenters.'
+      'Lists all servers and clients of this datacenter, including nodes that have left or failed. With `wan=true`, it lists the servers of all datacenters instead.'
   }),
   join: route('POST', '/agent/join', {
     role: 'admin',
     query: joinQuery,
     answer: objectOf(joinOutcomeCodec),
     meaning:
-      'Connects this node with the nodes at these addresses, and with all nodes that they know. With `wan=true` they are servers of other datacenters.'
+      'Connects this node to the nodes at `addresses`, and through them to all nodes that they know. Set `wan=true` if the addresses belong to servers of other datacenters.'
   }),
   datacenters: route('GET', '/datacenters', {
     role: 'read',
     answer: streamOf(datacenterCodec),
-    meaning: 'The known datacenters, the nearest first.'
+    meaning: 'Lists the known datacenters, nearest first.'
   }),
   healthReachability: route('GET', '/health/reachability', {
     role: 'read',
     answer: streamOf(serverReachCodec),
-    meaning: 'Whether this server reaches the servers of all datacenters. It asks each of them.'
+    meaning:
+      'Contacts the servers of all datacenters, and reports for each server whether it could be reached from here.'
   }),
   healthChecks: route('GET', '/health/checks', {
     role: 'read',
     query: localQuery,
     answer: streamOf(nodeCheckCodec),
     meaning:
-      'Lets the nodes open new connections to each other, and returns which ports each of them reaches, and which of its pins get no blocks. Takes up to 16 s.'
+      'Makes the nodes test their ports by opening new connections to each other. For each node, the response lists the ports that the node can reach, and its pins that are receiving no blocks. The test takes up to 16 seconds.'
   }),
   leave: route('POST', '/agent/leave', {
     role: 'admin',
     answer: nothing,
-    meaning: 'Lets this node leave permanently, and stops it.'
+    meaning: 'Removes this node from the cluster permanently, and stops its process.'
   }),
   forceLeave: route('POST', '/agent/force-leave/:name', {
     role: 'admin',
     params: nameParams,
     query: pruneQuery,
     answer: nothing,
-    meaning: 'Removes a failed node permanently.'
+    meaning: 'Permanently removes the failed node with this name from the cluster.'
   }),
   invite: route('POST', '/agent/invite', {
     role: 'admin',
     query: inviteQuery,
     answer: objectOf(invitationCodec),
-    meaning: 'Returns a token with which one new machine [can join](../secure/cluster.md#invite-a-machine) the cluster.'
+    meaning:
+      'Creates an invitation: a token with which one new machine [can join the cluster](../secure/cluster.md#invite-a-machine). The invitation expires after `expire-in`, by default 15 minutes.'
   }),
   // This is a separate route, because an older release would ignore an unknown parameter and invite a full member.
   inviteStoring: route('POST', '/agent/invite/store-only', {
@@ -191,7 +193,7 @@ export const agentRoutes = {
     query: inviteStoringQuery,
     answer: objectOf(invitationCodec),
     meaning:
-      'The same for a machine that [only stores](../secure/storing-members.md). The cluster then admits by invitation only, permanently.'
+      'Creates an invitation for a [storing member](../secure/storing-members.md), which stores copies but may change nothing. From then on, the cluster admits new peers only by invitation. This cannot be undone.'
   }),
   admit: route('POST', '/agent/admit/:peer', {
     role: 'admin',
@@ -199,24 +201,24 @@ export const agentRoutes = {
     query: admitQuery,
     answer: nothing,
     meaning:
-      'Lets a peer that has the secret join a cluster that [admits by invitation only](../secure/storing-members.md).'
+      'Allows the peer with this ID to join a cluster that [admits peers only by invitation](../secure/storing-members.md). The peer must already have the cluster secret.'
   }),
   log: route('GET', '/agent/log', {
     role: 'admin',
     query: logQuery,
     answer: streamOf(logLineCodec),
-    meaning: 'New log lines of this node.'
+    meaning: 'Streams the log lines of this node as they are written.'
   }),
   reload: route('POST', '/agent/reload', {
     role: 'admin',
     answer: objectOf(reloadOutcomeCodec),
-    meaning: 'Reloads the configuration and lists the changed keys.'
+    meaning: 'Reloads the configuration of this node, and lists the keys that have changed.'
   }),
   events: route('GET', '/events', {
     role: 'read',
     ownerRole: 'read',
     query: eventsQuery,
     answer: eventsOf(clusterEventCodec),
-    meaning: '[What happens in the cluster](#events), as server-sent events. Not part of IPFS Cluster’s API.'
+    meaning: 'Streams [events](#events), such as new pins and changes of the leader.'
   })
 }

@@ -17,20 +17,20 @@ export const backupRoutes = {
   backupNames: route('POST', '/backup/names/export', {
     role: 'admin',
     answer: objectOf(extraCodec),
-    meaning: 'All names with their private keys, for a backup.'
+    meaning: 'Exports all IPNS names with their private keys, for a [backup](#backups).'
   }),
   backupRestoreNames: route('POST', '/backup/names/import', {
     role: 'admin',
     body: extraCodec,
     maxBodyBytes: backupLimits.extraBytes,
     answer: objectOf(notesCodec),
-    meaning: 'Adds the names of the body that are missing.'
+    meaning: 'Restores IPNS names from a [backup](#backups). Names that the cluster already has are skipped.'
   }),
   backupSeries: route('GET', '/backup/series', {
     role: 'read',
     answer: streamOf(extraCodec),
     meaning:
-      'Each list of versions, each follow, and the denied CIDs, for a backup. Needs the role `admin` if the cluster has owners.'
+      'Exports the version lists of IPNS names, the follows (pins that track a name) and the denied CIDs, for a [backup](#backups). If the cluster has owners, the role `admin` is required.'
   }),
   backupRestoreSeries: route('POST', '/backup/series', {
     role: 'admin',
@@ -38,39 +38,42 @@ export const backupRoutes = {
     body: extraCodec,
     maxBodyBytes: backupLimits.seriesBytes,
     answer: objectOf(notesCodec),
-    meaning: 'Restores the list of versions, the follow or the denials in the body.'
+    meaning:
+      'Restores one line that `GET /backup/series` has exported: the version list of an IPNS name, a follow (a pin that tracks a name), or a list of denied CIDs.'
   }),
   backupOwners: route('GET', '/backup/owners', {
     role: 'read',
     answer: streamOf(extraCodec),
     meaning:
-      'Each owner, and each of their pins that waits to be fetched, for a backup. Needs the role `admin` if the cluster has owners.'
+      'Exports the owners, and their pins that the cluster has not fetched yet, for a [backup](#backups). If the cluster has owners, the role `admin` is required.'
   }),
   backupRestoreOwners: route('POST', '/backup/owners', {
     role: 'admin',
     body: extraCodec,
     maxBodyBytes: backupLimits.ownersBytes,
     answer: objectOf(notesCodec),
-    meaning: 'Adds the owners and waiting pins of the body that are missing.'
+    meaning:
+      'Restores the owners and pins that `GET /backup/owners` has exported. Entries that the cluster already has are skipped.'
   }),
   // The first line of the response is a `PinsetHead`, and each following line is a pin.
   backupPins: route('GET', '/backup/pins', {
     role: 'read',
     answer: streamOf(pinsetHeadCodec),
     meaning:
-      'The pinset at one index of the log, for a [backup](#backups). Needs the role `admin` if the cluster has owners. Not part of IPFS Cluster’s API.'
+      'Exports a consistent snapshot of the pinset, for a [backup](#backups). If the cluster has owners, the role `admin` is required.'
   }),
   backupBlocks: route('POST', '/backup/blocks', {
     role: 'read',
     body: 'frames',
     answer: bytes,
-    meaning: 'The blocks of the CIDs in the body, from whichever peer has them.'
+    meaning:
+      'Returns the blocks whose CIDs are listed in the body, for a [backup](#backups). Each block is read from any member that has it.'
   }),
   backupStored: route('POST', '/backup/stored', {
     role: 'admin',
     body: 'frames',
     answer: objectOf(storedCodec),
-    meaning: 'Which CIDs of the body are pinned and have a copy.'
+    meaning: 'Reports for each CID in the body whether it is pinned and a peer has a complete copy.'
   }),
   // This requires `admin`, because it sets fields that the role `pin` cannot set, such as a pin's timestamp and type.
   backupRestore: route('POST', '/backup/pins', {
@@ -78,13 +81,15 @@ export const backupRoutes = {
     query: restoreQuery,
     body: 'frames',
     answer: streamOf(restoredPinCodec),
-    meaning: 'Stores the blocks of the body, restores its pins, and waits for their copies.'
+    meaning:
+      'Restores pins from a [backup](#backups). The body contains the pins and their blocks. The peer responds when the copies have been made.'
   }),
   backupExtra: route('GET', '/backup/extras/:kind', {
     role: 'admin',
     params: extraParams,
     answer: objectOf(extraCodec),
-    meaning: 'The registered `services` of all nodes, or the hashes of the `tokens`.'
+    meaning:
+      'Exports further data for a [backup](#backups). `:kind` is `services` for the services registered on all nodes, or `tokens` for the hashes of the access tokens.'
   }),
   backupRestoreExtra: route('POST', '/backup/extras/:kind', {
     role: 'admin',
@@ -92,6 +97,7 @@ export const backupRoutes = {
     body: extraCodec,
     maxBodyBytes: backupLimits.extraBytes,
     answer: objectOf(notesCodec),
-    meaning: 'Adds the `services` or `tokens` of the body that are missing.'
+    meaning:
+      'Restores the services or access tokens that `GET /backup/extras/:kind` has exported. Entries that the cluster already has are skipped.'
   })
 }

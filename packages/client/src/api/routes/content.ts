@@ -82,32 +82,34 @@ export const contentRoutes = {
     query: contentQuery,
     answer: bytes,
     meaning:
-      'The [content](#reading-content) of a file, or a file or folder as a TAR or CAR file. Not part of IPFS Cluster’s API.'
+      '[Downloads the file](#reading-content) at an `/ipfs/` path. With `format`, it downloads a file or folder as a TAR or CAR archive.'
   }),
   contentIpns: route('GET', '/ipns/*', {
     ...forReaders,
     params: pathParams('ipns'),
     query: contentQuery,
     answer: bytes,
-    meaning: 'The same for the content that an IPNS name points to. Not part of IPFS Cluster’s API.'
+    meaning:
+      '[Downloads the file](#reading-content) at an `/ipns/` path. With `format`, it downloads a file or folder as a TAR or CAR archive.'
   }),
   listing: route('GET', '/ls', {
     ...forReaders,
     query: listingQuery,
     answer: objectOf(contentListingCodec),
-    meaning: 'Describes a path, and [lists a folder](#reading-content) in pages. Not part of IPFS Cluster’s API.'
+    meaning:
+      'Describes the file or folder at a path. For a folder, it also [lists one page of the entries](#list-a-folder).'
   }),
   downloadUrl: route('POST', '/download-urls', {
     ...forReaders,
     body: downloadUrlRequestCodec,
     answer: objectOf(downloadUrlCodec),
     meaning:
-      'Creates a short-lived [download URL](#download-urls). The body has `path`, and may have `format`, `filename` and `inline`.'
+      'Creates a short-lived [download URL](#download-urls), which needs no credentials. The body must have `path`, and may have `format`, `filename` and `inline`.'
   }),
   download: route('GET', '/download/*', {
     role: 'none',
     params: ticketParams,
     answer: bytes,
-    meaning: 'A download URL: answers with the content of one path, without a token.'
+    meaning: 'Serves the content of a [download URL](#download-urls). No credentials are needed.'
   })
 }

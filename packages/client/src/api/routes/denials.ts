@@ -33,32 +33,33 @@ export const denialRoutes = {
     role: 'admin',
     answer: streamOf(denialCodec),
     meaning:
-      'The denied and erased content, the oldest first. Each variant has an entry of its own, whose `path` is `/ipfs/` and the CID that it belongs to.'
+      'Lists the [denied and erased content](#denying-and-erasing-content), oldest first. Each variant (another CID of the same content) has its own entry, whose `path` is `/ipfs/` followed by the CID that was originally denied.'
   }),
   denialAdd: route('POST', '/denials', {
     role: 'admin',
     body: denialRequestCodec,
     answer: objectOf(denialCodec),
     meaning:
-      'Denies a file or folder under its CID and its variants. The body is `{"cid": "…", "reason": "…"}`, or has `path` in place of `cid`, which may be a URL. The reason has at most 1000 characters, and replaces an earlier one. The answer has `variants`, and `variants_error` if they could not be computed within `hash_timeout`, by default `45s`.'
+      '[Denies a file or folder](#denying-and-erasing-content), so that the cluster stops serving it. The denial covers the given CID and its variants (other CIDs of the same content).'
   }),
   denialRemove: route('DELETE', '/denials/:cid', {
     role: 'admin',
     params: cidParams,
     answer: objectOf(denialCodec),
-    meaning: 'Allows the content again, with its variants.'
+    meaning: 'Allows a denied CID again, together with its variants (other CIDs of the same content).'
   }),
   denialRemovePath: route('DELETE', '/denials', {
     role: 'admin',
     query: pathQuery,
     answer: objectOf(denialCodec),
-    meaning: 'The same for the content at a path or URL.'
+    meaning:
+      'Allows denied content again, together with its variants (other CIDs of the same content). `path` is the content’s IPFS path or URL.'
   }),
   denialResolve: route('GET', '/denials/resolve', {
     role: 'admin',
     query: pathQuery,
     answer: objectOf(resolvedPathCodec),
-    meaning: 'The CID that a denial of this path is about.'
+    meaning: 'Returns the CID that would be denied if you denied this path.'
   }),
   denialVariants: route('GET', '/denials/:cid/variants', {
     role: 'admin',
@@ -66,13 +67,13 @@ export const denialRoutes = {
     query: variantsQuery,
     answer: streamOf(variantsCodec),
     meaning:
-      'The other CIDs of the same content that an erasure would cover. The last line has the result, with `error` if they could not be computed within `hash-timeout`, by default `10m`.'
+      'Computes the variants of a CID: the other CIDs of the same content, which an erasure would also delete. The last line of the response has the result. That line has an `error` if the computation did not finish within `hash-timeout`, by default `10m`.'
   }),
   erase: route('POST', '/erasures', {
     role: 'admin',
     body: erasureRequestCodec,
     answer: streamOf(erasureReportCodec),
     meaning:
-      'Denies a block and its variants, removes every pin that contains one of them, and wipes them from the peers. The body is that of a denial, and needs no reason. Its `hash_timeout` is `10m` by default, and a list `variants` replaces the computation. It is refused if a protected pin contains the block, or could not be searched and the body lacks `"allow_unsearched": true`. The last line says which peers are outstanding.'
+      '[Erases content](#denying-and-erasing-content): denies it, removes every pin that contains it, and deletes its blocks from the peers’ disks. The last line of the response lists the peers that have not finished deleting.'
   })
 }

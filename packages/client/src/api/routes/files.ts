@@ -161,25 +161,27 @@ export const fileRoutes = {
   filesStatus: route('GET', '/files', {
     ...reading,
     answer: objectOf(treeStatusCodec),
-    meaning: 'The root, the size and the copies of the [tree](#the-tree). Not part of IPFS Cluster’s API.'
+    meaning:
+      'Returns the root CID, the size and the copies of the [tree](#the-tree), a replicated folder whose files can be changed.'
   }),
   filesStat: route('GET', '/files/stat', {
     ...reading,
     query: queryOf<FileQuery>({ path: pathOrRoot }),
     answer: objectOf(fileStatCodec),
-    meaning: 'Describes a file or folder of the tree.'
+    meaning: 'Describes a file or folder in the [tree](#the-tree).'
   }),
   filesList: route('GET', '/files/ls', {
     ...reading,
     query: queryOf<ListingQuery>({ path: pathOrRoot, ...pageParameters }),
     answer: objectOf(contentListingCodec),
-    meaning: 'Like `/ls`, for a path in the tree.'
+    meaning: 'Lists a folder in the [tree](#the-tree), in the same format as `/ls`.'
   }),
   filesRead: route('GET', '/files/read', {
     ...reading,
     query: queryOf<FileQuery & Pick<ContentQuery, 'format'>>({ path, format: formatParameter }),
     answer: bytes,
-    meaning: 'Like `/ipfs/{path}`, for a path in the tree.'
+    meaning:
+      'Downloads a file from the [tree](#the-tree). `format` works as it does for [`/ipfs/` paths](#reading-content).'
   }),
   filesWrite: route('POST', '/files/write', {
     ...changing,
@@ -192,7 +194,8 @@ export const fileRoutes = {
       ...creating
     }),
     body: 'multipart',
-    meaning: 'Writes into a file of the tree. The body is the bytes themselves, or a form with one file.'
+    meaning:
+      'Writes to a file in the [tree](#the-tree). The body is either the raw bytes or a multipart form with one file.'
   }),
   filesAdd: route('POST', '/files/add', {
     ...changing,
@@ -203,27 +206,29 @@ export const fileRoutes = {
     ],
     body: 'multipart',
     answer: addedEntries,
-    meaning: 'Like `/add`, but puts the upload into the tree. It is also pinned only with `no-pin=false`.'
+    meaning:
+      'Uploads files like `/add`, and puts them into the [tree](#the-tree). Set `no-pin=false` to give the upload a pin of its own as well.'
   }),
   filesMkdir: route('POST', '/files/mkdir', {
     ...changing,
     query: queryOf<FileQuery & MkdirOptions>({ path, ...creating }),
-    meaning: 'Creates a folder in the tree.'
+    meaning: 'Creates a folder in the [tree](#the-tree).'
   }),
   filesCopy: route('POST', '/files/cp', {
     ...changing,
     query: queryOf<FilePairQuery & PlaceFileOptions>({ from, to, ...placing }),
-    meaning: 'Copies within the tree, or fetches an `/ipfs/` or `/ipns/` path into it.'
+    meaning:
+      'Copies a file or folder within the [tree](#the-tree). If `from` is an `/ipfs/` or `/ipns/` path, that content is fetched and copied into the tree.'
   }),
   filesMove: route('POST', '/files/mv', {
     ...changing,
     query: queryOf<FilePairQuery & MoveFileOptions>({ from, to, noClobber: queryFlag('no-clobber'), ifCid }),
-    meaning: 'Moves or renames a file or folder of the tree.'
+    meaning: 'Moves or renames a file or folder in the [tree](#the-tree).'
   }),
   filesRemove: route('POST', '/files/rm', {
     ...changing,
     query: queryOf<FileQuery & RemoveFileOptions>({ path, recursive: queryFlag('recursive'), force, ifCid }),
-    meaning: 'Removes a file or folder from the tree.'
+    meaning: 'Removes a file or folder from the [tree](#the-tree).'
   }),
   filesChmod: route('POST', '/files/chmod', {
     ...changing,
@@ -232,7 +237,8 @@ export const fileRoutes = {
       mode: queryText('mode', 'parameter mode invalid', parseFileMode, (mode) => mode.toString(8)),
       ifCid
     }),
-    meaning: 'Stores octal permissions with a file or folder of the tree.'
+    meaning:
+      'Sets the Unix permissions of a file or folder in the [tree](#the-tree). `mode` is an octal number, such as `644`.'
   }),
   filesTouch: route('POST', '/files/touch', {
     ...changing,
@@ -242,7 +248,7 @@ export const fileRoutes = {
       mtimeNsecs: integer('mtime-nsecs', 0, 999_999_999),
       ifCid
     }),
-    meaning: 'Stores a modification time with a file or folder of the tree.'
+    meaning: 'Sets the modification time of a file or folder in the [tree](#the-tree).'
   }),
   filesCopies: route('POST', '/files/copies', {
     ...changing,
@@ -250,20 +256,22 @@ export const fileRoutes = {
       min: integer('replication-min', -1),
       max: integer('replication-max', -1)
     }),
-    meaning: 'Sets the number of copies of the tree, and waits for the minimum. Both parameters are required.'
+    meaning:
+      'Sets the replication factors of the [tree](#the-tree), and waits until the minimum number of copies exists. Both parameters are required.'
   }),
   filesRepair: route('POST', '/files/repair', {
     ...changing,
     query: queryOf<RepairFilesOptions>({ removeLost: queryFlag('remove-lost') }),
     answer: objectOf(treeRepairCodec),
     meaning:
-      'Makes every holder read its copy of the tree, and fetch damaged blocks again. `remove-lost` deletes the files that no holder can supply.'
+      'Makes every peer that stores the [tree](#the-tree) verify its copy and fetch damaged blocks again. With `remove-lost=true`, files that are damaged on all of these peers are deleted.'
   }),
   filesRemoved: route('GET', '/files/removed', {
     ...reading,
     query: queryOf<FileQuery>({ path: pathOrRoot }),
     answer: streamOf(removedFileCodec),
-    meaning: 'The [removed files](../start/files.md#recover-a-removed-file) at or below a path.'
+    meaning:
+      'Lists the [files that were removed](../start/files.md#recover-a-removed-file) from the tree at or below a path, and can still be restored.'
   }),
   filesRestore: route('POST', '/files/restore', {
     ...changing,
@@ -274,13 +282,14 @@ export const fileRoutes = {
       force
     }),
     answer: objectOf(restoredFileCodec),
-    meaning: 'Moves a removed file back into the tree.'
+    meaning: 'Puts a removed file back into the [tree](#the-tree).'
   }),
   filesPurge: route('DELETE', '/files/removed', {
     role: 'admin',
     ownerRole: 'pin',
     query: queryOf<FileQuery>({ path }),
     answer: objectOf(purgedFilesCodec),
-    meaning: 'Permanently deletes the removed files at or below a path.'
+    meaning:
+      'Permanently deletes the files that were removed from the [tree](#the-tree) at or below a path, so that they can no longer be restored.'
   })
 }

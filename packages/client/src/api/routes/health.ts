@@ -10,61 +10,61 @@ export const healthRoutes = {
   healthGraph: route('GET', '/health/graph', {
     role: 'read',
     answer: objectOf(connectGraphCodec),
-    meaning: 'The connections between peers and IPFS nodes.'
+    meaning: 'Returns which peers are connected to each other, and which IPFS nodes are connected to each other.'
   }),
   healthAlerts: route('GET', '/health/alerts', {
     role: 'read',
     answer: objectOf(alertsCodec),
-    meaning: 'The current problems, newest first. `value` explains each of them.'
+    meaning: 'Lists the cluster’s current problems, newest first. The field `value` of each alert explains the problem.'
   }),
   healthBandwidth: route('GET', '/health/bandwidth', {
     role: 'read',
     answer: objectOf(bandwidthCodec),
-    meaning: 'The traffic of this peer in the cluster network, by protocol.'
+    meaning: 'Returns this peer’s traffic on the cluster network, by protocol.'
   }),
   metricNames: route('GET', '/monitor/metrics', {
     role: 'read',
     answer: objectOf(metricNamesCodec),
-    meaning: 'The names of all metrics.'
+    meaning: 'Lists the names of the metrics that the members report about themselves.'
   }),
   // The answer is empty if no member has this metric.
   metrics: route('GET', '/monitor/metrics/:name', {
     role: 'read',
     params: nameParams,
     answer: objectOf(peerMetricsCodec),
-    meaning: 'The latest value of a metric on each member.'
+    meaning: 'Returns each member’s latest value of the metric with this name.'
   }),
   mirrors: route('GET', '/mirrors', {
     role: 'read',
     answer: streamOf(mirrorCodec),
     meaning:
-      'How far this datacenter has [copied the pins of others](../operate/datacenters.md#mirrors). Not part of IPFS Cluster’s API.'
+      'Shows the progress of each [mirror](../operate/datacenters.md#mirrors). A mirror copies the pins of another datacenter to this datacenter.'
   }),
   mirrorKeep: route('POST', '/mirrors/:name/keep', {
     role: 'admin',
     params: nameParams,
     answer: nothing,
     meaning:
-      'Keeps the [orphaned copies](../operate/datacenters.md#if-the-source-is-rebuilt) of the datacenter with this name, and ends their alert.'
+      'Keeps the [orphaned copies](../operate/datacenters.md#if-the-source-is-rebuilt) from the datacenter `:name`, and clears the alert about them. These are mirrored pins that the source datacenter has lost, for example because it was rebuilt.'
   }),
   mirrorRelease: route('POST', '/mirrors/:name/release', {
     role: 'admin',
     params: nameParams,
     answer: nothing,
     meaning:
-      'Lets the mirror remove the orphaned copies of the datacenter with this name. It does so in the background.'
+      'Removes the [orphaned copies](../operate/datacenters.md#if-the-source-is-rebuilt) from the datacenter `:name` in the background. These are mirrored pins that the source datacenter has lost, for example because it was rebuilt.'
   }),
   identity: route('GET', '/identity', {
     role: 'read',
     answer: objectOf(clusterIdentityCodec),
     meaning:
-      'The cluster ID and the [founding ID](../decisions/0072-the-founding-id.md), confirmed by a majority of the servers. Not part of IPFS Cluster’s API.'
+      'Returns the cluster ID and the [founding ID](../decisions/0072-the-founding-id.md), a random ID that distinguishes a rebuilt cluster from the original. A majority of the servers confirms the response.'
   }),
   // This requires `admin`, as the log does, because the workers' errors may contain paths and addresses.
   workers: route('GET', '/workers', {
     role: 'admin',
     answer: streamOf(workerCodec),
     meaning:
-      'The [background work](../operate/monitoring.md#background-work) of this peer, with its progress and last error. Not part of IPFS Cluster’s API.'
+      'Lists the [background tasks](../operate/monitoring.md#background-work) of this peer, each with its progress and its last error.'
   })
 }

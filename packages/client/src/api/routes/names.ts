@@ -23,7 +23,7 @@ export const nameRoutes = {
     ownerRole: 'read',
     forNames: true,
     answer: streamOf(clusterNameCodec),
-    meaning: 'The [IPNS names](names.md) of the cluster, without their keys.'
+    meaning: 'Lists the cluster’s own [IPNS names](names.md), without their private keys.'
   }),
   nameCreate: route('POST', '/names/:name', {
     role: 'admin',
@@ -32,14 +32,14 @@ export const nameRoutes = {
     query: newKeyQuery,
     parameters: ['type', 'size'],
     answer: objectOf(clusterNameCodec),
-    meaning: 'Creates a name with this label, and a new key.'
+    meaning: 'Creates an IPNS name with a new key. `:name` is the label by which you refer to the new name.'
   }),
   nameRemove: route('DELETE', '/names/:name', {
     role: 'admin',
     ownerRole: 'pin',
     params: nameParams,
     answer: objectOf(clusterNameCodec),
-    meaning: 'Removes a name and deletes its key. This cannot be undone.'
+    meaning: 'Removes an IPNS name and deletes its key. This cannot be undone.'
   }),
   // The role `pin` is enough, so that a job that deploys a site does not need `admin`. Publishing leaves the key
   // intact, so an admin can undo it.
@@ -51,7 +51,7 @@ export const nameRoutes = {
     query: namePublishQuery,
     parameters: ['value', 'ttl', 'lifetime'],
     answer: objectOf(clusterNameCodec),
-    meaning: 'Points a name to a CID or path. It pins nothing.'
+    meaning: 'Points an IPNS name to the CID or path in `value`. This route does not pin the content.'
   }),
   nameRename: route('POST', '/names/:name/rename', {
     role: 'admin',
@@ -60,7 +60,7 @@ export const nameRoutes = {
     query: nameRenameQuery,
     parameters: ['to'],
     answer: objectOf(clusterNameCodec),
-    meaning: 'Changes the label of a name.'
+    meaning: 'Changes the label of an IPNS name to the value of `to`.'
   }),
   nameImport: route('POST', '/names/:name/import', {
     role: 'admin',
@@ -68,7 +68,8 @@ export const nameRoutes = {
     params: nameParams,
     body: keyFileCodec,
     answer: objectOf(clusterNameCodec),
-    meaning: 'Creates a name from a key file. The body is `{"key": "…"}`, in base64.'
+    meaning:
+      'Creates an IPNS name from an existing key. The body is `{"key": "…"}`, with the content of the key file in base64.'
   }),
   nameExport: route('POST', '/names/:name/export', {
     role: 'admin',
@@ -76,6 +77,6 @@ export const nameRoutes = {
     query: keyFormatQuery,
     parameters: ['format'],
     answer: objectOf(keyFileCodec),
-    meaning: 'The private key of a name, in base64.'
+    meaning: 'Returns the private key of an IPNS name, in base64.'
   })
 }

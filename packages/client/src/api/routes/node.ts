@@ -11,28 +11,29 @@ export const nodeRoutes = {
   id: route('GET', '/id', {
     role: 'read',
     answer: objectOf(peerInfoCodec),
-    meaning: 'The ID, addresses and IPFS node of the peer, and the members.'
+    meaning:
+      'Returns the ID and addresses of this peer, details of its IPFS node, and the IDs of the cluster’s members.'
   }),
   version: route('GET', '/version', {
     role: 'read',
     ownerRole: 'read',
     answer: objectOf(versionCodec),
-    meaning: 'The version of the peer.'
+    meaning: 'Returns the software version of this peer.'
   }),
   health: route('GET', '/health', {
     role: 'none',
     answer: nothing,
-    meaning: 'Succeeds while the peer is running.'
+    meaning: 'A liveness check, which succeeds as long as the peer is running.'
   }),
   healthReady: route('GET', '/health/ready', {
     role: 'none',
     answer: objectOf(readyCodec),
     meaning:
-      'Succeeds if the peer can read and write pins. Otherwise 503 and `not-ready`, with what it waits for. Not part of IPFS Cluster’s API.'
+      'A readiness check, which succeeds if the peer can read and write pins. Otherwise it fails with status 503 and the error `not-ready`, whose message says what the peer is waiting for.'
   }),
   openapi: route('GET', '/openapi.json', {
     role: 'none',
     answer: objectOf(anyJson),
-    meaning: 'This API as an OpenAPI 3.1 document. Not part of IPFS Cluster’s API.'
+    meaning: 'Returns a description of this API as an OpenAPI 3.1 document.'
   })
 }

@@ -15,27 +15,28 @@ export const ownerRoutes = {
   owners: route('GET', '/owners', {
     role: 'admin',
     answer: streamOf(ownerCodec),
-    meaning: 'The [owners](../start/host-for-others.md), with their limits and usage.'
+    meaning: 'Lists the [owners](../start/host-for-others.md) (the cluster’s tenants), with their limits and usage.'
   }),
   ownerCreate: route('POST', '/owners', {
     role: 'admin',
     body: ownerRequestCodec,
     answer: objectOf(ownerCodec),
     meaning:
-      'Creates an owner. The body is `{"name": "…", "quota": <bytes>, "max_pins": 0, "max_copies": 0}`. 0 is no limit.'
+      'Creates an [owner](#owners). The body is `{"name": "…", "quota": <bytes>, "max_pins": 0, "max_copies": 0}`. A limit of 0 means unlimited.'
   }),
   ownerGet: route('GET', '/owners/:name', {
     role: 'admin',
     params,
     answer: objectOf(ownerCodec),
-    meaning: 'One owner.'
+    meaning: 'Returns the limits and usage of one owner.'
   }),
   ownerSet: route('POST', '/owners/:name', {
     role: 'admin',
     params,
     body: ownerChangesCodec,
     answer: objectOf(ownerCodec),
-    meaning: 'Changes the limits that the body has. It removes no content.'
+    meaning:
+      'Changes an owner’s limits. Limits that the body omits stay unchanged. Lowering a limit deletes no content.'
   }),
   ownerRemove: route('DELETE', '/owners/:name', {
     role: 'admin',
@@ -43,13 +44,13 @@ export const ownerRoutes = {
     query: queryOf<{ readonly purgeTrash?: boolean }>({ purgeTrash: queryFlag('purge-trash') }),
     answer: nothing,
     meaning:
-      'Removes an owner that has no content and no names, and ends its tokens. With `purge-trash=true`, it also deletes the content that its trash keeps, and its uploads without a pin.'
+      'Removes an owner and revokes its tokens. The request is refused while the owner has content or IPNS names. If only content in the trash and uploads without a pin are left, `purge-trash=true` deletes them together with the owner.'
   }),
   ownOwner: route('GET', '/owner', {
     role: 'read',
     ownerRole: 'read',
     answer: objectOf(ownerCodec),
     meaning:
-      'The limits and the usage of the owner that calls. An admin acts as an owner, on any route, with the header `X-Quorate-Owner`.'
+      'Returns the limits and usage of the [owner](#owners) whose token is sent with the request. An admin selects an owner with the header `X-Quorate-Owner`.'
   })
 }

@@ -26,49 +26,49 @@ export const peerRoutes = {
   peers: route('GET', '/peers', {
     role: 'read',
     answer: streamOf(peerInfoCodec),
-    meaning: 'All members. `error` is set if a member does not answer.'
+    meaning: 'Lists all members of the cluster. The entry of a member that does not respond has the field `error` set.'
   }),
   peerAdd: route('POST', '/peers', {
     role: 'admin',
     body: peerAddCodec,
     answer: objectOf(peerInfoCodec),
-    meaning: 'Adds the peer with this ID as a member. The body is `{"peer_id": "…"}`.'
+    meaning: 'Adds a peer to the cluster as a member. The body is `{"peer_id": "…"}`.'
   }),
   peerRemove: route('DELETE', '/peers/:peer', {
     role: 'admin',
     params: peerParams,
     answer: nothing,
-    meaning: 'Removes a member. Succeeds also if there is none with this ID.'
+    meaning:
+      'Removes the member with this peer ID from the cluster. The request also succeeds if there is no such member.'
   }),
   peersRaft: route('GET', '/peers/raft', {
     role: 'read',
     answer: streamOf(raftPeerCodec),
-    meaning: 'The Raft state of each member. Not part of IPFS Cluster’s API.'
+    meaning: 'Lists the Raft state of each member.'
   }),
   peerDrain: route('POST', '/peers/:peer/drain', {
     role: 'admin',
     params: peerParams,
     answer: streamOf(drainProgressCodec),
     meaning:
-      'Moves the pins of a peer to others, and reports the number of remaining pins until it is 0. `removed` counts those that only the trash keeps. Not part of IPFS Cluster’s API.'
+      'Drains a peer: moves all its pins to other peers, and reports progress until no pin is left. In each report, `removed` is the number of pins in the [trash](#trash) whose content no other peer has yet.'
   }),
   peerUndrain: route('DELETE', '/peers/:peer/drain', {
     role: 'admin',
     params: peerParams,
     answer: nothing,
-    meaning: 'Lets a drained peer hold pins again. Not part of IPFS Cluster’s API.'
+    meaning: 'Cancels the draining of a peer, so that pins can be allocated to the peer again.'
   }),
   peersRebalance: route('POST', '/peers/rebalance', {
     role: 'admin',
     answer: streamOf(rebalanceProgressCodec),
-    meaning:
-      'Moves pins until the disks of all peers are equally full, and reports the progress. Not part of IPFS Cluster’s API.'
+    meaning: 'Moves pins between peers until all disks are equally full, and reports the progress.'
   }),
   peersTransfer: route('POST', '/peers/transfer', {
     role: 'admin',
     query: transferQuery,
     answer: objectOf(raftLeaderCodec),
     meaning:
-      'Transfers leadership to the voter `to`, or to the best successor, and returns the new leader. Not part of IPFS Cluster’s API.'
+      'Transfers the Raft leadership to the voter whose peer ID is given in `to`, and returns the new leader. Without `to`, the voter that can take over soonest is chosen.'
   })
 }

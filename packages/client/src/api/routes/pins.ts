@@ -131,7 +131,7 @@ export const pinRoutes = {
     parameters: addParameters,
     body: 'multipart',
     answer: addedEntries,
-    meaning: 'Adds the files and directories of a multipart form, and pins the root.'
+    meaning: '[Uploads](#parameters-of-adding) the files and directories of a multipart form, and pins their root CID.'
   }),
   allocations: route('GET', '/allocations', {
     role: 'read',
@@ -139,7 +139,7 @@ export const pinRoutes = {
     query: allocationsQuery,
     parameters: ['filter', 'consistency'],
     answer: streamOf(pinCodec),
-    meaning: 'The pinset.'
+    meaning: 'Lists the pinset: all pins, with their options and the peers to which they are allocated.'
   }),
   allocation: route('GET', '/allocations/:cid', {
     role: 'read',
@@ -147,7 +147,7 @@ export const pinRoutes = {
     params: cidParams,
     query: consistencyQuery,
     answer: objectOf(pinCodec),
-    meaning: 'One pin of the pinset.'
+    meaning: 'Returns one pin, with its options and the peers to which it is allocated.'
   }),
   statusAll: route('GET', '/pins', {
     role: 'read',
@@ -155,14 +155,14 @@ export const pinRoutes = {
     query: statusQuery,
     parameters: ['filter', 'cids', 'local'],
     answer: streamOf(globalPinInfoCodec),
-    meaning: 'The status of the copies of all pins, or of some.'
+    meaning: 'Lists the status of each pin on each peer. `filter` or `cids` narrows the list.'
   }),
   statusCount: route('GET', '/pins/count', {
     role: 'read',
     ownerRole: 'read',
     query: localQuery,
     answer: objectOf(globalStatusCountCodec),
-    meaning: 'The number of copies in each state. Fast even with many pins. Not part of IPFS Cluster’s API.'
+    meaning: 'Returns the number of copies in each status. This is fast even with many pins.'
   }),
   search: route('GET', '/pins/search', {
     role: 'read',
@@ -170,7 +170,7 @@ export const pinRoutes = {
     query: pinSearchQuery,
     parameters: ['name', 'prefix', 'meta-<key>', 'status', 'limit', 'after'],
     answer: objectOf(pinPageCodec),
-    meaning: '[Finds pins](#search) by name, metadata and status. Not part of IPFS Cluster’s API.'
+    meaning: '[Finds pins](#search) by name, metadata and status.'
   }),
   ...sizeRoutes,
   status: route('GET', '/pins/:cid', {
@@ -179,7 +179,7 @@ export const pinRoutes = {
     params: cidParams,
     query: localQuery,
     answer: objectOf(globalPinInfoCodec),
-    meaning: 'The status of the copies of one CID.'
+    meaning: 'Returns the status of one CID on each peer.'
   }),
   pin: route('POST', '/pins/:cid', {
     role: 'pin',
@@ -196,76 +196,82 @@ export const pinRoutes = {
     query: pinManyQuery,
     body: 'ndjson',
     answer: streamOf(pinAnswerCodec),
-    meaning:
-      'Pins the CID in each line of the body, and [returns one line for each](#many-pins). Not part of IPFS Cluster’s API.'
+    meaning: '[Pins many CIDs](#many-pins). The body has one pin per line, and the response has one result per line.'
   }),
-  pinIpfs: pinPath('ipfs', 'Resolves a path and pins the content.'),
-  pinIpns: pinPath('ipns', 'The same for a path below `/ipns/`. The name is a key or a domain.'),
-  pinIpld: pinPath('ipld', 'The same for a path below `/ipld/`.'),
+  pinIpfs: pinPath('ipfs', 'Resolves an `/ipfs/` path to a CID, and pins that CID.'),
+  pinIpns: pinPath(
+    'ipns',
+    'Resolves an `/ipns/` path to a CID, and pins that CID. The path begins with an IPNS name or a DNSLink domain.'
+  ),
+  pinIpld: pinPath('ipld', 'Resolves an `/ipld/` path to a CID, and pins that CID.'),
   unpin: route('DELETE', '/pins/:cid', {
     role: 'pin',
     ownerRole: 'pin',
     params: cidParams,
     answer: objectOf(pinCodec),
-    meaning: 'Unpins a CID and returns the removed pin.'
+    meaning: 'Unpins a CID, and returns the removed pin.'
   }),
   pinClaims: route('GET', '/pins/:cid/claims', {
     role: 'read',
     ownerRole: 'read',
     params: cidParams,
     answer: objectOf(pinClaimsCodec),
-    meaning: 'The [claims](claims.md) of a CID: who needs it. Not part of IPFS Cluster’s API.'
+    meaning:
+      'Shows why a CID is pinned. Each reason, such as a caller’s request or a version of a site, is called a [claim](claims.md).'
   }),
   replacements: route('GET', '/replacements', {
     role: 'read',
     answer: streamOf(replacementCodec),
     meaning:
-      'The [replaced pins](claims.md#replacing-a-pin) that are kept until their successors have their copies. Not part of IPFS Cluster’s API.'
+      'Lists the [replacements of pins](claims.md#replacing-a-pin) that are in progress. The cluster keeps the old content until the new pin has its minimum number of copies.'
   }),
   pinsContaining: route('GET', '/pins/:cid/containing', {
     role: 'admin',
     params: cidParams,
     answer: streamOf(searchReportCodec),
     meaning:
-      'Asks all peers for the pins and removed pins that [contain this block](claims.md#pins-that-contain-a-block). The last line has `done`, and the peers that were not searched. Not part of IPFS Cluster’s API.'
+      'Searches all peers for pins that [contain this block](claims.md#pins-that-contain-a-block), including pins in the trash. The last line of the response has `"done": true`, and lists the peers that could not be searched completely.'
   }),
   protect: route('POST', '/pins/:cid/protection', {
     role: 'pin',
     params: cidParams,
     answer: objectOf(pinCodec),
-    meaning: '[Protects](#protected-pins) a pin against removal. Not part of IPFS Cluster’s API.'
+    meaning: '[Protects a pin](#protected-pins), so that it cannot be removed.'
   }),
   unprotect: route('DELETE', '/pins/:cid/protection', {
     role: 'admin',
     params: cidParams,
     answer: objectOf(changedPinCodec),
-    meaning: 'Removes the protection. Not part of IPFS Cluster’s API.'
+    meaning: 'Removes the [protection](#protected-pins) from a pin, so that the pin can be removed again.'
   }),
   ...versionRoutes,
   ...trashRoutes,
-  unpinIpfs: unpinPath('ipfs', 'Resolves a path and unpins the content.'),
-  unpinIpns: unpinPath('ipns', 'The same for a path below `/ipns/`. The name is a key or a domain.'),
-  unpinIpld: unpinPath('ipld', 'The same for a path below `/ipld/`.'),
+  unpinIpfs: unpinPath('ipfs', 'Resolves an `/ipfs/` path to a CID, and unpins that CID.'),
+  unpinIpns: unpinPath(
+    'ipns',
+    'Resolves an `/ipns/` path to a CID, and unpins that CID. The path begins with an IPNS name or a DNSLink domain.'
+  ),
+  unpinIpld: unpinPath('ipld', 'Resolves an `/ipld/` path to a CID, and unpins that CID.'),
   recover: route('POST', '/pins/:cid/recover', {
     role: 'pin',
     ownerRole: 'pin',
     params: cidParams,
     query: localQuery,
     answer: objectOf(globalPinInfoCodec),
-    meaning: 'Retries the failed pins and unpins of this CID immediately.'
+    meaning: 'Immediately retries pinning or unpinning this CID on the peers where it has failed.'
   }),
   recoverAll: route('POST', '/pins/recover', {
     role: 'pin',
     ownerRole: 'pin',
     query: localQuery,
     answer: streamOf(globalPinInfoCodec),
-    meaning: 'Retries all failed pins and unpins immediately.'
+    meaning: 'Immediately retries all pin and unpin operations that have failed.'
   }),
   repoGc: route('POST', '/ipfs/gc', {
     role: 'admin',
     query: repoGcQuery,
     parameters: ['local', 'max-keys', 'collect-unknown'],
     answer: objectOf(globalRepoGcCodec),
-    meaning: 'Deletes unpinned blocks from the IPFS nodes.'
+    meaning: 'Runs garbage collection, which deletes unpinned blocks from the IPFS nodes.'
   })
 }

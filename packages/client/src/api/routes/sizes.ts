@@ -89,13 +89,13 @@ export const sizeRoutes = {
     query: sizesQuery,
     parameters: ['cids', 'filter'],
     answer: streamOf(sizedPinCodec),
-    meaning: 'The pins with [their sizes](#sizes). Not part of IPFS Cluster’s API.'
+    meaning: 'Lists the pins with [their sizes](#sizes).'
   }),
   largestPins: route('GET', '/sizes/largest', {
     role: 'read',
     ownerRole: 'read',
     query: largestQuery,
     answer: objectOf(largestPinsCodec),
-    meaning: 'The [largest pins](#sizes). Not part of IPFS Cluster’s API.'
+    meaning: 'Returns the [largest pins](#sizes).'
   })
 }

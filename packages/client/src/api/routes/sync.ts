@@ -40,37 +40,42 @@ export const syncRoutes = {
     body: syncNoteCodec,
     answer: objectOf(syncBaseCodec),
     meaning:
-      'What [a difference](#sending-a-difference) for a path in the tree may build on. The body may have `parts`.'
+      'Begins an [incremental upload](#sending-a-difference) to a path in the tree, by returning the path’s current CID. If the body lists `parts` that were uploaded earlier, the response says which of them are still stored.'
   }),
   syncOpen: route('POST', '/sync/open', {
     ...forReaders,
     query: queryOf({ path, base }),
     body: 'frames',
     answer: bytes,
-    meaning: 'Those blocks of the base that the body asks for, without the content of files.'
+    meaning:
+      'Returns the requested blocks of the previous version (`base`), so that the caller of an [incremental upload](#sending-a-difference) can find out what has changed. Only folders and other blocks with links are returned.'
   }),
   syncPart: route('POST', '/sync/part', {
     ...forWriters,
     answer: stored,
-    meaning: 'Keeps the blocks of the body for a later difference, and waits for their copies.'
+    meaning:
+      'Stores one part of a large [incremental upload](#sending-a-difference) in advance, and waits until the part has its copies.'
   }),
   sync: route('POST', '/sync', {
     ...forWriters,
     query: queryOf({ path, base, check: queryFlag('check') }),
     answer: stored,
-    meaning: 'Stores a difference, waits for its copies, and switches the path to its root.'
+    meaning:
+      'Completes an [incremental upload](#sending-a-difference). The peer stores the new blocks, waits for their copies, and replaces the content at `path` in the tree with the new version.'
   }),
   openVersion: route('POST', '/versions/:name/difference/open', {
     ...forNames,
     query: baseQuery,
     answer: bytes,
-    meaning: 'Like `/sync/open`, for a version of a name.'
+    meaning:
+      'Returns the requested blocks of an existing version (`base`) of an IPNS name, for an [incremental upload](#sending-a-difference). It works like `/sync/open`.'
   }),
   uploadDifference: route('POST', '/versions/:name/difference/upload', {
     ...forNames,
     query: versionQuery,
     parameters: ['base', ...pinParameters.filter((name) => !/^(?:expire-|protected|mode|pin-update)/.test(name))],
     answer: stored,
-    meaning: 'Stores a difference from a version of a name, and pins its root as a pending version.'
+    meaning:
+      'Completes an [incremental upload](#sending-a-difference) for an IPNS name. The peer stores the blocks that the version `base` lacks, and pins the new root as a pending version, which you can then publish.'
   })
 }

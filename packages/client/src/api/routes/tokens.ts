@@ -33,25 +33,26 @@ export const tokenRoutes = {
   userToken: route('POST', '/token', {
     role: 'read',
     answer: objectOf(userTokenCodec),
-    meaning: 'Returns a JSON Web Token for the calling user. It is valid until the password of the user changes.'
+    meaning:
+      'Returns a JSON Web Token for a user who authenticates with a password. The token is valid until that password changes.'
   }),
   tokens: route('GET', '/tokens', {
     role: 'admin',
     answer: streamOf(accessTokenCodec),
-    meaning: 'The [access tokens](../secure/cluster.md#access-tokens) of the cluster, without their secret parts.'
+    meaning: 'Lists the cluster’s [access tokens](../secure/cluster.md#access-tokens), without their secret parts.'
   }),
   tokenCreate: route('POST', '/tokens', {
     role: 'admin',
     body: accessTokenRequestCodec,
     answer: objectOf(createdAccessTokenCodec),
     meaning:
-      'Creates an access token. The body is `{"name": "…", "role": "read", "expire_at": "…"}`, and may have `"owner": "…"` and `"names": ["…"]`.'
+      'Creates an access token. The body is `{"name": "…", "role": "read", "expire_at": "…"}`. Add `"owner": "…"` to restrict the token to one [owner](#owners), or `"names": ["…"]` to restrict it to publishing and rolling back the IPNS names with these labels.'
   }),
   tokenRevoke: route('DELETE', '/tokens/:name', {
     role: 'admin',
     params: nameParams,
     answer: nothing,
-    meaning: 'Revokes the access token with this ID.'
+    meaning: 'Revokes the access token whose ID is `:name`.'
   }),
   uploadUrl: route('POST', '/upload-urls', {
     role: 'pin',
@@ -59,7 +60,7 @@ export const tokenRoutes = {
     body: uploadUrlRequestCodec,
     answer: objectOf(uploadUrlCodec),
     meaning:
-      'Creates an [upload URL](../secure/cluster.md#upload-urls). The body may have `owner`, `max_size` in bytes, and `expire_at`.'
+      'Creates an [upload URL](../secure/cluster.md#upload-urls), which accepts one upload without credentials. The body may set the `owner` of the resulting pin, the upload’s `max_size` in bytes, and the URL’s expiry time `expire_at`.'
   }),
   upload: route('POST', '/upload/:name', {
     role: 'none',
@@ -69,6 +70,6 @@ export const tokenRoutes = {
     body: 'multipart',
     answer: objectOf(addedOutputCodec),
     meaning:
-      'An upload URL: adds and pins a form with files, or any other body as one file. Works once, from every origin.'
+      'Receives the upload to an [upload URL](../secure/cluster.md#upload-urls), and pins it. The body is a multipart form with files, and any other body is stored as a single file. Each URL works once, and web pages of any origin may use it.'
   })
 }

@@ -12,7 +12,7 @@ export const trashRoutes = {
     query: trashQuery,
     parameters: ['cids', 'since', 'by', 'all'],
     answer: streamOf(removedPinCodec),
-    meaning: 'The pins in the [trash](#trash). Not part of IPFS Cluster’s API.'
+    meaning: 'Lists the removed pins in the [trash](#trash).'
   }),
   restorePins: route('POST', '/trash/restore', {
     role: 'pin',
@@ -20,7 +20,7 @@ export const trashRoutes = {
     query: trashQuery,
     parameters: ['cids', 'since', 'by', 'all'],
     answer: streamOf(trashOutcomeCodec),
-    meaning: 'Restores the selected pins of the trash.'
+    meaning: 'Restores the selected pins from the [trash](#trash).'
   }),
   purgePins: route('DELETE', '/trash', {
     role: 'admin',
@@ -28,6 +28,7 @@ export const trashRoutes = {
     query: trashQuery,
     parameters: ['cids', 'since', 'by', 'all'],
     answer: streamOf(removedPinCodec),
-    meaning: 'Deletes the selected pins from the trash, and releases their content.'
+    meaning:
+      'Permanently deletes the selected pins from the [trash](#trash). The peers stop keeping content for these pins.'
   })
 }

@@ -31,7 +31,8 @@ export const versionRoutes = {
     forNames: true,
     params: nameParams,
     answer: objectOf(nameVersionsCodec),
-    meaning: 'The [versions](../start/website.md#versions) of a name.'
+    meaning:
+      'Lists the [versions](../start/website.md#versions) of an IPNS name: its current content, and earlier content that stays pinned for a rollback.'
   }),
   uploadVersion: route('POST', '/versions/:name/upload', {
     role: 'pin',
@@ -44,7 +45,8 @@ export const versionRoutes = {
     ),
     body: 'multipart',
     answer: addedEntries,
-    meaning: 'Like `/add`, but pins the root as a pending version of a name. The name stays as it is.'
+    meaning:
+      'Uploads files like `/add`, and pins their root as a pending version of an IPNS name. The name does not point to this version until you publish it with `POST /versions/:name/:cid`.'
   }),
   publishVersion: route('POST', '/versions/:name/:cid', {
     role: 'pin',
@@ -54,7 +56,8 @@ export const versionRoutes = {
     query: publishVersionQuery,
     parameters: ['keep', ...pinParameters.filter((name) => !/^(?:expire-|protected|mode|pin-update)/.test(name))],
     answer: objectOf(nameVersionsCodec),
-    meaning: 'Pins a CID, waits for its copies, switches the name to it, and unpins the oldest versions.'
+    meaning:
+      'Publishes a CID as the new version of an IPNS name. The peer pins the CID, waits for its copies, and points the name to it. If the name then has more than `keep` versions, the oldest are unpinned.'
   }),
   rollBack: route('POST', '/versions/:name/rollback', {
     role: 'pin',
@@ -64,13 +67,14 @@ export const versionRoutes = {
     query: rollBackQuery,
     parameters: ['to'],
     answer: objectOf(nameVersionsCodec),
-    meaning: 'Switches a name to an earlier version.'
+    meaning: 'Points an IPNS name back to one of its earlier versions.'
   }),
   follows: route('GET', '/follows', {
     role: 'read',
     ownerRole: 'read',
     answer: streamOf(followCodec),
-    meaning: 'The pins that [follow a name](../start/website.md#keep-a-copy-of-another-site).'
+    meaning:
+      'Lists the [follows](../start/website.md#keep-a-copy-of-another-site). A follow is a pin that moves to the new content whenever an IPNS name or a DNSLink domain changes.'
   }),
   follow: route('POST', '/follows/ipns/*', {
     role: 'pin',
@@ -79,13 +83,14 @@ export const versionRoutes = {
     query: pinOptionsQuery,
     parameters: pinParameters.filter((name) => name !== 'protected' && name !== 'pin-update'),
     answer: objectOf(pinCodec),
-    meaning: 'Pins what a path points to, and keeps the pin up to date.'
+    meaning:
+      'Follows an `/ipns/` path: pins the content that the path points to, and moves the pin whenever the path points to new content.'
   }),
   unfollow: route('DELETE', '/follows/ipns/*', {
     role: 'pin',
     ownerRole: 'pin',
     params: pathParams('ipns'),
     answer: nothing,
-    meaning: 'Stops following a path. Its pin stays.'
+    meaning: 'Stops following an `/ipns/` path. The current content stays pinned.'
   })
 }
