@@ -12,210 +12,303 @@ export interface Guide {
 
 const manualBootstrap: readonly Row[] = [
   [
-    'Servers hold the state. A client holds none of it, and returns after its folder is deleted',
+    'Only servers store the cluster state. A client can therefore rejoin after its data folder is deleted',
     ['joined', 'secondClient'],
-    'A client also stores content, which it fetches again'
+    'A client also stores pinned content. If its folder is deleted, it fetches the content again'
   ],
   [
-    'A server with `-bootstrap` leads without asking any other',
+    'A server started with `-bootstrap` becomes leader without contacting any other server',
     ['leads'],
-    '`info` shows `bootstrap_mode = single`, because there are four modes'
+    '`info` shows `bootstrap_mode = single` for such a server, because Quorate has four bootstrap modes'
   ],
   ['The log says when a server gains and loses leadership', ['leads', 'returns']],
   [
-    'One server, or an even number, gets a warning',
+    'A server logs a warning if the cluster is set up with only one server, or with an even number of servers',
     ['serverCount', 'isolated', 'helpTable'],
-    'Plain `daemon` does not warn, because its first peer always starts alone'
+    '`daemon` without options does not warn, because the first peer of such a cluster always starts alone'
   ],
-  ['Two servers with `-bootstrap` cannot be joined. Both keep their pins, and log both cluster IDs', ['twoLeaders']],
-  ['A server without `-bootstrap` stays a follower with term 0 and an empty log', ['leads']],
-  ['It warns `no known peers, aborting election`, at most every ten seconds', ['leads', 'repeats']],
-  ['`join` counts the nodes that it reached, or names each failure and exits with code 1', ['grows', 'failedJoin']],
-  ['A join has the same result from either side', ['grows', 'eitherSide']],
+  [
+    'Two servers that were each started with `-bootstrap` refuse to join each other. Each keeps its pins, and logs the IDs of both clusters',
+    ['twoLeaders']
+  ],
+  ['A new server started without `-bootstrap` waits as a Raft follower, with term 0 and an empty log', ['leads']],
+  [
+    'A server that is waiting for a cluster logs `no known peers, aborting election`, at most once every ten seconds',
+    ['leads', 'repeats']
+  ],
+  [
+    '`join` reports how many nodes it reached. If it reaches no node, it prints the error for each address and exits with code 1',
+    ['grows', 'failedJoin']
+  ],
+  ['Joining node A to node B has the same result as joining node B to node A', ['grows', 'eitherSide']],
   [
     'The leader logs each peer that it adds',
     ['grows'],
-    'The line has the name of the peer, as in `members`, in place of ID and address'
+    'The log line shows the name of the peer, as `members` does, instead of its ID and address'
   ],
-  ['`info` shows `num_peers = 2` on all three servers', ['grows', 'consulInfo']],
-  ['`last_log_index` becomes equal on all, and is not lower after `kill -9`', ['grows', 'alone']],
-  ['All three list each other, and a pin on one is read on another', ['grows']],
-  ['`-bootstrap` has no effect on a restart, so the first server cannot write alone', ['alone']],
-  ['After Ctrl-C a leader hands over, exits with code 0, and is listed as `left`', ['returns', 'handOver']],
-  ['The restarted server rejoins by itself, unless it ran `leave`', ['returns', 'leave']],
-  ['It receives the writes that it missed', ['returns']],
-  ['A client joins through any node, also through a client, and finds the servers', ['client', 'secondClient']],
-  ['The client appears in the catalog of every node', ['client']],
+  ['In a cluster of three servers, `info` shows `num_peers = 2` on each server', ['grows', 'consulInfo']],
   [
-    'A second server with `-bootstrap` can join after its folder `raft` is removed, and keeps its identity',
+    'All servers reach the same `last_log_index` in `info`. The index does not go down when a server restarts after `kill -9`',
+    ['grows', 'alone']
+  ],
+  [
+    'In a cluster of three servers, each server lists the other two, and a pin added on one server can be read on another',
+    ['grows']
+  ],
+  [
+    '`-bootstrap` is ignored when a server restarts, so the first server cannot accept writes while the other servers are down',
+    ['alone']
+  ],
+  [
+    'On Ctrl-C, a leader transfers leadership and exits with code 0. The other nodes then list it as `left`',
+    ['returns', 'handOver']
+  ],
+  [
+    'A restarted server rejoins its cluster automatically, unless it left the cluster with `leave`',
+    ['returns', 'leave']
+  ],
+  ['A restarted server receives the writes that it missed while it was down', ['returns']],
+  [
+    'A client can join through any node, even through another client, and then finds the servers',
+    ['client', 'secondClient']
+  ],
+  ['A client that has joined appears in the catalog of every node', ['client']],
+  [
+    'A server that formed its own cluster with `-bootstrap` can join another cluster once you delete its `raft` folder. The server keeps its identity',
     ['twoLeaders', 'grows']
   ]
 ]
 
 const bootstrapExpect: readonly Row[] = [
-  ['Without a leader, writes and the catalog fail with the reason, and `/v1/status/leader` is empty', ['oneJoin']],
   [
-    'Servers with `-bootstrap-expect=3` form one cluster when the third is there, in any order',
+    'While there is no leader, writes and catalog requests fail with an error that gives the reason, and `/v1/status/leader` is empty',
+    ['oneJoin']
+  ],
+  [
+    'Servers started with `-bootstrap-expect=3` form one cluster as soon as the third server joins. The order in which they start does not matter',
     ['sameCommand', 'oneMissing', 'faults']
   ],
-  ['The number includes the server itself', ['isolated', 'corrected']],
-  ['Lost messages, partitions and restarts never lead to two clusters', ['faults']],
+  ['The number given to `-bootstrap-expect` includes the server itself', ['isolated', 'corrected']],
+  ['Lost messages, network partitions and restarts during the bootstrap never result in two clusters', ['faults']],
   [
-    'Servers may omit the number. Different numbers stop the bootstrap until they are corrected',
+    'Some servers may omit `-bootstrap-expect`. If two servers give different numbers, no cluster forms until you correct the numbers',
     ['oneNumber', 'mismatch', 'corrected'],
-    '`info` has the reason under `waiting_for`, as for any other wait'
+    '`info` reports the mismatch in the field `waiting_for`, which always shows why a server is waiting'
   ],
   [
-    'Servers form no cluster while none of them has the number',
+    'No cluster forms until at least one server has `-bootstrap-expect`',
     ['noNumber', 'oneNumber'],
-    'Once one has it, the server with the lowest peer ID proposes the cluster, so that all agree on who does'
+    'The server with the lowest peer ID proposes the cluster, whichever server has the option. This rule lets all servers agree on who proposes'
   ],
-  ['A waiting server warns, and says how many servers it has', ['oneJoin']],
   [
-    'Nodes join by `-join`, `start_join`, `-retry-join`, or by a tag in a cloud',
+    'A server that is waiting for more servers logs a warning with the number of servers that it has found',
+    ['oneJoin']
+  ],
+  [
+    'Nodes can join with `-join`, `start_join` or `-retry-join`, or find each other by a tag on their cloud instances',
     ['oneJoin', 'sameCommand', 'byTag'],
-    'Only AWS is built in. `exec=` runs a command for any other cloud'
+    'Only AWS tags are built in. For other clouds, `exec=` runs a command of yours that prints the addresses'
   ],
-  ['`join` with all three addresses counts the node itself', ['oneJoin']],
-  ['Any of the servers can start the join', ['oneJoin', 'eitherSide']],
   [
-    'The log names each server that is found, the first servers, and the leader',
+    'If you pass the addresses of all three servers to `join`, the reported number of nodes includes the local node',
+    ['oneJoin']
+  ],
+  ['You can run `join` on any of the servers', ['oneJoin', 'eitherSide']],
+  [
+    'The log shows each server that is discovered, the servers that form the cluster, and the elected leader',
     ['oneJoin'],
-    'Every first server logs `attempting bootstrap`, because each writes the first entry itself'
+    'Every initial server logs `attempting bootstrap`, because each of them writes the first Raft log entry itself'
   ],
-  ['`info` on the followers shows the peers and the same end of the log', ['oneJoin']],
-  ['Clients join any member afterwards, and appear in the catalog', ['oneJoin']],
+  ['On the followers, `info` shows the number of peers and the same last log index as on the leader', ['oneJoin']],
+  ['After the cluster has formed, a client can join through any member, and then appears in the catalog', ['oneJoin']],
   [
-    'A client may start first. It refuses requests for pins, and serves them when the servers are there',
+    'A client may start before the servers. It rejects requests about pins until the servers are available',
     ['sameCommand'],
-    '`quorate-ctl` exits with code 2, as `ipfs-cluster-ctl` does for every error of the API'
+    '`quorate-ctl` exits with code 2 when its request is rejected, as `ipfs-cluster-ctl` does for every API error'
   ],
-  ['`-bootstrap` and `-bootstrap-expect` exclude each other', ['badOptions']],
+  ['`-bootstrap` and `-bootstrap-expect` cannot be used together', ['badOptions']],
   ['Three or five servers are recommended', ['serverCount', 'helpTable']],
-  ['Once there is a cluster, the number has no effect, and the log says so', ['sameCommand', 'otherNumber']]
+  ['Once the cluster has formed, `-bootstrap-expect` is ignored, and the log says so', ['sameCommand', 'otherNumber']]
 ]
 
 const startingTheCluster: readonly Row[] = [
-  ['`daemon` starts a peer, which is READY when it votes and has caught up', ['oneByOne', 'ready']],
-  ['`init --consensus raft` chooses Raft, and `info` shows its state', ['fixedList']],
-  ['The cluster stores its members. A later change of `init_peerset` causes only a warning', ['changedList']],
-  ['Peers with the same `init_peerset` start together', ['fixedList']],
-  ['`init_peerset` adds no peer to a running cluster. The peer exits, and says how to join', ['lateComer']],
   [
-    'IPFS must run for a peer to be useful',
+    '`daemon` starts a peer. The peer logs READY once it is a voter and has caught up with the leader',
+    ['oneByOne', 'ready']
+  ],
+  ['`init --consensus raft` selects Raft, and `info` shows the Raft state', ['fixedList']],
+  [
+    'The cluster stores its own list of members. Changing `init_peerset` after the first start only causes a warning',
+    ['changedList']
+  ],
+  ['Peers that have the same `init_peerset` form a cluster together', ['fixedList']],
+  [
+    'A new peer cannot enter a running cluster through `init_peerset`. The peer exits with a message that explains how to join',
+    ['lateComer']
+  ],
+  [
+    'A peer needs a running IPFS node to be useful',
     ['kuboDown'],
-    'A peer whose Kubo is down is READY and says so, because it can still vote and accept pins'
+    'A peer becomes READY even if its Kubo daemon is down, because it can still vote and accept pins. The peer reports that Kubo is down'
   ],
-  ['One address in each peerstore is enough. An invalid line is logged with its number', ['dht', 'forgotten']],
-  ['`init_peerset` has peer IDs. For an address, the error names the ID to write', ['onlyIds']],
   [
-    '`init_peerset` is the same on all. A peer with another list names the difference',
+    'One working address in each peerstore file is enough. The peer logs the line number of any invalid line',
+    ['dht', 'forgotten']
+  ],
+  [
+    '`init_peerset` takes peer IDs. If you enter an address instead, the error message shows the ID to use',
+    ['onlyIds']
+  ],
+  [
+    '`init_peerset` must be the same on all peers. A peer with a different list reports how the lists differ',
     ['forgotten'],
-    'The other peers start if they are a majority, because only one list can have one'
+    'The peers whose lists match still form the cluster if they are a majority. This is safe because only one list can have a majority'
   ],
-  ['Without a majority in `wait_for_leader_timeout` the daemon fails, and can be started again', ['timeout']],
-  ['Addresses come from the peerstore or from the DHT', ['dht']],
-  ['A first start that was killed succeeds when it is repeated', ['killedStart']],
-  ['One peer starts alone, and the others join with `--bootstrap`', ['oneByOne']],
-  ['That needs neither a peerstore nor `init_peerset`', ['oneByOne']],
-  ['A peerstore may have `/dns4` and `/dns6` addresses, which follow their names', ['fixedList', 'movedName', 'dns6']],
   [
-    '`--bootstrap` replaces the old consensus data',
+    'At the first start, the daemon exits if a majority of the peers is not available within `wait_for_leader_timeout`. You can then start it again',
+    ['timeout']
+  ],
+  ['A peer finds the addresses of other peers in its peerstore file or through the DHT', ['dht']],
+  ['If a peer is killed during its first start, starting it again succeeds', ['killedStart']],
+  ['One peer can start alone, and the other peers can then join it with `--bootstrap`', ['oneByOne']],
+  ['Joining with `--bootstrap` needs neither a peerstore file nor `init_peerset`', ['oneByOne']],
+  [
+    'A peerstore file may contain `/dns4` and `/dns6` addresses. They keep working when the host name points to a new IP address',
+    ['fixedList', 'movedName', 'dns6']
+  ],
+  [
+    'Joining with `--bootstrap` replaces any old consensus data of the peer',
     ['backedUp', 'untouched'],
-    'It keeps a backup, and changes nothing before the cluster has accepted the peer'
+    'The peer keeps a backup of the old data, and changes nothing until the cluster has accepted the peer'
   ],
-  ['The new peer receives the members, and writes their addresses to its peerstore at once', ['oneByOne']],
-  ['It has all pins when it is READY', ['allPins']],
-  ['A cluster without a majority adds no peer, and says who is missing', ['minority']],
-  ['After one `--bootstrap`, plain `daemon` is enough', ['oneByOne']],
-  ['`daemon` restarts one peer or all', ['oneRestart', 'fixedList']],
   [
-    '`--bootstrap` on a restart is for a peer that was removed',
-    ['member', 'backedUp', 'allPins'],
-    'A member just restarts. A peer of another cluster backs up its data and joins, as users of IPFS Cluster expect'
+    'A peer that joins receives the list of members, and immediately writes their addresses to its peerstore file',
+    ['oneByOne']
   ],
-  ['`peers ls` lists all peers, and each sees the same number', ['oneByOne']],
+  ['A peer that joins has the complete pinset by the time it is READY', ['allPins']],
+  [
+    'While a majority of the servers is down, no new peer can join. The error message says how many voters are reachable, and how many are needed',
+    ['minority']
+  ],
+  ['After a peer has joined with `--bootstrap`, later starts need only `daemon`', ['oneByOne']],
+  ['`daemon` is enough to restart a single peer, or all peers of the cluster', ['oneRestart', 'fixedList']],
+  [
+    'An existing peer needs `--bootstrap` again only if it was removed from the cluster',
+    ['member', 'backedUp', 'allPins'],
+    'A peer that is still a member ignores the option and restarts normally. A peer that belongs to a different cluster backs up its data and then joins, as users of IPFS Cluster expect'
+  ],
+  ['`peers ls` lists all peers, and shows that each peer sees the same number of other peers', ['oneByOne']],
   ['The log shows the leader and the peers that join', ['oneByOne']]
 ]
 
 const twoAgents: readonly Row[] = [
-  ['A new agent lists only itself', ['isolated']],
-  ['A node needs to know one member, and learns the rest by gossip', ['client', 'fifty']],
-  ['The member may be a client', ['joined', 'secondClient']],
+  ['On a new agent, `members` lists only the agent itself', ['isolated']],
   [
-    'A demonstration runs two machines',
+    'To join, a node needs the address of only one member. It learns about the other members by gossip',
+    ['client', 'fifty']
+  ],
+  ['A new node can join through a client as well as through a server', ['joined', 'secondClient']],
+  [
+    'A ready-made demonstration runs a cluster of two nodes',
     ['script'],
-    '[config/two-agents](../../config/two-agents/README.md) replaces the Vagrantfile, because a script needs no virtual machines'
+    'The demonstration is the script in [config/two-agents](../../config/two-agents/README.md) instead of a Vagrantfile, so it needs no virtual machines'
   ],
-  ['`-dev` runs one server on loopback that keeps nothing, and is not for clusters', ['dev', 'devAlone']],
-  ['Node names are unique. The default is the host name, and `-node` sets another', ['names', 'client', 'isolated']],
-  ['A node listens only on the address of `-bind`, and announces it', ['interfaces']],
-  ['With several private addresses and no choice, the agent lists them and exits', ['interfaces']],
-  ['`-server` makes a server', ['joined']],
-  ['A server with `-bootstrap-expect=1` starts alone, with a warning', ['isolated']],
-  ['A higher number delays the cluster until the servers are there', ['sameCommand']],
-  ['Services in `-config-dir` appear in the catalog and in DNS', ['dig']],
-  ['`-data-dir` is created for its owner only. A file, or a folder in use, is refused', ['folders']],
   [
-    'The command lines of the guide work word for word',
+    '`-dev` runs a single server on the loopback interface, and keeps no data after it stops. This mode is not meant for clusters',
+    ['dev', 'devAlone']
+  ],
+  [
+    'Node names must be unique. The default name is the host name, and `-node` sets a different name',
+    ['names', 'client', 'isolated']
+  ],
+  ['A node listens only on the address given with `-bind`, and announces that address to other nodes', ['interfaces']],
+  [
+    'If the machine has several private addresses and you do not choose one, the agent lists the addresses and exits',
+    ['interfaces']
+  ],
+  ['`-server` starts the agent as a server', ['joined']],
+  ['A server with `-bootstrap-expect=1` forms a cluster alone, and logs a warning', ['isolated']],
+  ['With `-bootstrap-expect` above 1, the cluster forms only when that many servers have joined', ['sameCommand']],
+  ['Services defined in the files of `-config-dir` appear in the catalog and in DNS', ['dig']],
+  [
+    'The agent creates the `-data-dir` folder so that only its own user can access it. The agent rejects a path that is a file, or a folder that another agent is using',
+    ['folders']
+  ],
+  [
+    'The commands in Consul’s guide work exactly as written',
     ['isolated'],
-    'Every agent except `-dev` needs a secret, because nodes always encrypt their traffic'
+    'You must also give each agent a secret, because nodes always encrypt their traffic. Only `-dev` needs no secret'
   ],
-  ['Before the join, both agents list only themselves', ['isolated']],
-  ['`join` takes a bare IP address', ['joined']],
-  ['It reports one node', ['joined']],
+  ['Before two agents are joined, `members` on each agent lists only that agent', ['isolated']],
+  ['`join` accepts an IP address without a port', ['joined']],
+  ['`join` with one address reports that it contacted one node', ['joined']],
   [
-    'Both agents log the join',
+    'When one agent joins another, both agents log the join',
     ['joined'],
-    'The line is `adding client …` or `adding server …`, the same for both roles'
+    'The log line is `adding client …` or `adding server …`, depending on the role of the other agent'
   ],
   [
-    '`members` shows Node, Address, Status, Type, Build and Protocol, the same on both',
+    '`members` shows the columns Node, Address, Status, Type, Build and Protocol, and prints the same table on both agents',
     ['joined'],
-    'The datacenter follows, as in later versions of Consul'
+    'An extra column shows the datacenter, as in later versions of Consul'
   ],
-  ['Every node learns all members', ['client', 'fifty']],
+  ['Every node learns about all members of the cluster', ['client', 'fifty']],
   [
-    'Nodes find each other without addresses, by a name',
+    'Nodes can find each other by a shared cluster name, without any configured address',
     ['noAddress', 'byName', 'atlas'],
-    'Atlas is closed. `--auto-join` replaces it, and the secret replaces its token'
+    'Consul’s guide uses the Atlas service for this, which has been shut down. Quorate uses `--auto-join` instead, and the cluster secret replaces the Atlas token'
   ],
-  ['`-join` and `start_join` join at the start. If no node answers, the agent exits with code 1', ['oneJoin']],
-  ['DNS answers `NAME.node.consul` and `NAME.node.DC.consul` with authority and a TTL of 0', ['dig']],
-  ['A name without a datacenter is searched only in the local one', ['farDns']],
-  ['The HTTP API answers for one node and for all', ['eachOther', 'aliveAgain']],
-  ['The server answers for the client, and the client for the server', ['eachOther']],
   [
-    'Ctrl-C makes a node `left`, a kill makes it `failed`, and a restart makes it `alive`',
+    '`-join` and `start_join` make an agent join other nodes at startup. If none of those nodes responds, the agent exits with code 1',
+    ['oneJoin']
+  ],
+  ['DNS queries for `NAME.node.consul` and `NAME.node.DC.consul` get authoritative responses with a TTL of 0', ['dig']],
+  ['A DNS name that does not include a datacenter is looked up only in the local datacenter', ['farDns']],
+  ['The HTTP API can return the details of one node, or list all nodes', ['eachOther', 'aliveAgain']],
+  ['You can look up a client by querying a server, and a server by querying a client, over DNS or HTTP', ['eachOther']],
+  [
+    'A node is listed as `left` after Ctrl-C, as `failed` after it is killed, and as `alive` again after a restart',
     ['leftOrFailed', 'aliveAgain']
   ]
 ]
 
 const datacenters: readonly Row[] = [
   [
-    'A datacenter goes on when another one is cut off or killed, without a flood of errors',
+    'A datacenter keeps working when another datacenter is unreachable or down, and does not flood its log with errors',
     ['cutLink', 'killedDatacenter']
   ],
-  ['Each has its own members, and refuses a local join from another', ['ownNodes', 'wrongDatacenter']],
-  ['Each starts by itself. Its name is in lower case, and `dc1` by default', ['ownNodes', 'wrongDatacenter']],
-  ['After one join, all servers are in the wide-area pool', ['wanJoin']],
-  ['`members -wan` lists servers as `NODE.DC`', ['wanJoin']],
-  ['Clients are not in that pool. Their servers forward for them', ['wanClients', 'remoteNodes']],
-  ['`join -wan` takes one server or several', ['wanJoin']],
-  ['Before the join, a server lists only itself there', ['ownNodes']],
-  ['`/v1/catalog/datacenters` lists all datacenters on any node, its own first', ['bothListed']],
   [
-    '`/v1/catalog/nodes?dc=` works on any node. An unknown and an unreachable datacenter have different errors',
+    'Each datacenter has its own members. A node of another datacenter cannot join it with a plain `join` (without `-wan`)',
+    ['ownNodes', 'wrongDatacenter']
+  ],
+  [
+    'Each datacenter is bootstrapped independently. Datacenter names are converted to lower case, and the default name is `dc1`',
+    ['ownNodes', 'wrongDatacenter']
+  ],
+  [
+    'A single `join -wan` connects all servers of two datacenters. The connected servers form the wide-area pool',
+    ['wanJoin']
+  ],
+  ['`members -wan` lists servers as `NODE.DC`', ['wanJoin']],
+  [
+    'Clients do not connect to other datacenters. The servers of their own datacenter forward requests for them',
+    ['wanClients', 'remoteNodes']
+  ],
+  ['`join -wan` accepts the addresses of one or more servers', ['wanJoin']],
+  ['Before datacenters are joined, `members -wan` on a server lists only that server', ['ownNodes']],
+  ['On any node, `/v1/catalog/datacenters` lists all datacenters, with the local datacenter first', ['bothListed']],
+  [
+    'On any node, `/v1/catalog/nodes?dc=` lists the nodes of another datacenter. The error for an unknown datacenter differs from the error for an unreachable datacenter',
     ['remoteNodes', 'unknownDatacenter', 'goneDatacenter']
   ],
   [
-    'All servers must reach each other. The log and `health reachability` name a server that is out of reach',
+    'The servers of all datacenters must be able to reach each other. The log and `health reachability` report any server that is unreachable',
     ['cutLink', 'killedDatacenter']
   ],
   [
     'Addresses must be routable between datacenters, because there is no NAT traversal',
     ['nat'],
-    'Behind NAT, other datacenters always get the address of `-advertise-wan`, so `translate_wan_addrs` is not needed. Servers use no relays and no hole punching'
+    'For a server behind NAT, set `-advertise-wan`. Other datacenters always receive that address, so Consul’s `translate_wan_addrs` is not needed. Servers do not use relays or hole punching'
   ]
 ]
 

@@ -135,67 +135,83 @@ export const sections = {
     prefix: 'CLUSTER_',
     otherKeys: legacyIdentityKeys
   },
-  raft: section(['consensus', 'raft'], raftShape, 'The Raft consensus.'),
+  raft: section(
+    ['consensus', 'raft'],
+    raftShape,
+    'Settings of Raft, the protocol by which the servers agree on the pinset.'
+  ),
   restapi: section(
     ['api', 'restapi'],
     restapiShape,
-    'The REST API, which `quorate-ctl` calls. Without this section, the API is not served.'
+    'The REST API, which `quorate-ctl` uses. If this section is missing, the peer does not serve the API.'
   ),
   pinsvcapi: section(
     ['api', 'pinsvcapi'],
     pinsvcapiShape,
-    'The Pinning Service API, for `ipfs pin remote` and other callers. Without this section, or if its address is in use, it is not served.'
+    'The Pinning Service API, which `ipfs pin remote` and similar tools use. If this section is missing or its address is already in use, the peer runs without this API.'
   ),
   ipfsproxy: section(
     ['api', 'ipfsproxy'],
     ipfsproxyShape,
-    'The [IPFS proxy](endpoints.md#ipfs-proxy), for `ipfs --api` and other callers of Kubo. Without this section, or if its address is in use, it is not served.'
+    'The [IPFS proxy](endpoints.md#ipfs-proxy), which serves `ipfs --api` and other tools written for Kubo. If this section is missing or its address is already in use, the peer runs without the proxy.'
   ),
   gateway: section(
     ['api', 'gateway'],
     gatewayShape,
-    'The [HTTP gateway](endpoints.md#gateway) for browsers. Without this section, it is not served.'
+    'The [HTTP gateway](endpoints.md#gateway), which serves content to browsers. If this section is missing, the peer runs without the gateway.'
   ),
   consul: section(
     ['api', 'consul'],
     consulShape,
-    "Consul's HTTP API for the nodes and services, see [finding nodes and services](../operate/discovery.md#consuls-http-api). Without this section, it is not served."
+    'The Consul-compatible HTTP API for [finding nodes and services](../operate/discovery.md#consuls-http-api). If this section is missing, the peer does not serve the API.'
   ),
   dns: section(
     ['api', 'dns'],
     dnsShape,
-    'DNS names of the nodes and services, see [finding nodes and services](../operate/discovery.md). Without this section, DNS is not served.'
+    'The DNS server for [finding nodes and services](../operate/discovery.md). If this section is missing, the peer does not serve DNS.'
   ),
   embedded: section(
     ['ipfs_connector', 'embedded'],
     embeddedShape,
-    'The embedded IPFS node. Exactly one of `ipfs_connector.embedded` and `ipfs_connector.ipfshttp` is required.'
+    'The IPFS node that is built into the peer. A configuration must contain either this section or `ipfs_connector.ipfshttp` (for Kubo), but not both.'
   ),
   ipfshttp: section(
     ['ipfs_connector', 'ipfshttp'],
     ipfshttpShape,
-    'A Kubo daemon as the IPFS node of the peer, instead of the embedded one. While content is added, `ipfs pin ls` also lists pins that begin with `bafyqa`. They keep its blocks.'
+    'Use this section to make a Kubo daemon the IPFS node of the peer, instead of the embedded node.\n\nDuring an upload, `ipfs pin ls` shows extra pins whose CIDs begin with `bafyqa`. These temporary pins protect the uploaded blocks from garbage collection.'
   ),
   stateless: section(['pin_tracker', 'stateless'], statelessShape, 'How this peer processes its pins.'),
-  pubsubmon: section(['monitor', 'pubsubmon'], pubsubmonShape, 'How this peer monitors the other peers.'),
+  pubsubmon: section(
+    ['monitor', 'pubsubmon'],
+    pubsubmonShape,
+    'This section exists for compatibility with IPFS Cluster.'
+  ),
   balanced: section(
     ['allocator', 'balanced'],
     balancedShape,
-    'How the cluster chooses the peers for a pin. Without this section, only `freespace` decides.'
+    'How the cluster chooses the peers that store a pin. If this section is missing, peers are chosen only by their free space.'
   ),
   disk: section(
     ['informer', 'disk'],
     diskShape,
-    'Reports the storage of the IPFS node. At least one informer is required.'
+    'An informer reports a metric about this peer, which the cluster uses to choose peers for pins. A configuration needs at least one `informer` section. The disk informer reports the free or used space of the IPFS node.'
   ),
-  tags: section(['informer', 'tags'], tagsShape, 'Reports the tags of this peer.'),
-  pinqueue: section(['informer', 'pinqueue'], pinqueueShape, 'Reports the number of pending pins on this peer.'),
+  tags: section(
+    ['informer', 'tags'],
+    tagsShape,
+    'This informer reports the tags of this peer, so that the cluster can spread copies across racks or regions.'
+  ),
+  pinqueue: section(
+    ['informer', 'pinqueue'],
+    pinqueueShape,
+    'This informer reports the number of pending pins on this peer, so that the cluster can prefer peers with short queues.'
+  ),
   metrics: section(['observations', 'metrics'], metricsShape, '[Metrics](metrics.md) for Prometheus.'),
   tracing: { ...section(['observations', 'tracing'], tracingShape, 'Traces for Jaeger.'), status: 'accepted' },
   backup: section(
     ['backup'],
     backupShape,
-    '[Backups on a schedule](../operate/scheduled-backups.md), made by a server. `CLUSTER_BACKUP_TARGET` adds this section if the file lacks it.'
+    'The [scheduled backups](../operate/scheduled-backups.md) that a server makes. If the file has no `backup` section, setting the variable `CLUSTER_BACKUP_TARGET` is enough to turn backups on.'
   )
 } as const satisfies Record<string, SectionSpec>
 

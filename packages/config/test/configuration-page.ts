@@ -26,10 +26,11 @@ function sectionText(section: SectionSpec): string {
   const lines = [`### ${section.path.join('.')}`, '', section.meaning, '']
   if (section.status === 'accepted') {
     const keys = rows.map(({ key }) => `\`${key}\``).join(', ')
-    lines.push(`Read and checked, and without effect in this version. Keys: ${keys}.`, '')
+    lines.push(`Quorate validates the keys of this section, but they have no effect: ${keys}.`, '')
     return lines.join('\n')
   }
-  lines.push('| Key | Default | Variable | Meaning |', '| --- | --- | --- | --- |')
+  const hasTable = rows.some(({ field }) => field.options.inert !== true)
+  if (hasTable) lines.push('| Key | Default | Variable | Meaning |', '| --- | --- | --- | --- |')
   const shared = rows.filter((row) => isAsInRestApi(section, row))
   for (const row of rows) {
     const { key, field } = row
@@ -43,13 +44,20 @@ function sectionText(section: SectionSpec): string {
     ]
     lines.push(`| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`)
   }
-  lines.push('')
+  if (hasTable) lines.push('')
   if (shared.length > 0) {
     const keys = shared.map(({ key }) => `\`${key}\``).join(', ')
-    lines.push(`As in [api.restapi](#apirestapi), with the name of this section in the variables: ${keys}.`, '')
+    lines.push(
+      `This section also has the following keys, with the same defaults and meanings as in [api.restapi](#apirestapi). Their environment variables begin with \`${section.prefix}\`: ${keys}.`,
+      ''
+    )
   }
   const inert = rows.filter(({ field }) => field.options.inert === true).map(({ key }) => `\`${key}\``)
-  if (inert.length > 0) lines.push(`Accepted and without effect: ${inert.join(', ')}.`, '')
+  if (inert.length > 0)
+    lines.push(
+      `Quorate accepts the following keys for compatibility, but they have no effect: ${inert.join(', ')}.`,
+      ''
+    )
   return lines.join('\n')
 }
 
@@ -65,12 +73,24 @@ function isAsInRestApi(section: SectionSpec, { key, field }: Row): boolean {
   return same !== undefined && fallbackText(same) === fallbackText(field) && meaning(same) === meaning(field)
 }
 
+/** Fuller wording for allowed values that error messages give in a short form. */
+const FOR_THE_PAGE: Readonly<Record<string, string>> = {
+  'texts by name, {"name": "text"}': 'a map of strings, such as `{"rack": "7"}`',
+  'lists of texts by name, {"name": ["text"]}':
+    'a map from header names to lists of values, such as `{"X-Team": ["ops"]}`',
+  'null, or passwords by user name, {"user": "password"}, at least one':
+    '`null`, or a map with at least one user, such as `{"alice": "password"}`',
+  'roles by user name, {"user": "read"}, each read, pin, admin':
+    'a map from user names to roles, such as `{"alice": "read"}`',
+  'a list of texts, not empty': 'a list of at least one string'
+}
+
 /** Returns the allowed values if the default does not show them. The page explains the format of each type above the tables. */
 function limits({ allowed }: Field<unknown>): string {
   const short = allowed.replace(/a duration such as \S+ or \S+ /, '')
   return /^(?:a text|true or false|a path.*|a list of texts|a multiaddress.*them|more than 0s|0s or more)$/.test(short)
     ? ''
-    : ` Allowed: ${short}.`
+    : ` Allowed: ${FOR_THE_PAGE[short] ?? short}.`
 }
 
 const begin = '<!-- Printed from the schema: begin -->'

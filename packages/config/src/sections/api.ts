@@ -29,23 +29,27 @@ const anonymousRole = (meaning: string) =>
   choice(['default', 'none', ...accessRoles], 'default', meaning, { omit: true })
 
 const timeouts = {
-  readTimeoutMs: duration('0s', 'Time limit for reading a request. `0s`: no limit.', { zero: true }),
-  readHeaderTimeoutMs: duration('5s', 'Time limit for reading the header of a request. `0s`: no limit.', {
+  readTimeoutMs: duration('0s', 'Timeout for reading a whole request. `0s` means no timeout.', { zero: true }),
+  readHeaderTimeoutMs: duration('5s', 'Timeout for reading the headers of a request. `0s` means no timeout.', {
     zero: true
   }),
-  writeTimeoutMs: duration('0s', 'Time limit for a response. `0s`: no limit.', { zero: true })
+  writeTimeoutMs: duration('0s', 'Timeout for sending a response. `0s` means no timeout.', { zero: true })
 }
 
 const maxHeaderBytes = integer(
   4096,
-  'Maximum size of the header of a request, in bytes. There is additional room for the URL, which may contain the name of a pin.',
+  'Maximum size of the headers of a request, in bytes. The URL has a separate allowance, because it may contain a long pin name.',
   { min: 4096 }
 )
 
 const trustedProxies: Field<readonly string[]> = {
-  ...texts([], 'The [reverse proxies](../secure/reverse-proxy.md) whose `X-Forwarded-*` headers are believed.', {
-    omit: true
-  }),
+  ...texts(
+    [],
+    'The [reverse proxies](../secure/reverse-proxy.md) whose `X-Forwarded-*` headers this endpoint trusts.',
+    {
+      omit: true
+    }
+  ),
   schema: z.array(z.string().refine((entry) => entry === 'unix' || parseRange(entry) !== undefined)).readonly(),
   allowed: 'a list of IP addresses, ranges such as "10.0.0.0/8", and "unix" for Unix sockets'
 }
@@ -63,12 +67,12 @@ export const clientsShape = {
   trustedProxies,
   rateLimit: integer(
     0,
-    'How many requests each token, user or address may send in a second. Further ones get status 429. `0`: no limit.',
+    'Maximum number of requests per second from each caller. A caller is identified by its token, user name or address. Requests above the limit are rejected with status 429. 0 means no limit.',
     { min: 0, max: 1_000_000, omit: true }
   ),
   rateLimitBurst: integer(
     0,
-    'How many requests a caller may send at once after a pause. `0`: as many as `rate_limit`.',
+    'How many requests a caller that has been idle may send in a burst, before `rate_limit` applies. With 0, the burst size equals `rate_limit`.',
     {
       min: 0,
       max: 1_000_000,
@@ -85,59 +89,77 @@ export const clientsShape = {
 function httpShape(listen: string) {
   return {
     httpListenMultiaddress: addresses([listen], 'The addresses that the API listens on.'),
-    sslCertFile: path('', 'The TLS certificate, in PEM. With it and `ssl_key_file`, the API is served over HTTPS.', {
-      omit: true
-    }),
-    sslKeyFile: path('', 'The private key of the certificate, in PEM.', { omit: true }),
+    sslCertFile: path(
+      '',
+      'The TLS certificate, as a PEM file. If this key and `ssl_key_file` are set, the API is served over HTTPS.',
+      {
+        omit: true
+      }
+    ),
+    sslKeyFile: path('', 'The private key for the certificate in `ssl_cert_file`, as a PEM file.', { omit: true }),
     ...timeouts,
     idleTimeoutMs: duration(
       '2m0s',
-      'How long an idle connection is kept open, and how long the body of a request may pause. `0s`: no limit.',
+      'How long an idle connection stays open. The timeout also applies when a caller stops sending in the middle of a request body. `0s` means no timeout.',
       { zero: true }
     ),
     maxHeaderBytes,
     libp2pListenMultiaddress: addresses(
       [],
-      'Additional addresses on which the API is served over libp2p, for `ctl --host /ip4/…/tcp/…/p2p/<id>`. Needs `id` and `private_key`.',
+      'Additional addresses on which the API is served over libp2p. Callers connect with `quorate-ctl --host /ip4/…/tcp/…/p2p/<id>`. You must also set `id` and `private_key` in this section.',
       { omit: true }
     ),
-    id: text('', 'The peer ID for HTTP over libp2p. It must not be that of the peer.', { omit: true }),
-    privateKey: text('', 'The private key for HTTP over libp2p, in base64 as in `identity.json`.', {
+    id: text(
+      '',
+      'The peer ID that the API uses on `libp2p_listen_multiaddress`. It must differ from the ID that the peer has in the cluster.',
+      { omit: true }
+    ),
+    privateKey: text('', 'The private key that belongs to `id`, in base64 as in `identity.json`.', {
       omit: true,
       secret: true
     }),
     basicAuthCredentials: credentials(
-      'User names and passwords for HTTP basic authentication. `null`: no authentication.'
+      'User names and passwords for HTTP basic authentication. `null` turns basic authentication off.'
     ),
     basicAuthRoles: roles(
-      'What these users may do: `read`, `pin` (also add, pin and unpin) or `admin`, by user name. Users that are not listed are `admin`.'
+      'The role of each user in `basic_auth_credentials`. The role `read` may only read, `pin` may also add, pin and unpin content, and `admin` may do everything. A user who is not listed here has the role `admin`.'
     ),
     anonymousRole: anonymousRole(
-      'What callers without credentials may do: `none`, `read`, `pin` or `admin`. `default`: `admin` without `basic_auth_credentials`, otherwise `none`.'
+      'The role of callers that send no credentials: `none` (no access), `read`, `pin` or `admin`. The value `default` means `none` if `basic_auth_credentials` is set, and `admin` otherwise.'
     ),
     httpLogFile: path('', 'The access log, a file with one line for each request.', { omit: true }),
     auditLogFile: path('', 'The audit log, a file with one JSON object for each request that needs the role `admin`.', {
       omit: true
     }),
-    auditLogMegabytes: integer(100, 'Maximum size of the audit log. The oldest half is deleted when it is full.', {
-      min: 1,
-      omit: true
-    }),
-    headers: textListMap('Headers that are added to each response.'),
+    auditLogMegabytes: integer(
+      100,
+      'Maximum size of the audit log, in megabytes. When the log is full, its older half is deleted.',
+      {
+        min: 1,
+        omit: true
+      }
+    ),
+    headers: textListMap('HTTP headers that the API adds to every response.'),
     allowedHosts: texts(
       [],
-      'Host names that callers may use for this peer, besides [addresses and local names](http-api.md#access-control). `*.example.org`: the names in that domain. `*`: any name. Not checked with HTTPS or basic authentication.',
+      'Host names under which callers may reach this API, in addition to [IP addresses and local names](http-api.md#access-control). `*.example.org` allows all names in that domain, and `*` allows any name. The host name is not checked if the API uses HTTPS or basic authentication.',
       { omit: true }
     ),
     ...clientsShape,
     corsAllowedOrigins: texts(
       [],
-      'Origins of the web pages that may call the API, such as `https://app.example.org`. Pages that match an entry with a `*` may only read.'
+      'The origins of web pages that may call the API from a browser (CORS), such as `https://app.example.org`. A page that matches only a wildcard entry (an entry containing `*`) has read-only access.'
     ),
-    corsAllowedMethods: texts(['GET'], 'HTTP methods whose responses these pages may read.'),
-    corsAllowedHeaders: texts([], 'Request headers that these pages may send.'),
-    corsExposedHeaders: texts(exposedHeaders, 'Response headers that these pages may read.'),
-    corsAllowCredentials: boolean(true, 'Whether these pages may send credentials.'),
+    corsAllowedMethods: texts(
+      ['GET'],
+      'The HTTP methods for which web pages from `cors_allowed_origins` may read the response.'
+    ),
+    corsAllowedHeaders: texts([], 'The request headers that web pages from `cors_allowed_origins` may send.'),
+    corsExposedHeaders: texts(
+      exposedHeaders,
+      'The response headers that web pages from `cors_allowed_origins` may read.'
+    ),
+    corsAllowCredentials: boolean(true, 'Whether web pages from `cors_allowed_origins` may send credentials.'),
     corsMaxAgeMs: duration('0s', 'How long a browser may cache the CORS settings of the API.', { zero: true })
   } as const
 }
@@ -145,47 +167,62 @@ function httpShape(listen: string) {
 export const restapiShape = {
   ...httpShape('/ip4/127.0.0.1/tcp/9094'),
   publicUrl: publicUrl(
-    'The URL at which browsers reach this API, with the path of a reverse proxy. [Upload URLs](../secure/cluster.md#upload-urls) begin with it. Empty: the address that the caller has used. Its host needs no entry in `allowed_hosts`.'
+    'The URL at which browsers reach this API, including any path prefix of a reverse proxy. The peer builds [upload URLs](../secure/cluster.md#upload-urls) from this URL or, if the key is empty, from the address that the caller used. You need not add the host of this URL to `allowed_hosts`.'
   ),
-  ui: boolean(true, 'Serve the [web page](endpoints.md#the-web-page) at `/ui/`.', { omit: true })
+  ui: boolean(true, 'Whether the API serves the [web page](endpoints.md#the-web-page) at `/ui/`.', { omit: true })
 } as const
 export const pinsvcapiShape = httpShape('/ip4/127.0.0.1/tcp/9097')
 
 export const ipfsproxyShape = {
   listenMultiaddress: addresses(['/ip4/127.0.0.1/tcp/9095'], 'The addresses that the proxy listens on.'),
-  nodeMultiaddress: address('/ip4/127.0.0.1/tcp/5001', 'The address of the RPC API of Kubo.'),
-  nodeHttps: boolean(false, 'Connect to Kubo over HTTPS.', { omit: true }),
+  nodeMultiaddress: address(
+    '/ip4/127.0.0.1/tcp/5001',
+    'The address of the Kubo RPC API to which the proxy forwards requests, if the peer uses Kubo.'
+  ),
+  nodeHttps: boolean(false, 'Whether the proxy connects to Kubo over HTTPS.', { omit: true }),
   logFile: path('', 'The access log, a file with one line for each request.', { omit: true }),
   ...timeouts,
-  idleTimeoutMs: duration('1m0s', 'How long an idle connection is kept open.', { zero: true }),
+  idleTimeoutMs: duration('1m0s', 'How long an idle connection stays open. `0s` means no timeout.', { zero: true }),
   maxHeaderBytes,
   anonymousRole: anonymousRole(
-    'What callers without an access token may do: `none`, `read`, `pin` or `admin`, which is the default.'
+    'The role of callers that send no access token: `none` (no access), `read`, `pin` or `admin`. The value `default` means `admin`.'
   ),
   allowedHosts: texts(
     [],
-    'Host names that callers may use for the proxy, besides [addresses and local names](http-api.md#access-control). `*.example.org`: the names in that domain. `*`: any name.',
+    'Host names under which callers may reach the proxy, in addition to [IP addresses and local names](http-api.md#access-control). `*.example.org` allows all names in that domain, and `*` allows any name.',
     { omit: true }
   ),
   ...clientsShape,
   corsAllowedOrigins: texts(
     [],
-    'Origins of the web pages that may use the proxy, such as `https://app.example.org`. Entries with a `*` have no effect. Kubo has its own list, in `API.HTTPHeaders`.',
+    'The origins of web pages that may call the proxy from a browser (CORS), such as `https://app.example.org`. Entries that contain `*` are ignored. If the peer uses Kubo, Kubo also applies its own list of origins, from its setting `API.HTTPHeaders`.',
     { omit: true }
   ),
   reportedVersion: {
     ...text(
       '',
-      'What the command `version` answers, for clients that check it: `ipfshttpclient` 0.7.0 needs `0.7.0`, and others a recent version of Kubo. Empty: the version of Quorate, or of the Kubo daemon.',
+      'The version that the proxy reports for `ipfs version`. Set it if a client checks the version: `ipfshttpclient` 0.7.0 requires `0.7.0`, and other clients require a recent Kubo version. If the key is empty, the proxy reports the version of Quorate, or the version of Kubo if the peer uses Kubo.',
       { omit: true }
     ),
     // The `ipfs` command refuses to talk to a server whose version has a different format.
     schema: z.string().regex(/^(?:(?:0|[1-9]\d*)(?:\.(?:0|[1-9]\d*)){2}(?:-[\dA-Za-z-]+(?:\.[\dA-Za-z-]+)*)?)?$/),
     allowed: 'a version such as 0.40.1'
   },
-  extractHeadersExtra: texts([], 'Additional headers that are copied from the responses of Kubo.', { omit: true }),
-  extractHeadersPath: text('/api/v0/version', 'The path at Kubo that returns these headers.', { omit: true }),
-  extractHeadersTtlMs: duration('5m0s', 'How long these headers are cached. `0s`: forever.', { zero: true, omit: true })
+  extractHeadersExtra: texts(
+    [],
+    'The names of additional headers that the proxy copies from Kubo into the responses that the proxy generates itself.',
+    { omit: true }
+  ),
+  extractHeadersPath: text(
+    '/api/v0/version',
+    'The path that the proxy requests from Kubo to find out which response headers to copy.',
+    { omit: true }
+  ),
+  extractHeadersTtlMs: duration(
+    '5m0s',
+    'How long the proxy caches the response headers that it copies from Kubo. `0s` caches them forever.',
+    { zero: true, omit: true }
+  )
 } as const
 
 /** Marks all keys so that `init` does not write them to the file. */
@@ -200,7 +237,7 @@ export const consulShape = {
   ...omitted(httpShape('')),
   httpListenMultiaddress: addresses(
     ['/ip4/127.0.0.1/tcp/8500'],
-    'The addresses that the API listens on. `[]`: none. If one is in use, the API is not served, with a warning.'
+    'The addresses that the API listens on. `[]` turns the API off. If any of the addresses is already in use, the peer logs a warning and runs without this API.'
   )
 } as const
 
@@ -208,26 +245,29 @@ export const gatewayShape = {
   ...omitted({
     ...httpShape(''),
     corsAllowedOrigins: texts(['*'], 'Origins of the web pages that may read content through the gateway.'),
-    corsAllowedMethods: texts(['GET', 'HEAD', 'OPTIONS'], 'HTTP methods whose responses these pages may read.'),
+    corsAllowedMethods: texts(
+      ['GET', 'HEAD', 'OPTIONS'],
+      'The HTTP methods for which web pages from `cors_allowed_origins` may read the response.'
+    ),
     corsAllowedHeaders: texts(
       ['Accept', 'Content-Type', 'Range', 'User-Agent', 'X-Requested-With'],
-      'Request headers that these pages may send.'
+      'The request headers that web pages from `cors_allowed_origins` may send.'
     ),
     corsExposedHeaders: texts(
       [...exposedHeaders, 'Content-Length', 'Content-Range', 'X-Ipfs-Path', 'X-Ipfs-Roots'],
-      'Response headers that these pages may read.'
+      'The response headers that web pages from `cors_allowed_origins` may read.'
     ),
     publicUrl: publicUrl(
-      'The URL at which browsers reach [the gateway](../start/host-for-others.md#5-give-the-gateway-a-domain-of-its-own). The web page uses it for all links to content, with subdomains if its host is in `subdomain_hosts`. Its host needs no entry in `allowed_hosts`.'
+      'The URL at which browsers reach [the gateway](../start/host-for-others.md#5-give-the-gateway-a-domain-of-its-own). Quorate’s web page builds all links to content from this URL, and uses subdomain links if the host is listed in `subdomain_hosts`. You need not add the host to `allowed_hosts`.'
     ),
     subdomainHosts: texts(
       [],
-      'Host names, without a port, under which each CID and IPNS name gets [a host name of its own](endpoints.md#host-names), as under `localhost`. They need no entry in `allowed_hosts`.'
+      'Host names, without a port, for which the gateway serves each CID and IPNS name on [its own subdomain](endpoints.md#host-names), as it does for `localhost`. You need not add these names to `allowed_hosts`.'
     )
   }),
   httpListenMultiaddress: addresses(
     ['/ip4/127.0.0.1/tcp/8080'],
-    'The addresses that the gateway listens on. `[]`: none. If one is in use, the gateway is not served, with a warning.'
+    'The addresses that the gateway listens on. `[]` turns the gateway off. If any of the addresses is already in use, the peer logs a warning and runs without the gateway.'
   )
 } as const
 
@@ -236,13 +276,20 @@ export const defaultDomains = ['quorate', 'consul']
 export const dnsShape = {
   listenMultiaddress: addresses(
     ['/ip4/127.0.0.1/udp/8600'],
-    'The addresses on which DNS queries are answered, over UDP and TCP. `[]`: none. An address that is in use is left out, with a warning.'
+    'The addresses on which the peer answers DNS queries, over both UDP and TCP. `[]` turns DNS off. If an address is already in use, the peer logs a warning and skips that address.'
   ),
-  domains: texts(defaultDomains, 'The domains of the names. Reverse lookups answer with the first.', {
-    nonEmpty: true,
+  domains: texts(
+    defaultDomains,
+    'The domains under which nodes and services have DNS names, as in `web.service.quorate`. Reverse lookups return names in the first domain of the list.',
+    {
+      nonEmpty: true,
+      omit: true
+    }
+  ),
+  ttlMs: duration('0s', 'The TTL of DNS responses, which is how long resolvers may cache them.', {
+    zero: true,
     omit: true
-  }),
-  ttlMs: duration('0s', 'How long callers may remember an answer.', { zero: true, omit: true })
+  })
 } as const
 
 /**

@@ -15,42 +15,74 @@ const isTarget = (target: string): boolean => target === '' || isAbsolute(target
 
 export const backupShape = {
   target: {
-    ...text('', 'A folder that exists, or `s3://bucket/prefix`. Required.', secret),
+    ...text('', 'Where the backups are stored: an existing folder, or an S3 bucket. This key is required.', secret),
     schema: z.string().refine(isTarget),
     allowed: 'the absolute path of a folder, or s3://bucket/prefix'
   },
-  intervalMs: duration('24h', 'The time from the beginning of one backup to that of the next.', { minMs: 1_000 }),
-  keepLast: keep('Keep so many of the latest backups. If all `keep_` keys are 0, no backup is removed.'),
-  keepDaily: keep('Keep the last backup of each of so many days.'),
-  keepWeekly: keep('The same for weeks.'),
-  keepMonthly: keep('The same for months.'),
+  intervalMs: duration('24h', 'The time from the start of one backup to the start of the next backup.', {
+    minMs: 1_000
+  }),
+  keepLast: keep(
+    'How many of the most recent backups to keep. If this key and the other `keep_` keys are all 0, no backup is ever deleted.'
+  ),
+  keepDaily: keep(
+    'The number of days for which to keep a daily backup. With 7, the newest backup is kept from each of the last 7 days that have a backup.'
+  ),
+  keepWeekly: keep(
+    'The number of weeks for which to keep a weekly backup. With 4, the newest backup is kept from each of the last 4 weeks that have a backup.'
+  ),
+  keepMonthly: keep(
+    'The number of months for which to keep a monthly backup. With 12, the newest backup is kept from each of the last 12 months that have a backup.'
+  ),
   verifyWithinMs: duration(
     '720h',
-    'Each run verifies a part of the target, so that all of it is read within this time. `0s` verifies nothing.',
+    'The period within which all stored backup data is read back and verified. Each backup run verifies a share of the data: about one thirtieth with the defaults (daily runs, 30 days). `0s` turns verification off.',
     { zero: true, longestMs: Number.POSITIVE_INFINITY }
   ),
-  withNames: boolean(false, 'Include the names with their keys. It needs a password or an identity file.'),
-  withServices: boolean(false, 'Include the registered services.'),
-  withTokens: boolean(false, 'Include the access tokens.'),
-  password: text('', 'Encrypts the target.', secret),
-  passwordFile: path('', 'A file whose first line is the password.', secret),
-  identityFile: path('', 'A key of `age-keygen`, instead of a password.', secret),
-  s3Endpoint: text('', "The URL of the S3 service. Empty for Amazon's.", secret),
-  s3Region: text('', 'The region of the bucket. Empty for the one that the service names.'),
+  withNames: boolean(
+    false,
+    'Whether backups include the cluster’s IPNS names and their private keys. Such backups must be encrypted, so also set `password`, `password_file` or `identity_file`.'
+  ),
+  withServices: boolean(false, 'Whether backups include the services that are registered for discovery.'),
+  withTokens: boolean(false, 'Whether backups include the access tokens.'),
+  password: text('', 'The password with which the backups are encrypted.', secret),
+  passwordFile: path('', 'A file whose first line is the encryption password. Use it instead of `password`.', secret),
+  identityFile: path(
+    '',
+    'A key file created by `age-keygen`. The backups are encrypted with this key instead of a password.',
+    secret
+  ),
+  s3Endpoint: text('', 'The URL of the S3 service. Leave it empty for Amazon S3.', secret),
+  s3Region: text(
+    '',
+    'The region of the bucket. If the key is empty, the peer uses the region that the S3 service reports.'
+  ),
   s3Addressing: choice(
     ['auto', 'path', 'virtual'],
     'auto',
-    'Whether the bucket is in the path or in the host name. `auto` is `virtual` only for Amazon.'
+    'Where S3 requests put the bucket name: in the URL path (`path`) or in the host name (`virtual`). `auto` chooses `virtual` for Amazon S3, and `path` for other services.'
   ),
   s3AccessKeyId: text(
     '',
-    'The ID of the access key. Without a key, the variables `AWS_*` and [the role of the machine](../operate/backup.md#credentials) are used.',
+    'The ID of the S3 access key. If you configure no access key, the peer uses the `AWS_*` environment variables or [the IAM role of the machine](../operate/backup.md#credentials).',
     secret
   ),
-  s3AccessKeyIdFile: path('', 'A file whose first line is the ID.', secret),
-  s3SecretAccessKey: text('', 'The secret of the access key.', secret),
-  s3SecretAccessKeyFile: path('', 'A file whose first line is the secret.', secret),
-  maxMemoryBytes: size('1GB', 'A run that takes more memory is ended, and counts as failed.', { key: 'max_memory' })
+  s3AccessKeyIdFile: path(
+    '',
+    'A file whose first line is the ID of the S3 access key. Use it instead of `s3_access_key_id`.',
+    secret
+  ),
+  s3SecretAccessKey: text('', 'The secret of the S3 access key.', secret),
+  s3SecretAccessKeyFile: path(
+    '',
+    'A file whose first line is the secret of the S3 access key. Use it instead of `s3_secret_access_key`.',
+    secret
+  ),
+  maxMemoryBytes: size(
+    '1GB',
+    'The memory limit of a backup run. A run that exceeds the limit is aborted and reported as failed.',
+    { key: 'max_memory' }
+  )
 } as const
 
 export type BackupSection = Values<typeof backupShape>

@@ -53,46 +53,50 @@ export const clusterShape = {
   peername: {
     ...text(
       hostname,
-      `A readable name for this peer, of at most ${MAX_PEERNAME_CHARACTERS} characters, of which the first ${MAX_PEERNAME_BYTES} bytes are used. It need not be unique, except for nodes that [join like those of Consul](../start/agents.md#names-and-addresses).`,
+      `A readable name for this peer. The name may have ${MAX_PEERNAME_CHARACTERS} characters, but only its first ${MAX_PEERNAME_BYTES} bytes are used. Names must be unique only among nodes that [join in the same way as Consul agents](../start/agents.md#names-and-addresses).`,
       {
-        fallbackText: 'the name of the host'
+        fallbackText: 'the host name'
       }
     ),
     finish: shortenPeername
   },
   secret: hexKey(
-    'The key of the private network. It must be the same on all peers of a cluster, because peers with different secrets cannot connect. `init` generates a random secret. Without a secret, any peer can connect.',
-    { fallbackText: 'none; `init` makes one' }
+    'The shared key that keeps the cluster network private. All peers of a cluster need the same secret, because peers with different secrets cannot connect. If a cluster has no secret, any peer can connect.',
+    { fallbackText: 'none; `init` generates a random secret' }
   ),
   previousSecret: hexKey(
-    'The secret that `secret` replaces. This peer connects with peers that know either of them. Set it only while [the secret of a running cluster is changed](../secure/cluster.md#change-the-secret).',
+    'The old secret, while you [change the secret of a running cluster](../secure/cluster.md#change-the-secret). This peer then connects to peers that know either the old or the new secret. Remove the key when the change is complete.',
     { omit: true, fallbackText: 'none' }
   ),
   trustedPeers: peerIdsOrAll(
     ['*'],
-    'The peers that may connect and join without being members yet. `["*"]`: all peers that know the secret. `[]`: none. Members may always connect. See [who may connect](../secure/cluster.md#choose-who-may-connect).',
+    'The peers that [may connect and join](../secure/cluster.md#choose-who-may-connect) although they are not members yet. `["*"]` admits every peer that knows the secret, and `[]` admits no new peer. Existing members may always connect.',
     { omit: true }
   ),
   inviteOnly: boolean(
     false,
-    'The secret alone admits no peer: a new one needs an invitation, or its ID in `trusted_peers`. The cluster keeps this permanently. See [members that only store](../secure/storing-members.md).',
+    'If true, knowing the secret is not enough to join: a new peer also needs an invitation, or its ID must be listed in `trusted_peers`. Once a cluster is invitation-only, it stays so even if you unset this key. See [members that only store](../secure/storing-members.md).',
     { omit: true }
   ),
   storingPeers: peerIds(
     [],
-    'The peers that may join without an invitation, but only to store. Set it on all servers. It implies `invite_only`.',
+    'The peers that may join without an invitation as [storing members](../secure/storing-members.md), which store copies but cannot change anything. Set the same list on all servers. Listing any peer here also turns on `invite_only`.',
     { omit: true }
   ),
   countStoringPeers: boolean(
     false,
-    'Whether the copies of `storing_peers` count towards the minimum of a pin. The cluster records this for each of them when it joins.',
+    'If true, copies on the peers listed in `storing_peers` count towards the minimum replication factor of a pin. The cluster records the setting for each of these peers when the peer joins, so a later change affects only new members.',
     { omit: true }
   ),
-  pinContent: boolean(true, 'Whether a client holds pins. Servers always do.', { omit: true }),
+  pinContent: boolean(
+    true,
+    'Whether this peer stores pinned content when its `role` is `client`. Servers always store content.',
+    { omit: true }
+  ),
   datacenter: {
     ...text(
       DEFAULT_DATACENTER,
-      'The datacenter of this peer: a name of letters, digits, `-` and `_`. Upper case becomes lower case.',
+      'The name of the datacenter that this peer belongs to: up to 64 letters, digits, `-` and `_`. The name is converted to lower case.',
       {
         omit: true,
         emptyIsDefault: true
@@ -104,11 +108,10 @@ export const clusterShape = {
   wan: group({
     listenMultiaddress: addresses(
       ['/ip4/0.0.0.0/tcp/9196'],
-      'The addresses on which a server listens for the servers of other datacenters. `[]`: it takes part in no wide-area pool. If the default address is in use, this server does without. See [several datacenters](../operate/datacenters.md#set-it-up).',
+      'The addresses on which this server listens for servers of [other datacenters](../operate/datacenters.md#set-it-up). With `[]`, the server does not connect to other datacenters.',
       {
         omit: true,
-        fallbackText:
-          '`["/ip4/0.0.0.0/tcp/9196"]` with `quorate-service agent`, with `--server` or `--bootstrap-expect` unless `trusted_peers` is restricted, or if `datacenter`, `mirrors` or another key of `wan` is set; otherwise `[]`'
+        fallbackText: '`["/ip4/0.0.0.0/tcp/9196"]` or `[]`, see [the wide-area port](#the-wide-area-port)'
       }
     ),
     announceMultiaddress: addresses(
@@ -117,49 +120,61 @@ export const clusterShape = {
       { omit: true }
     ),
     advertise: host(
-      'The IP address or host name at which other datacenters reach this node, if it is not the one that its own datacenter uses. A server announces it with the ports of `listen_multiaddress`, unless `announce_multiaddress` is set. DNS and Consul’s API tell it to other datacenters.',
+      'The address at which other datacenters reach this node, if it differs from the address used inside its own datacenter. DNS and Consul’s API return this address to callers in other datacenters. Unless `wan.announce_multiaddress` is set, a server also announces this address, with the ports from `wan.listen_multiaddress`.',
       { omit: true, fallbackText: 'none' }
     ),
     secret: hexKey(
-      'The key of the wide-area pool. It must be the same on all servers of all datacenters that know each other.',
-      { omit: true, fallbackText: 'that of `cluster.secret`' }
+      'The shared key of the network that connects the servers of different datacenters (the wide-area pool). All servers of all connected datacenters need the same key.',
+      { omit: true, fallbackText: 'the value of `cluster.secret`' }
     ),
     startJoin: joinAddresses(
-      'Servers of other datacenters. This server joins them when it starts, and stops if none answers.'
+      'Servers of other datacenters that this server joins when it starts. If none of the listed servers responds, this server exits.'
     ),
-    retryJoin: joinAddressesOrLookups('As `start_join`, but this server keeps trying until one answers.'),
-    retryIntervalMs: duration('30s', 'The pause between two attempts to join the servers in `retry_join`.', {
-      omit: true
-    }),
+    retryJoin: joinAddressesOrLookups(
+      'Servers of other datacenters that this server joins when it starts. Unlike with `wan.start_join`, the server keeps retrying until one of the listed servers responds.'
+    ),
+    retryIntervalMs: duration(
+      '30s',
+      'How long this server waits between attempts to join the servers in `wan.retry_join`.',
+      {
+        omit: true
+      }
+    ),
     retryMax: integer(
       0,
-      'This server stops after this number of failed attempts to join the servers in `retry_join`. 0: never.',
+      'The number of failed attempts to join the servers in `wan.retry_join` after which this server exits. With 0, the server retries forever.',
       { min: 0, omit: true }
     ),
     mayRead: texts(
       ['*'],
-      'The datacenters that may read the pins, the status and the services of this one. `*`: all. Those in `may_pin` and `may_administer` may read too.',
+      'The other datacenters that may read the pins, pin status and services of this datacenter. `*` means all datacenters. Datacenters listed in `wan.may_pin` or `wan.may_administer` may always read.',
       { omit: true }
     ),
     mayPin: texts(
       ['*'],
-      'The datacenters that may also add, change and remove pins here. Those in `may_administer` may pin too.',
+      'The other datacenters that may add, change and remove pins in this datacenter. `*` means all datacenters. Datacenters listed in `wan.may_administer` may always pin.',
       { omit: true }
     ),
-    mayAdminister: texts([], 'The datacenters that may also manage the peers here, such as to remove one.', {
-      omit: true
-    })
+    mayAdminister: texts(
+      [],
+      'The other datacenters that may manage the peers of this datacenter, for example remove a peer.',
+      {
+        omit: true
+      }
+    )
   }),
   startJoin: joinAddresses(
-    'Other nodes of the cluster: host names, IP addresses or multiaddresses. This peer joins them when it starts, and stops if none answers. See [joining](../start/agents.md#join).'
+    'Nodes of the cluster that this peer [joins](../start/agents.md#join) when it starts. If none of the listed nodes responds, this peer exits.'
   ),
   retryJoin: joinAddressesOrLookups(
-    'As `start_join`, but this peer keeps trying until a node answers. Host names are resolved again each time.'
+    'Nodes of the cluster that this peer joins when it starts. Unlike with `start_join`, the peer keeps retrying until one of the listed nodes responds. Host names are resolved again for each attempt.'
   ),
-  retryIntervalMs: duration('30s', 'The pause between two attempts to join the nodes in `retry_join`.', { omit: true }),
+  retryIntervalMs: duration('30s', 'How long this peer waits between attempts to join the nodes in `retry_join`.', {
+    omit: true
+  }),
   retryMax: integer(
     0,
-    'This peer stops after this number of failed attempts to join the nodes in `retry_join`. 0: never.',
+    'The number of failed attempts to join the nodes in `retry_join` after which this peer exits. With 0, the peer retries forever.',
     {
       min: 0,
       omit: true
@@ -168,36 +183,36 @@ export const clusterShape = {
   role: choice(
     ['server', 'client', 'storing'],
     'server',
-    'What this peer does in the cluster. A `server` votes and stores the pinset. A `client` has neither, and asks the servers. Both hold pins and serve the API. `storing` is a client that [only stores](../secure/storing-members.md).',
+    'A `server` stores the pinset and votes in consensus, whereas a `client` does not vote and reads the pinset from the servers. Both store content and serve the API. A `storing` peer is a client that [stores copies but cannot change anything](../secure/storing-members.md).',
     { omit: true }
   ),
   autoJoin: boolean(
     false,
-    'Join other nodes with the same secret without any address: those on the local network by mDNS, and all others through the DHT of the IPFS network. There this node announces its addresses, under a key that only nodes with the secret can compute.',
+    'If true, this node finds and joins other nodes that have the same secret, so you need not configure addresses. It searches the local network by mDNS, and the internet through the IPFS DHT. It publishes its own addresses in the DHT, under a key that only nodes with the secret can compute.',
     { omit: true }
   ),
   autoJoinName: text(
     '',
-    'Keeps clusters with the same secret apart: `auto_join` joins only nodes with the same name, or only nodes without one if it is empty.',
+    'A name that separates clusters which share a secret. `auto_join` joins only nodes that have the same `auto_join_name`. A node without this name joins only other nodes without a name.',
     { omit: true, fallbackText: 'none' }
   ),
   autoJoinBootstrap: addresses(
     [],
-    'The nodes through which `auto_join` reaches the DHT, each ending in `/p2p/<peer ID>`. `[]`: those of the public IPFS network.',
+    'The bootstrap nodes through which `auto_join` connects to the DHT. Each address must end in `/p2p/<peer ID>`. With `[]`, the bootstrap nodes of the public IPFS network are used.',
     { omit: true }
   ),
   leaveDrainTimeMs: duration(
     '0s',
-    'After `quorate-ctl leave`, the peer goes on serving for this long before it leaves, while `/health/ready` fails. A load balancer can then stop sending it requests.',
+    'How long the peer continues to serve requests after `quorate-ctl leave`, before it leaves the cluster. During this time `/health/ready` reports a failure, so that a load balancer can stop sending requests to the peer.',
     { zero: true, omit: true }
   ),
   leaveOnShutdown: boolean(
     false,
-    'Leave the cluster whenever this peer stops cleanly. Its pins move to others first. If that takes more than a minute, it stays a member.'
+    'If true, this peer leaves the cluster whenever it shuts down cleanly. Its copies are moved to other peers first. If moving them takes more than a minute, the peer shuts down but remains a member.'
   ),
   listenMultiaddress: addresses(
     ['/ip4/0.0.0.0/tcp/9096'],
-    'The addresses on which this peer listens for other peers. TCP only: addresses of other transports, such as the QUIC address that IPFS Cluster writes, are ignored.',
+    'The addresses on which this peer listens for other peers. Only TCP is supported. Other addresses, such as the QUIC address in a file from IPFS Cluster, are ignored.',
     { nonEmpty: true }
   ),
   announceMultiaddress: addresses(
@@ -206,16 +221,16 @@ export const clusterShape = {
   ),
   noAnnounceMultiaddress: addresses(
     [],
-    'Addresses that this peer does not announce: exact addresses, or `/ipcidr/` masks.'
+    'Addresses that this peer must not announce to other peers. Each entry is an exact address or a range such as `/ip4/10.0.0.0/ipcidr/8`.'
   ),
   readMemoryBytes: size(
     '80MiB',
-    'The memory that all requests for content may use together, on the gateway, the REST API and the IPFS proxy. If it is in use, [the slowest readers are dropped](endpoints.md#limits).',
+    'The total memory for serving content through the gateway, the REST API and the IPFS proxy. When the limit is reached, the peer [disconnects the slowest readers](endpoints.md#limits).',
     { key: 'read_memory', omit: true }
   ),
   requestMemoryBytes: size(
     '256MiB',
-    'The memory that uploads and API answers may use together. One owner gets at most half of it. See [the limits of owners](owners.md#memory).',
+    'The total memory for uploads and API responses in progress. A single [owner](owners.md#memory) (tenant) may use at most half of this memory.',
     { key: 'request_memory', omit: true }
   ),
   enableRelayHop: boolean(true, 'Relays of circuits.', { inert: true }),
@@ -237,18 +252,18 @@ export const clusterShape = {
     historyLength: integer(6, 'Rounds that are remembered.', { min: 1, inert: true }),
     floodPublish: boolean(false, 'Publish to everybody.', { inert: true })
   }),
-  dialPeerTimeoutMs: duration('3s', 'Time limit for connecting to a peer.'),
+  dialPeerTimeoutMs: duration('3s', 'Timeout for connecting to another peer.'),
   stateSyncIntervalMs: duration('5m0s', 'How often the leader checks for expired pins.'),
   pinRecoverIntervalMs: duration(
     '12m0s',
-    'The longest pause before this peer retries a failed pin, and how often it compares the pinset with its IPFS node. With more than 10,000 pins, each comparison covers [only a part](../operate/monitoring.md#comparisons-with-the-ipfs-node).'
+    'How often this peer compares the pinset with the pins of its IPFS node, and repairs differences. With more than 10,000 pins, each comparison covers [only some of the pins](../operate/monitoring.md#comparisons-with-the-ipfs-node). The interval is also the maximum delay before the peer retries a failed pin.'
   ),
   mirrors: mirrorRules(
-    'The pins of other datacenters that this one copies: all pins of a datacenter, or those whose name begins with `name` and whose metadata contains `metadata`. Set it on all servers. See [several datacenters](../operate/datacenters.md#mirrors).'
+    'Rules for [copying pins from other datacenters](../operate/datacenters.md#mirrors); set the same rules on all servers. A rule that is just the name of a datacenter copies all of its pins. A rule that is an object copies only the pins whose name begins with `name` and whose metadata contains `metadata`.'
   ),
   replicationFactorMin: integer(
     -1,
-    'Minimum number of peers that hold a pin, unless the pin sets its own minimum. -1: all peers.',
+    'The minimum number of peers that must store a pin, for pins that do not set their own minimum. -1 means all peers, and requires that `replication_factor_max` is -1 too.',
     {
       min: -1,
       zeroIsDefault: true
@@ -256,7 +271,7 @@ export const clusterShape = {
   ),
   replicationFactorMax: integer(
     -1,
-    'Maximum number of peers that hold a pin, unless the pin sets its own maximum. -1: all peers.',
+    'The maximum number of peers that store a pin, for pins that do not set their own maximum. -1 means all peers, and requires that `replication_factor_min` is -1 too.',
     {
       min: -1,
       zeroIsDefault: true
@@ -264,12 +279,12 @@ export const clusterShape = {
   ),
   monitorPingIntervalMs: duration(
     '15s',
-    'How often this peer reports to the others that it is alive. Each report is valid for twice this time.'
+    'How often this peer tells the other peers that it is alive. Each report expires after two intervals, which is 30 seconds by default.'
   ),
-  peerWatchIntervalMs: duration('5s', 'How often this peer checks whether it is still a member.'),
+  peerWatchIntervalMs: duration('5s', 'How often this peer checks whether it is still a member of the cluster.'),
   mdnsIntervalMs: duration(
     '10s',
-    'How often this peer searches the local network for other peers by multicast DNS (mDNS). `0s`: never.',
+    'How often this peer searches the local network for other peers by multicast DNS (mDNS). `0s` turns the search off.',
     {
       zero: true
     }
@@ -278,26 +293,40 @@ export const clusterShape = {
   pinOnlyOnUntrustedPeers: boolean(false, 'Where pins go. See `count_storing_peers`.', { inert: true }),
   disableRepinning: boolean(
     false,
-    'Do not replace the copies of a peer that is removed or stays down. The pins that it held then have too few copies.'
+    'If true, the cluster does not create replacement copies when a peer is removed or stays down. The pins that were stored on that peer are then left with too few copies.'
   ),
-  repinGracePeriodMs: duration('5m0s', 'How long a peer may be down before other peers take over its pins.'),
+  repinGracePeriodMs: duration(
+    '5m0s',
+    'How long a peer may be down before the cluster replaces its copies on other peers.'
+  ),
   keepRemovedMs: duration(
     '0s',
-    'How long the peers keep the content of a removed pin, so that `pin restore` gets it back. Set it on every server. 0s: until the next garbage collection.',
+    'The retention period for the content of removed pins. During this period, `quorate-ctl pin restore` can bring a pin back with its content. With `0s`, the next garbage collection deletes the content. Set the same value on all servers.',
     // This duration is never passed to a timer, so it needs no upper limit.
     { zero: true, omit: true, longestMs: Number.POSITIVE_INFINITY }
   ),
-  denylistFiles: paths('The [denylist files](denylists.md) whose content this peer refuses. Set it on every peer.', {
-    omit: true
-  }),
+  denylistFiles: paths(
+    '[Denylist files](denylists.md), which list content that this peer must refuse. The key affects only this peer, so set it on every peer.',
+    {
+      omit: true
+    }
+  ),
   dnsServers,
-  followerMode: boolean(false, 'Refuse writes through this peer.', { omit: true }),
-  peerstoreFile: requiredPath('peerstore', 'The file in which this peer stores the addresses of other peers.', {
-    omit: true
-  }),
+  followerMode: boolean(
+    false,
+    'If true, this peer rejects API requests that would change the cluster, such as pinning and unpinning.',
+    { omit: true }
+  ),
+  peerstoreFile: requiredPath(
+    'peerstore',
+    'The [file](#the-peerstore-file) in which this peer stores the addresses of other peers.',
+    {
+      omit: true
+    }
+  ),
   peerAddresses: addresses(
     [],
-    'Addresses of other peers, tried before those of the peerstore file and never forgotten.'
+    'Fixed addresses of other peers. This peer tries them before the addresses in the peerstore file, and never discards them.'
   )
 } as const
 

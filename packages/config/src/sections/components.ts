@@ -12,11 +12,18 @@ export const statelessShape = {
   maxPinQueueSize: integer(1_000_000, 'The queue is on disk, and has no limit.', { min: 1, omit: true, inert: true }),
   concurrentPins: integer(
     32,
-    'Maximum number of pins that this peer processes at the same time. Up to eight new versions of trees are pinned in addition. So are small pins whose content another member has, if many pins are waiting and the peer runs the embedded node.',
+    'Maximum number of pins that this peer processes at the same time. [Two kinds of pins](#pins-beyond-the-concurrency-limit) may exceed this limit.',
     { min: 1 }
   ),
-  priorityPinMaxAgeMs: duration('24h0m0s', 'Pins younger than this are processed before older ones.'),
-  priorityPinMaxRetries: integer(5, 'Pins that failed more often than this are processed after the others.', { min: 1 })
+  priorityPinMaxAgeMs: duration(
+    '24h0m0s',
+    'Pins that were created less than this long ago have priority: the peer processes them before older pins.'
+  ),
+  priorityPinMaxRetries: integer(
+    5,
+    'A pin that has failed more than this many times loses its priority, so the peer processes other recent pins first.',
+    { min: 1 }
+  )
 } as const
 
 export const pubsubmonShape = {
@@ -26,43 +33,50 @@ export const pubsubmonShape = {
 export const balancedShape = {
   allocateBy: texts(
     ['tag:group', 'freespace'],
-    'The metrics by which the peers for a pin are chosen, the most important first.',
+    'The metrics by which the cluster chooses the peers for a pin, in order of importance. The default spreads the copies across the values of the tag `group`, and prefers the peers with the most free space within each group.',
     { nonEmpty: true }
   )
 } as const
 
 export const diskShape = {
-  metricTtlMs: duration('30s', 'How long a reported value is valid.'),
+  metricTtlMs: duration('30s', 'How long a value that this peer has reported remains valid.'),
   metricType: choice(
     ['freespace', 'reposize'],
     'freespace',
-    'The metric that is reported: the free space or the size of the repository.'
+    'The metric that this peer reports: `freespace` is the free space of its IPFS repository, and `reposize` is the used space.'
   )
 } as const
 
 export const tagsShape = {
-  metricTtlMs: duration('30s', 'How long a reported tag is valid.'),
-  tags: textMap({ group: 'default' }, 'Tags of this peer; pins are spread over the values of `tag:<name>`.')
+  metricTtlMs: duration('30s', 'How long the tags that this peer has reported remain valid.'),
+  tags: textMap(
+    { group: 'default' },
+    'The tags of this peer, such as its rack or region. If `allocator.balanced.allocate_by` contains `tag:rack`, the copies of a pin are spread across peers with different values of the tag `rack`.'
+  )
 } as const
 
 export const pinqueueShape = {
-  metricTtlMs: duration('30s', 'How long a reported value is valid.'),
-  weightBucketSize: integer(100_000, 'Queues that differ by less than this count as equal.', { min: 0 })
+  metricTtlMs: duration('30s', 'How long a value that this peer has reported remains valid.'),
+  weightBucketSize: integer(
+    100_000,
+    'Queue lengths are rounded down to a multiple of this number before peers are compared. With the default, peers with 0 and 99,999 pending pins rank equally, and the next metric in `allocate_by` decides.',
+    { min: 0 }
+  )
 } as const
 
 export const metricsShape = {
-  enableStats: boolean(false, 'Serve metrics for Prometheus. `daemon --stats` turns it on as well.'),
+  enableStats: boolean(false, 'If true, the peer serves metrics for Prometheus. `daemon --stats` has the same effect.'),
   prometheusEndpoint: address(
     '/ip4/127.0.0.1/tcp/8888',
-    'The address that serves the metrics, at the path `/metrics` and without authentication.'
+    'The address on which the peer serves the metrics, at the path `/metrics`. The endpoint has no authentication.'
   ),
   reportingIntervalMs: duration(
     '30s',
-    'How often this peer counts its pins by status. All other metrics are read at each request.'
+    'How often this peer updates the metrics that count its pins by status. All other metrics are computed each time Prometheus requests them.'
   ),
   allowedHosts: texts(
     [],
-    'Host names that callers may use for the metrics, besides [addresses and local names](http-api.md#access-control). `*.example.org`: the names in that domain. `*`: any name. If it is empty, an address other than loopback accepts any name.',
+    'Host names under which callers may request the metrics, in addition to [IP addresses and local names](http-api.md#access-control). `*.example.org` allows all names in that domain, and `*` allows any name. An empty list also allows any name, unless the endpoint listens on a loopback address.',
     { omit: true }
   ),
   ...clientsShape

@@ -13,26 +13,26 @@ import { deprecatedRaftKeys } from './deprecated.ts'
  * that a failed leader is replaced in less than a second.
  */
 export const raftShape = {
-  dataFolder: requiredPath('raft', 'The folder of the Raft log and the snapshots.', { omit: true }),
+  dataFolder: requiredPath('raft', 'The folder that contains the Raft log and snapshots.', { omit: true }),
   initPeerset: peerIds(
     [],
-    'The peer IDs of the first members. The list must be the same on all of them; this peer is always included. It has no effect after the cluster has had a leader.'
+    'The peer IDs of the servers that form a new cluster. All these servers need the same list, but a server may omit its own ID. The key is ignored once the cluster has elected its first leader.'
   ),
   bootstrapExpect: integer(
     0,
-    'The number of servers that form the cluster, this one included. Each of them waits until it knows this number of servers, and then they form one cluster. The number must be the same on all of them. 0: this server does not take part. It has no effect after the cluster has had a leader.',
+    'The number of servers that form a new cluster, including this server. The servers wait until that many have found each other, and all servers that set the key must use the same number. With 0, this server sets no number. The key is ignored once the cluster has elected its first leader.',
     { min: 0, max: 64, omit: true }
   ),
   waitForLeaderTimeoutMs: duration(
     '15s',
-    'How long a write waits for a leader before it fails, and how long the servers of a new cluster wait for each other. A member that restarts waits without a limit.'
+    'How long a write waits for a leader before it fails. The timeout also limits how long the servers of a new cluster wait for each other. It does not apply to a member that restarts, which waits indefinitely.'
   ),
   networkTimeoutMs: duration('10s', 'Exchanges have time limits of their own.', { inert: true }),
   commitRetries: integer(1, 'A write is tried again until `wait_for_leader_timeout`.', { min: 0, inert: true }),
   commitRetryDelayMs: duration('200ms', 'The pauses between such tries grow by themselves.', { inert: true }),
   backupsRotate: integer(
     6,
-    'Maximum number of `raft.old.N` backup folders. The oldest is deleted when there are more.',
+    'How many backups of old consensus data (folders named `raft.old.N`) the peer keeps. When there are more, the oldest backup is deleted.',
     {
       min: 1,
       zeroIsDefault: true
@@ -41,30 +41,30 @@ export const raftShape = {
   datastoreNamespace: text('/r', 'The prefix of keys in the datastore.', { inert: true }),
   readTimeoutMs: duration(
     '2s',
-    'How long the read of a pin waits for a quorum. After that, this peer answers from its own data, which may be stale (header `X-Quorate-Stale`).'
+    'How long a request that reads a pin waits for a majority of the servers to confirm that the data is current. After this timeout, the peer responds from its local data, which may be out of date, and sets the header `X-Quorate-Stale`.'
   ),
   heartbeatTimeoutMs: duration(
     '450ms',
-    'Sets how often the leader sends heartbeats: six times in this period. An idle leader sends as few as half as many, but more than three in each `election_timeout`.',
+    'Sets the heartbeat rate: the leader sends six heartbeats in this period, so one every 75 ms by default. An idle leader slows down to as little as half that rate, but always sends more than three heartbeats per `election_timeout`.',
     {
       minMs: 5
     }
   ),
   electionTimeoutMs: duration(
     '450ms',
-    'A server that hears from no leader starts an election after this time, or up to twice as long. It must not be below `heartbeat_timeout`.',
+    'How long a server waits without hearing from a leader before it starts an election. The actual wait is random, between this value and twice this value. The value must be at least `heartbeat_timeout`.',
     { minMs: 5 }
   ),
   priority: integer(
     0,
-    'The preference for this peer as leader. A leader hands leadership over to a peer with a higher priority. Peers with a priority below 0 wait longer before they start an election, but the priority never prevents one.',
+    'How strongly this server is preferred as leader. A leader transfers leadership to a server with a higher priority. A server with a negative priority waits longer before it starts an election, but can still become leader.',
     { min: -4, max: 4, omit: true }
   ),
   commitTimeoutMs: duration('50ms', 'The commit index is always sent at once.', { minMs: 1, inert: true }),
   maxAppendEntries: integer(64, 'Messages are bounded by bytes.', { min: 1, max: 1024, inert: true }),
   trailingLogs: integer(
     10240,
-    'Number of entries that stay in the log after a snapshot, so that a peer that was down for a short time can catch up without a snapshot.',
+    'How many Raft log entries are kept after a snapshot. A server that was down briefly can catch up from these entries instead of downloading a snapshot.',
     { min: 0 }
   ),
   snapshotIntervalMs: duration('2m0s', 'The state on disk is the snapshot.', { minMs: 5, inert: true }),

@@ -31,7 +31,7 @@ export const disksField: Field<readonly DiskInit[]> = {
   fallback: [],
   allowed: `a list of up to ${MAX_DISKS} objects such as {"folder": "/mnt/a", "capacity": "4TB", "drain": false}, in which only "folder" is required`,
   meaning:
-    'The [disks](../operate/disks.md) for the content. Their capacities replace `storage_max`. `[]`: the content is in `ipfs/packs/`. `quorate-ctl reload` applies a change.',
+    'The [disks](../operate/disks.md) on which the node stores content. If you list disks, their capacities apply instead of `storage_max`. With `[]`, content is stored in `ipfs/packs/` in the data folder. `quorate-ctl reload` applies changes to this list.',
   isAbsent: () => false,
   finish: (disks, context) => disks.map((disk) => ({ ...disk, folder: resolve(context.folder, disk.folder) })),
   options: { omit: true, fileOnly: true }

@@ -12,9 +12,13 @@ function isServer(text: string): boolean {
 }
 
 export const dnsServers: Field<readonly string[]> = {
-  ...texts([], 'The DNS servers that are asked for [DNSLink](names.md) records. `[]`: those of the system.', {
-    omit: true
-  }),
+  ...texts(
+    [],
+    'The DNS servers that this peer uses to resolve [DNSLink](names.md) records. With `[]`, the peer uses the DNS servers of the operating system.',
+    {
+      omit: true
+    }
+  ),
   schema: z.array(z.string().refine(isServer)).readonly(),
   allowed: 'a list of IP addresses with optional ports, such as "192.0.2.53" or "[2001:db8::53]:5353"'
 }

@@ -28,58 +28,66 @@ import { disksField, repeatedFolder } from './disks.ts'
 const limits = {
   connectSwarmsDelayMs: duration(
     '30s',
-    'How long after its start this peer connects its Kubo node to the IPFS nodes of the other peers. `0s`: at once. The embedded node is always connected at once.',
+    'How long a peer that uses Kubo waits after starting before it connects Kubo to the IPFS nodes of the other peers. The embedded node ignores this key and connects immediately. `0s` means no delay.',
     { zero: true }
   ),
-  ipfsRequestTimeoutMs: duration('5m0s', 'Time limit for a request to the IPFS node. `0s`: no limit.', { zero: true }),
-  pinTimeoutMs: duration('2m0s', 'A pin fails when it makes no progress for this time. `0s`: no limit.', {
+  ipfsRequestTimeoutMs: duration('5m0s', 'Timeout for a request to the IPFS node. `0s` means no timeout.', {
     zero: true
   }),
-  unpinTimeoutMs: duration('3h0m0s', 'Time limit for an unpin. `0s`: no limit.', { zero: true }),
-  repogcTimeoutMs: duration('24h0m0s', 'Time limit for a garbage collection. `0s`: no limit.', { zero: true }),
+  pinTimeoutMs: duration(
+    '2m0s',
+    'An attempt to pin fails if it makes no progress for this long. `0s` means no timeout.',
+    {
+      zero: true
+    }
+  ),
+  unpinTimeoutMs: duration('3h0m0s', 'Timeout for unpinning a CID on the IPFS node. `0s` means no timeout.', {
+    zero: true
+  }),
+  repogcTimeoutMs: duration('24h0m0s', 'Timeout for a garbage collection. `0s` means no timeout.', { zero: true }),
   informerTriggerInterval: orDuration(
     integer(0, 'After how many pins metrics are sent at once.', { min: 0, inert: true })
   ),
-  unpinDisable: boolean(false, 'Never unpin on the IPFS node.', { omit: true })
+  unpinDisable: boolean(false, 'If true, this peer never unpins anything on its IPFS node.', { omit: true })
 } as const
 
 export const embeddedShape = {
   network: choice(
     ['public', 'private'],
     'public',
-    '`public`: the node is part of the public IPFS network and finds content there. `private`: the node connects only to the IPFS nodes of this cluster, and gives content only to them and to permitted datacenters.'
+    'A `public` node takes part in the public IPFS network and can fetch content from there. A `private` node connects only to the IPFS nodes of this cluster. It serves content only to those nodes and to other datacenters that have permission.'
   ),
   listenMultiaddress: addresses(
     ['/ip4/0.0.0.0/tcp/4001'],
-    'The addresses on which the node listens for other IPFS nodes: TCP, or [WebSockets](../install/public-network.md#let-browsers-connect) with `/ws` or `/tls/ws` at the end. The default [follows `--bind`](../install/networks.md#where-a-node-listens).',
+    'The addresses on which the node listens for other IPFS nodes. Use TCP addresses, and append `/ws` or `/tls/ws` for [WebSockets](../install/public-network.md#let-browsers-connect). If you keep the default, [`--bind` decides](../install/networks.md#where-a-node-listens) on which IP address the node listens.',
     {
       nonEmpty: true
     }
   ),
   listenIpv6: boolean(
     false,
-    'A `public` node with the default `listen_multiaddress` and without `--bind` also listens on IPv6, if the machine has such an address. A new configuration has `true`.',
+    'If true, a `public` node also listens on IPv6 when the machine has an IPv6 address. The key has no effect if you change `listen_multiaddress` or use `--bind`. Newly created configurations set it to `true`.',
     { omit: true }
   ),
   announceMultiaddress: addresses(
     [],
-    'The addresses at which other IPFS nodes can reach the node, for example `/ip4/203.0.113.5/tcp/4001` behind a router that forwards the port. Public addresses of the machine itself are detected.'
+    'The addresses at which other IPFS nodes can reach this node. Set them if a router forwards a port to the node, for example `/ip4/203.0.113.5/tcp/4001`. Public addresses on the machine’s own interfaces are detected automatically.'
   ),
   sslCertFile: path(
     '',
-    'The certificate for the listen addresses that end in `/tls/ws`, as a PEM file. It is read again every minute.',
+    'The TLS certificate, as a PEM file, for listen addresses that end in `/tls/ws`. The node reloads the file every minute.',
     { omit: true }
   ),
-  sslKeyFile: path('', 'The key of that certificate, as a PEM file.', { omit: true }),
+  sslKeyFile: path('', 'The private key for the certificate in `ssl_cert_file`, as a PEM file.', { omit: true }),
   bootstrapMultiaddress: addresses(
     [...BOOTSTRAP_MULTIADDRS],
-    'The nodes through which a `public` node joins the DHT, each with its peer ID. `[]`: none.',
-    { omit: true, fallbackText: 'those of the public IPFS network' }
+    'The bootstrap nodes through which a `public` node joins the DHT. Each address must end in `/p2p/<peer ID>`. With `[]`, the node uses no bootstrap nodes.',
+    { omit: true, fallbackText: 'the bootstrap nodes of the public IPFS network' }
   ),
   routers: {
     ...texts(
       [...ROUTER_URLS],
-      'The HTTP routers (`/routing/v1`) that a `public` node asks for providers and IPNS records, beside the DHT. `[]`: none.',
+      'The delegated HTTP routers (`/routing/v1`) that a `public` node queries for providers and IPNS records, in addition to the DHT. With `[]`, the node uses no routers.',
       { omit: true }
     ),
     schema: z.array(z.string().refine((url) => /^https?:\/\/[^?#]+$/.test(url) && URL.canParse(url))).readonly(),
@@ -88,7 +96,7 @@ export const embeddedShape = {
   allowedNetworks: {
     ...texts(
       [],
-      'The [private networks](../install/public-network.md#private-addresses) in which a `public` node connects to addresses that it gets from the DHT, a router or a redirect. It also announces its own addresses in them.',
+      'The [private IP ranges](../install/public-network.md#private-addresses) that a `public` node may connect to. The node ignores other private addresses that it learns from the DHT, a router or a redirect. The node also announces its own addresses that lie in the listed ranges.',
       { omit: true }
     ),
     schema: z.array(z.union([z.ipv4(), z.ipv6(), z.cidrv4(), z.cidrv6()])).readonly(),
@@ -97,22 +105,22 @@ export const embeddedShape = {
   announce: choice(
     ['roots', 'entities', 'all', 'none'],
     'roots',
-    'The content that a `public` node announces to the DHT, so that other IPFS nodes can find it. `roots`: the CIDs that are pinned; `entities`: these, and each file and folder in them; `all`: every block; `none`: nothing.',
+    'Which CIDs a `public` node announces to the DHT, so that other IPFS nodes can find the content. `roots` announces only the pinned CIDs, and `entities` also announces every file and folder inside them. `all` announces every block, and `none` announces nothing.',
     { fallbackText: '`"roots"`; `init` writes `"entities"`' }
   ),
   storageMaxBytes: size(
     '10GB',
-    'Maximum size of the repository of the node. It is less if the disk has less space, of which 256 MiB stay free for consensus (a quarter of a disk below 1 GiB). Garbage is collected when 90 % of it is in use, and again after each further 1 %. The metric `freespace`, by which pins are allocated, reports how much of it is free.',
+    'Maximum size of the node’s repository. See [the storage limit](#the-storage-limit) for how it affects garbage collection and the allocation of pins.',
     { key: 'storage_max', fallbackText: '`"10GB"`; `init` writes 80 % of the disk' }
   ),
   disks: disksField,
   copyBytesPerSecond: rate(
-    'The most bytes a second that this peer fetches for its pins, as when it is filled or repairs copies. Blocks that an upload sends ahead, and reads of content that it does not hold, are not limited.',
+    'Limits the bandwidth that this peer uses to fetch content for its pins, for example to fill a new peer or to repair copies. The limit does not apply to blocks that another peer pushes during an upload, or to content that this peer fetches only to serve a read request.',
     { key: 'copy_bandwidth', omit: true }
   ),
   scrubIntervalMs: duration(
     '24h0m0s',
-    'How often a pass begins that compares all blocks with their checksums. Its rate follows from this, between 8 and 128 MiB a second. A restart does not begin it again. Damaged and missing ones are fetched from other peers again. `0s` turns it off.',
+    'How often the node [scrubs](#scrubbing) its repository, which means that it verifies the checksum of every block. `0s` turns scrubbing off.',
     { zero: true }
   ),
   ...limits
@@ -121,13 +129,17 @@ export const embeddedShape = {
 export const ipfshttpShape = {
   nodeMultiaddress: address(
     '/ip4/127.0.0.1/tcp/5001',
-    'The RPC API of the Kubo daemon. With `/https` at the end, it is called over HTTPS. The variable also chooses Kubo instead of an embedded node that holds no content.'
+    'The address of Kubo’s RPC API. Append `/https` to connect over HTTPS. Setting the environment variable can also [switch a peer from the embedded node to Kubo](#kubo).'
   ),
   nodeAuthSecret: {
-    ...text('', "The credentials for the RPC API: an `AuthSecret` of Kubo's `API.Authorizations`.", {
-      omit: true,
-      secret: true
-    }),
+    ...text(
+      '',
+      'The credentials for Kubo’s RPC API. Use one of the `AuthSecret` values from `API.Authorizations` in Kubo’s configuration.',
+      {
+        omit: true,
+        secret: true
+      }
+    ),
     schema: z.string().refine((secret) => secret === '' || authorizationOf(secret) !== undefined),
     allowed: AUTH_SECRET_FORMS
   },

@@ -25,7 +25,7 @@ function faultOf(pairs: readonly (readonly [string, string])[]): string | undefi
 
 const map = textMap(
   {},
-  `The metadata of this node in [Consul's API](../operate/discovery.md): at most ${MAX_PAIRS} texts of ${MAX_VALUE_CHARACTERS} characters. The variable takes \`name:text,name:text\` or a JSON object.`,
+  `Metadata that [Consul's API](../operate/discovery.md) shows for this node: up to ${MAX_PAIRS} entries, each with a value of up to ${MAX_VALUE_CHARACTERS} characters. In the environment variable, write \`name:value,name:value\` or a JSON object.`,
   { omit: true }
 )
 
