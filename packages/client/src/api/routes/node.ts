@@ -12,7 +12,7 @@ export const nodeRoutes = {
     role: 'read',
     answer: objectOf(peerInfoCodec),
     meaning:
-      'Returns the ID and addresses of this peer, details of its IPFS node, and the IDs of the cluster’s members.'
+      'Returns the ID and addresses of this peer, details of its IPFS node, and the IDs of the members that are up.'
   }),
   version: route('GET', '/version', {
     role: 'read',
