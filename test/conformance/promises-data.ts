@@ -187,7 +187,7 @@ const startingTheCluster: readonly Row[] = [
   ],
   ['A peer that joins has the complete pinset by the time it is READY', ['allPins']],
   [
-    'While a majority of the servers is down, no new peer can join. The error message says how many voters are reachable, and how many are needed',
+    'While a majority of the servers is down, no new peer can join. The error message names the missing servers',
     ['minority']
   ],
   ['After a peer has joined with `--bootstrap`, later starts need only `daemon`', ['oneByOne']],
