@@ -78,22 +78,22 @@ export const refusedKeys: readonly KeyRule[] = [
   {
     keys: words('acl.enabled acl.default_policy acl_datacenter acl_default_policy acl_master_token'),
     advice:
-      'Quorate has no ACLs. Protect each HTTP API with `basic_auth_credentials` or access tokens, and set its `anonymous_role`'
+      'Quorate has no ACLs. Protect each HTTP API with `basic_auth_credentials` or access tokens, and limit requests without credentials with `anonymous_role`'
   },
   {
     keys: words('ports.https verify_incoming_https tls.https.verify_incoming tls.https.*_file tls.https.ca_path'),
     advice:
-      'For HTTPS, set `ssl_cert_file` and `ssl_key_file` in `api.consul` and `api.restapi`. Clients prove who they are with `basic_auth_credentials` or access tokens'
+      'For HTTPS, set `ssl_cert_file` and `ssl_key_file` in `api.consul` and `api.restapi`. Callers authenticate with `basic_auth_credentials` or access tokens instead of client certificates'
   },
   {
     keys: words(`verify_* ca_file ca_path cert_file key_file tls.*verify_* tls.*_file tls.*ca_path
       auto_encrypt.tls auto_encrypt.allow_tls auto_config.enabled auto_config.authorization.enabled`),
     advice:
-      'Quorate has no TLS between agents. `encrypt` or `cluster.secret` encrypts all their traffic, and `cluster.trusted_peers` limits who may connect'
+      'Quorate has no TLS between agents. Their traffic is encrypted with the cluster secret (`encrypt` or `cluster.secret`), and `cluster.trusted_peers` limits who may connect'
   },
   {
     keys: words('http_config.block_endpoints http_config.allow_write_http_from'),
-    advice: 'Limit what clients may do with `anonymous_role` and `basic_auth_credentials` in `api.consul`'
+    advice: 'To restrict access to the HTTP API, set `anonymous_role` and `basic_auth_credentials` in `api.consul`'
   },
   {
     keys: words('serf_lan_allowed_cidrs serf_wan_allowed_cidrs'),
@@ -109,7 +109,7 @@ export const refusedKeys: readonly KeyRule[] = [
   },
   {
     keys: words('segment segments partition'),
-    advice: 'Quorate has no segments or partitions. Keep nodes apart with a `datacenter` of their own'
+    advice: 'Quorate has no segments or partitions. To separate groups of nodes, give each group its own `datacenter`'
   }
 ]
 
@@ -123,7 +123,10 @@ export const ignoredKeys: readonly KeyRule[] = [
       enable_agent_tls_for_checks`),
     advice: 'All traffic between agents is encrypted with the secret of the cluster'
   },
-  { keys: words('ports.server'), advice: 'Servers use the port of `ports.serf_lan` for everything' },
+  {
+    keys: words('ports.server'),
+    advice: 'Servers have no separate RPC port. Gossip and consensus both use `ports.serf_lan`'
+  },
   {
     keys: words(`connect config_entries enable_central_service_config peering primary_gateways* xds
       ports.grpc* ports.sidecar_* ports.expose_* ports.proxy_* addresses.grpc*`),
@@ -132,7 +135,7 @@ export const ignoredKeys: readonly KeyRule[] = [
   {
     keys: words('leave_on_terminate skip_leave_on_interrupt'),
     advice:
-      'A node that is stopped always shows as left, and a server keeps its vote. `cluster.leave_on_shutdown` removes it from the cluster'
+      'A node that you stop is always listed as `left`, but a stopped server remains a voting member. To remove a node from the cluster when it stops, set `cluster.leave_on_shutdown`'
   },
   {
     keys: words('enable_script_checks enable_local_script_checks disable_remote_exec watches'),
@@ -142,16 +145,20 @@ export const ignoredKeys: readonly KeyRule[] = [
     keys: words('log_file log_rotate_* enable_syslog syslog_facility'),
     advice: 'The log goes to standard error'
   },
-  { keys: words('telemetry'), advice: '`observations.metrics` serves metrics for Prometheus' },
+  {
+    keys: words('telemetry'),
+    advice: 'Quorate serves metrics for Prometheus. Configure them in `observations.metrics`'
+  },
   {
     keys: words('dns_config recursors'),
-    advice: 'DNS answers only for its own domains, with the lifetime of `api.dns.ttl`'
+    advice:
+      'The DNS server answers only for its own domains, and forwards no queries. Set the TTL of its records with `api.dns.ttl`'
   },
-  { keys: words('performance raft_* autopilot'), advice: '`consensus.raft` has the settings of the consensus' },
+  { keys: words('performance raft_* autopilot'), advice: 'Configure Raft in the section `consensus.raft` instead' },
   { keys: words('node_id disable_host_node_id'), advice: 'The ID of a node is its peer ID, from `identity.json`' },
   {
     keys: words('http_config limits unix_sockets addresses.https'),
-    advice: '`api.consul` has the settings of the HTTP API'
+    advice: 'Configure the HTTP API in the section `api.consul` instead'
   },
   {
     keys: words(`advertise_addr_* advertise_reconnect_timeout audit auto_reload_config cache check_output_max_size
