@@ -57,15 +57,34 @@ export const shownBy = {
 
 export type Shown = keyof typeof shownBy
 
-/** What a test checks, if that is less than its title or the verdict suggests. */
-export const testLimits: Readonly<Partial<Record<Shown, string>>> = {
-  ctl: 'Compares output and exit code with those of `ipfs-cluster-ctl`. Skipped without that program',
+/** What each test checks, which may be less than its title or the verdict suggests. */
+export const testLimits: Readonly<Record<Shown, string>> = {
+  routes: "Calls the REST routes with Quorate's client library, and checks that the parameters reach the peer",
+  paths: 'Checks that the REST API can pin both a plain CID and an IPFS path',
+  mistakes: 'Checks that an invalid REST request gets status 400 and changes nothing',
+  uploads: 'Checks that `POST /add` returns its results either as one line each or as one JSON array',
+  tokens: 'Checks that a caller can authenticate with a JSON Web Token, as in IPFS Cluster',
+  pinningTokens: 'Checks that the Pinning Service API issues a token that `ipfs pin remote` can use',
+  health: 'Checks that `/health` and CORS preflight requests work without credentials, and other requests do not',
+  pinning: 'Adds a pin through the Pinning Service API, reads its status, and removes it',
+  pages: 'Checks that the Pinning Service API lists every pin, even if all pins have the same creation time',
+  replaced: 'Replaces a pin through the Pinning Service API, and checks that the old pin is removed',
+  proxyPins: 'Checks that the `pin` commands of the IPFS proxy act on the pinset of the cluster',
+  proxyAdd: "Adds files through the IPFS proxy, and checks that the response has Kubo's format",
+  proxyPut: 'Checks that `block/put` and `dag/put` pin their result in the cluster if the caller asks for a pin',
+  proxyRest: 'Checks that the IPFS proxy forwards all other commands to Kubo, and returns its responses',
+  metrics: 'Checks that the metrics endpoint serves the metrics of all components, including the number of pins',
+  npm: 'Calls the methods of the npm package `@nftstorage/ipfs-cluster` on a running cluster',
+  kubo: 'Adds, reads and pins content through the IPFS proxy of a running cluster',
+  ctl: 'Compares the output and exit code of `quorate-ctl` with `ipfs-cluster-ctl`. Skipped if that program is not installed',
   ctlFlags:
-    'Each flag is used once, and the command succeeds. The output is compared only if `ipfs-cluster-ctl` is installed',
-  daemonFlags: 'The flags are parsed and passed on. No daemon runs',
-  flags: 'The name is in the output of `--help`, or is absent from it. The flag is not used',
-  keys: 'The schema knows the names in a `service.json` of IPFS Cluster. The effect of a key is not tested',
-  folder: 'A `service.json` of IPFS Cluster is read without an error'
+    'Uses each flag once, and checks that the command succeeds. The output is compared with `ipfs-cluster-ctl` only if that program is installed',
+  daemonFlags: 'Checks that the flags of `daemon` are parsed and passed on, without starting a daemon',
+  initFlags: 'Runs `init` with its flags, and checks the configuration that it writes',
+  state: 'Runs `state export`, `state cleanup` and `state import`, and checks that the pins are preserved',
+  flags: 'Checks only that `--help` lists each supported flag and no unsupported flag. The flags are not used',
+  keys: "Checks that Quorate knows every key in IPFS Cluster's `service.json`. The effect of the keys is not tested",
+  folder: "Checks that Quorate loads IPFS Cluster's `service.json` without an error"
 }
 
 export interface Entry {
@@ -86,24 +105,40 @@ const better = (name: string, shown: Shown, note: string): Entry => ({ name, ver
 const refused = (name: string, shown: Shown, note: string): Entry => ({ name, verdict: 'refused', note, shown })
 
 export const restRoutes: readonly Entry[] = [
-  sameExcept('GET /id', 'npm', 'that `cluster_peers` has only the members that are up'),
+  sameExcept('GET /id', 'npm', 'that `cluster_peers` lists only the members that are up'),
   ...same('npm', 'GET /version', 'GET /peers', 'GET /monitor/metrics', 'GET /allocations/{cid}'),
   ...same('routes', 'POST /peers', 'GET /allocations', 'GET /monitor/metrics/{name}', 'POST /ipfs/gc'),
   ...same('routes', 'GET /health/graph', 'GET /health/bandwidth'),
-  better('DELETE /peers/{peer}', 'routes', 'the pins of the peer move to others first'),
-  better('POST /add', 'uploads', 'answers when enough copies are on disk'),
-  better('GET /pins', 'npm', 'an empty list is an empty answer with status 200, which the npm client can read'),
+  better(
+    'DELETE /peers/{peer}',
+    'routes',
+    'the copies that the peer stores are moved to other peers before it is removed'
+  ),
+  better('POST /add', 'uploads', 'the response is sent when the required number of copies has been written to disk'),
+  better(
+    'GET /pins',
+    'npm',
+    'if there are no pins, the response has status 200 and an empty body, which the npm package `@nftstorage/ipfs-cluster` can read'
+  ),
   ...same('npm', 'GET /pins/{cid}', 'DELETE /pins/{cid}', 'POST /pins/{cid}/recover'),
-  better('POST /pins/{cid}', 'mistakes', 'an invalid option pins nothing'),
+  better('POST /pins/{cid}', 'mistakes', 'a request with an invalid option is rejected, and nothing is pinned'),
   ...same('paths', 'POST /pins/{ipfs|ipns|ipld}/{path}', 'DELETE /pins/{ipfs|ipns|ipld}/{path}'),
   ...same('paths', 'POST /pins/recover'),
-  better('GET /health/alerts', 'routes', 'an alert says what is wrong, and ends with the problem'),
+  better(
+    'GET /health/alerts',
+    'routes',
+    'each alert describes its problem, and disappears when the problem is resolved'
+  ),
   ...same('health', 'GET /health'),
   ...same('tokens', 'POST /token')
 ]
 
 export const pinningRoutes: readonly Entry[] = [
-  better('GET /pins', 'pages', 'lists more than 25 pins with `ipfs pin remote`'),
+  better(
+    'GET /pins',
+    'pages',
+    'pagination works with `ipfs pin remote ls`, so that command can list more than 25 pins'
+  ),
   ...same('pinning', 'POST /pins', 'GET /pins/{requestid}', 'DELETE /pins/{requestid}'),
   ...same('replaced', 'POST /pins/{requestid}'),
   ...same('pinningTokens', 'POST /token'),
@@ -112,16 +147,24 @@ export const pinningRoutes: readonly Entry[] = [
 
 export const proxyRoutes: readonly Entry[] = [
   ...same('proxyPins', 'pin/add', 'pin/rm', 'pin/update'),
-  better('pin/ls', 'proxyPins', 'with names, and `direct` for direct pins'),
+  better('pin/ls', 'proxyPins', 'the list includes the names of the pins, and reports direct pins as `direct`'),
   ...same('proxyAdd', 'add'),
   ...same('kubo', 'repo/stat', 'repo/gc'),
   ...same('proxyPut', 'block/put', 'dag/put'),
-  better('all others', 'proxyRest', 'Kubo answers them, or the embedded node the most common ones')
+  better(
+    'all others',
+    'proxyRest',
+    'a peer that uses Kubo forwards all other commands to Kubo. A peer with the embedded IPFS node handles the most common commands itself'
+  )
 ]
 
 export const otherRoutes: readonly Entry[] = [
-  sameExcept('GET /metrics', 'metrics', '`ipfscluster_pins_ipfs_pins` and the metrics of Go, which are missing'),
-  refused('GET /debug/…', 'metrics', 'profiles of the Go runtime')
+  sameExcept(
+    'GET /metrics',
+    'metrics',
+    'that Quorate does not report `ipfscluster_pins_ipfs_pins` or the metrics of the Go runtime'
+  ),
+  refused('GET /debug/…', 'metrics', 'these routes serve profiles of the Go runtime, and Quorate is not written in Go')
 ]
 
 const waiting = ['--no-status --ns', '--wait -w', '--wait-limit --wl', '--wait-timeout --wt']
@@ -210,14 +253,52 @@ export const refusedValues: Readonly<Record<string, string>> = {
 
 /** How the effect of a key differs a little. */
 export const keyNotes: Readonly<Record<string, string>> = {
-  'api.restapi.cors_allowed_origins': 'except that pages that match only a `*` may only read',
-  'api.pinsvcapi.cors_allowed_origins': 'except that pages that match only a `*` may only read'
+  'api.restapi.cors_allowed_origins':
+    'a web page whose origin is allowed only by an entry with `*` can read, but cannot change anything',
+  'api.pinsvcapi.cors_allowed_origins':
+    'a web page whose origin is allowed only by an entry with `*` can read, but cannot change anything'
+}
+
+/**
+ * Why a key is ignored, by the start of its path. Keys with the same reason share a row. A key that is not listed gets
+ * its description from the schema.
+ */
+export const ignoredKeyNotes: Readonly<Record<string, string>> = {
+  'cluster.enable_relay_hop': 'in IPFS Cluster, this key lets a peer relay connections between other peers',
+  'cluster.connection_manager.':
+    'in IPFS Cluster, these keys control how surplus connections are closed. Quorate uses only the limit `high_water`',
+  'cluster.resource_manager.': 'in IPFS Cluster, these keys limit the memory and file descriptors that libp2p uses',
+  'cluster.pubsub.': "these keys tune libp2p's pubsub, which Quorate's peers do not use to talk to each other",
+  'cluster.pin_only_on_':
+    'Quorate can allocate a pin to any member, whether trusted or not. For untrusted peers, see [storing members](../secure/storing-members.md)',
+  'consensus.raft.network_timeout': 'each kind of request between servers has its own built-in timeout',
+  'consensus.raft.commit_retr':
+    'Quorate retries a failed write, with increasing pauses, until `wait_for_leader_timeout` has passed',
+  'consensus.raft.datastore_namespace': 'in IPFS Cluster, this is the prefix of the keys in its datastore',
+  'consensus.raft.commit_timeout': 'the leader always tells the other servers immediately when an entry is committed',
+  'consensus.raft.max_append_entries':
+    'Quorate limits a Raft message by its size in bytes, not by its number of entries',
+  'consensus.raft.snapshot_': 'Quorate needs no periodic Raft snapshots, because it always keeps its state on disk',
+  'consensus.raft.leader_lease_timeout':
+    'a leader steps down when it has not heard from a majority of the servers for `election_timeout`',
+  'ipfs_connector.ipfshttp.informer_trigger_interval':
+    'in IPFS Cluster, this key makes a peer send its metrics early after a given number of pins',
+  'pin_tracker.stateless.max_pin_queue_size': 'the queue of pending pins is stored on disk, and has no size limit',
+  'monitor.pubsubmon.check_interval':
+    'Quorate checks whether a metric of a peer has expired each time it reads the metric, instead of at an interval',
+  'observations.tracing.': 'Quorate does not support tracing with Jaeger'
 }
 
 /** Why a flag is missing from the help text, and what happens if it is given. */
 export const missingFlags: Readonly<Record<string, readonly [verdict: Verdict, reason: string]>> = {
-  'ctl --secret': ['refused', 'the address for HTTP over libp2p needs no secret'],
-  'ctl add --nocopy': ['refused', 'content is always copied into the IPFS node, where it cannot change'],
-  'service daemon --tracing': ['ignored', 'traces are not supported'],
-  'service daemon --upgrade -u': ['ignored', 'it has no effect in IPFS Cluster either']
+  'ctl --secret': [
+    'refused',
+    'Quorate serves the REST API over libp2p at a separate address, which needs no cluster secret'
+  ],
+  'ctl add --nocopy': [
+    'refused',
+    'Quorate always copies the content into the IPFS node, so that later changes to the original file cannot damage it'
+  ],
+  'service daemon --tracing': ['ignored', 'Quorate does not support tracing'],
+  'service daemon --upgrade -u': ['ignored', 'the flag has no effect in IPFS Cluster either']
 }

@@ -13,7 +13,7 @@ import { testsTable } from './named-tests.ts'
 function knownFlag(program: 'ctl' | 'service', name: string): data.Entry {
   const shown = data.flagsShownBy[program](name)
   const refused = data.refusedValues[`${program} ${name}`]
-  const note = refused === undefined ? {} : { note: `except ${refused}, which is refused` }
+  const note = refused === undefined ? {} : { note: `except that Quorate refuses the value ${refused}` }
   return { name, verdict: shown === 'flags' ? 'offered' : 'same', ...note, shown }
 }
 
@@ -52,6 +52,10 @@ function keyRows(): data.Entry[] {
   })
 }
 
+function ignoredKeyNote(key: string): string | undefined {
+  return Object.entries(data.ignoredKeyNotes).find(([start]) => key.startsWith(start))?.[1]
+}
+
 function keysOf(shape: Shape, written: JsonObject, prefix: string, unused: string | undefined): data.Entry[] {
   return Object.entries(shape).flatMap(([name, entry]): data.Entry[] => {
     const key = jsonKey(name, entry)
@@ -65,7 +69,7 @@ function keysOf(shape: Shape, written: JsonObject, prefix: string, unused: strin
       {
         name: `${prefix}${key}`,
         verdict: 'ignored',
-        note: unused ?? entry.meaning,
+        note: ignoredKeyNote(`${prefix}${key}`) ?? unused ?? entry.meaning,
         shown: 'folder'
       }
     ]
@@ -76,7 +80,7 @@ function keysOf(shape: Shape, written: JsonObject, prefix: string, unused: strin
 function entries(rows: readonly data.Entry[]): string {
   const groups = Map.groupBy(rows, ({ verdict, note, shown }) => JSON.stringify([verdict, note, shown]))
   return table(
-    ['IPFS Cluster', 'Quorate', 'Shown by'],
+    ['IPFS Cluster', 'Quorate', 'Tested by'],
     [...groups.values()].map((group) => {
       const { verdict, note, shown } = group[0]!
       return [
