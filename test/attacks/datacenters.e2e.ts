@@ -117,7 +117,7 @@ describe('a server that knows other datacenters', () => {
     for (let attempt = 0; attempt < 3; attempt++) {
       const { status, body } = await reader.ask('POST', `/pins/${cid}`)
       assert.equal(status, 403)
-      assert.match(body, /needs the role pin, and datacenter 'reader' has the role read/)
+      assert.match(body, /needs the role pin, but datacenter 'reader' has the role read/)
     }
     await until('it is logged', () => times(/refused POST .* of datacenter 'reader'/) > 0)
     assert.equal(times(/refused POST .* of datacenter 'reader'/), 1)

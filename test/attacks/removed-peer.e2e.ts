@@ -71,7 +71,7 @@ describe('a removed peer that still knows the secret', () => {
       CLUSTER_TRUSTEDPEERS: members[0]!.id
     })
     assert.equal(await removed.start(['--bootstrap', members[1]!.address]).exited(), 1)
-    assert.match(removed.log, /cannot join a cluster.* Its cluster.trusted_peers may not name this peer/)
+    assert.match(removed.log, /cannot join a cluster.* This peer may be missing from cluster.trusted_peers/)
     assert.match(members[1]!.log, new RegExp(`Refused peer ${removed.id}: it is not a member and not in`))
   })
 

@@ -34,10 +34,10 @@ describe('a folder of IPFS Cluster in raft mode whose Kubo daemon is not there',
     await until('the status says why', async () => {
       const { status, error } = await localStatus(daemon, cid)
       assert.equal(status, 'pin_queued')
-      return /waits for the IPFS node, which cannot be reached: .*\S/.test(error) && error.includes(kuboAddress)
+      return /waiting for the IPFS node, which cannot be reached: .*\S/.test(error) && error.includes(kuboAddress)
     })
     const { stdout } = await daemon.ctl('status', cid)
-    assert.match(stdout, /> old-peer\s+: PIN_QUEUED: waits for the IPFS node, which cannot be reached/)
+    assert.match(stdout, /> old-peer\s+: PIN_QUEUED: waiting for the IPFS node, which cannot be reached/)
   })
 
   it('keeps its pins over a restart, and its files as they were', async () => {

@@ -50,6 +50,6 @@ it('an open API is listed, found by name and warned of, until the advice closes 
   // It sends more requests than the limit allows, and waits.
   const doctor = await open.attempt(`quorate-ctl --debug --token ${token} doctor`)
   assert.match(doctor.stderr, /: 429$/m)
-  assert.match(doctor.stdout, /^note +quorum +\S+ leads/m)
+  assert.match(doctor.stdout, /^note +quorum +\S+ is the leader/m)
   assert.doesNotMatch(doctor.stdout, /access|too many requests|no answer/)
 })

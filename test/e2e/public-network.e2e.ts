@@ -64,7 +64,7 @@ it('pins from a Kubo over HTTP and over WebSockets, and remembers it', options, 
 
   await pin(overHttp, '/ip4/10.0.0.2/tcp/8080/http')
   assert.equal((await far.run(`${ipfs} swarm peers`)).trim(), '')
-  await doctorSays(/warning public +peer is connected to no node of the DHT/)
+  await doctorSays(/warning public +peer is not connected to any DHT node/)
   await pin(overWebSockets, '/ip4/10.0.0.2/tcp/4001/ws')
   await doctorSays(/warning public +peer has no public address.*\n.*announce_multiaddress/)
   const rests = /announcing +idle .*no public address/

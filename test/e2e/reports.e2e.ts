@@ -175,7 +175,7 @@ describe('a name', () => {
     await untilStates(server, expected)
     const [list, doctor] = await Promise.all([client.ctl('name', 'ls'), server.ctl('doctor')])
     assert.match(list.stdout, new RegExp(`^v1 .*CONTENT NOT KEPT.*\n.*pin restore ${site.site}`, 'm'))
-    assert.match(doctor.stdout, new RegExp(`PROBLEM names +site leads to .*\n.*pin restore ${site.site}`))
+    assert.match(doctor.stdout, new RegExp(`PROBLEM names +site points to .*\n.*pin restore ${site.site}`))
     const shown = await overview()
     await shown?.getByRole('heading', { name: '5 names lead to content that the cluster does not keep.' }).waitFor()
     await shown?.getByText(`pin restore ${site.site}`).first().waitFor()

@@ -46,7 +46,7 @@ it('an invited member holds copies, cannot unpin, restarts, and is removed', asy
   await assert.rejects(store.client.unpin(before), { code: 'forbidden', message: /only stores/ })
   assert.ok((await allocationsOf(server)).has(before))
   const twoCopies = { replicationFactorMin: 2, replicationFactorMax: 2 }
-  await assert.rejects(server.client.pin(before, twoCopies), /its copies do not count/)
+  await assert.rejects(server.client.pin(before, twoCopies), /whose copies do not count/)
   await server.client.admit(store.id, { storing: 'counted' })
   await until('its copies count', () => server.client.pin(before, twoCopies))
 

@@ -61,7 +61,7 @@ describe('300 pins of content that does not exist', () => {
           assert.ok(['pin_queued', 'pinning', 'pin_error'].includes(status), `${cid} is ${status}`)
           if (status === 'pin_error') {
             assert.match(error, /no provider found/)
-            assert.match(next, /^(tries again at|starts when its turn comes)/)
+            assert.match(next, /^(The peer will try again at|The pin is waiting in the queue)/)
             return true
           }
         }

@@ -246,7 +246,7 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
 
   it('creates an owner, changes its limits, and gives it a token', async () => {
     await visit(admin, 'Owners')
-    await admin.getByText(/answers callers without a token in .*ipfsproxy/).waitFor()
+    await admin.getByText(/accepts requests without a token in .*ipfsproxy/).waitFor()
     await button(admin, 'Create an owner').click()
     await submit(admin, 'Create', { name: script })
     await admin.getByRole('alert').getByText('<img src=x').waitFor()

@@ -250,8 +250,8 @@ export function describeBackups(
   const what = failure?.kind === 'prune' ? 'old backups were not removed' : 'the last run failed'
   return [
     age,
-    ...(isOverdue ? [`one is due every ${roughly(intervalMs)}`] : []),
-    ...(running === undefined ? [] : [`${nameOf(running)} is making one`]),
+    ...(isOverdue ? [`a backup is due every ${roughly(intervalMs)}`] : []),
+    ...(running === undefined ? [] : [`${nameOf(running)} is making a backup now`]),
     ...(failure === undefined ? [] : [`${what} on ${nameOf(failure.peer)}: ${failure.message}`]),
     ...damage.map(
       ({ peer, damagedFiles, affectedPins }) =>

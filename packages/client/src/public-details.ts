@@ -24,20 +24,20 @@ const KEY = 'ipfs_connector.embedded'
 
 const kinds: Readonly<Record<keyof PublicDetails, { readonly text: string; readonly advice: string }>> = {
   closed: {
-    text: 'was dialled in vain by nodes of the internet at',
+    text: 'could not be reached by public IPFS nodes at',
     advice: 'open that port in the firewall, or forward it to the peer'
   },
   names: {
-    text: 'uses a name only between members, because it does not resolve to a public address:',
+    text: 'does not announce these DNS names publicly, because they do not resolve to a public address:',
     advice: `add a public name or address to ${KEY}.announce_multiaddress, if the peer has one`
   },
   bootstrap: {
-    text: 'gets no answer from these bootstrap nodes:',
-    advice: `if that lasts, set ${KEY}.bootstrap_multiaddress to nodes that answer`
+    text: 'gets no response from these bootstrap nodes:',
+    advice: `set ${KEY}.bootstrap_multiaddress to nodes that respond, if the problem persists`
   },
   routers: {
-    text: 'gets no answer from these routers:',
-    advice: `if that lasts, set ${KEY}.routers to routers that answer, or to []`
+    text: 'gets no response from these routers:',
+    advice: `set ${KEY}.routers to routers that respond, or to [], if the problem persists`
   }
 }
 

@@ -10,36 +10,36 @@ export const publicReachMetric = 'public_reach'
 
 /** The reachability states with their descriptions, ordered from best to worst. */
 const states = {
-  reached: { text: 'announces its content, and nodes of the internet have connected to it', advice: '' },
+  reached: { text: 'announces its content, and public IPFS nodes have connected to it', advice: '' },
   announced: {
-    text: 'announces its content at a public address. No node of the internet has connected to it in the last day',
+    text: 'announces its content at a public address. No public IPFS node has connected to it in the last day',
     advice: '',
     isUnknown: true
   },
-  pending: { text: 'has not yet seen the DHT take its records', advice: '', isUnknown: true },
+  pending: { text: 'has no confirmation yet that the DHT has accepted its announcements', advice: '', isUnknown: true },
   local: { text: 'announces its content only at addresses in allowed_networks', advice: '' },
-  silent: { text: 'announces nothing, because announce is none', advice: '' },
+  silent: { text: 'announces nothing, because announce is set to none', advice: '' },
   refusing: {
-    text: 'has refused nodes of the internet in the last five minutes, because all its connections for them were in use',
+    text: 'has refused connections from public IPFS nodes in the last five minutes, because it had reached its connection limit for them',
     advice: 'put the content on more public peers'
   },
   failing: {
     text: 'fails to announce its content, so the public network may not find it',
-    advice: 'run `quorate-ctl workers` at that peer, and read the line `announcing`'
+    advice: 'run `quorate-ctl workers` on that peer, and read the line `announcing`'
   },
   closed: {
-    text: 'announces its content at an address to which nodes of the internet cannot connect',
+    text: 'announces its content at an address that public IPFS nodes cannot reach',
     advice: 'open the IPFS port (4001) in the firewall, and check ipfs_connector.embedded.announce_multiaddress'
   },
   'no-address': {
     text: 'has no public address, so the public network cannot find its content',
     advice:
-      'open or forward the IPFS port (4001). If the outer port is another one, set ipfs_connector.embedded.announce_multiaddress to the outer address. If only the cluster needs the content, set ipfs_connector.embedded.network to private'
+      'open or forward the IPFS port (4001). If the external port is different, set ipfs_connector.embedded.announce_multiaddress to the external address. If only the cluster needs the content, set ipfs_connector.embedded.network to private'
   },
   'no-dht': {
-    text: 'is connected to no node of the DHT, so the public network cannot find its content',
+    text: 'is not connected to any DHT node, so the public network cannot find its content',
     advice:
-      'let the peer open connections to the internet, and check ipfs_connector.embedded.bootstrap_multiaddress. If only the cluster needs the content, set ipfs_connector.embedded.network to private'
+      'allow outgoing connections from the peer to the internet, and check ipfs_connector.embedded.bootstrap_multiaddress. If only the cluster needs the content, set ipfs_connector.embedded.network to private'
   }
 } as const
 
@@ -47,7 +47,7 @@ const states = {
 export interface PublicReach {
   /** The IDs of the affected peers. */
   readonly peers: readonly string[]
-  /** The finding, worded to follow a peer's name, such as "announces nothing, because announce is none". */
+  /** The finding, worded to follow a peer's name, such as "announces nothing, because announce is set to none". */
   readonly text: string
   /** What the operator should do. Empty if no action is needed. */
   readonly advice: string

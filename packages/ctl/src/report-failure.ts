@@ -16,7 +16,9 @@ import { printable } from './layout.ts'
 export function withAdvice(error: ApiError | TransportError): string {
   if (error instanceof ApiError) {
     const isUnknown = error.code === 'unauthorized'
-    return isUnknown ? `${error.message}. Set CLUSTER_CREDENTIALS=<user>:<password> or QUORATE_TOKEN` : error.message
+    return isUnknown
+      ? `${error.message}. Set QUORATE_TOKEN to a valid access token, or set CLUSTER_CREDENTIALS=<user>:<password>`
+      : error.message
   }
   // These codes mean that the peer does not use TLS. Often HTTPS was only enabled implicitly, because a password or
   // token was given.

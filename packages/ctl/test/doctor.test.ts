@@ -83,10 +83,10 @@ describe('doctor', () => {
       peers: [peer(peerA, 'alpha'), { ...peer(peerB, 'beta'), error: 'timeout' }],
       raft: [healthy.raft[0]!, { ...late, peer: { ...late.peer, error: 'timeout' } }]
     }
-    assert.match(JSON.stringify(diagnose(facts)), /compare cluster\.secret/)
+    assert.match(JSON.stringify(diagnose(facts)), /check that cluster\.secret/)
     const slow = JSON.stringify(diagnose({ ...facts, checks: [node(peerA, 'alpha'), node(peerB, 'beta')] }))
-    assert.match(slow, /beta has the right secret, but answers slowly/)
-    assert.doesNotMatch(slow, /compare cluster\.secret|peers rm/)
+    assert.match(slow, /beta has the right secret, but responds slowly/)
+    assert.doesNotMatch(slow, /check that cluster\.secret|peers rm/)
   })
 
   it('gives the ID in the command that removes a lost member whose name a new peer has', () => {
@@ -119,7 +119,7 @@ describe('doctor', () => {
       findings.map(({ unknown, warning }) => (warning ? 'warning' : unknown ? 'unknown' : 'ok')),
       ['ok', 'unknown', 'warning']
     )
-    assert.equal(findings[2]!.message, 'alpha gets no answer from these routers: example.org')
+    assert.equal(findings[2]!.message, 'alpha gets no response from these routers: example.org')
   })
 
   it('says that all is well, for each check', () => {
@@ -131,7 +131,10 @@ describe('doctor', () => {
         true
       ])
     )
-    assert.match(findings.find(({ check }) => check === 'quorum')!.message, /alpha leads.*none may fail: add servers/)
+    assert.match(
+      findings.find(({ check }) => check === 'quorum')!.message,
+      /alpha is the leader.*writes stop if any server fails\. Add servers/
+    )
   })
 
   it('gives a note instead of an ok for what is not good news', () => {
@@ -158,8 +161,8 @@ describe('doctor', () => {
     assert.deepEqual(after(1), [true, 'the last good backup is 60 min old, made by beta', ''])
     assert.deepEqual(after(5), [
       false,
-      'the last good backup is 5 h old, made by beta; one is due every 60 min',
-      'start a server that has the section backup: beta'
+      'the last good backup is 5 h old, made by beta; a backup is due every 60 min',
+      'start one of the servers that have a backup schedule: beta'
     ])
   })
 
@@ -227,50 +230,55 @@ describe('doctor', () => {
       [
         'members',
         { members: [gossiped(peerA, 'alpha')] },
-        /beta is a member and answers, but gossip does not know it/,
+        /beta is a member and responds, but gossip does not know it/,
         /join/
       ],
-      ['members', { peers: [a] }, /gossip knows beta at 10\.0\.0\.2:9096 as alive, but it is not a member/, /info/],
+      ['members', { peers: [a] }, /gossip lists beta at 10\.0\.0\.2:9096 as alive, but it is not a member/, /info/],
       [
         'pins',
         { checks: [node(peerB, 'beta', { stalledPins: [{ cid: 'Qm1', idleMs: 20_000 }] })] },
         /beta has received no block of Qm1 for 20 s/,
         /status Qm1/
       ],
-      ['secret', { peers: [a, { ...b, error: 'no answer' }] }, /does not answer/, /cluster\.secret/],
+      ['secret', { peers: [a, { ...b, error: 'no answer' }] }, /does not respond/, /cluster\.secret/],
       ['versions', { peers: [a, { ...b, version: '2.0.0' }] }, /1\.0\.0 \(alpha\), 2\.0\.0 \(beta\)/, /upgrade/],
       [
         'clocks',
         { raft: [raft(peerA, 'alpha', 'leader'), raft(peerB, 'beta', 'follower', now + 60_000)] },
-        /beta is 60 s ahead of that of alpha/,
+        /beta is 60 s ahead of the clock of alpha/,
         /NTP/
       ],
       [
         'quorum',
         { raft: [raft(peerA, 'alpha', 'candidate')] },
-        /writes wait/,
+        /writes are blocked/,
         /--bootstrap .* recover only one server, once/
       ],
       [
         'quorum',
         { raft: [raft(peerA, 'alpha', 'candidate')], alerts: [{ ...alert, name: 'recovered', value: 'join beta' }] },
         /join beta/,
-        /do not recover this one/
+        /Do not run a second recovery on this peer/
       ],
       ['quorum', { agent: waiting, members: [] }, /two servers/, /join/],
-      ['quorum', { agent: waiting }, /two servers/, /^it has found servers, and continues by itself/],
-      ['pins', counted({ cluster_error: 2 }), /beta cannot confirm 2 copies/, /its log/],
+      ['quorum', { agent: waiting }, /two servers/, /^this node has found servers, and will join automatically/],
+      ['pins', counted({ cluster_error: 2 }), /beta cannot confirm 2 copies/, /the log of that peer/],
       ['pins', counted({ pin_error: 1 }), /1 copy failed/, /--filter error/],
-      ['disk', { workers: [worker('collection', 'unknown origin')] }, /alpha: .*no garbage: unknown origin/, /ipfs gc/],
+      [
+        'disk',
+        { workers: [worker('collection', 'unknown origin')] },
+        /alpha: garbage collection cannot run: unknown origin/,
+        /ipfs gc/
+      ],
       ['disk', { workers: [worker('disk /a', 'it does not answer')] }, /alpha: disk \/a: it does not answer/, /Mount/],
       ['disk', { alerts: [{ ...alert, name: 'collection', value: 'refused' }] }, /beta: refused/, /ipfs gc/],
       [
         'ipfs',
         { peers: [a, { ...b, ipfs: { ...b.ipfs, error: 'refused' } }] },
-        /beta does not answer: refused/,
+        /beta does not respond: refused/,
         /Kubo/
       ],
-      ['disk', { free: [metric('freespace', peerA, 5)] }, /alpha has 5 B left of 105 B/, /ipfs gc/],
+      ['disk', { free: [metric('freespace', peerA, 5)] }, /alpha has only 5 B of its 105 B of storage free/, /ipfs gc/],
       ['pins', { alerts: [alert] }, /beta: 3 pins fail/, /--filter error/]
     ]
     for (const [check, change, message, advice] of cases) {
@@ -304,7 +312,7 @@ describe('doctor', () => {
       ['ports: beta cannot be reached at 10.0.0.2:9096: refused']
     )
     assert.deepEqual(problems({ ...down, members: [gossiped(peerA, 'alpha'), member('alive')] }), [
-      'secret: beta does not answer the other peers'
+      'secret: beta does not respond to the other peers'
     ])
   })
 
@@ -344,7 +352,7 @@ describe('doctor', () => {
       findings.filter(({ unknown }) => unknown).map(({ check, message }) => [check, message])
     )
     assert.deepEqual(Object.keys(unknown), ['members', 'versions', 'ipfs', 'disk', 'pins'])
-    assert.equal(unknown.disk, 'no problem found, but nothing is known of beta')
+    assert.equal(unknown.disk, 'no problem found, but there is no information about beta')
     assert.equal(unknown.pins, 'not checked: not ready')
   })
 
@@ -354,12 +362,12 @@ describe('doctor', () => {
     await using silent = await FakePeer.start({ 'GET /agent': () => {} })
     const { code, out } = await run(silent, ['doctor'])
     assert.equal(code, 1)
-    assert.match(out, /PROBLEM api +the peer does not answer: timed out/)
+    assert.match(out, /PROBLEM api +the peer does not respond: timed out/)
   })
 
   it('says how to start a peer that does not answer', async () => {
     const { code, out } = await run(undefined, ['--host', await deadHost(), 'doctor'])
     assert.equal(code, 1)
-    assert.match(out, /PROBLEM api +the peer does not answer.*\n +→ start it with quorate-service daemon/)
+    assert.match(out, /PROBLEM api +the peer does not respond.*\n +→ start the peer with quorate-service daemon/)
   })
 })

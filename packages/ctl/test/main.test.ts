@@ -97,7 +97,10 @@ describe('exit codes', () => {
     })
     const { code, out } = await run(peer, ['id'])
     assert.equal(code, 2)
-    assert.match(out, /no auth provided\. Set CLUSTER_CREDENTIALS=<user>:<password> or QUORATE_TOKEN$/m)
+    assert.match(
+      out,
+      /no auth provided\. Set QUORATE_TOKEN to a valid access token, or set CLUSTER_CREDENTIALS=<user>:<password>$/m
+    )
   })
 
   it('are 2 when a peer refuses, also after the first items of a stream', async () => {

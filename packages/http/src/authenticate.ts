@@ -102,7 +102,7 @@ export const nameOfSender = (request: IncomingMessage): string =>
 export function checkRole({ name, role }: Sender, needed: AccessRole): void {
   if (accessRoles.indexOf(role) >= accessRoles.indexOf(needed)) return
   const who = name === '' ? 'requests without credentials have' : `${name} has`
-  throw new ApiError('role-missing', `this request needs the role ${needed}, and ${who} the role ${role}`)
+  throw new ApiError('role-missing', `this request needs the role ${needed}, but ${who} the role ${role}`)
 }
 
 /**
@@ -284,7 +284,8 @@ const invalidToken: AuthChallenge = {
 }
 
 function senderWithToken(text: string, id: string, tokens: KnownTokens | undefined): Sender | AuthChallenge {
-  if (tokens === undefined) return { ...invalidToken, message: 'unauthorized: this peer does not know the tokens yet' }
+  if (tokens === undefined)
+    return { ...invalidToken, message: 'unauthorized: this peer has not loaded the access tokens yet' }
   const token = tokens.get(id)
   if (token === undefined || token.upload !== undefined || !isTokenOf(text, token)) return invalidToken
   if (token.expireAtMs === undefined || clusterClock.now() < token.expireAtMs)
@@ -299,7 +300,7 @@ function senderWithToken(text: string, id: string, tokens: KnownTokens | undefin
     }
   return {
     ...invalidToken,
-    message: `unauthorized: the token has expired at ${new Date(token.expireAtMs).toISOString()}`
+    message: `unauthorized: the token expired at ${new Date(token.expireAtMs).toISOString()}`
   }
 }
 

@@ -32,7 +32,7 @@ export function openApiWarning(api: ServiceConfig['api']): { message: string; ad
   return {
     message: `other machines can write without a password through ${places}`,
     advice:
-      `make a token on that machine with \`quorate-ctl ${hostOptions(api)}token create --role admin\`. ` +
+      `create a token on that machine with \`quorate-ctl ${hostOptions(api)}token create --role admin\`. ` +
       `Then set "anonymous_role": "none" in ${keys}, or ${variables} in the environment, and restart the peer`
   }
 }

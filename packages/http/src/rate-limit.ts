@@ -79,7 +79,7 @@ export class RateLimit {
   #refusal(table: ReadonlyMap<string, number>, key: string, now: number): ApiError | undefined {
     if ((table.get(key) ?? now) - now < this.#burst) return undefined
     // The limit is a whole number, so the next request is allowed within a second.
-    const message = `too many requests from ${key}: rate_limit allows ${this.#perSecond} in a second. Try again in 1 s`
+    const message = `too many requests from ${key}: rate_limit allows ${this.#perSecond} per second. Try again in 1 s`
     return new ApiError('rate-limited', message, { retryAfterMs: 1000 })
   }
 }

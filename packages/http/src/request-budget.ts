@@ -106,7 +106,11 @@ export class RequestBudget {
     const account = name === undefined ? this.#operators : this.#accountOf(name)
     const bytes = name === undefined ? 0 : REQUEST_BYTES
     if (name !== undefined && account.shares.size >= MAX_REQUESTS)
-      throw new ApiError('rate-limited', `${name} has ${MAX_REQUESTS} running requests here already`, RETRY)
+      throw new ApiError(
+        'rate-limited',
+        `${name} already has ${MAX_REQUESTS} requests running on this peer, which is the limit`,
+        RETRY
+      )
     if (name !== undefined && !this.#fits(account, bytes)) throw refusalOf(account)
     const share = new RequestShare(this, account, response)
     request[SHARE] = share

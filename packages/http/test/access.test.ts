@@ -41,7 +41,7 @@ describe('access to an API', () => {
       for (const lower of accessRoles.slice(0, accessRoles.indexOf(role))) {
         const answer = await server.ask(method, target, bearer(texts.get(lower)!))
         assert.equal(answer.status, 403, `${method} ${target} as ${lower}`)
-        assert.match(answer.body, new RegExp(`needs the role ${role}, and token ${lower} has the role ${lower}`))
+        assert.match(answer.body, new RegExp(`needs the role ${role}, but token ${lower} has the role ${lower}`))
         refused++
       }
     }
@@ -73,7 +73,7 @@ describe('access to an API', () => {
 
     const short = await client.tokenCreate({ role: 'read', expireAtMs: Date.now() + 50 })
     while (Date.now() <= short.expireAtMs!) await new Promise(setImmediate)
-    await assert.rejects(server.client({ token: short.token }).id(), /the token has expired at/)
+    await assert.rejects(server.client({ token: short.token }).id(), /the token expired at/)
     await assert.rejects(client.tokenCreate({ role: 'read', expireAtMs: 1 }), { code: 'bad-request' })
   })
 
@@ -213,7 +213,7 @@ describe('access to an API', () => {
     assert.equal((await server.ask('GET', '/id')).status, 200)
     const refused = await server.ask('POST', `/pins/${cidV0}`)
     assert.equal(refused.status, 403)
-    assert.match(refused.body, /needs the role pin, and requests without credentials have the role read/)
+    assert.match(refused.body, /needs the role pin, but requests without credentials have the role read/)
     assert.equal((await server.ask('GET', '/id', basic('ada:wrong'))).status, 401)
   })
 

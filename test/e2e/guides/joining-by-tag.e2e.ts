@@ -64,8 +64,8 @@ describe('nodes without addresses', { skip: skipWithoutHosts }, () => {
     await one.daemon.logged('exec=false …: the command ended with exit code 1')
     await eventually('doctor names both lookups', async () => {
       const { stdout } = await one.attempt('quorate-ctl doctor')
-      assert.match(stdout, /cannot join by provider=aws .*not valid/)
-      assert.match(stdout, /cannot join by exec=false/)
+      assert.match(stdout, /cannot join through the lookup provider=aws .*not valid/)
+      assert.match(stdout, /cannot join through the lookup exec=false/)
       assert.doesNotMatch(stdout, /hidden/)
     })
     const shown = await one.run('quorate-ctl --enc json info && curl -sf http://localhost:8500/v1/agent/self')

@@ -367,7 +367,7 @@ it('tries a pin of a folder with an erased file once, and again after deny rm', 
   await untilStatus(all, root, 'pin_error')
   for (const copy of Object.values((await one.client.status(root)).peerMap)) {
     assert.match(copy.error, /is erased/)
-    assert.match(copy.next, /^nothing: it contains erased content/)
+    assert.match(copy.next, /^The pin is not retried, because it contains erased content/)
   }
   const ownersCopies = async () => Object.values((await owner.status(root)).peerMap)
   await until('the pin of the owner has failed', async () =>

@@ -276,7 +276,7 @@ describe('denylist files', { skip: withoutKubo }, () => {
     const fault = /own\.deny, line 1: \\?"Qmistake\\?" is not a CID/
     const [workers, here, there] = await Promise.all([other.ctl('workers'), other.ctl('doctor'), peer.ctl('doctor')])
     for (const text of [other.log, workers.stdout, here.stdout]) assert.match(text, fault)
-    assert.match(there.stdout, /other: a denylist file cannot be read, or has a wrong line/)
+    assert.match(there.stdout, /other: a denylist file cannot be read, or has an invalid line/)
 
     await writeFile(join(other.folder, 'own.deny'), '<html>503</html>')
     await until('an alert is raised', async () =>

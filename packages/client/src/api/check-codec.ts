@@ -85,6 +85,6 @@ const networkNames: Readonly<Record<PortCheck['network'], string>> = {
 export function describePortCheck(from: string, { name, network, state, addresses, error }: PortCheck): string {
   const where = `${networkNames[network]} of ${name} at ${addresses.join(', ')}`
   return state === 'unconnected'
-    ? `${where} is open, but the IPFS node of ${from} gets no connection to that of ${name}`
+    ? `${where} is open, but the IPFS node of ${from} cannot connect to the IPFS node of ${name}`
     : `${from} cannot reach ${where}: ${error}`
 }

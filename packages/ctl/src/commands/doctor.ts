@@ -63,7 +63,8 @@ export function diagnose(facts: Facts): readonly Finding[] {
     const found = check(facts)
     if (found.length > 0) return found
     if (failure !== undefined) return [unknown(name, `not checked: ${failure}`)]
-    if (missing.length > 0) return [unknown(name, `no problem found, but nothing is known of ${listNames(missing)}`)]
+    if (missing.length > 0)
+      return [unknown(name, `no problem found, but there is no information about ${listNames(missing)}`)]
     return [typeof allIsWell === 'string' ? fine(name, allIsWell) : allIsWell]
   }
   const ifListed = (check: (facts: Facts) => Finding[]) => (noPeers === undefined ? check : () => [])
@@ -75,14 +76,20 @@ export function diagnose(facts: Facts): readonly Finding[] {
     ...judge(
       'members',
       ifListed((known) => [...replacedMembers(known), ...members(known)]),
-      `gossip and consensus agree on the members (${peers.length})`,
+      `gossip and consensus list the same members (${peers.length})`,
       noPeers,
       silent
     ),
     ...judge('versions', versions, `all peers have version ${version}`, noPeers, silent),
     ...judge('clocks', clocks, 'the clocks of the servers agree', noCluster ?? failures.raft, unknownClocks),
     ...judge('quorum', quorum, soundQuorum(facts), undefined),
-    ...judge('ipfs', noCluster ? () => [] : ipfsPorts, 'the IPFS nodes answer and reach each other', noPeers, silent),
+    ...judge(
+      'ipfs',
+      noCluster ? () => [] : ipfsPorts,
+      'the IPFS nodes respond and can reach each other',
+      noPeers,
+      silent
+    ),
     ...judge(
       'disk',
       (known) => [...disk(known), ...failedDisks(known)],
@@ -115,7 +122,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
 const hasAnsweredChecks = ({ checks = [] }: Facts, id: string): boolean =>
   checks.some((node) => node.id === id && node.state === 'checked')
 
-const SLOW_ADVICE = 'it runs, so check the load, the memory and the disk of its machine, and run doctor again'
+const SLOW_ADVICE = 'the peer is running, so check the CPU load, memory and disk of its machine, then run doctor again'
 
 function secret(facts: Facts): Finding[] {
   const { peers, members, closedPorts } = facts
@@ -135,11 +142,11 @@ function secret(facts: Facts): Finding[] {
     .filter((name) => !explained.has(name))
     .map((name) =>
       peers.some(({ id, error }) => error !== '' && nameOf(facts, id) === name && hasAnsweredChecks(facts, id))
-        ? problem('secret', `${name} has the right secret, but answers slowly`, SLOW_ADVICE)
+        ? problem('secret', `${name} has the right secret, but responds slowly`, SLOW_ADVICE)
         : problem(
             'secret',
-            `${name} does not answer the other peers`,
-            `see its log. If it runs, compare cluster.secret in its service.json with that of this peer`
+            `${name} does not respond to the other peers`,
+            `read the log of ${name}. If it is running, check that cluster.secret in its service.json is the same as on this peer`
           )
     )
 }
@@ -150,7 +157,7 @@ function versions({ peers }: Facts): Finding[] {
     if (error === '') found.set(version, [...(found.get(version) ?? []), peername])
   if (found.size <= 1) return []
   const list = [...found].map(([version, names]) => `${version} (${names.join(', ')})`).join(', ')
-  return [problem('versions', `the peers have different versions: ${list}`, 'upgrade one peer after the other')]
+  return [problem('versions', `the peers have different versions: ${list}`, 'upgrade the older peers, one at a time')]
 }
 
 function clocks({ raft }: Facts): Finding[] {
@@ -165,8 +172,8 @@ function clocks({ raft }: Facts): Finding[] {
   return [
     problem(
       'clocks',
-      `the clock of ${last.name} is ${seconds} s ahead of that of ${first.name}`,
-      'set the time by NTP on both machines, for example with systemd-timesyncd or chrony'
+      `the clock of ${last.name} is ${seconds} s ahead of the clock of ${first.name}`,
+      'synchronize both clocks with NTP, for example with systemd-timesyncd or chrony'
     )
   ]
 }
@@ -174,8 +181,11 @@ function clocks({ raft }: Facts): Finding[] {
 function soundQuorum({ raft }: Facts): Finding {
   const { leader, tolerance } = judgeHealth(raft.map(({ peer }) => peer))
   const name = raft.find(({ peer }) => peer.id === leader)?.peer.peername ?? leader
-  const more = tolerance === 0 ? 'none may fail: add servers, so that there are three or five' : `${tolerance} may fail`
-  return (tolerance === 0 ? note : fine)('quorum', `${name} leads; of the servers, ${more}`)
+  const more =
+    tolerance === 0
+      ? 'writes stop if any server fails. Add servers until there are three or five'
+      : `the cluster can tolerate the failure of ${tolerance} ${tolerance === 1 ? 'server' : 'servers'}`
+  return (tolerance === 0 ? note : fine)('quorum', `${name} is the leader; ${more}`)
 }
 
 function quorum(facts: Facts): Finding[] {
@@ -186,8 +196,8 @@ function quorum(facts: Facts): Finding[] {
         'quorum',
         agent.waitingFor || 'this node belongs to no cluster',
         facts.members.some(({ id, role, status }) => id !== agent.id && role === 'server' && status === 'alive')
-          ? 'it has found servers, and continues by itself when they have a cluster. See quorate-ctl info on them'
-          : 'see quorate-ctl info, or join one: quorate-ctl join <address>'
+          ? 'this node has found servers, and will join automatically once they form a cluster. To see what they are waiting for, run quorate-ctl info on them'
+          : 'run quorate-ctl info for details, or join a cluster: quorate-ctl join <address>'
       )
     ]
   const recovered = alerts.find(({ name }) => name === 'recovered')
@@ -196,15 +206,15 @@ function quorum(facts: Facts): Finding[] {
       problem(
         'quorum',
         recovered.value,
-        'join the recovered cluster as described, and do not recover this one. See docs/operate/lost-majority.md'
+        'join the recovered cluster as the message describes. Do not run a second recovery on this peer. See docs/operate/lost-majority.md'
       )
     ]
   if (failures?.raft !== undefined)
     return [
       problem(
         'quorum',
-        `no server tells its state: ${failures.raft}`,
-        'start the servers, and let this node reach them'
+        `cannot get the state of any server: ${failures.raft}`,
+        'start the servers, and make sure that this node can reach them'
       )
     ]
   const { leader, servers, tolerance } = judgeHealth(raft.map(({ peer }) => peer))
@@ -215,9 +225,9 @@ function quorum(facts: Facts): Finding[] {
     return [
       problem(
         'quorum',
-        `${alert ?? 'there is no majority, so writes wait.'} ${list}`,
-        'start the missing servers, and let them reach each other. If one of them has been recovered, start each other server with --bootstrap <its address>. ' +
-          'If they are lost permanently, recover only one server, once: a second recovery would split the cluster. See docs/operate/lost-majority.md'
+        `${alert ?? 'a majority of the servers is not available, so writes are blocked.'} ${list}`,
+        'start the missing servers, and make sure that they can reach each other. If you have already run a recovery on one server, start every other server with --bootstrap <address of the recovered server>. ' +
+          'If the missing servers are lost permanently, recover only one server, once: a second recovery would split the cluster. See docs/operate/lost-majority.md'
       )
     ]
   if (sick.length === 0) return []
@@ -225,8 +235,8 @@ function quorum(facts: Facts): Finding[] {
     hasAnsweredChecks(facts, id) && facts.peers.some((peer) => peer.id === id && peer.error !== '')
   // Suggest removal by peer ID, because a lost server and its replacement can have the same name.
   const commands = sick.flatMap(({ id }) => (isSlow(id) ? [] : [`quorate-ctl peers rm ${id}`])).join('; ')
-  const advice = commands === '' ? SLOW_ADVICE : `start it, or remove it: ${commands}`
-  return [problem('quorum', `a server does not take part. ${list}`, advice)]
+  const advice = commands === '' ? SLOW_ADVICE : `start the server, or remove it from the cluster: ${commands}`
+  return [problem('quorum', `a server is not taking part in consensus. ${list}`, advice)]
 }
 
 function disk(facts: Facts): Finding[] {
@@ -235,8 +245,8 @@ function disk(facts: Facts): Finding[] {
     if (free >= LOW_SPACE * (free + used)) return []
     return problem(
       'disk',
-      `${nameOf(facts, peer)} has ${formatBytes(free)} left of ${formatBytes(free + used)}`,
-      'delete unpinned blocks: quorate-ctl ipfs gc, with cluster.keep_removed after quorate-ctl pin purge. Then move pins: quorate-ctl peers rebalance, free space on its disk, or raise the limit of its storage'
+      `${nameOf(facts, peer)} has only ${formatBytes(free)} of its ${formatBytes(free + used)} of storage free`,
+      'delete unpinned blocks with quorate-ctl ipfs gc. If cluster.keep_removed is set, first empty the trash with quorate-ctl pin purge. If that is not enough, move pins to other peers with quorate-ctl peers rebalance, free space on the disk, or raise the storage limit of the peer'
     )
   })
 }
@@ -248,16 +258,21 @@ function disk(facts: Facts): Finding[] {
 function failedDisks(facts: Facts): Finding[] {
   const { agent, alerts, workers } = facts
   const remedy = 'Mount the disk, or remove it from ipfs_connector.embedded.disks and run quorate-ctl reload'
-  const collect = 'do on that peer what the message says, then try: quorate-ctl ipfs gc --local'
+  const collect = 'fix the cause that the message describes, then run on that peer: quorate-ctl ipfs gc --local'
   const own = (workers ?? []).flatMap(({ name, state, detail }) => {
     if (state !== 'failing') return []
-    if (name === 'collection') return problem('disk', `${agent.name}: it collects no garbage: ${detail}`, collect)
+    if (name === 'collection')
+      return problem('disk', `${agent.name}: garbage collection cannot run: ${detail}`, collect)
     return name.startsWith('disk ') ? problem('disk', `${agent.name}: ${name}: ${detail}`, remedy) : []
   })
   const raised = alerts.flatMap(({ name, peer, value }) => {
     const message = `${nameOf(facts, peer)}: ${value}`
     if (name === 'failed_disks')
-      return problem('disk', message, `see which, and why: quorate-ctl workers there. ${remedy}`)
+      return problem(
+        'disk',
+        message,
+        `run quorate-ctl workers on that peer to see which disk has failed and why. ${remedy}`
+      )
     return name === 'collection' && (peer !== agent.id || workers === undefined)
       ? problem('disk', message, collect)
       : []
@@ -266,11 +281,11 @@ function failedDisks(facts: Facts): Finding[] {
 }
 
 const pinAdvice: Readonly<Record<string, string>> = {
-  pin_errors: 'see the reasons: quorate-ctl status --filter error. Retry: quorate-ctl recover',
+  pin_errors: 'run quorate-ctl status --filter error to see the reasons, and quorate-ctl recover to retry',
   missing_copies: 'start the missing peers, or add peers with free space',
   lost_writes:
-    'stop it, and save its pins there: quorate-service state export -f pins.json. Add them on another peer: quorate-ctl pin import pins.json. ' +
-    'Then run quorate-service state cleanup there, and start it again'
+    'stop that peer, and export its pins on its machine: quorate-service state export -f pins.json. Import the file through another peer: quorate-ctl pin import pins.json. ' +
+    'Then run quorate-service state cleanup on the stopped peer, and start it again'
 }
 
 function pins(facts: Facts): Finding[] {
@@ -286,7 +301,7 @@ function pins(facts: Facts): Finding[] {
     return problem(
       'pins',
       `${name} has received no block of ${first.cid} for ${Math.round(first.idleMs / 1000)} s${more}`,
-      `see which peers have it: quorate-ctl status ${first.cid}. If none has, add the content again, or remove the pin`
+      `see which peers have the content: quorate-ctl status ${first.cid}. If no peer has it, add the content again, or remove the pin`
     )
   })
   return [...alerts, ...stuck, ...lackingCopies(facts)]
@@ -300,7 +315,7 @@ const orphanedCopies = ({ alerts }: Facts): Finding[] =>
       problem(
         'mirrors',
         value,
-        'these may be the last copies. See "If the source is rebuilt" in docs/operate/datacenters.md'
+        'the copies in this datacenter may be the last ones. See "If the source is rebuilt" in docs/operate/datacenters.md'
       )
     )
 
@@ -328,8 +343,8 @@ export const command: Command = {
       findings = diagnose({ ...(await gather(context)), calledHosts: hostsOf(args, context.io).flatMap(hostNameIn) })
     } catch (error) {
       if (!(error instanceof TransportError) || context.signal.aborted) throw error
-      const advice = 'start it with quorate-service daemon, or name another peer with --host'
-      findings = [problem('api', `the peer does not answer: ${error.message}`, advice)]
+      const advice = 'start the peer with quorate-service daemon, or select another peer with --host'
+      findings = [problem('api', `the peer does not respond: ${error.message}`, advice)]
     }
     const { io, json } = context
     for (const finding of findings)

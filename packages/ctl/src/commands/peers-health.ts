@@ -55,17 +55,17 @@ function problemOf(peer: RaftPeer, leader: RaftPeer | undefined): string {
   if (leader === undefined) return 'it has no leader'
   if (peer.id === leader.id) return ''
   const seen = leader.followers.find(({ id }) => id === peer.id)
-  if (seen?.lastContactMs === undefined) return 'the leader has not heard of it'
-  if (seen.lastContactMs > MAX_SILENCE_MS) return `the leader has not heard of it for ${seen.lastContactMs} ms`
+  if (seen?.lastContactMs === undefined) return 'the leader has not heard from it'
+  if (seen.lastContactMs > MAX_SILENCE_MS) return `the leader has not heard from it for ${seen.lastContactMs} ms`
   const missing = leader.lastIndex - seen.matchIndex
-  return missing > MAX_MISSING_ENTRIES ? `it lacks ${missing} log entries` : ''
+  return missing > MAX_MISSING_ENTRIES ? `it is ${missing} log entries behind the leader` : ''
 }
 
 export function layoutHealth({ leader, servers, tolerance }: GroupHealth): string {
   const areAllUp = servers.every(({ role }) => role !== '')
   const advice =
     tolerance < 0
-      ? `Writes have stopped: ${areAllUp ? 'the servers are choosing a leader' : 'start the servers that are down. If they run, this peer cannot reach them, and they may go on without it'}`
+      ? `Writes have stopped: ${areAllUp ? 'the servers are choosing a leader' : 'start the servers that are down. If they are running, this peer cannot reach them, and they may still be accepting writes without it'}`
       : tolerance === 0
         ? 'No server may fail now'
         : `${tolerance} more ${tolerance === 1 ? 'server' : 'servers'} may fail`

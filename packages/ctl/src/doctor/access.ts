@@ -25,8 +25,8 @@ export const openToAll = (peer: string, apis: readonly string[] = []): Finding[]
     ? []
     : [
         warning(
-          `${peer} answers callers without a token in ${apis.join(', ')}, so an owner who reaches them gets past its limits, or sees what others have`,
-          'make a token with `quorate-ctl token create --role admin`, set "anonymous_role": "none" in these sections, and restart the peer'
+          `${peer} accepts requests without a token in ${apis.join(', ')}, so an owner who can reach these APIs can bypass its limits or see the content of others`,
+          'create a token with `quorate-ctl token create --role admin`, set "anonymous_role": "none" in these sections of the configuration, and restart the peer'
         )
       ]
 

@@ -7,17 +7,17 @@ import { type BackupFailureKind, type BackupSchedule, backupScheduleIn, describe
 import { type Facts, nameOf } from './facts.ts'
 import { type Finding, fine, listNames, note, problem, unknown } from './finding.ts'
 
-const RETRY = 'A restart of the server tries again at once'
+const RETRY = 'To retry the backup immediately, restart the server'
 const advice: Readonly<Record<BackupFailureKind, string>> = {
-  target: `check the target, and the section backup in the configuration of that server. ${RETRY}`,
+  target: `check the backup target, and the "backup" section in the configuration of that server. ${RETRY}`,
   content:
-    'find the pins without a copy: quorate-ctl status --filter error,pinning,queued. Add their content again, or remove them',
-  prune: 'run quorate-ctl backup prune on that machine to see more. The server tries again after its next backup',
-  run: `see the log of that server. ${RETRY}`
+    'find the pins that have no copy: quorate-ctl status --filter error,pinning,queued. Add their content again, or remove those pins',
+  prune: 'run quorate-ctl backup prune on that machine for details. The server tries again after its next backup',
+  run: `read the log of that server. ${RETRY}`
 }
 
 const DAMAGE_ADVICE =
-  'the log of that server names the files, and its next backup saves again what the cluster has. If the damage stays, quorate-ctl backup verify --quick TARGET names the backups. Remove them: quorate-ctl backup prune TARGET --remove ID'
+  'the log of that server lists the damaged files. Its next backup saves their content again if the cluster still has it. If the damage remains, list the affected backups with quorate-ctl backup verify --quick TARGET, and remove each one with quorate-ctl backup prune TARGET --remove ID'
 
 /**
  * Returns the finding about the scheduled backups.
@@ -39,10 +39,10 @@ export function backups(facts: Facts, failure: string | undefined, nowMs = Date.
     return problem(
       'backups',
       message,
-      'see the progress: quorate-ctl workers there. If backups take longer than backup.interval, raise it'
+      'run quorate-ctl workers on that server to see the progress. If backups take longer than backup.interval, increase the interval'
     )
   const names = listNames(schedule.servers.map(({ peer }) => nameOf(facts, peer)))
-  return problem('backups', message, `start a server that has the section backup: ${names}`)
+  return problem('backups', message, `start one of the servers that have a backup schedule: ${names}`)
 }
 
 /** Checks that backups which run on time also contain everything, such as the names, and could be verified. */
@@ -52,18 +52,24 @@ function judgeContent(facts: Facts, { servers, good, leftOut = [] }: BackupSched
     const keys = [...new Set(leftOut.flatMap(({ kinds }) => kinds))].map((kind) => `"with_${kind}": true`)
     const names = listNames(leftOut.map(({ peer }) => nameOf(facts, peer)))
     const encrypt = leftOut.some(({ kinds }) => kinds.includes('names'))
-      ? '. Names need encryption: if the target is plain, set password_file and an empty target'
+      ? '. Names are saved only in encrypted backups. If the target is not encrypted, set password_file and switch to a new, empty target'
       : ''
-    return warning(message, `set ${keys.join(', ')} in the section backup of ${names}, and restart it${encrypt}`)
+    return warning(
+      message,
+      `set ${keys.join(', ')} in the "backup" section of the configuration of ${names}, then restart each server that you changed${encrypt}`
+    )
   }
   const coldFiles = servers.find(({ peer }) => peer === good?.peer)?.verified?.coldFiles ?? 0
   if (coldFiles > 0)
     return warning(
       `${message}; files in cold storage were not verified: ${coldFiles}`,
-      'a restore cannot read them either. Move them to a storage class that can be read at once'
+      'a restore cannot read these files either. Move them to a storage class that allows immediate reads'
     )
   const older = servers.flatMap(({ peer, includes }) => (includes === undefined ? [nameOf(facts, peer)] : []))
   if (older.length > 0 && (facts.names?.length ?? 0) > 0)
-    return unknown('backups', `${message}; the release of ${listNames(older)} does not tell whether it saves the names`)
+    return unknown(
+      'backups',
+      `${message}; it is unknown whether the backups of ${listNames(older)} include the names, because earlier releases do not report that`
+    )
   return (good === undefined ? note : fine)('backups', message)
 }

@@ -6,7 +6,7 @@ import { type Facts, MAX_REPLACEMENTS } from './facts.ts'
 import { type Finding, fine, listNames, note, problem, unknown } from './finding.ts'
 
 const MAX_NAME_FINDINGS = 10
-const SEE_FAILURES = 'see all: quorate-ctl status --filter error'
+const SEE_FAILURES = 'list all failed copies: quorate-ctl status --filter error'
 
 const copies = (count: number): string => `${count} ${count === 1 ? 'copy' : 'copies'}`
 
@@ -19,16 +19,20 @@ export function lackingCopies({ count, failedPins = [], alerts }: Facts): Findin
     counts.cluster_error
       ? problem(
           'pins',
-          `${peername || id} cannot confirm ${copies(counts.cluster_error)}: its IPFS node does not answer, or was not compared with the pinset yet`,
-          'see its log, and the line ipfs above'
+          `${peername || id} cannot confirm ${copies(counts.cluster_error)}: its IPFS node does not respond, or has not been compared with the pinset yet`,
+          'read the log of that peer, and see the result of the "ipfs" check above'
         )
       : []
   )
   const named = failedPins.flatMap(({ cid, name, peerMap }) => {
     const copy = Object.values(peerMap).find(({ status }) => status === 'pin_error')
     if (copy === undefined) return []
-    const advice = copy.next === '' ? SEE_FAILURES : `${copy.next}; ${SEE_FAILURES}`
-    return problem('pins', `${name === '' ? cid : `${name} (${cid})`} fails on ${copy.peername}: ${copy.error}`, advice)
+    const advice = copy.next === '' ? SEE_FAILURES : `${copy.next.replace(/\.$/, '')}. To ${SEE_FAILURES}`
+    return problem(
+      'pins',
+      `${name === '' ? cid : `${name} (${cid})`} has failed on ${copy.peername}: ${copy.error}`,
+      advice
+    )
   })
   const failed = count?.copies.pin_error ?? 0
   const isTold = failed === 0 || named.length > 0 || alerts.some(({ name }) => name === 'pin_errors')
@@ -43,11 +47,11 @@ export function waitingReplacements({ replacements = [] }: Facts): Finding[] {
   const warning = (message: string, advice: string): Finding => ({ ...fine('pins', message), warning: true, advice })
   return replacements.map(({ cid, name, successor, owner }, at) => {
     if (at === MAX_REPLACEMENTS)
-      return warning('more replacements are waiting', 'the route GET /replacements lists all')
+      return warning('more replacements are waiting', 'to list them all, request GET /replacements from the REST API')
     const ctl = owner === '' ? 'quorate-ctl' : `quorate-ctl --owner ${owner}`
     return warning(
-      `${name === '' ? cid : `${name} (${cid})`} was replaced by ${successor}, and is kept until the replacement has its copies`,
-      `see what it waits for: ${ctl} status ${successor}. To go back: ${ctl} pin restore ${cid}`
+      `${name === '' ? cid : `${name} (${cid})`} was replaced by ${successor}, and is kept until the replacement has enough copies`,
+      `see what the replacement is waiting for: ${ctl} status ${successor}. To undo the replacement: ${ctl} pin restore ${cid}`
     )
   })
 }
@@ -55,10 +59,10 @@ export function waitingReplacements({ replacements = [] }: Facts): Finding[] {
 /** Returns the finding for the case that there is no problem with the pins. */
 export function soundPins({ count }: Facts): Finding {
   const pending = (count?.copies.pinning ?? 0) + (count?.copies.pin_queued ?? 0)
-  if (pending === 0) return fine('pins', 'no pin fails, is stuck or lacks copies')
+  if (pending === 0) return fine('pins', 'no pins have failed, are stuck or lack copies')
   return note(
     'pins',
-    `no pin fails or is stuck, but ${copies(pending)} ${pending === 1 ? 'is' : 'are'} still being made`
+    `no pins have failed or are stuck, but ${copies(pending)} ${pending === 1 ? 'is' : 'are'} still being made`
   )
 }
 
@@ -74,18 +78,21 @@ export function nameContents({ agent, names = [], failures }: Facts): Finding[] 
   const found = published.flatMap(({ label, content }) => {
     if (content?.state === 'kept') return []
     if (content?.state === 'not-kept') {
-      const message = `${label} leads to content that the cluster does not keep: ${content.reason}`
+      const message = `${label} points to content that the cluster does not keep: ${content.reason}`
       return { label, finding: problem('names', message, content.advice) }
     }
     const finding = unknown(
       'names',
-      `${label}: ${content?.reason ?? 'this peer runs an earlier release, which does not check it'}`
+      `${label}: ${content?.reason ?? 'this peer runs an earlier release, which cannot check the content of names'}`
     )
     return { label, finding: { ...finding, advice: content?.advice ?? '' } }
   })
   if (found.length === 0) return [fine('names', `the cluster keeps the content of each name (${published.length})`)]
   const shown = found.toSorted((a, b) => Number(a.finding.ok) - Number(b.finding.ok))
   const others = shown.splice(MAX_NAME_FINDINGS).map(({ label }) => label)
-  const more = others.length === 0 ? [] : [unknown('names', `see quorate-ctl name ls for ${listNames(others)}`)]
+  const more =
+    others.length === 0
+      ? []
+      : [unknown('names', `more names need attention: ${listNames(others)}. See quorate-ctl name ls`)]
   return [...shown.map(({ finding }) => finding), ...more]
 }

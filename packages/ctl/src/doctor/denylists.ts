@@ -16,7 +16,7 @@ export function denylists({ agent, workers, checks = [] }: Facts): Finding[] {
       ? problem(
           'denylists',
           `${agent.name}: ${lastError?.message} (${detail})`,
-          'correct the file, or take it out of cluster.denylist_files and run quorate-ctl reload'
+          'correct the file, or remove it from cluster.denylist_files and run quorate-ctl reload'
         )
       : []
   )
@@ -24,8 +24,8 @@ export function denylists({ agent, workers, checks = [] }: Facts): Finding[] {
     hasFaultyDenylist === true && (id !== agent.id || own.length === 0)
       ? problem(
           'denylists',
-          `${name}: a denylist file cannot be read, or has a wrong line`,
-          'see which, and why: quorate-ctl workers there'
+          `${name}: a denylist file cannot be read, or has an invalid line`,
+          'run quorate-ctl workers on that peer to see the file and the error'
         )
       : []
   )

@@ -77,7 +77,7 @@ function failedPorts(facts: Facts, check: string, network: PortCheck['network'])
 function dnsFirst({ name, addresses }: Pick<PortCheck, 'name' | 'addresses'>, otherwise: string): string {
   const names = addresses.map(hostOf).filter((host) => isIP(host) === 0)
   if (names.length === 0) return otherwise
-  return `if ${name} has just been restarted or moved, DNS may still have its old address, or none: run doctor again in a minute, and check that ${listNames(names)} resolves to its current address. Otherwise, ${otherwise}`
+  return `if ${name} has just been restarted or moved, DNS may still have its old address, or no address. Run doctor again in a minute, and check that ${listNames(names)} resolves to its current address. Otherwise, ${otherwise}`
 }
 
 /**
@@ -88,16 +88,16 @@ function dnsFirst({ name, addresses }: Pick<PortCheck, 'name' | 'addresses'>, ot
 function adviceFor(failed: Attempt, from: string, attempts: readonly Attempt[], { checks = [] }: Facts): string {
   const { name, peer, network, state, addresses } = failed
   if (state === 'unconnected')
-    return `see the logs of both nodes. Check that this address leads to ${name}, and with Kubo, its swarm key and Swarm.AddrFilters`
+    return `read the logs of both nodes, and check that this address belongs to ${name}. If you use Kubo, also check its swarm key and Swarm.AddrFilters`
   const port = `TCP port ${portsIn(addresses)}`
   const reaching = attempts.filter((other) => other.peer === peer && other.state === 'open').map((other) => other.from)
   if (reaching.length > 0)
-    return `${listNames(reaching)} can. Let ${from} connect to ${port} of ${name}: check the firewalls of both, and the route`
+    return `${listNames(reaching)} can reach this port. Allow ${from} to connect to ${port} of ${name}: check the firewalls on both sides, and the route between them`
   const own = attempts.filter((other) => other.from === from && !other.isOwn)
   if (own.length > 1 && own.every(({ state }) => state !== 'open'))
-    return `${from} reaches no node on this port. If they run, let ${from} open connections to ${port}`
+    return `${from} cannot reach any node on this port. If the other nodes are running, allow outgoing connections from ${from} to ${port}`
   const runs = checks.some(({ id, state }) => id === peer && state !== 'silent')
-  return `${runs ? '' : `start ${name} if it is down, or `}open ${port} in the firewall of ${name}. If the address is wrong, set ${addressSettings[network]} there`
+  return `${runs ? '' : `start ${name} if it is down, or `}open ${port} in the firewall of ${name}. If the address is wrong, set ${addressSettings[network]} on ${name}`
 }
 
 export function clusterPorts(facts: Facts): Finding[] {
@@ -123,7 +123,7 @@ export function clusterPorts(facts: Facts): Finding[] {
     )
     return wasTried
       ? [fine('ports', 'the cluster port of each known server can be reached from here')]
-      : [unknown('ports', 'not checked: the address of no server is known')]
+      : [unknown('ports', 'not checked: no server address is known')]
   }
   const attempts = attemptsOf(facts).filter(({ network }) => network === 'cluster')
   const isOpen = (peer: string): boolean => attempts.some((other) => other.peer === peer && other.state === 'open')
@@ -148,15 +148,15 @@ const failedJoins = ({ agent }: Facts, check: string, wan: boolean): Finding[] =
     .filter((failure) => failure.wan === wan)
     .map(({ address, error }) => {
       if (/^[^/]*=/.test(address)) {
-        const advice = `check the lookup, and that the nodes that it finds run and have their ${wan ? 'wide-area' : 'cluster'} port open`
-        return problem(check, `${agent.name} cannot join by ${address}: ${error}`, advice)
+        const advice = `check that the lookup is correct, and that the nodes it finds are running and have their ${wan ? 'wide-area' : 'cluster'} port open`
+        return problem(check, `${agent.name} cannot join through the lookup ${address}: ${error}`, advice)
       }
       const hasPort = /^\/|^(?:[^:]+|\[.+\]):\d+$/.test(address)
       const isName = !address.startsWith('/') && isIP(address) === 0 && isIP(hostOf(address)) === 0
       return problem(
         check,
         `${agent.name} cannot join ${address}${hasPort ? '' : ` on port ${wan ? 9196 : 9096}`}: ${error}`,
-        `${isName ? 'check that the name resolves to the other nodes. Then ' : ''}start the node there, or open its ${wan ? 'wide-area' : 'cluster'} port in the firewall. Both nodes need the same secret`
+        `${isName ? 'check that the name resolves to the other nodes. Then ' : ''}start the node at that address, or open its ${wan ? 'wide-area' : 'cluster'} port in the firewall. Both nodes need the same secret`
       )
     })
 
@@ -176,10 +176,10 @@ export function wideAreaPorts(facts: Facts): Finding[] {
       state === 'silent'
         ? problem(
             'wan',
-            `${name} does not answer: ${error}`,
-            `check that its servers run, and that they reach the wide-area port of ${addresses || 'the servers here'}`
+            `${name} does not respond: ${error}`,
+            `check that the servers of that datacenter are running, and that they can reach the wide-area port of ${addresses || 'the servers in this datacenter'}`
           )
-        : unknown('wan', `${name} does not say whether it reaches this one: ${error}`)
+        : unknown('wan', `${name} did not report whether it can reach this datacenter: ${error}`)
     )
   const isJoined = attempts.some(({ peer }) => peer !== agent.id)
   const isTried = (peer: string): boolean => attempts.some((other) => other.peer === peer && other.state !== 'unknown')
@@ -195,8 +195,8 @@ export function ipfsPorts(facts: Facts): Finding[] {
     ...down.map(({ peername, ipfs }) =>
       problem(
         'ipfs',
-        `the IPFS node of ${peername} does not answer: ${ipfs.error}`,
-        'see its log. With Kubo, start the daemon there, or correct ipfs_connector.ipfshttp.node_multiaddress'
+        `the IPFS node of ${peername} does not respond: ${ipfs.error}`,
+        'read the log of that peer. If it uses Kubo, start the Kubo daemon, or correct ipfs_connector.ipfshttp.node_multiaddress'
       )
     ),
     ...failedPorts(facts, 'ipfs', 'ipfs')
@@ -206,14 +206,14 @@ export function ipfsPorts(facts: Facts): Finding[] {
     return [
       unknown(
         'ipfs',
-        `this peer cannot check whether the IPFS nodes reach each other: ${failures?.checks ?? 'it has no checks'}`
+        `this peer cannot check whether the IPFS nodes reach each other: ${failures?.checks ?? 'it returned no results'}`
       )
     ]
   const attempts = attemptsOf(facts).filter(({ network }) => network === 'ipfs')
   const isKnown = (peer: string): boolean => attempts.some((other) => other.peer === peer && other.state !== 'unknown')
   const unchecked = attempts.filter(({ peer }) => !isKnown(peer)).map(({ name }) => name)
   return unchecked.length > 0
-    ? [unknown('ipfs', `no TCP address of the IPFS node of ${listNames(unchecked)} is known`)]
+    ? [unknown('ipfs', `not checked: no TCP address is known for the IPFS node of ${listNames(unchecked)}`)]
     : []
 }
 
@@ -224,17 +224,17 @@ export function members(facts: Facts): Finding[] {
       const status = facts.members.find((member) => member.id === id)?.status
       return problem(
         'members',
-        `${nameOf(facts, id)} is a member and answers, but gossip ${status === undefined ? 'does not know it' : `lists it as ${status}`}. So DNS and Consul's API leave it out`,
-        'join it: quorate-ctl join <its address>'
+        `${nameOf(facts, id)} is a member and responds, but gossip ${status === undefined ? 'does not know it' : `lists it as ${status}`}. It is therefore missing from DNS and Consul's API`,
+        'reconnect it to gossip: quorate-ctl join <its address>'
       )
     }),
     ...onlyGossip.map(({ name, address, status }) =>
       problem(
         'members',
-        `gossip knows ${name} at ${address} as ${status}, but it is not a member of the cluster`,
+        `gossip lists ${name} at ${address} as ${status}, but it is not a member of the cluster`,
         status === 'alive'
-          ? 'see what it waits for: quorate-ctl info there'
-          : `start it, or remove it from the list: quorate-ctl force-leave --prune ${name}`
+          ? 'run quorate-ctl info on that node to see what it is waiting for'
+          : `start the node, or remove it from the gossip list: quorate-ctl force-leave --prune ${name}`
       )
     )
   ]

@@ -15,7 +15,7 @@ export function replacedMembers({ peers, members }: Facts): Finding[] {
     return problem(
       'members',
       `${name} (${id}) is down but still a member, and ${namesake.id} runs under the same name`,
-      `if that peer has replaced it, remove the old ID: quorate-ctl peers rm ${id}`
+      `if the running peer has replaced the one that is down, remove the old ID: quorate-ctl peers rm ${id}`
     )
   })
 }

@@ -36,7 +36,7 @@ export function sharedHosts({ agent, checks = [], hasOwners, calledHosts = [] }:
       bySite.set(
         site,
         warning(
-          `${name} serves content at ${host}, and the web page of ${page.name} is at ${shared}, so a page of an owner can set cookies that lock you out of it`,
+          `${name} serves content at ${host}, and the web page of ${page.name} is at ${shared}, so a page that an owner uploads can set cookies that lock you out of the web page`,
           'give the gateway a domain of its own, and set api.gateway.public_url on each peer. See docs/start/host-for-others.md'
         )
       )

@@ -70,7 +70,7 @@ export class BlockWriter {
       const why = limit.reason
       const failure = collector.failure === undefined ? '' : `, and ${collector.failure}`
       throw new IpfsRequestError(
-        `cannot store block ${cid} of ${data.byteLength} bytes: the repository holds ${repoSizeBytes} of ${storageMaxBytes} bytes (${why})${failure}`,
+        `cannot store block ${cid} of ${data.byteLength} bytes: the repository already uses ${repoSizeBytes} of its limit of ${storageMaxBytes} bytes (${why})${failure}`,
         'no-space'
       )
     }

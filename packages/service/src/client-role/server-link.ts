@@ -279,7 +279,7 @@ export class ServerLink {
     const reason =
       known === 0
         ? 'this client knows no servers yet'
-        : `none of ${known} servers answers. The last one failed with: ${errorMessage(failure)}`
+        : `none of the ${known} known servers responds. The last attempt failed with: ${errorMessage(failure)}`
     return new ConsensusUnavailableError(`cannot ${what}: ${reason}`, { cause: failure })
   }
 

@@ -59,7 +59,7 @@ describe('a peer that starts', () => {
     const { readiness } = setUp(undefined, silent, true)
     assert.match(
       readiness.reason() ?? '',
-      /it is an older copy.* choose the peer to go on from with `quorate-service recover --dry-run`/
+      /it is an older copy.* choose the peer to recover from with `quorate-service recover --dry-run`/
     )
   })
 

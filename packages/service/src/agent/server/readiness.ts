@@ -31,8 +31,8 @@ const REPORT_INTERVAL_MS = 5_000
 const STALE_AFTER_MS = 2_000
 
 const RESTORED =
-  ' Other peers refuse the data of this one, because it is an older copy. It is replaced when they have a leader. If a majority of the peers was ' +
-  'restored from older copies, they cannot elect one: stop all, and choose the peer to go on from with `quorate-service recover --dry-run`.'
+  ' The other peers reject the data of this peer, because it is an older copy. The data will be replaced once they have a leader. If a majority of the peers was ' +
+  'restored from older copies, they cannot elect a leader. In that case, stop all peers, and choose the peer to recover from with `quorate-service recover --dry-run`.'
 
 export interface ReadinessComponents {
   readonly raft: Raft<OpResult>

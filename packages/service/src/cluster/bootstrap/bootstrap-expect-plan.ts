@@ -27,13 +27,13 @@ export function nextStep(self: KnownServer & { readonly hasLeft?: boolean }, oth
   const names = (servers: readonly KnownServer[]): string => servers.map(({ name }) => name).join(', ')
   if (self.hasLeft === true) {
     return wait(
-      'this server has left its cluster, or was removed from it, so it forms no new one. To join again, run `quorate-ctl join <address of a member>`. ' +
+      'this server has left its cluster, or was removed from it, so it will not form a new cluster. To join again, run `quorate-ctl join <address of a member>`. ' +
         'To start a new cluster, stop it and delete membership.json in its data folder'
     )
   }
   if (self.isFormer) {
     return wait(
-      'this server was in a cluster and has lost its data, so it forms no new one. Join it with a member of the cluster'
+      'this server was in a cluster and has lost its data, so it will not form a new cluster. To join again, run `quorate-ctl join <address of a member>`'
     )
   }
   const fresh = [self, ...others.filter(({ isFormer }) => !isFormer)]
@@ -42,7 +42,7 @@ export function nextStep(self: KnownServer & { readonly hasLeft?: boolean }, oth
   if (first === undefined) {
     return wait(
       others.length === 0
-        ? 'no other server is known. Join this one with a member of a cluster, or start a cluster with --bootstrap-single or --bootstrap-expect'
+        ? 'no other server is known. Join an existing cluster with `quorate-ctl join <address of a member>`, or start a cluster with --bootstrap-single or --bootstrap-expect'
         : `${names(others)} ${others.length === 1 ? 'has' : 'have'} no cluster either. Start one server with --bootstrap-single, or all with --bootstrap-expect`
     )
   }

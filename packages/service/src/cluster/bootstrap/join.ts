@@ -69,7 +69,7 @@ export interface JoinInit {
 const MAX_ATTEMPTS = 4
 const RETRY_AFTER_MS = 250
 
-const NOT_A_SERVER = 'that peer accepts no joins, because it is a client, or not in a cluster itself yet'
+const NOT_A_SERVER = 'that peer cannot accept new members, because it is a client or is not in a cluster yet'
 
 /**
  * Sends a join request to each address in turn, and returns the first positive response.

@@ -38,7 +38,7 @@ export async function proposeHere(
     if (role !== 'leader' || hasSuccessor) throw error
     throw new ApiError(
       'disk-full',
-      'the disk is full on the leader, and no other server can take over: new pins are refused. Free some space, for example with `pin rm` and `ipfs gc`. With cluster.keep_removed, `pin purge` releases removed content',
+      'the disk is full on the leader, and no other server can take over, so new pins are refused. Free some space, for example with `pin rm` and `ipfs gc`. If cluster.keep_removed is set, run `pin purge` before `ipfs gc` to empty the trash',
       { cause: error }
     )
   }

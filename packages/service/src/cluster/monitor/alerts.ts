@@ -30,7 +30,7 @@ const RAISE_UNMET_AFTER_MS = 15_000
 const LOW_SPACE = 0.05
 
 const LOST_WRITES =
-  'it has acknowledged writes that the other servers have lost, and takes no more changes. See quorate-ctl doctor'
+  'this server has acknowledged writes that the other servers have lost, so it accepts no more changes. See quorate-ctl doctor'
 
 export interface Problem {
   readonly name:
@@ -79,7 +79,11 @@ export function findProblems(components: AlertsComponents): Problem[] {
   const { id, members, monitor, isAlive, leader, electionProblem } = components
   const problems: Problem[] = []
   if (leader() === undefined)
-    problems.push({ name: 'leader', peer: id, reason: `the cluster has no leader: writes wait.${electionProblem()}` })
+    problems.push({
+      name: 'leader',
+      peer: id,
+      reason: `the cluster has no leader, so writes are blocked.${electionProblem()}`
+    })
   const recovery = components.recovery?.()
   if (recovery !== undefined) problems.push({ name: 'recovered', peer: recovery.peer, reason: recovery.message })
   for (const peer of members.ids()) {
@@ -102,15 +106,15 @@ function* reportedProblems(
   if (free === undefined && monitor.lastOf('freespace', peer) !== undefined)
     yield ['ipfs', 'the IPFS node of the peer does not answer']
   if (free !== undefined && used !== undefined && free < LOW_SPACE * (free + used))
-    yield ['disk', `${free} bytes of its IPFS storage are free, of ${free + used}`]
+    yield ['disk', `only ${free} of the ${free + used} bytes of its IPFS storage are free`]
   const failed = value(FAILED_DISKS_METRIC) ?? 0
   if (failed > 0)
     yield [FAILED_DISKS_METRIC, `${failed} of its disks ${failed === 1 ? 'is' : 'are'} missing or failing`]
   const refusal = monitor.unexpired(COLLECTION_METRIC, peer)?.value ?? ''
-  if (refusal !== '') yield [COLLECTION_METRIC, `it collects no garbage: ${refusal}`]
+  if (refusal !== '') yield [COLLECTION_METRIC, `garbage collection cannot run: ${refusal}`]
   const errors = value('pin_errors') ?? 0
-  const failing = errors === 1 ? '1 pin fails' : `${errors} pins fail`
-  if (errors > 0) yield ['pin_errors', `${failing}: status --filter error`]
+  const failing = errors === 1 ? '1 pin has failed' : `${errors} pins have failed`
+  if (errors > 0) yield ['pin_errors', `${failing}. See quorate-ctl status --filter error`]
   const missing = value('missing_copies') ?? 0
   const which = missing === 1 ? '1 pin has fewer copies than it' : `${missing} pins have fewer copies than they`
   if (missing > 0) yield ['missing_copies', `${which} should`]

@@ -211,7 +211,7 @@ export class AddressBook {
 
 /** The message for a new connection that the other peer closes immediately because it does not trust this peer. */
 export const CLOSED_AT_ONCE =
-  'the peer closed the connection when it learned the ID of this peer. Its cluster.trusted_peers may not name this peer'
+  'the peer closed the connection when it learned the ID of this peer. This peer may be missing from cluster.trusted_peers on the other peer'
 
 /** Returns the distinct reasons for a failed dial. libp2p reports a separate error for each address that it tried. */
 export const dialFailure = (error: unknown): string => [...new Set(innermost(error))].join('; ')

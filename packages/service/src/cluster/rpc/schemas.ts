@@ -72,7 +72,7 @@ const unreadableCopy = (): PinInfoShort => ({
   status: 'cluster_error',
   timestampMs: Date.now(),
   error: 'the peer sent a status that this release cannot read',
-  next: 'is known again when all peers run the same release',
+  next: 'The status is unknown until all peers run the same release.',
   attemptCount: 0,
   priorityPin: false
 })

@@ -44,11 +44,11 @@ export class NoRoomError extends ApiError {
 
   constructor({ name, bytes, quotaBytes }: Owner, ownBytes: number, otherBytes: number, replacedBytes = 0) {
     const text = (count: number): string => `${formatBytes(count, 'si')} (${count} bytes)`
-    const others = otherBytes > 0 ? `, ${text(otherBytes)} more are arriving` : ''
-    const replacing = replacedBytes > 0 ? ` in place of ${text(replacedBytes)}` : ''
+    const others = otherBytes > 0 ? `, its other running uploads and fetches use ${text(otherBytes)}` : ''
+    const replacing = replacedBytes > 0 ? ` to replace content of ${text(replacedBytes)}` : ''
     super(
       'over-quota',
-      `${errorCodes['over-quota'].message}: the owner ${name} uses ${text(bytes)} of its quota of ${text(quotaBytes)}${others}, and this content has at least ${text(ownBytes)}${replacing}`
+      `${errorCodes['over-quota'].message}: the owner ${name} uses ${text(bytes)} of its quota of ${text(quotaBytes)}${others}, and this request needs at least ${text(ownBytes)}${replacing}`
     )
     this.isShared = bytes + ownBytes - replacedBytes <= quotaBytes
   }
@@ -111,7 +111,7 @@ export class Rooms {
     const account = this.#accounts.get(name) ?? fresh
     const retryAfterMs = 1000 * Math.ceil((account.wasteUntilMs - this.#now() - 2 * HOUR_MS) / 1000)
     if (retryAfterMs > 0 && owner.quotaBytes > 0) {
-      const message = `the owner ${name} has sent more than twice its quota in uploads and fetches that it has not pinned. Try again in ${formatDuration(retryAfterMs)}`
+      const message = `the owner ${name} has transferred more than twice its quota in uploads and fetches that did not end in a pin. Try again in ${formatDuration(retryAfterMs)}`
       throw new ApiError('rate-limited', message, { retryAfterMs })
     }
     account.owner = owner

@@ -145,12 +145,13 @@ function whyNot(
   const others = candidates.filter((candidate) => !usable.has(candidate)).sort(byPeer)
   return new Map(
     others.map(({ peer, metrics, isFull, storing }) => {
-      if (storing === 'uncounted') return [peer, 'it only stores, and its copies do not count towards the minimum']
+      if (storing === 'uncounted')
+        return [peer, 'it is a storing member, whose copies do not count towards the minimum']
       const missing = allocateBy.filter((_name, position) => metrics[position] === undefined)
       const reason =
         isFull && missing.includes('freespace')
           ? 'its IPFS node has no free space'
-          : `it has no valid metric of ${missing.join(', ') || 'ping'}`
+          : `it may be down, because it has no current metric for ${missing.join(', ') || 'ping'}`
       return [peer, excluded?.has(peer) === true ? 'it is excluded' : reason]
     })
   )

@@ -45,7 +45,7 @@ export class CopySurvey {
 
   /** Returns why the content of a pin has no confirmed copy, or undefined if it has one. */
   async gapOf(pin: Pin): Promise<ContentGap | undefined> {
-    if (pin.type !== 'meta-pin') return await this.#gapOfCopies(pin, pin.cid, 'add the content again')
+    if (pin.type !== 'meta-pin') return await this.#gapOfCopies(pin, pin.cid, 'add it again')
     const { shards, gap } = await chainOf(pin, this.#parts, this.#call)
     if (gap !== undefined) return gap
     let first: ContentGap | undefined
@@ -67,7 +67,7 @@ export class CopySurvey {
   async #gapOfCopies(pin: Pin, what: string, remedy: string): Promise<ContentGap | undefined> {
     const { allocations, cid, timestampMs } = pin
     const holders = this.#parts.holders.filter((peer) => allocations.length === 0 || allocations.includes(peer))
-    const see = `"status ${cid}" shows its copies`
+    const see = `Run "status ${cid}" to see its copies.`
     for (; ; await pauseOrThrow(PAUSE_MS, this.#call.signal)) {
       let [unknown, failure, isPending] = ['', '', false]
       for (const peer of holders) {
@@ -81,9 +81,9 @@ export class CopySurvey {
         continue
       if (unknown !== '')
         return { status: 'cluster_error', reason: `no peer confirms a copy of ${what} (${unknown})`, next: see }
-      if (isPending) return { status: 'pinning', reason: '', next: `no peer has a copy of ${what} yet; ${see}` }
+      if (isPending) return { status: 'pinning', reason: '', next: `No peer has a copy of ${what} yet. ${see}` }
       const reason = `no peer has a copy of ${what} (${failure || 'its holders have left the cluster'})`
-      return { status: 'pin_error', reason, next: `${see}. If it is lost, ${remedy}` }
+      return { status: 'pin_error', reason, next: `${see} If the content is lost, ${remedy}.` }
     }
   }
 

@@ -37,8 +37,7 @@ export interface Chain {
   readonly gap?: ContentGap
 }
 
-export const ADD_AGAIN =
-  'add the content again with "add --shard", or remove it with "pin rm" and restore it from a backup'
+export const ADD_AGAIN = 'add it again with "add --shard", or remove it with "pin rm" and restore it from a backup'
 
 /** Finds the shards of `root` in the pinset, and reports a gap if any are missing. */
 export async function chainOf(root: Pin, components: ChainComponents, call: AbortOptions): Promise<Chain> {
@@ -49,7 +48,7 @@ export async function chainOf(root: Pin, components: ChainComponents, call: Abor
   } catch (error) {
     call.signal?.throwIfAborted()
     const reason = `cannot read the list of its shards, ${root.reference}: ${errorMessage(error)}`
-    const next = `"status ${root.reference}" shows which peers have the list`
+    const next = `Run "status ${root.reference}" to see which peers have the list of shards.`
     return { shards: [], gap: { status: 'cluster_error', reason, next } }
   }
   const shards = list.shards.filter(({ type }) => type !== 'clusterdag-pin')
@@ -59,5 +58,5 @@ export async function chainOf(root: Pin, components: ChainComponents, call: Abor
   if (current?.type !== 'meta-pin') return { shards: [] }
   if (current.reference !== root.reference) return await chainOf(current, components, call)
   const reason = `the sharded content is incomplete: ${list.fault}`
-  return { shards, gap: { status: 'pin_error', reason, next: ADD_AGAIN } }
+  return { shards, gap: { status: 'pin_error', reason, next: `To repair the content, ${ADD_AGAIN}.` } }
 }

@@ -29,40 +29,42 @@ export interface OperationSituation {
 export function nextOfOperation(operation: Operation, situation: OperationSituation): string {
   const { attempt, waitingCount, ipfsUnavailable, config, nowMs } = situation
   if (operation.kind === 'pin' && operation.phase === 'queued' && !ipfsUnavailable && awaitsParts(operation.pin, nowMs))
-    return 'waits for the other CAR files of this DAG; "add --format car" sends them'
+    return 'The peer is waiting for the remaining CAR files of this DAG. Upload them with "add --format car".'
   if (attempt !== undefined) {
-    if (operation.kind === 'unpin') return 'the IPFS node is removing the pin'
+    if (operation.kind === 'unpin') return 'The IPFS node is removing the pin.'
     if (attempt.isWaiting === true)
-      return 'waits until the IPFS node has rebuilt its index; "workers" shows the progress'
+      return 'Pinning continues when the IPFS node has rebuilt its index. Run "workers" to see the progress.'
     const done =
       attempt.blocks === 0
-        ? 'looks for a peer that has the content'
-        : `fetches the content: ${attempt.blocks} blocks, ${attempt.bytes} bytes so far`
+        ? 'The peer is searching for a node that has the content.'
+        : `The peer is fetching the content: ${attempt.blocks} blocks, ${attempt.bytes} bytes so far.`
     if (config.pinTimeoutMs === 0) return done
-    return `${done}; without progress, this attempt ends at ${secondOf(attempt.lastProgressAtMs + config.pinTimeoutMs)}, and another follows`
+    return `${done} If there is no progress by ${secondOf(attempt.lastProgressAtMs + config.pinTimeoutMs)}, this attempt times out and the peer tries again.`
   }
   if (operation.isErased === true)
-    return 'nothing: it contains erased content. "pin rm" removes the pin, and after "deny rm" it is tried again'
-  if (ipfsUnavailable) return 'starts as soon as the IPFS node answers; check that it runs'
-  const retry = operation.phase === 'error' ? '; "recover" tries at once' : ''
-  if (operation.dueAtMs > nowMs) return `tries again at ${secondOf(operation.dueAtMs)}${retry}`
-  const limit = operation.kind === 'pin' ? ` (${config.concurrentPins} at a time)` : ''
-  return `starts when its turn comes: ${waitingCount} ${operation.kind}s wait${limit}${retry}`
+    return 'The pin is not retried, because it contains erased content. Remove the pin with "pin rm", or allow the content again with "deny rm".'
+  if (ipfsUnavailable)
+    return 'The peer will start as soon as its IPFS node responds. Check that the IPFS node is running.'
+  const retry = operation.phase === 'error' ? ' Run "recover" to retry now.' : ''
+  if (operation.dueAtMs > nowMs) return `The peer will try again at ${secondOf(operation.dueAtMs)}.${retry}`
+  const limit = operation.kind === 'pin' ? `, and works on ${config.concurrentPins} at a time` : ''
+  const pending = `${waitingCount} pending ${operation.kind}${waitingCount === 1 ? '' : 's'}`
+  return `The ${operation.kind} is waiting in the queue. The peer has ${pending}${limit}.${retry}`
 }
 
 /** Describes the next step of a copy without a pending operation. */
 export function nextOfSettled(status: TrackerStatus): string {
   switch (status) {
     case 'unexpectedly_unpinned':
-      return 'is pinned again when it is next compared with the IPFS node (pin_recover_interval); "recover" does it at once'
+      return 'The peer will pin the content again when it next checks its IPFS node (pin_recover_interval). Run "recover" to pin it now.'
     case 'cluster_error':
-      return 'is known again as soon as the IPFS node answers; check that it runs'
+      return 'The status is unknown until the IPFS node responds. Check that the IPFS node is running.'
     case 'remote':
-      return 'nothing: other peers hold this pin'
+      return 'No action is needed. This pin is allocated to other peers.'
     case 'sharded':
-      return 'nothing: the parts of this DAG have pins of their own'
+      return 'No action is needed. Each shard of this content has its own pin.'
     case 'unpinned':
-      return 'nothing: it is not in the pinset; "pin add" pins it'
+      return 'This CID is not in the pinset. Run "pin add" to pin it.'
     default:
       return ''
   }
@@ -75,11 +77,12 @@ export function nextOfSettled(status: TrackerStatus): string {
  * @param everywhere - true if the pin is allocated to all peers, so that no other peer can take it over
  */
 export function nextOfSilentPeer(graceMs: number | undefined, everywhere: boolean): string {
-  const known = 'is known again when the peer answers'
-  if (everywhere) return `${known}. The pin does not move, because it is allocated to all peers`
+  const known = 'The status is unknown until this peer responds'
+  if (everywhere)
+    return `${known}. No other peer will take over this copy, because the pin is already allocated to all peers.`
   return graceMs === undefined
-    ? `${known}. No other peer takes over the pin, because cluster.disable_repinning is true`
-    : `${known}. When it has been down for ${formatSeconds(graceMs)}, another peer takes over the pin`
+    ? `${known}. No other peer will take over this copy, because cluster.disable_repinning is true.`
+    : `${known}. Once it has been down for ${formatSeconds(graceMs)}, another peer will take over this copy.`
 }
 
 const secondOf = (ms: number): string => formatTime(Math.ceil(ms / 1000) * 1000)

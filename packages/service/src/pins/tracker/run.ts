@@ -221,8 +221,8 @@ export class Run {
     const found =
       blocks === 0
         ? (report ?? 'no provider found')
-        : `${blocks} blocks were fetched before${report === undefined ? '' : `; ${report}`}`
-    return `no progress for ${formatSeconds(this.idleMs)}: ${found}${ended === 'stalled' ? ', and other pins waited' : ''}`
+        : `${blocks} blocks were fetched before it stalled${report === undefined ? '' : `; ${report}`}`
+    return `no progress for ${formatSeconds(this.idleMs)}: ${found}${ended === 'stalled' ? '. The attempt was stopped because other pins were waiting' : ''}`
   }
 
   /**

@@ -272,7 +272,7 @@ export class StatusReader {
       timestampMs: attempt?.beganAtMs ?? operation.changedAtMs,
       state: {
         status: statusOf(operation, attempt !== undefined, now()),
-        error: waits === undefined ? operation.error : `waits for the IPFS node, which cannot be reached: ${waits}`,
+        error: waits === undefined ? operation.error : `waiting for the IPFS node, which cannot be reached: ${waits}`,
         next,
         attemptCount: operation.attempts,
         priorityPin: hasPriority(operation, config, now())

@@ -261,7 +261,7 @@ describe('a joiner', () => {
     )
     await assert.rejects(
       failing,
-      /tcp\/2: that peer accepts no joins, because it is a client, or not in a cluster itself yet/
+      /tcp\/2: that peer cannot accept new members, because it is a client or is not in a cluster yet/
     )
   })
 

@@ -99,6 +99,6 @@ describe('an alert', () => {
     situation.leader = undefined
     assert.deepEqual(pass(10).sort(), ['disk a', 'ipfs b', 'leader a', 'lost_writes b', 'pin_errors a'])
     assert.match(alerts.list().find(({ name }) => name === 'leader')?.value ?? '', /old copies/)
-    assert.match(alerts.list().find(({ name }) => name === 'disk')?.value ?? '', /4 bytes .* of 100/)
+    assert.match(alerts.list().find(({ name }) => name === 'disk')?.value ?? '', /only 4 of the 100 bytes/)
   })
 })

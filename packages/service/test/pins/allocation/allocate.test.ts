@@ -153,8 +153,8 @@ describe('allocation', () => {
     const result = choose(input({ metrics: [free('a', 1)], allocateBy: ['tag:group', 'freespace'], current: [] }))
     assert.ok(!result.ok)
     assert.deepEqual([result.needed, result.wanted, result.available], [2, 3, 0])
-    assert.equal(result.reasons.get('a'), 'it has no valid metric of tag:group')
-    assert.equal(result.reasons.get('b'), 'it has no valid metric of tag:group, freespace')
+    assert.equal(result.reasons.get('a'), 'it may be down, because it has no current metric for tag:group')
+    assert.equal(result.reasons.get('b'), 'it may be down, because it has no current metric for tag:group, freespace')
   })
 
   it('fails with the message of IPFS Cluster, followed by the reasons', () => {
@@ -171,7 +171,7 @@ describe('allocation', () => {
       name: 'NotEnoughAllocationsError',
       message:
         'not enough peers to allocate CID. Needed at least: 2. Wanted at most: 3. Available candidates: 1. ' +
-        'Passed over: b: it has no valid metric of freespace; c: it has no valid metric of freespace.'
+        'Passed over: b: it may be down, because it has no current metric for freespace; c: it may be down, because it has no current metric for freespace.'
     })
   })
 

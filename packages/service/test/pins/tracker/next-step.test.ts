@@ -16,23 +16,29 @@ const attempt = { beganAtMs: nowMs, lastProgressAtMs: nowMs, blocks: 0, bytes: 0
 
 describe('the next step of a copy', () => {
   it('is its turn, the next attempt or the IPFS node, if it waits', () => {
-    assert.equal(nextOfOperation(pin, situation), 'starts when its turn comes: 12 pins wait (10 at a time)')
-    assert.equal(nextOfOperation(failed, situation), 'tries again at 2026-05-06T07:08:05Z; "recover" tries at once')
+    assert.equal(
+      nextOfOperation(pin, situation),
+      'The pin is waiting in the queue. The peer has 12 pending pins, and works on 10 at a time.'
+    )
+    assert.equal(
+      nextOfOperation(failed, situation),
+      'The peer will try again at 2026-05-06T07:08:05Z. Run "recover" to retry now.'
+    )
     assert.equal(
       nextOfOperation(failed, { ...situation, ipfsUnavailable: true }),
-      'starts as soon as the IPFS node answers; check that it runs'
+      'The peer will start as soon as its IPFS node responds. Check that the IPFS node is running.'
     )
   })
 
   it('is the end of the attempt, if the content is being fetched', () => {
     assert.equal(
       nextOfOperation(pin, { ...situation, attempt }),
-      'looks for a peer that has the content; without progress, this attempt ends at 2026-05-06T07:10:00Z, and another follows'
+      'The peer is searching for a node that has the content. If there is no progress by 2026-05-06T07:10:00Z, this attempt times out and the peer tries again.'
     )
     const noLimit = { ...situation, config: { ...config, pinTimeoutMs: 0 } }
     assert.equal(
       nextOfOperation(pin, { ...noLimit, attempt: { ...attempt, blocks: 3, bytes: 70_000 } }),
-      'fetches the content: 3 blocks, 70000 bytes so far'
+      'The peer is fetching the content: 3 blocks, 70000 bytes so far.'
     )
   })
 
@@ -42,11 +48,11 @@ describe('the next step of a copy', () => {
   })
 
   it('is the move of the pin to another peer, if its peer does not answer and the pin may move', () => {
-    assert.match(nextOfSilentPeer(300_000, false), /down for 5m, another peer takes over the pin/)
+    assert.match(nextOfSilentPeer(300_000, false), /down for 5m, another peer will take over this copy/)
     assert.match(
       nextOfSilentPeer(undefined, false),
-      /No other peer takes over the pin, because cluster.disable_repinning is true/
+      /No other peer will take over this copy, because cluster.disable_repinning is true/
     )
-    assert.doesNotMatch(nextOfSilentPeer(300_000, true), /takes over|has a copy/)
+    assert.doesNotMatch(nextOfSilentPeer(300_000, true), /another peer will take over|has a copy/)
   })
 })

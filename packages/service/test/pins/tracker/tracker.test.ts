@@ -444,7 +444,7 @@ describe('content without a provider', () => {
     assert.equal(info.status, 'pin_error')
     assert.equal(info.attemptCount, 1)
     assert.equal(info.error, 'no progress for 2m: no provider found')
-    assert.match(info.next, /^tries again at /)
+    assert.match(info.next, /^The peer will try again at /)
     peer.ipfs.hangs.delete(cid)
     await peer.clock.advance(40_000)
     assert.equal(await peer.statusOf(cid), 'pinned')
@@ -481,7 +481,7 @@ describe('content without a provider', () => {
     }
     assert.match(
       (await peer.tracker.status(slow)).error,
-      /^no progress for 5s: 30 blocks were fetched before, and other pins waited$/
+      /^no progress for 5s: 30 blocks were fetched before it stalled\. The attempt was stopped because other pins were waiting$/
     )
     assert.equal(await peer.statusOf(waiting), 'pinned')
   })
@@ -612,7 +612,7 @@ describe('a restarted tracker', () => {
     peer.ipfs.embed({ hasLostIndex: async () => true })
     await lose()
     peer.ipfs.pending(cid)!.options.onProgress?.({ blocks: 0, bytes: 0, isWaiting: true })
-    assert.match((await peer.tracker.status(cid)).next, /^waits until the IPFS node has rebuilt its index/)
+    assert.match((await peer.tracker.status(cid)).next, /^Pinning continues when the IPFS node has rebuilt its index/)
     await peer.clock.advance(config.pinTimeoutMs + 1)
     await peer.settle()
     assert.equal((await peer.tracker.status(cid)).error, '')
@@ -900,7 +900,7 @@ describe('an unavailable IPFS node', () => {
     await peer.clock.advance(3 * MINUTE)
     const { status, error, attemptCount } = await peer.tracker.status(cid)
     assert.deepEqual([status, attemptCount], ['pin_queued', 0])
-    assert.equal(error, 'waits for the IPFS node, which cannot be reached: it does not answer')
+    assert.equal(error, 'waiting for the IPFS node, which cannot be reached: it does not answer')
     peer.ipfs.hangs.delete(cid)
     peer.ipfs.onSilence = undefined
     await peer.clock.advance(MINUTE)
@@ -918,7 +918,7 @@ describe('an unavailable IPFS node', () => {
     const info = await peer.tracker.status(cids[0] ?? '')
     assert.equal(info.status, 'pin_queued')
     assert.equal(info.attemptCount, 0)
-    assert.equal(info.error, 'waits for the IPFS node, which cannot be reached: connection refused')
+    assert.equal(info.error, 'waiting for the IPFS node, which cannot be reached: connection refused')
     assert.equal(await peer.statusOf(before), 'cluster_error')
     assert.equal(peer.logger.lines.filter((line) => line.startsWith('warn')).length, 1)
     peer.ipfs.down = false

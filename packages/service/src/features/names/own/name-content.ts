@@ -134,12 +134,12 @@ export class NameContents {
         try {
           path = parseContentPath(`/ipfs/${await connector.resolve(`/ipns/${key}`, { signal: limit })}`)
         } catch (error) {
-          return unknown(`it leads to /ipns/${key}, which cannot be resolved: ${errorMessage(error)}`)
+          return unknown(`it points to /ipns/${key}, which cannot be resolved: ${errorMessage(error)}`)
         }
       } else if (next.published === undefined || seen.has(next)) {
-        const reason = seen.has(next) ? 'and so in a circle' : 'which is not published'
+        const reason = seen.has(next) ? 'which creates a loop' : 'which is not published'
         return notKept(
-          `it leads to the name ${next.label}, ${reason}`,
+          `it points to the name ${next.label}, ${reason}`,
           `publish content: quorate-ctl name publish ${next.label} <CID>`
         )
       } else {
@@ -226,7 +226,7 @@ export class NameContents {
     const remedies = [
       removed === undefined || isDirect
         ? `pin it: quorate-ctl pin add ${root}`
-        : `bring it back: quorate-ctl pin restore ${removed.pin.cid}`,
+        : `restore the pin: quorate-ctl pin restore ${removed.pin.cid}`,
       earlier?.versions.some(({ isCurrent }) => !isCurrent) === true
         ? `switch to another version: quorate-ctl name rollback ${name.label}`
         : `publish other content: quorate-ctl name publish ${name.label} <CID>`
@@ -234,10 +234,7 @@ export class NameContents {
     if (isDirect) return notKept(`only the first block of ${root} is pinned`, remedies)
     if (removed !== undefined) return notKept(`the pin of ${removed.pin.cid} was removed`, remedies)
     if (isCertain) return notKept(`${root} is not pinned`, remedies)
-    return unknown(
-      `${root} has no pin of its own, and was not found in the part of the pins that was searched`,
-      remedies
-    )
+    return unknown(`${root} has no pin of its own, and a partial search did not find it inside another pin`, remedies)
   }
 }
 

@@ -30,19 +30,31 @@ const CONCURRENT_RECOVERIES = 16
 
 type Shown = readonly [status: TrackerStatus, error: string, next: string]
 
-const queued: Shown = ['pin_queued', '', 'starts when its turn comes']
-const pending: Shown = ['pin_queued', '', 'the cluster fetches the content and measures it']
+const queued: Shown = ['pin_queued', '', 'The pin is waiting in the queue.']
+const pending: Shown = ['pin_queued', '', 'The cluster is fetching the content and measuring its size.']
 const remote: Shown = ['remote', '', nextOfSettled('remote')]
-const silent: Shown = ['cluster_error', 'the peer or its IPFS node does not answer', 'is known again when it answers']
+const silent: Shown = [
+  'cluster_error',
+  'the peer or its IPFS node does not answer',
+  'The status is unknown until this peer responds.'
+]
 /**
  * What the owner is shown for each status that a peer reports. Any other status means that the peer has not started on
  * the pin, and is shown as queued.
  */
 const shownAs: Partial<Record<TrackerStatus, Shown>> = {
   pinned: ['pinned', '', ''],
-  pinning: ['pinning', '', 'fetches the content'],
-  pin_error: ['pin_error', 'the peer could not fetch or store the content', 'tries again; "recover" tries at once'],
-  unexpectedly_unpinned: ['unexpectedly_unpinned', '', 'is pinned again; "recover" does it at once'],
+  pinning: ['pinning', '', 'The peer is fetching the content.'],
+  pin_error: [
+    'pin_error',
+    'the peer could not fetch or store the content',
+    'The peer will try again. Run "recover" to retry now.'
+  ],
+  unexpectedly_unpinned: [
+    'unexpectedly_unpinned',
+    '',
+    'The peer will pin the content again. Run "recover" to pin it now.'
+  ],
   cluster_error: silent
 }
 const recoverable: ReadonlySet<TrackerStatus> = new Set(['pin_error', 'unexpectedly_unpinned'])
@@ -167,7 +179,8 @@ export class OwnerStatus {
         // A pending or failed pin has no holders yet. In a local query, this peer shows the pin's state instead of
         // `remote`.
         if (!holds(row) && (row.state === 'pinned' || !local)) return remote
-        if (row.state === 'failed') return ['pin_error', row.error, 'nothing; "recover" tries again']
+        if (row.state === 'failed')
+          return ['pin_error', row.error, 'The pin is not retried automatically. Run "recover" to retry now.']
         if (row.state === 'pending') return pending
         return statuses === undefined ? silent : (shownAs[statuses.next().value!] ?? queued)
       }
