@@ -120,37 +120,61 @@ const ofFollowers = (name: string, help: string, read: (follower: RaftMetrics['f
   gaugeBy(name, help, 'peer', ({ raft }) => raft.followers.map((follower) => [peerOf(follower.id), read(follower)]))
 
 const ofMirrors = (name: string, help: string, read: (mirror: MirrorStatus) => number): MetricSpec =>
-  gaugeBy(name, `${help} Only the leader has this metric.`, 'from', ({ mirrors }) =>
+  gaugeBy(name, `${help} Only the leader exports this metric.`, 'from', ({ mirrors }) =>
     mirrors.map((mirror) => [mirror.from, read(mirror)])
   )
 
 const ofOwners = (name: string, help: string, read: (owner: Owner) => number): MetricSpec =>
-  gaugeBy(name, `${help} Only servers have this metric.`, 'owner', ({ owners = [] }) =>
+  gaugeBy(name, `${help} Only servers export this metric.`, 'owner', ({ owners = [] }) =>
     owners.map((owner) => [owner.name, read(owner)])
   )
 
 export const metricTable: readonly MetricSpec[] = [
   gauge('ipfscluster_pins', 'Pins in the pinset of the cluster.', ({ pins }) => pins),
-  gauge('ipfscluster_pins_pin_queued', 'Pins in the queue of this peer.', ({ pinStates }) => pinStates.queued),
+  gauge(
+    'ipfscluster_pins_pin_queued',
+    'Pins that wait in the queue of this peer to be fetched.',
+    ({ pinStates }) => pinStates.queued
+  ),
   gauge('ipfscluster_pins_pinning', 'Pins whose content this peer is fetching.', ({ pinStates }) => pinStates.pinning),
   gauge(
     'ipfscluster_pins_pin_error',
     'Pins that failed on this peer and wait for a retry.',
     ({ pinStates }) => pinStates.error
   ),
-  counter('ipfscluster_pins_pin_add', 'Pin requests to the IPFS node.', ({ ipfs }) => ipfs.pins),
+  counter(
+    'ipfscluster_pins_pin_add',
+    'Pin requests that this peer has sent to its IPFS node.',
+    ({ ipfs }) => ipfs.pins
+  ),
   counter(
     'ipfscluster_pins_pin_add_errors',
-    'Pin requests to the IPFS node that failed.',
+    'Failed pin requests from this peer to its IPFS node.',
     ({ ipfs }) => ipfs.pinErrors
   ),
-  counter('ipfscluster_blocks_put', 'Requests that store blocks on the IPFS node.', ({ ipfs }) => ipfs.puts),
-  counter('ipfscluster_blocks_added', 'Blocks in these requests.', ({ ipfs }) => ipfs.blocks),
-  counter('ipfscluster_blocks_added_size', 'Size of these blocks, in bytes.', ({ ipfs }) => ipfs.blockBytes),
-  counter('ipfscluster_blocks_put_errors', 'Requests to store blocks that failed.', ({ ipfs }) => ipfs.putErrors),
+  counter(
+    'ipfscluster_blocks_put',
+    'Requests to store blocks that this peer has sent to its IPFS node.',
+    ({ ipfs }) => ipfs.puts
+  ),
+  counter(
+    'ipfscluster_blocks_added',
+    'Blocks that this peer has sent to its IPFS node for storing.',
+    ({ ipfs }) => ipfs.blocks
+  ),
+  counter(
+    'ipfscluster_blocks_added_size',
+    'Total size in bytes of the blocks that this peer has sent to its IPFS node for storing.',
+    ({ ipfs }) => ipfs.blockBytes
+  ),
+  counter(
+    'ipfscluster_blocks_put_errors',
+    'Failed requests from this peer to its IPFS node to store blocks.',
+    ({ ipfs }) => ipfs.putErrors
+  ),
   gauge(
     'ipfscluster_informer_disk',
-    'The last weight of the disk informer: the free bytes, or the used bytes as a negative number.',
+    'The disk space figure by which this peer is ranked for new pins (higher is preferred). It is the free space in bytes, or the used space as a negative number if pins are allocated by repository size.',
     ({ diskWeight }) => diskWeight
   ),
 
@@ -161,22 +185,22 @@ export const metricTable: readonly MetricSpec[] = [
   ),
   counter(
     'quorate_dht_announce_errors_total',
-    'Blocks whose announcement too few DHT nodes accepted.',
+    'Blocks that could not be announced, because too few DHT nodes accepted the provider record.',
     ({ ipfs }) => ipfs.announced?.failed ?? 0
   ),
   gauge(
     'quorate_dht_sweep_ratio',
-    'Progress of the current round of announcements, from 0 to 1. A round starts every 22 hours.',
+    'Progress, from 0 to 1, of the current round in which the embedded IPFS node announces its content to the DHT again. A round starts every 22 hours.',
     ({ ipfs }) => ipfs.announced?.sweepProgress
   ),
   gauge(
     'quorate_dht_found_ratio',
-    'The part of a sample of its own records that the embedded IPFS node found in the DHT at its last check, from 0 to 1.',
+    'The embedded IPFS node regularly looks up a sample of its own provider records in the DHT. This is the fraction that it found the last time, from 0 to 1.',
     ({ ipfs }) => ipfs.announced?.foundRatio
   ),
   gauge(
     'quorate_dht_last_sweep_seconds',
-    'Duration of the last complete round of announcements. 0 before the first.',
+    'Duration of the last complete round of announcing content to the DHT. It is 0 until the first round has finished.',
     ({ ipfs }) => (ipfs.announced === undefined ? undefined : ipfs.announced.lastSweepMs / 1000)
   ),
 
@@ -189,52 +213,56 @@ export const metricTable: readonly MetricSpec[] = [
 
   ofMirrors(
     'quorate_mirror_lag_seconds',
-    'For how long another datacenter has had pins that are not copied to this one yet.',
+    'How far the mirror lags behind the datacenter that it copies pins from: the time for which changes have been waiting to be copied.',
     ({ lagMs }) => lagMs / 1000
   ),
   ofMirrors(
     'quorate_mirror_refused_pins',
-    'Pins of another datacenter that this one refuses.',
+    'Pins of a mirrored datacenter that could not be copied or removed here, for example because no peer has room.',
     ({ refused }) => refused
   ),
   ofMirrors(
     'quorate_mirror_orphaned_pins',
-    'Copies of pins that another datacenter has lost in a rebuild, until an operator keeps or releases them.',
+    'Mirrored pins that the source datacenter lost when it was rebuilt. The value returns to 0 when an operator decides to keep or release them.',
     ({ orphaned = 0, decision }) => (decision === undefined ? orphaned : 0)
   ),
 
+  ofOwners('quorate_owner_bytes', 'Bytes of its quota that an owner (a tenant) is using.', ({ bytes }) => bytes),
   ofOwners(
-    'quorate_owner_bytes',
-    'The size of the content that counts for the quota of an owner.',
-    ({ bytes }) => bytes
+    'quorate_owner_quota_bytes',
+    'The quota of an owner in bytes, or 0 if there is no limit.',
+    ({ quotaBytes }) => quotaBytes
   ),
-  ofOwners('quorate_owner_quota_bytes', 'The quota of an owner. 0: no limit.', ({ quotaBytes }) => quotaBytes),
-  ofOwners('quorate_owner_pins', 'The pins of an owner.', ({ pins }) => pins),
-  ofOwners('quorate_owner_max_pins', 'The most pins of an owner. 0: no limit.', ({ maxPins }) => maxPins),
+  ofOwners('quorate_owner_pins', 'The number of pins that an owner has.', ({ pins }) => pins),
+  ofOwners(
+    'quorate_owner_max_pins',
+    'The maximum number of pins that an owner may have, or 0 if there is no limit.',
+    ({ maxPins }) => maxPins
+  ),
 
   gauge(
     'quorate_backup_age_seconds',
-    'Time since the last good scheduled backup began. Missing until there is one.',
+    'Time since the start of the last successful scheduled backup. The metric is absent until a backup has succeeded.',
     ({ backups }) => (backups?.ageMs === undefined ? undefined : backups.ageMs / 1000)
   ),
   gauge(
     'quorate_backup_overdue',
-    '1 if there has been no good backup for two intervals and a minute. Missing without a schedule.',
+    '1 if no scheduled backup has succeeded for twice the backup interval plus one minute, otherwise 0. The metric is absent if no backups are scheduled.',
     ({ backups }) => backups && Number(backups.isOverdue)
   ),
   gauge(
     'quorate_backup_damaged',
-    '1 while a target of the scheduled backups is known to be damaged. Missing without a schedule.',
+    '1 while a folder or bucket that stores scheduled backups is known to be damaged, otherwise 0. The metric is absent if no backups are scheduled.',
     ({ backups }) => backups && Number((backups.damage?.length ?? 0) > 0)
   ),
   gauge(
     'quorate_backup_leaves_out',
-    '1 if the scheduled backups leave out names, tokens or registered services that the cluster has. Missing without a schedule.',
+    '1 if the cluster has IPNS names, tokens or registered services that the scheduled backups do not include, otherwise 0. The metric is absent if no backups are scheduled.',
     ({ backups }) => backups && Number((backups.leftOut?.length ?? 0) > 0)
   ),
   gaugeBy(
     'quorate_backup_failing',
-    '1 for the cause with which the last scheduled backup failed: target, content, prune or run.',
+    'If the last scheduled backup failed, 1 for its cause and 0 for the other causes. The causes are target (the folder or bucket is not usable), content (the cluster lacks some content), prune (old backups were not removed) and run (anything else).',
     'cause',
     ({ backups }) =>
       backups === undefined
@@ -242,26 +270,37 @@ export const metricTable: readonly MetricSpec[] = [
         : ['target', 'content', 'prune', 'run'].map((cause) => [cause, Number(backups.failures[0]?.kind === cause)])
   ),
 
-  gaugeBy('quorate_raft_role', '1 for the current role of this peer, 0 for the other roles.', 'role', ({ raft }) =>
-    roles.map((role) => [role, role === raft.role ? 1 : 0])
+  gaugeBy(
+    'quorate_raft_role',
+    '1 for the current Raft role of this server (follower, pre-candidate, candidate or leader), and 0 for the other roles.',
+    'role',
+    ({ raft }) => roles.map((role) => [role, role === raft.role ? 1 : 0])
   ),
   gaugeBy(
     'quorate_raft_health',
-    '1 for the current health of this peer, which decides whether it should lead, and 0 for the other values.',
+    '1 for the current health of this server (good, degraded or unfit), and 0 for the other values. Health depends on the delays of the disk and the event loop, and healthier servers are preferred as leader.',
     'health',
     ({ raft }) => healths.map((health) => [health, health === raft.health ? 1 : 0])
   ),
-  gauge('quorate_raft_feature_level', 'The feature level of the Raft group.', ({ raft }) => raft.level),
+  gauge(
+    'quorate_raft_feature_level',
+    'The feature level of the cluster, which says which features all servers support. It can rise after an upgrade.',
+    ({ raft }) => raft.level
+  ),
   gauge('quorate_raft_term', 'The current Raft term.', ({ raft }) => raft.term),
-  gauge('quorate_raft_commit_index', 'Index of the last committed entry.', ({ raft }) => raft.commitIndex),
+  gauge(
+    'quorate_raft_commit_index',
+    'Index of the last committed entry of the Raft log.',
+    ({ raft }) => raft.commitIndex
+  ),
   gauge(
     'quorate_raft_applied_index',
-    'Index of the last entry applied to the pinset.',
+    'Index of the last Raft log entry that this server has applied to the pinset.',
     ({ raft }) => raft.appliedIndex
   ),
   gauge(
     'quorate_raft_apply_backlog_entries',
-    'Committed entries that are not applied to the pinset yet.',
+    'Committed Raft log entries that this server has not applied to the pinset yet.',
     ({ raft }) => raft.applyBacklog
   ),
   counter(
@@ -270,87 +309,108 @@ export const metricTable: readonly MetricSpec[] = [
     ({ raft }) => raft.elections.started
   ),
   counter('quorate_raft_elections_won_total', 'Elections that this peer won.', ({ raft }) => raft.elections.won),
-  counter('quorate_raft_role_changes_total', 'Changes of the role of this peer.', ({ raft }) => raft.roleChanges),
+  counter(
+    'quorate_raft_role_changes_total',
+    'Times that this server has changed its Raft role, for example from follower to candidate.',
+    ({ raft }) => raft.roleChanges
+  ),
   ofMessages('quorate_raft_messages_sent_total', 'Raft messages sent to other members.', 'sent', 'count'),
   ofMessages('quorate_raft_messages_received_total', 'Raft messages received from other members.', 'received', 'count'),
-  ofMessages('quorate_raft_messages_sent_bytes_total', 'Size of the entries in sent messages.', 'sent', 'bytes'),
+  ofMessages(
+    'quorate_raft_messages_sent_bytes_total',
+    'Total size of the log entries in the Raft messages that this server has sent.',
+    'sent',
+    'bytes'
+  ),
   ofMessages(
     'quorate_raft_messages_received_bytes_total',
-    'Size of the entries in received messages.',
+    'Total size of the log entries in the Raft messages that this server has received.',
     'received',
     'bytes'
   ),
   counter(
     'quorate_raft_proposals_accepted_total',
-    'Commands that this peer appended to the log as leader.',
+    'Proposed changes that this server, as leader, has appended to the Raft log.',
     ({ raft }) => raft.proposals.accepted
   ),
   counterBy(
     'quorate_raft_proposals_refused_total',
-    'Proposals that this peer refused, by reason.',
+    'Proposed changes that this server has refused to append to the Raft log, by reason.',
     'reason',
     ({ raft }) => Object.entries(raft.proposals.refused)
   ),
   seconds(
     'quorate_raft_commit_latency_seconds',
-    'Time from the proposal of a command until the leader has applied it.',
+    'Time from when a change is proposed until the leader has applied it.',
     (raft) => raft.commitLatency
   ),
   seconds(
     'quorate_raft_persist_latency_seconds',
-    'Duration of a write to the log, including the sync.',
+    'Duration of a write to the Raft log, including the sync to disk.',
     (raft) => raft.persistLatency
   ),
-  sizes('quorate_raft_persist_entries', 'Entries in one write to the log.', (raft) => raft.persistEntries),
+  sizes(
+    'quorate_raft_persist_entries',
+    'Number of entries in each write to the Raft log.',
+    (raft) => raft.persistEntries
+  ),
   counter(
     'quorate_raft_persisted_bytes_total',
-    'Size of all entries written to the log.',
+    'Total size of the entries written to the Raft log.',
     ({ raft }) => raft.persistBytes
   ),
   gauge(
     'quorate_raft_persist_age_seconds',
-    'Time since the current write to the log started. 0 if there is none.',
+    'Time that the current write to the Raft log has taken so far, or 0 if no write is in progress.',
     ({ raft }) => raft.persistAgeMs / 1000
   ),
   seconds(
     'quorate_raft_apply_latency_seconds',
-    'Time to apply a batch of entries to the pinset.',
+    'Time to apply a batch of Raft log entries to the pinset.',
     (raft) => raft.applyLatency
   ),
   counter(
     'quorate_raft_snapshots_offered_total',
-    'Snapshots that this peer offered to other peers.',
+    'Raft snapshots that this server has offered to other servers, so that they can catch up.',
     ({ raft }) => raft.snapshots.offered
   ),
   counter(
     'quorate_raft_snapshots_installed_total',
-    'Snapshots of other peers that this peer installed.',
+    'Raft snapshots that this server has received from other servers and installed.',
     ({ raft }) => raft.snapshots.installed
   ),
   counter(
     'quorate_raft_snapshots_failed_total',
-    'Snapshots of other peers that this peer could not install.',
+    'Raft snapshots from other servers that this server failed to install.',
     ({ raft }) => raft.snapshots.failed
   ),
   counter(
     'quorate_raft_snapshot_sent_bytes_total',
-    'Size of the sent snapshots.',
+    'Total size of the Raft snapshots that this server has sent.',
     ({ raft }) => raft.snapshots.sentBytes
   ),
   counter(
     'quorate_raft_snapshot_received_bytes_total',
-    'Size of the installed snapshots.',
+    'Total size of the Raft snapshots that this server has received and installed.',
     ({ raft }) => raft.snapshots.receivedBytes
   ),
-  counter('quorate_raft_compactions_total', 'Compactions of the log.', ({ raft }) => raft.compactions),
-  gauge('quorate_raft_log_entries', 'Entries in the log.', ({ raft }) => raft.logEntries),
-  gauge('quorate_raft_log_bytes', 'Size of the entries in the log.', ({ raft }) => raft.logBytes),
+  counter(
+    'quorate_raft_compactions_total',
+    'Times that this server has compacted the Raft log by deleting old entries.',
+    ({ raft }) => raft.compactions
+  ),
+  gauge('quorate_raft_log_entries', 'Entries currently in the Raft log.', ({ raft }) => raft.logEntries),
+  gauge('quorate_raft_log_bytes', 'Total size of the entries currently in the Raft log.', ({ raft }) => raft.logBytes),
   gauge(
     'quorate_raft_oldest_entry_age_seconds',
-    'Age of the oldest entry in the log, at most the uptime of this peer.',
+    'Age of the oldest entry in the Raft log. The value never exceeds the uptime of this server.',
     ({ raft }) => raft.oldestEntryAgeMs / 1000
   ),
-  counter('quorate_raft_reads_total', 'Requests for linearizable reads.', ({ raft }) => raft.reads),
+  counter(
+    'quorate_raft_reads_total',
+    'Requests for linearizable reads, for which a majority of the servers confirms that the data is current.',
+    ({ raft }) => raft.reads
+  ),
   seconds(
     'quorate_raft_read_latency_seconds',
     'Time until a linearizable read is confirmed by a quorum.',
@@ -358,28 +418,33 @@ export const metricTable: readonly MetricSpec[] = [
   ),
   ofFollowers(
     'quorate_raft_follower_lag_entries',
-    'On the leader: number of entries that a member still lacks.',
+    'Raft log entries that a follower has not received yet. Only the leader exports this metric.',
     ({ lagEntries }) => lagEntries
   ),
   ofFollowers(
     'quorate_raft_follower_inflight_messages',
-    'On the leader: unanswered messages to a member.',
+    'Raft messages that a follower has not acknowledged yet. Only the leader exports this metric.',
     ({ inflightMessages }) => inflightMessages
   ),
   ofFollowers(
     'quorate_raft_follower_inflight_bytes',
-    'On the leader: size of the unanswered messages to a member.',
+    'Total size of the Raft messages that a follower has not acknowledged yet. Only the leader exports this metric.',
     ({ inflightBytes }) => inflightBytes
   ),
-  counterBy('quorate_raft_alarms_total', 'Alarms, by code.', 'code', ({ raft }) => Object.entries(raft.alarms)),
+  counterBy(
+    'quorate_raft_alarms_total',
+    'Consensus problems that need an operator, by alarm code. The log of the peer has the details.',
+    'code',
+    ({ raft }) => Object.entries(raft.alarms)
+  ),
   sizes(
     'quorate_raft_inbox_depth',
-    'Inputs in the queue of the Raft node when it processes them.',
+    'Number of messages and other inputs that are waiting each time Raft processes its input queue.',
     (raft) => raft.inboxDepth
   ),
   counter(
     'quorate_raft_inbox_dropped_total',
-    'Messages that were dropped because the queue of the Raft node was full.',
+    'Raft messages that this server has dropped because its input queue was full.',
     ({ raft }) => raft.inboxDropped
   ),
   seconds(
@@ -388,5 +453,9 @@ export const metricTable: readonly MetricSpec[] = [
     (raft) => raft.tickDelay
   ),
   // Dashboards and alerts that were written for earlier releases may still read this metric.
-  gauge('quorate_raft_lease_remaining_seconds', 'Deprecated. Always 0, because each read asks a majority.', () => 0)
+  gauge(
+    'quorate_raft_lease_remaining_seconds',
+    'Deprecated. Always 0, because Quorate no longer uses leader leases.',
+    () => 0
+  )
 ]
