@@ -2,8 +2,8 @@
  * Damages the data folder of a stopped peer, then starts it, collects garbage and uploads. Content that was intact on any peer must stay readable, at the latest
  * after the recovery that the error names, and a copy that is known to be missing must not be `pinned`.
  *
- * Every tier begins with the cases in `ALWAYS`. The seed (`QUORATE_SEED`) selects the others among all kinds of files and harms. `release` runs them all.
- * `quick` has only the cluster of one.
+ * Every tier begins with the cases in `ALWAYS`. `release` adds a cluster of three, and all kinds of files and harms, in an order that
+ * the seed (`QUORATE_SEED`) selects.
  */
 
 import assert from 'node:assert/strict'
@@ -36,7 +36,7 @@ const ALWAYS: Readonly<Record<number, readonly Case[]>> = {
   ],
   3: [[PACKS, 'truncate']]
 }
-const FURTHER_CASES = { quick: { 1: 0, 3: 0 }, long: { 1: 4, 3: 1 }, release: { 1: Infinity, 3: Infinity } }[tier]
+const FURTHER_CASES = tier === 'release' ? Infinity : 0
 const env = { CLUSTER_STATELESS_CONCURRENTPINS: '1' }
 
 interface File {
@@ -125,7 +125,7 @@ async function victimsOf({ file, harm, from, to }: Damage, intact: string, files
   return { possible, known: harm === 'flip' ? [] : hit }
 }
 
-for (const count of tier === 'quick' ? ([1] as const) : ([1, 3] as const)) {
+for (const count of tier === 'release' ? ([1, 3] as const) : ([1] as const)) {
   describe(`a damaged data folder in a cluster of ${count}, seed ${SEED}`, () => {
     const random = randomOf(SEED)
     let daemons: readonly Daemon[] = []
@@ -212,7 +212,7 @@ for (const count of tier === 'quick' ? ([1] as const) : ([1, 3] as const)) {
       const only = process.env.QUORATE_DAMAGE
       const cases =
         only === undefined
-          ? [...ALWAYS[count]!, ...all.slice(0, FURTHER_CASES[count])]
+          ? [...ALWAYS[count]!, ...all.slice(0, FURTHER_CASES)]
           : all.filter(([kind, harm]) => new RegExp(only).test(`${kind}: ${harm}`))
       for (const [at, which] of cases.entries()) {
         const victim = daemons[at % count]!

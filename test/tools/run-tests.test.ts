@@ -15,7 +15,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 
 /** @returns the exit code, all output, and the number of repeats followed by the last line */
 async function runner(t: TestContext, files: Record<string, string>, words: string[], env: NodeJS.ProcessEnv = {}) {
-  const samples = new Samples({ check: 'exit 3' })
+  const samples = new Samples({ 'check:quick': 'exit 3', check: 'exit 4' })
   t.after(() => samples.remove())
   for (const [file, code] of Object.entries(files)) samples.write(`test/${file}`, code)
   const { code, stdout, stderr } = await run(
@@ -37,14 +37,17 @@ const onlyOnce = (first: string): string => `
 
 describe('the runner', () => {
   it('repeats a file whose set-up failed, and says so in the totals', async (t) => {
-    const { code, output, totals } = await runner(t, { 'a.e2e.ts': onlyOnce('failSetup()') }, ['--tier=long'])
+    const { code, output, totals } = await runner(t, { 'a.e2e.ts': onlyOnce('failSetup()') }, [
+      '--tier=long',
+      '--only=e2e'
+    ])
     assert.deepEqual([code, totals], [0, '1 repeated; 1 passed, 0 failed, 0 skipped'])
     assert.match(output, /── repeated\ntest\/a\.e2e\.ts: t: .*the port is taken/)
     assert.match(output, /── slowest files\n +[\d.]+ s {2}test\/a\.e2e\.ts/)
   })
 
   it('repeats it only once', async (t) => {
-    const { code, totals } = await runner(t, { 'a.e2e.ts': `it('t', failSetup)` }, ['--tier=long'])
+    const { code, totals } = await runner(t, { 'a.e2e.ts': `it('t', failSetup)` }, ['--tier=long', '--only=e2e'])
     assert.deepEqual([code, totals], [1, '1 repeated; 0 passed, 1 failed, 0 skipped'])
   })
 
@@ -57,6 +60,12 @@ describe('the runner', () => {
   it('fails if the static checks fail', async (t) => {
     const { code, totals } = await runner(t, { 'a.test.ts': `it('t', pass)` }, [])
     assert.deepEqual([code, totals], [1, '0 repeated; 1 passed, 1 failed, 0 skipped'])
+  })
+
+  it('runs all static checks in the long tier', async (t) => {
+    const { code, output } = await runner(t, {}, ['--tier=long'])
+    assert.equal(code, 1)
+    assert.match(output, /they ended with 4/)
   })
 
   it('allows any skip outside of CI, and only the listed ones in CI', async (t) => {

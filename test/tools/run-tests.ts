@@ -46,7 +46,7 @@ function parse(): Selection & { root: string; groups: readonly string[]; checks:
       words,
       root: resolve(values.root ?? fileURLToPath(new URL('../..', import.meta.url))),
       groups: only ?? GROUP_NAMES,
-      checks: only?.includes('check') ?? (tier === 'quick' && words.length === 0),
+      checks: only?.includes('check') ?? (tier !== 'release' && words.length === 0),
       lists: values.list ?? false
     }
   } catch (error) {
@@ -95,7 +95,10 @@ if (command.lists) {
   // Most of the time of a small test file or a short command goes into compiling what it imports.
   process.env.NODE_COMPILE_CACHE = COMPILE_CACHE
   if (allJobs.some(({ file }) => file.endsWith('.e2e.ts'))) buildPrograms()
-  const checked = command.checks ? runStaticChecks(root).then((result) => results.push(print(result))) : undefined
+  const script = command.tier === 'quick' ? 'check:quick' : 'check'
+  const checked = command.checks
+    ? runStaticChecks(root, script).then((result) => results.push(print(result)))
+    : undefined
   await runJobs(shareProcesses(root, allJobs))
   await checked
   const { text, hasPassed } = sumUp({ results, repeated, isCi, durationMs: performance.now() })

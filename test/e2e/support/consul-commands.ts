@@ -69,7 +69,7 @@ export const WITH_ALL_NODES: readonly Command[] = [
       name: 'the number of rows',
       of: (output) => (/two\.dc1/.test(output) ? 'lists the other servers too' : 'lists only this server')
     },
-    differs: 'Its servers meet in the wide-area pool when a second datacenter joins.'
+    differs: 'The servers of Quorate join the wide-area pool only when a second datacenter is connected.'
   },
   { line: 'members -status=failed', part: exitCode },
   {
@@ -101,7 +101,7 @@ export const WITH_ALL_NODES: readonly Command[] = [
     line: 'monitor -log-level=debug',
     during: 'reload',
     shows: /\b(DEBUG|INFO)\b/,
-    part: { ...exitCode, name: 'that lines of the log come' }
+    part: { ...exitCode, name: 'that both print lines of the log' }
   },
   { line: 'monitor -log-level=loud', shows: /Unknown log level: loud/ },
 
@@ -130,7 +130,7 @@ export const WITH_ALL_NODES: readonly Command[] = [
     line: 'watch -type=services cat',
     during: 'services register -name=db -port=5432',
     shows: /"db"/,
-    part: { ...exitCode, name: 'that the handler gets a new service' }
+    part: { ...exitCode, name: 'that both pass a new service to the handler' }
   },
   { line: 'services deregister web.json', on: 'four', shows: /Deregistered service: web/ },
   { line: 'services deregister -id=db', shows: /Deregistered service: db/ },
@@ -146,7 +146,11 @@ export const WITH_ALL_NODES: readonly Command[] = [
   { line: 'snapshot save copy.snap', differs: NOT_A_GOAL },
 
   { line: 'force-leave nobody', shows: /No node found/ },
-  { line: 'force-leave four', when: 'while it runs', differs: 'In Consul the node refutes this, and stays.' }
+  {
+    line: 'force-leave four',
+    when: 'while it runs',
+    differs: 'In Consul, the running node contradicts the removal and remains a member.'
+  }
 ]
 
 const when = 'after `three` was killed'

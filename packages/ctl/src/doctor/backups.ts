@@ -28,7 +28,11 @@ export function backups(facts: Facts, failure: string | undefined, nowMs = Date.
   if (failure !== undefined) return unknown('backups', `not checked: ${failure}`)
   const schedule = backupScheduleIn(facts.backups ?? [], nowMs)
   if (schedule === undefined)
-    return note('backups', 'no server makes backups on a schedule', 'to set up a schedule, see docs/operate/backup.md')
+    return note(
+      'backups',
+      'no server makes backups on a schedule',
+      'to set up a schedule, see docs/operate/scheduled-backups.md'
+    )
   const message = describeBackups(schedule, nowMs, (peer) => nameOf(facts, peer))
   const [last] = schedule.failures
   if ((schedule.damage?.length ?? 0) > 0 && (last?.kind ?? 'prune') === 'prune' && !schedule.isOverdue)

@@ -8,7 +8,7 @@ import { it } from 'node:test'
 import { faultsAsEnd, runCases } from './suite.ts'
 
 /** Only the tier `release`, and a start without the test runner, take all seeds. */
-const SHARE = { quick: 0.1, long: 0.4 }[process.env.QUORATE_TESTS ?? ''] ?? 1
+const SHARE = process.env.QUORATE_TESTS === 'long' ? 0.1 : 1
 const CASES = 5_000 * SHARE
 
 it(`loses nothing and recovers in ${CASES} cases of damage to a minority of 3 and 5 nodes`, async (t) => {

@@ -7,7 +7,7 @@ import { it } from 'node:test'
 import { describeViolation, findViolation } from './support.ts'
 
 /** Only the tier `release`, and a start without the test runner, take all seeds. */
-const SHARE = { quick: 0.1, long: 0.4 }[process.env.QUORATE_TESTS ?? ''] ?? 1
+const SHARE = process.env.QUORATE_TESTS === 'long' ? 0.1 : 1
 const SEEDS = 500 * SHARE
 
 it(`keeps every invariant over ${SEEDS} seeds of 5 nodes`, (t) => {

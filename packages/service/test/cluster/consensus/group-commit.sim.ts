@@ -21,7 +21,7 @@ import { testPin } from '../../state/fixtures.ts'
 import { FakeRaft, FakeRpc, hang, named, silent, turn } from './fakes.ts'
 
 /** Only the tier `release`, and a start without the test runner, take all seeds. */
-const SHARE = { quick: 0.1, long: 0.4 }[process.env.QUORATE_TESTS ?? ''] ?? 1
+const SHARE = process.env.QUORATE_TESTS === 'long' ? 0.4 : 1
 const FIRST_SEED = Number(process.env.QUORATE_SEED ?? 1)
 const SEEDS = Number(process.env.QUORATE_SEEDS ?? (process.env.QUORATE_SEED === undefined ? 200 * SHARE : 1))
 const STEPS = 300
