@@ -15,6 +15,7 @@ import { findChromium, openBrowser, openPage } from './support/browser.ts'
 import { contentCommandTests } from './support/content-commands.ts'
 import { contentPageTests } from './support/content-page.ts'
 import { Daemon, defaultPrograms, freePort, run, until } from './support/daemon.ts'
+import { Section } from './support/manual.ts'
 import { startNginx, withoutNginx } from './support/nginx.ts'
 
 const chromium = findChromium()
@@ -146,5 +147,22 @@ describe('a peer behind nginx', { skip: withoutNginx }, () => {
       assert.equal(String((await ask(link.slice(base.length))).body), 'hello')
       assert.deepEqual(errors, [])
     })
+  })
+
+  it('serves an owner at the address that docs/start/host-for-others.md gives', async () => {
+    const guide = new Section('docs/start/host-for-others.md')
+    const address = /QUORATE_HOST=(\S+)/.exec(guide.take('export QUORATE_HOST'))![1]!
+    assert.equal(address, JSON.parse(example('json')).public_url)
+    assert.ok(!guide.left.some((line) => line.includes('api.restapi.')), 'the guide overrides proxy.json')
+    const admin = (beginning: string) => ctl(...guide.take(beginning).split(' ').slice(1))
+    await admin('quorate-ctl owner create')
+    const owner = (await admin('quorate-ctl token create --role pin')).stdout.trim()
+    const host = new URL(base).origin + new URL(address).pathname
+    await writeFile(file('photo.jpg'), randomBytes(1000))
+    const words = ['--host', host, '--no-check-certificate', '--token', owner, 'add', file('photo.jpg')]
+    assert.match((await run(defaultPrograms.ctl, words)).stdout, /^added Qm/)
+    assert.ok(
+      (await ctl('upload-url', '--owner', 'blog', '--max-size', '20MB')).stdout.startsWith(`${address}/upload/`)
+    )
   })
 })
