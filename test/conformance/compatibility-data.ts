@@ -152,7 +152,7 @@ export const proxyRoutes: readonly Entry[] = [
   ...same('kubo', 'repo/stat', 'repo/gc'),
   ...same('proxyPut', 'block/put', 'dag/put'),
   better(
-    'all others',
+    'all other commands',
     'proxyRest',
     'a peer that uses Kubo forwards all other commands to Kubo. A peer with the embedded IPFS node handles the most common commands itself'
   )

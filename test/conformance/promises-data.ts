@@ -19,13 +19,13 @@ const manualBootstrap: readonly Row[] = [
   [
     'A server started with `-bootstrap` becomes leader without contacting any other server',
     ['leads'],
-    '`info` shows `bootstrap_mode = single` for such a server, because Quorate has four bootstrap modes'
+    '`info` shows `bootstrap_mode = single` for such a server, instead of Consul’s `bootstrap = true`, because Quorate has several ways to bootstrap'
   ],
   ['The log says when a server gains and loses leadership', ['leads', 'returns']],
   [
     'A server logs a warning if the cluster is set up with only one server, or with an even number of servers',
     ['serverCount', 'isolated', 'helpTable'],
-    '`daemon` without options does not warn, because the first peer of such a cluster always starts alone'
+    '`daemon` without options does not warn, because it is normal for the first peer to start alone and for the others to join later'
   ],
   [
     'Two servers that were each started with `-bootstrap` refuse to join each other. Each keeps its pins, and logs the IDs of both clusters',
@@ -98,7 +98,7 @@ const bootstrapExpect: readonly Row[] = [
   [
     'No cluster forms until at least one server has `-bootstrap-expect`',
     ['noNumber', 'oneNumber'],
-    'The server with the lowest peer ID proposes the cluster, whichever server has the option. This rule lets all servers agree on who proposes'
+    'The bootstrap is started by the server with the lowest peer ID, even if another server has the option. This rule prevents two servers from starting it at once'
   ],
   [
     'A server that is waiting for more servers logs a warning with the number of servers that it has found',
@@ -162,7 +162,7 @@ const startingTheCluster: readonly Row[] = [
   [
     '`init_peerset` must be the same on all peers. A peer with a different list reports how the lists differ',
     ['forgotten'],
-    'The peers whose lists match still form the cluster if they are a majority. This is safe because only one list can have a majority'
+    'If a majority of the peers has the same list, those peers still form the cluster, without the peer whose list differs'
   ],
   [
     'At the first start, the daemon exits if a majority of the peers is not available within `wait_for_leader_timeout`. You can then start it again',
@@ -195,7 +195,7 @@ const startingTheCluster: readonly Row[] = [
   [
     'An existing peer needs `--bootstrap` again only if it was removed from the cluster',
     ['member', 'backedUp', 'allPins'],
-    'A peer that is still a member ignores the option and restarts normally. A peer that belongs to a different cluster backs up its data and then joins, as users of IPFS Cluster expect'
+    'A peer that is still a member ignores `--bootstrap` and restarts normally. If the address belongs to a different cluster, the peer backs up its consensus data and joins that cluster, as users of IPFS Cluster expect'
   ],
   ['`peers ls` lists all peers, and shows that each peer sees the same number of other peers', ['oneByOne']],
   ['The log shows the leader and the peers that join', ['oneByOne']]

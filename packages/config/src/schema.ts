@@ -207,7 +207,14 @@ export const sections = {
     'This informer reports the number of pending pins on this peer, so that the cluster can prefer peers with short queues.'
   ),
   metrics: section(['observations', 'metrics'], metricsShape, '[Metrics](metrics.md) for Prometheus.'),
-  tracing: { ...section(['observations', 'tracing'], tracingShape, 'Traces for Jaeger.'), status: 'accepted' },
+  tracing: {
+    ...section(
+      ['observations', 'tracing'],
+      tracingShape,
+      'In IPFS Cluster, this section configures tracing with Jaeger.'
+    ),
+    status: 'accepted'
+  },
   backup: section(
     ['backup'],
     backupShape,

@@ -48,7 +48,7 @@ function sectionText(section: SectionSpec): string {
   if (shared.length > 0) {
     const keys = shared.map(({ key }) => `\`${key}\``).join(', ')
     lines.push(
-      `This section also has the following keys, with the same defaults and meanings as in [api.restapi](#apirestapi). Their environment variables begin with \`${section.prefix}\`: ${keys}.`,
+      `The section \`${section.path.join('.')}\` also has these keys, with the same defaults and meanings as in [api.restapi](#apirestapi): ${keys}. Their environment variables begin with \`${section.prefix}\`.`,
       ''
     )
   }
@@ -82,7 +82,9 @@ const FOR_THE_PAGE: Readonly<Record<string, string>> = {
     '`null`, or a map with at least one user, such as `{"alice": "password"}`',
   'roles by user name, {"user": "read"}, each read, pin, admin':
     'a map from user names to roles, such as `{"alice": "read"}`',
-  'a list of texts, not empty': 'a list of at least one string'
+  'a list of texts, not empty': 'a list of at least one string',
+  'a multiaddress or a list of them, not empty': 'one or more multiaddresses',
+  'a size such as "10GB" or "512MiB", or a number of bytes, at least 1': 'a size greater than 0'
 }
 
 /** Returns the allowed values if the default does not show them. The page explains the format of each type above the tables. */
@@ -90,8 +92,12 @@ function limits({ allowed }: Field<unknown>): string {
   const short = allowed.replace(/a duration such as \S+ or \S+ /, '')
   return /^(?:a text|true or false|a path.*|a list of texts|a multiaddress.*them|more than 0s|0s or more)$/.test(short)
     ? ''
-    : ` Allowed: ${FOR_THE_PAGE[short] ?? short}.`
+    : ` Allowed: ${FOR_THE_PAGE[short] ?? inPlainWords(short)}.`
 }
+
+/** Rewrites a range as "from 0 to 64", and a choice as "a, b or c". */
+const inPlainWords = (allowed: string): string =>
+  allowed.replace(/, (-?\d+) or more, at most (\d+)/, ' from $1 to $2').replace(/" or (?="\w+" or )/g, '", ')
 
 const begin = '<!-- Printed from the schema: begin -->'
 const end = '<!-- Printed from the schema: end -->'

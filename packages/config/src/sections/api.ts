@@ -38,7 +38,7 @@ const timeouts = {
 
 const maxHeaderBytes = integer(
   4096,
-  'Maximum size of the headers of a request, in bytes. The URL has a separate allowance, because it may contain a long pin name.',
+  'Maximum size of the headers of a request, in bytes. Extra room is added for the URL, which may contain a long pin name.',
   { min: 4096 }
 )
 
@@ -148,13 +148,16 @@ function httpShape(listen: string) {
     ...clientsShape,
     corsAllowedOrigins: texts(
       [],
-      'The origins of web pages that may call the API from a browser (CORS), such as `https://app.example.org`. A page that matches only a wildcard entry (an entry containing `*`) has read-only access.'
+      'The origins of web pages that may call the API from a browser (CORS), such as `https://app.example.org`. An entry that contains the wildcard `*` gives read-only access. To let a page make changes, list its exact origin.'
     ),
     corsAllowedMethods: texts(
       ['GET'],
       'The HTTP methods for which web pages from `cors_allowed_origins` may read the response.'
     ),
-    corsAllowedHeaders: texts([], 'The request headers that web pages from `cors_allowed_origins` may send.'),
+    corsAllowedHeaders: texts(
+      [],
+      'The request headers that web pages from `cors_allowed_origins` may send. With `[]`, they may send `Accept`, `Content-Type` and `X-Requested-With`.'
+    ),
     corsExposedHeaders: texts(
       exposedHeaders,
       'The response headers that web pages from `cors_allowed_origins` may read.'
@@ -167,7 +170,7 @@ function httpShape(listen: string) {
 export const restapiShape = {
   ...httpShape('/ip4/127.0.0.1/tcp/9094'),
   publicUrl: publicUrl(
-    'The URL at which browsers reach this API, including any path prefix of a reverse proxy. The peer builds [upload URLs](../secure/cluster.md#upload-urls) from this URL or, if the key is empty, from the address that the caller used. You need not add the host of this URL to `allowed_hosts`.'
+    'The URL at which browsers reach this API, including any path prefix of a reverse proxy. [Upload URLs](../secure/cluster.md#upload-urls) begin with this URL. If the key is empty, they begin with the address at which the caller reached the API. You need not add the host of this URL to `allowed_hosts`.'
   ),
   ui: boolean(true, 'Whether the API serves the [web page](endpoints.md#the-web-page) at `/ui/`.', { omit: true })
 } as const
@@ -210,17 +213,17 @@ export const ipfsproxyShape = {
   },
   extractHeadersExtra: texts(
     [],
-    'The names of additional headers that the proxy copies from Kubo into the responses that the proxy generates itself.',
+    'The names of HTTP headers that the proxy copies from Kubo. The proxy adds them to the responses of commands that it handles itself, such as `pin/add`.',
     { omit: true }
   ),
   extractHeadersPath: text(
     '/api/v0/version',
-    'The path that the proxy requests from Kubo to find out which response headers to copy.',
+    'The path that the proxy requests from Kubo to get the values of the headers in `extract_headers_extra`.',
     { omit: true }
   ),
   extractHeadersTtlMs: duration(
     '5m0s',
-    'How long the proxy caches the response headers that it copies from Kubo. `0s` caches them forever.',
+    'How long the proxy caches the values of the headers in `extract_headers_extra`. `0s` caches them forever.',
     { zero: true, omit: true }
   )
 } as const

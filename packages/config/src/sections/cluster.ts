@@ -53,7 +53,7 @@ export const clusterShape = {
   peername: {
     ...text(
       hostname,
-      `A readable name for this peer. The name may have ${MAX_PEERNAME_CHARACTERS} characters, but only its first ${MAX_PEERNAME_BYTES} bytes are used. Names must be unique only among nodes that [join in the same way as Consul agents](../start/agents.md#names-and-addresses).`,
+      `A readable name for this peer. Names of up to ${MAX_PEERNAME_CHARACTERS} characters are accepted, and are truncated to ${MAX_PEERNAME_BYTES} bytes. Two peers may have the same name, unless they [join as Consul-style agents](../start/agents.md#names-and-addresses).`,
       {
         fallbackText: 'the host name'
       }
@@ -70,7 +70,7 @@ export const clusterShape = {
   ),
   trustedPeers: peerIdsOrAll(
     ['*'],
-    'The peers that [may connect and join](../secure/cluster.md#choose-who-may-connect) although they are not members yet. `["*"]` admits every peer that knows the secret, and `[]` admits no new peer. Existing members may always connect.',
+    'The new peers that [may connect and join the cluster](../secure/cluster.md#choose-who-may-connect). `["*"]` admits every peer that knows the secret, and `[]` admits no new peer. Existing members may always connect.',
     { omit: true }
   ),
   inviteOnly: boolean(
@@ -85,7 +85,7 @@ export const clusterShape = {
   ),
   countStoringPeers: boolean(
     false,
-    'If true, copies on the peers listed in `storing_peers` count towards the minimum replication factor of a pin. The cluster records the setting for each of these peers when the peer joins, so a later change affects only new members.',
+    'If true, copies on the peers listed in `storing_peers` count towards the minimum replication factor of a pin. Changing this key affects only storing members that join afterwards.',
     { omit: true }
   ),
   pinContent: boolean(
@@ -120,7 +120,7 @@ export const clusterShape = {
       { omit: true }
     ),
     advertise: host(
-      'The address at which other datacenters reach this node, if it differs from the address used inside its own datacenter. DNS and Consul’s API return this address to callers in other datacenters. Unless `wan.announce_multiaddress` is set, a server also announces this address, with the ports from `wan.listen_multiaddress`.',
+      'The address at which other datacenters reach this node, such as its public IP address behind NAT. DNS and Consul’s API return this address to callers in other datacenters. A server also announces the address to the servers of other datacenters, with the port from `wan.listen_multiaddress`, unless `wan.announce_multiaddress` is set.',
       { omit: true, fallbackText: 'none' }
     ),
     secret: hexKey(
@@ -128,10 +128,10 @@ export const clusterShape = {
       { omit: true, fallbackText: 'the value of `cluster.secret`' }
     ),
     startJoin: joinAddresses(
-      'Servers of other datacenters that this server joins when it starts. If none of the listed servers responds, this server exits.'
+      'Addresses of servers in other datacenters. This server joins them when it starts. If none of the listed servers responds, this server exits.'
     ),
     retryJoin: joinAddressesOrLookups(
-      'Servers of other datacenters that this server joins when it starts. Unlike with `wan.start_join`, the server keeps retrying until one of the listed servers responds.'
+      'Addresses of servers in other datacenters. This server joins them when it starts, and keeps retrying until one of them responds.'
     ),
     retryIntervalMs: duration(
       '30s',
@@ -142,7 +142,7 @@ export const clusterShape = {
     ),
     retryMax: integer(
       0,
-      'The number of failed attempts to join the servers in `wan.retry_join` after which this server exits. With 0, the server retries forever.',
+      'How many times this server tries to join the servers in `wan.retry_join` before it gives up and exits. With 0, the server retries forever.',
       { min: 0, omit: true }
     ),
     mayRead: texts(
@@ -174,7 +174,7 @@ export const clusterShape = {
   }),
   retryMax: integer(
     0,
-    'The number of failed attempts to join the nodes in `retry_join` after which this peer exits. With 0, the peer retries forever.',
+    'How many times this peer tries to join the nodes in `retry_join` before it gives up and exits. With 0, the peer retries forever.',
     {
       min: 0,
       omit: true
@@ -188,12 +188,12 @@ export const clusterShape = {
   ),
   autoJoin: boolean(
     false,
-    'If true, this node finds and joins other nodes that have the same secret, so you need not configure addresses. It searches the local network by mDNS, and the internet through the IPFS DHT. It publishes its own addresses in the DHT, under a key that only nodes with the secret can compute.',
+    'If true, this node finds and joins other nodes that have the same secret, so you need not configure addresses. The node searches both the local network (by mDNS) and the IPFS DHT. It publishes its own addresses in the DHT, under a key that only nodes with the secret can compute.',
     { omit: true }
   ),
   autoJoinName: text(
     '',
-    'A name that separates clusters which share a secret. `auto_join` joins only nodes that have the same `auto_join_name`. A node without this name joins only other nodes without a name.',
+    'A cluster name for `auto_join`, which keeps clusters apart if they share a secret. A node joins only nodes that have the same value. If the key is not set, the node joins only nodes that have not set it either.',
     { omit: true, fallbackText: 'none' }
   ),
   autoJoinBootstrap: addresses(
@@ -259,11 +259,11 @@ export const clusterShape = {
     'How often this peer compares the pinset with the pins of its IPFS node, and repairs differences. With more than 10,000 pins, each comparison covers [only some of the pins](../operate/monitoring.md#comparisons-with-the-ipfs-node). The interval is also the maximum delay before the peer retries a failed pin.'
   ),
   mirrors: mirrorRules(
-    'Rules for [copying pins from other datacenters](../operate/datacenters.md#mirrors); set the same rules on all servers. A rule that is just the name of a datacenter copies all of its pins. A rule that is an object copies only the pins whose name begins with `name` and whose metadata contains `metadata`.'
+    'Rules for [copying pins from other datacenters](../operate/datacenters.md#mirrors); set the same rules on all servers. To copy all pins of a datacenter, list its name. To copy only some pins, list an object: `from` is the datacenter, `name` is a prefix of the pin names, and `metadata` lists entries that the pins must have.'
   ),
   replicationFactorMin: integer(
     -1,
-    'The minimum number of peers that must store a pin, for pins that do not set their own minimum. -1 means all peers, and requires that `replication_factor_max` is -1 too.',
+    'The default for the minimum number of peers that must store a pin. -1 means all peers. If this key is -1, `replication_factor_max` must be -1 too.',
     {
       min: -1,
       zeroIsDefault: true
@@ -271,7 +271,7 @@ export const clusterShape = {
   ),
   replicationFactorMax: integer(
     -1,
-    'The maximum number of peers that store a pin, for pins that do not set their own maximum. -1 means all peers, and requires that `replication_factor_min` is -1 too.',
+    'The default for the maximum number of peers that store a pin. -1 means all peers. If this key is -1, `replication_factor_min` must be -1 too.',
     {
       min: -1,
       zeroIsDefault: true

@@ -20,12 +20,12 @@ export const raftShape = {
   ),
   bootstrapExpect: integer(
     0,
-    'The number of servers that form a new cluster, including this server. The servers wait until that many have found each other, and all servers that set the key must use the same number. With 0, this server sets no number. The key is ignored once the cluster has elected its first leader.',
+    'The number of servers that form a new cluster, including this server. The cluster forms when that many servers have found each other. All servers that set the key must use the same number, and 0 means not set. The key cannot be combined with `init_peerset`, and is ignored once the cluster has elected its first leader.',
     { min: 0, max: 64, omit: true }
   ),
   waitForLeaderTimeoutMs: duration(
     '15s',
-    'How long a write waits for a leader before it fails. The timeout also limits how long the servers of a new cluster wait for each other. It does not apply to a member that restarts, which waits indefinitely.'
+    'How long a write waits for a leader before it fails. When a cluster is formed with `init_peerset`, this timeout also limits how long the servers wait for each other at their first start. At later starts, a server waits indefinitely.'
   ),
   networkTimeoutMs: duration('10s', 'Exchanges have time limits of their own.', { inert: true }),
   commitRetries: integer(1, 'A write is tried again until `wait_for_leader_timeout`.', { min: 0, inert: true }),
@@ -41,11 +41,11 @@ export const raftShape = {
   datastoreNamespace: text('/r', 'The prefix of keys in the datastore.', { inert: true }),
   readTimeoutMs: duration(
     '2s',
-    'How long a request that reads a pin waits for a majority of the servers to confirm that the data is current. After this timeout, the peer responds from its local data, which may be out of date, and sets the header `X-Quorate-Stale`.'
+    'Before a peer responds to a request for a pin, a majority of the servers must confirm that the data is current. This key sets how long the peer waits for that confirmation. After this timeout, the peer responds from its local data, which may be out of date, and sets the header `X-Quorate-Stale`.'
   ),
   heartbeatTimeoutMs: duration(
     '450ms',
-    'Sets the heartbeat rate: the leader sends six heartbeats in this period, so one every 75 ms by default. An idle leader slows down to as little as half that rate, but always sends more than three heartbeats per `election_timeout`.',
+    'Determines how often the leader sends heartbeats to the other servers. The leader sends six heartbeats in this period, which is one every 75 ms by default. While the cluster is idle, the leader may send only half as many, but always more than three per `election_timeout`.',
     {
       minMs: 5
     }

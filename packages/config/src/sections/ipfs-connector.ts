@@ -55,7 +55,7 @@ export const embeddedShape = {
   network: choice(
     ['public', 'private'],
     'public',
-    'A `public` node takes part in the public IPFS network and can fetch content from there. A `private` node connects only to the IPFS nodes of this cluster. It serves content only to those nodes and to other datacenters that have permission.'
+    'A `public` node takes part in the public IPFS network and can fetch content from there. A `private` node connects only to the IPFS nodes of this cluster. A `private` node serves content only to this cluster and to other datacenters that have permission.'
   ),
   listenMultiaddress: addresses(
     ['/ip4/0.0.0.0/tcp/4001'],
@@ -96,7 +96,7 @@ export const embeddedShape = {
   allowedNetworks: {
     ...texts(
       [],
-      'The [private IP ranges](../install/public-network.md#private-addresses) that a `public` node may connect to. The node ignores other private addresses that it learns from the DHT, a router or a redirect. The node also announces its own addresses that lie in the listed ranges.',
+      'The [private IP ranges](../install/public-network.md#private-addresses) that a `public` node may connect to. If the node learns a private address from the DHT, a router or an HTTP redirect, it connects only if the address is in one of these ranges. The node also announces its own addresses in these ranges.',
       { omit: true }
     ),
     schema: z.array(z.union([z.ipv4(), z.ipv6(), z.cidrv4(), z.cidrv6()])).readonly(),
