@@ -45,14 +45,14 @@ export const healthRoutes = {
     params: nameParams,
     answer: nothing,
     meaning:
-      'Keeps the [orphaned copies](../operate/datacenters.md#if-the-source-is-rebuilt) from the datacenter `:name`, and clears the alert about them. These are mirrored pins that the source datacenter has lost, for example because it was rebuilt.'
+      'Keeps this datacenter’s [orphaned copies](../operate/datacenters.md#if-the-source-is-rebuilt), and clears the alert about them. These are pins that were mirrored from the datacenter `:name`, and that it has since lost, for example in a rebuild.'
   }),
   mirrorRelease: route('POST', '/mirrors/:name/release', {
     role: 'admin',
     params: nameParams,
     answer: nothing,
     meaning:
-      'Removes the [orphaned copies](../operate/datacenters.md#if-the-source-is-rebuilt) from the datacenter `:name` in the background. These are mirrored pins that the source datacenter has lost, for example because it was rebuilt.'
+      'Unpins this datacenter’s [orphaned copies](../operate/datacenters.md#if-the-source-is-rebuilt) in the background. These are pins that were mirrored from the datacenter `:name`, and that it has since lost, for example in a rebuild.'
   }),
   identity: route('GET', '/identity', {
     role: 'read',
