@@ -49,12 +49,13 @@ const globals: Readonly<Record<string, GlobalOption>> = {
   debug: { alias: ['d'], type: 'boolean', describe: 'Log requests to standard error' },
   'basic-auth': {
     type: 'string',
-    describe: '<user>[:<password>]. Enables HTTPS unless --force-http is given [environment: CLUSTER_CREDENTIALS]'
+    describe:
+      '<user>[:<password>]. Enables HTTPS, unless --force-http is given or --host is an http:// URL [environment: CLUSTER_CREDENTIALS]'
   },
   token: {
     type: 'string',
     describe:
-      'An access token of the cluster. Enables HTTPS, unless the peer is on this machine [environment: QUORATE_TOKEN]'
+      'An access token of the cluster. Enables HTTPS, unless the peer is on this machine or --host is an http:// URL [environment: QUORATE_TOKEN]'
   },
   owner: { type: 'string', describe: 'As an admin, act as this owner. A new token or upload URL belongs to it' },
   'force-http': { alias: ['f'], type: 'boolean', describe: 'Send credentials without HTTPS' },
