@@ -71,7 +71,8 @@ export const testLimits: Readonly<Record<Shown, string>> = {
   replaced: 'Replaces a pin through the Pinning Service API, and checks that the old pin is removed',
   proxyPins: 'Checks that the `pin` commands of the IPFS proxy act on the pinset of the cluster',
   proxyAdd: "Adds files through the IPFS proxy, and checks that the response has Kubo's format",
-  proxyPut: 'Checks that `block/put` and `dag/put` pin their result in the cluster if the caller asks for a pin',
+  proxyPut:
+    'Calls `block/put` and `dag/put` with the option to pin, and checks that the new CID is added to the pinset',
   proxyRest: 'Checks that the IPFS proxy forwards all other commands to Kubo, and returns its responses',
   metrics: 'Checks that the metrics endpoint serves the metrics of all components, including the number of pins',
   npm: 'Calls the methods of the npm package `@nftstorage/ipfs-cluster` on a running cluster',
@@ -118,7 +119,7 @@ export const restRoutes: readonly Entry[] = [
   better(
     'GET /pins',
     'npm',
-    'if there are no pins, the response has status 200 and an empty body, which the npm package `@nftstorage/ipfs-cluster` can read'
+    'if there are no pins, the response has status 200 and an empty body, so that the npm package `@nftstorage/ipfs-cluster` does not fail on an empty list'
   ),
   ...same('npm', 'GET /pins/{cid}', 'DELETE /pins/{cid}', 'POST /pins/{cid}/recover'),
   better('POST /pins/{cid}', 'mistakes', 'a request with an invalid option is rejected, and nothing is pinned'),
@@ -147,7 +148,11 @@ export const pinningRoutes: readonly Entry[] = [
 
 export const proxyRoutes: readonly Entry[] = [
   ...same('proxyPins', 'pin/add', 'pin/rm', 'pin/update'),
-  better('pin/ls', 'proxyPins', 'the list includes the names of the pins, and reports direct pins as `direct`'),
+  better(
+    'pin/ls',
+    'proxyPins',
+    'the list includes the name of each pin, and shows the type `direct` for pins that are not recursive'
+  ),
   ...same('proxyAdd', 'add'),
   ...same('kubo', 'repo/stat', 'repo/gc'),
   ...same('proxyPut', 'block/put', 'dag/put'),
@@ -254,9 +259,9 @@ export const refusedValues: Readonly<Record<string, string>> = {
 /** How the effect of a key differs a little. */
 export const keyNotes: Readonly<Record<string, string>> = {
   'api.restapi.cors_allowed_origins':
-    'a web page whose origin is allowed only by an entry with `*` can read, but cannot change anything',
+    'an entry that contains the wildcard `*` gives web pages read-only access. To let a page make changes, list its exact origin',
   'api.pinsvcapi.cors_allowed_origins':
-    'a web page whose origin is allowed only by an entry with `*` can read, but cannot change anything'
+    'an entry that contains the wildcard `*` gives web pages read-only access. To let a page make changes, list its exact origin'
 }
 
 /**
@@ -282,10 +287,10 @@ export const ignoredKeyNotes: Readonly<Record<string, string>> = {
   'consensus.raft.leader_lease_timeout':
     'a leader steps down when it has not heard from a majority of the servers for `election_timeout`',
   'ipfs_connector.ipfshttp.informer_trigger_interval':
-    'in IPFS Cluster, this key makes a peer send its metrics early after a given number of pins',
+    'in IPFS Cluster, a peer sends an extra report of its metrics, such as free space, each time it has pinned this many CIDs',
   'pin_tracker.stateless.max_pin_queue_size': 'the queue of pending pins is stored on disk, and has no size limit',
   'monitor.pubsubmon.check_interval':
-    'Quorate checks whether a metric of a peer has expired each time it reads the metric, instead of at an interval',
+    'in IPFS Cluster, this key sets how often the metrics that peers report, such as free space, are checked for expiry. Quorate checks a metric each time it uses it',
   'observations.tracing.': 'Quorate does not support tracing with Jaeger'
 }
 

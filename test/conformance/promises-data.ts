@@ -25,7 +25,7 @@ const manualBootstrap: readonly Row[] = [
   [
     'A server logs a warning if the cluster is set up with only one server, or with an even number of servers',
     ['serverCount', 'isolated', 'helpTable'],
-    '`daemon` without options does not warn, because it is normal for the first peer to start alone and for the others to join later'
+    'A single server started with plain `daemon` logs no such warning, because it is normal for the first peer to start alone and for the others to join later'
   ],
   [
     'Two servers that were each started with `-bootstrap` refuse to join each other. Each keeps its pins, and logs the IDs of both clusters',
@@ -46,7 +46,10 @@ const manualBootstrap: readonly Row[] = [
     ['grows'],
     'The log line shows the name of the peer, as `members` does, instead of its ID and address'
   ],
-  ['In a cluster of three servers, `info` shows `num_peers = 2` on each server', ['grows', 'consulInfo']],
+  [
+    'In a cluster of three servers, `info` on each server shows `num_peers = 2`, the number of other servers',
+    ['grows', 'consulInfo']
+  ],
   [
     'All servers reach the same `last_log_index` in `info`. The index does not go down when a server restarts after `kill -9`',
     ['grows', 'alone']
@@ -56,7 +59,7 @@ const manualBootstrap: readonly Row[] = [
     ['grows']
   ],
   [
-    '`-bootstrap` is ignored when a server restarts, so the first server cannot accept writes while the other servers are down',
+    'If the server that formed the cluster restarts with `-bootstrap`, the option is ignored. That server therefore cannot make itself leader and accept writes while the other servers are down',
     ['alone']
   ],
   [
@@ -98,7 +101,7 @@ const bootstrapExpect: readonly Row[] = [
   [
     'No cluster forms until at least one server has `-bootstrap-expect`',
     ['noNumber', 'oneNumber'],
-    'The bootstrap is started by the server with the lowest peer ID, even if another server has the option. This rule prevents two servers from starting it at once'
+    'The server with the lowest peer ID always initiates the forming of the cluster, even if `-bootstrap-expect` was given only to other servers. This rule prevents two servers from forming a cluster at once'
   ],
   [
     'A server that is waiting for more servers logs a warning with the number of servers that it has found',
@@ -110,14 +113,14 @@ const bootstrapExpect: readonly Row[] = [
     'Only AWS tags are built in. For other clouds, `exec=` runs a command of yours that prints the addresses'
   ],
   [
-    'If you pass the addresses of all three servers to `join`, the reported number of nodes includes the local node',
+    'If you run `join` on one of three servers and pass the addresses of all three, it reports that it contacted three nodes, including the server that it runs on',
     ['oneJoin']
   ],
-  ['You can run `join` on any of the servers', ['oneJoin', 'eitherSide']],
+  ['To connect the servers of a new cluster, you can run `join` on any one of them', ['oneJoin', 'eitherSide']],
   [
     'The log shows each server that is discovered, the servers that form the cluster, and the elected leader',
     ['oneJoin'],
-    'Every initial server logs `attempting bootstrap`, because each of them writes the first Raft log entry itself'
+    'All servers that form the cluster log `attempting bootstrap`, not just one, because each of them writes the first Raft log entry itself'
   ],
   ['On the followers, `info` shows the number of peers and the same last log index as on the leader', ['oneJoin']],
   ['After the cluster has formed, a client can join through any member, and then appears in the catalog', ['oneJoin']],
@@ -152,7 +155,7 @@ const startingTheCluster: readonly Row[] = [
     'A peer becomes READY even if its Kubo daemon is down, because it can still vote and accept pins. The peer reports that Kubo is down'
   ],
   [
-    'One working address in each peerstore file is enough. The peer logs the line number of any invalid line',
+    'A peer needs only one working address in its peerstore file to find the others. The peer logs the line number of any invalid line',
     ['dht', 'forgotten']
   ],
   [
@@ -195,7 +198,7 @@ const startingTheCluster: readonly Row[] = [
   [
     'An existing peer needs `--bootstrap` again only if it was removed from the cluster',
     ['member', 'backedUp', 'allPins'],
-    'A peer that is still a member ignores `--bootstrap` and restarts normally. If the address belongs to a different cluster, the peer backs up its consensus data and joins that cluster, as users of IPFS Cluster expect'
+    'A peer that is still a member ignores `--bootstrap` and restarts normally. However, if the address given to `--bootstrap` belongs to a different cluster, the peer backs up its consensus data and joins that cluster, as users of IPFS Cluster expect'
   ],
   ['`peers ls` lists all peers, and shows that each peer sees the same number of other peers', ['oneByOne']],
   ['The log shows the leader and the peers that join', ['oneByOne']]
@@ -256,14 +259,17 @@ const twoAgents: readonly Row[] = [
   [
     'Nodes can find each other by a shared cluster name, without any configured address',
     ['noAddress', 'byName', 'atlas'],
-    'Consul’s guide uses the Atlas service for this, which has been shut down. Quorate uses `--auto-join` instead, and the cluster secret replaces the Atlas token'
+    'Consul’s guide uses Atlas, a hosted service that has been shut down. In Quorate, start each node with `--auto-join` and the same cluster secret instead'
   ],
   [
     '`-join` and `start_join` make an agent join other nodes at startup. If none of those nodes responds, the agent exits with code 1',
     ['oneJoin']
   ],
   ['DNS queries for `NAME.node.consul` and `NAME.node.DC.consul` get authoritative responses with a TTL of 0', ['dig']],
-  ['A DNS name that does not include a datacenter is looked up only in the local datacenter', ['farDns']],
+  [
+    'A DNS name without a datacenter, such as `NAME.node.consul`, is looked up only in the local datacenter',
+    ['farDns']
+  ],
   ['The HTTP API can return the details of one node, or list all nodes', ['eachOther', 'aliveAgain']],
   ['You can look up a client by querying a server, and a server by querying a client, over DNS or HTTP', ['eachOther']],
   [
@@ -278,7 +284,7 @@ const datacenters: readonly Row[] = [
     ['cutLink', 'killedDatacenter']
   ],
   [
-    'Each datacenter has its own members. A node of another datacenter cannot join it with a plain `join` (without `-wan`)',
+    'Each datacenter has its own members. A plain `join` (without `-wan`) between nodes of different datacenters fails',
     ['ownNodes', 'wrongDatacenter']
   ],
   [
@@ -308,7 +314,7 @@ const datacenters: readonly Row[] = [
   [
     'Addresses must be routable between datacenters, because there is no NAT traversal',
     ['nat'],
-    'For a server behind NAT, set `-advertise-wan`. Other datacenters always receive that address, so Consul’s `translate_wan_addrs` is not needed. Servers do not use relays or hole punching'
+    'For a server behind NAT, set `-advertise-wan`. DNS and the catalog always return that address to callers in other datacenters, which in Consul requires `translate_wan_addrs`. Servers do not use relays or hole punching'
   ]
 ]
 

@@ -38,7 +38,7 @@ const timeouts = {
 
 const maxHeaderBytes = integer(
   4096,
-  'Maximum size of the headers of a request, in bytes. Extra room is added for the URL, which may contain a long pin name.',
+  'Maximum size of the headers of a request, in bytes. The peer allows another 76 KiB for the URL, so that a long pin name fits in it.',
   { min: 4096 }
 )
 
@@ -152,7 +152,7 @@ function httpShape(listen: string) {
     ),
     corsAllowedMethods: texts(
       ['GET'],
-      'The HTTP methods for which web pages from `cors_allowed_origins` may read the response.'
+      'The HTTP methods that web pages from `cors_allowed_origins` may use. With any other method, the browser does not let the page read the response.'
     ),
     corsAllowedHeaders: texts(
       [],
@@ -170,7 +170,7 @@ function httpShape(listen: string) {
 export const restapiShape = {
   ...httpShape('/ip4/127.0.0.1/tcp/9094'),
   publicUrl: publicUrl(
-    'The URL at which browsers reach this API, including any path prefix of a reverse proxy. [Upload URLs](../secure/cluster.md#upload-urls) begin with this URL. If the key is empty, they begin with the address at which the caller reached the API. You need not add the host of this URL to `allowed_hosts`.'
+    'The URL at which browsers reach this API, including any path prefix of a reverse proxy. [Upload URLs](../secure/cluster.md#upload-urls) begin with this URL. If the key is empty, upload URLs begin with the address that the caller used to reach the API. You need not add the host of this URL to `allowed_hosts`.'
   ),
   ui: boolean(true, 'Whether the API serves the [web page](endpoints.md#the-web-page) at `/ui/`.', { omit: true })
 } as const
@@ -250,7 +250,7 @@ export const gatewayShape = {
     corsAllowedOrigins: texts(['*'], 'Origins of the web pages that may read content through the gateway.'),
     corsAllowedMethods: texts(
       ['GET', 'HEAD', 'OPTIONS'],
-      'The HTTP methods for which web pages from `cors_allowed_origins` may read the response.'
+      'The HTTP methods that web pages from `cors_allowed_origins` may use. With any other method, the browser does not let the page read the response.'
     ),
     corsAllowedHeaders: texts(
       ['Accept', 'Content-Type', 'Range', 'User-Agent', 'X-Requested-With'],

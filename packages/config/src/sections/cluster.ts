@@ -53,7 +53,7 @@ export const clusterShape = {
   peername: {
     ...text(
       hostname,
-      `A readable name for this peer. Names of up to ${MAX_PEERNAME_CHARACTERS} characters are accepted, and are truncated to ${MAX_PEERNAME_BYTES} bytes. Two peers may have the same name, unless they [join as Consul-style agents](../start/agents.md#names-and-addresses).`,
+      `A readable name for this peer. You may enter up to ${MAX_PEERNAME_CHARACTERS} characters, but only the first ${MAX_PEERNAME_BYTES} bytes are used. Two peers may have the same name, unless they [join as Consul-style agents](../start/agents.md#names-and-addresses).`,
       {
         fallbackText: 'the host name'
       }
@@ -70,7 +70,7 @@ export const clusterShape = {
   ),
   trustedPeers: peerIdsOrAll(
     ['*'],
-    'The new peers that [may connect and join the cluster](../secure/cluster.md#choose-who-may-connect). `["*"]` admits every peer that knows the secret, and `[]` admits no new peer. Existing members may always connect.',
+    'The IDs of the peers that are not members yet but [may connect and join the cluster](../secure/cluster.md#choose-who-may-connect). `["*"]` admits every peer that knows the secret, and `[]` admits no new peer. Existing members may always connect.',
     { omit: true }
   ),
   inviteOnly: boolean(
@@ -120,7 +120,7 @@ export const clusterShape = {
       { omit: true }
     ),
     advertise: host(
-      'The address at which other datacenters reach this node, such as its public IP address behind NAT. DNS and Consul’s API return this address to callers in other datacenters. A server also announces the address to the servers of other datacenters, with the port from `wan.listen_multiaddress`, unless `wan.announce_multiaddress` is set.',
+      'The address at which other datacenters reach this node, such as its public IP address behind NAT. DNS and Consul’s API return this address to callers in other datacenters. If this node is a server and `wan.announce_multiaddress` is not set, the servers of other datacenters also connect to this address, on the port from `wan.listen_multiaddress`.',
       { omit: true, fallbackText: 'none' }
     ),
     secret: hexKey(
@@ -131,7 +131,7 @@ export const clusterShape = {
       'Addresses of servers in other datacenters. This server joins them when it starts. If none of the listed servers responds, this server exits.'
     ),
     retryJoin: joinAddressesOrLookups(
-      'Addresses of servers in other datacenters. This server joins them when it starts, and keeps retrying until one of them responds.'
+      'Addresses of servers in other datacenters. This server joins them when it starts, and keeps retrying until one of them responds. An entry with `provider=` or `exec=` [looks up the addresses](../start/agents.md#joining-by-tag) by an AWS tag or by running a command.'
     ),
     retryIntervalMs: duration(
       '30s',
@@ -167,7 +167,7 @@ export const clusterShape = {
     'Nodes of the cluster that this peer [joins](../start/agents.md#join) when it starts. If none of the listed nodes responds, this peer exits.'
   ),
   retryJoin: joinAddressesOrLookups(
-    'Nodes of the cluster that this peer joins when it starts. Unlike with `start_join`, the peer keeps retrying until one of the listed nodes responds. Host names are resolved again for each attempt.'
+    'Nodes of the cluster that this peer joins when it starts. Unlike with `start_join`, the peer keeps retrying until one of the listed nodes responds. Host names are resolved again for each attempt. An entry with `provider=` or `exec=` [looks up the addresses](../start/agents.md#joining-by-tag) by an AWS tag or by running a command.'
   ),
   retryIntervalMs: duration('30s', 'How long this peer waits between attempts to join the nodes in `retry_join`.', {
     omit: true
@@ -225,12 +225,12 @@ export const clusterShape = {
   ),
   readMemoryBytes: size(
     '80MiB',
-    'The total memory for serving content through the gateway, the REST API and the IPFS proxy. When the limit is reached, the peer [disconnects the slowest readers](endpoints.md#limits).',
+    'The memory limit for serving content through the gateway, the REST API and the IPFS proxy. When the limit is reached, the peer [disconnects the slowest readers](endpoints.md#limits).',
     { key: 'read_memory', omit: true }
   ),
   requestMemoryBytes: size(
     '256MiB',
-    'The total memory for uploads and API responses in progress. A single [owner](owners.md#memory) (tenant) may use at most half of this memory.',
+    'The memory limit for all uploads and API responses that are in progress on this peer. A single [owner](owners.md#memory) (tenant) may use at most half of this memory.',
     { key: 'request_memory', omit: true }
   ),
   enableRelayHop: boolean(true, 'Relays of circuits.', { inert: true }),
@@ -256,10 +256,10 @@ export const clusterShape = {
   stateSyncIntervalMs: duration('5m0s', 'How often the leader checks for expired pins.'),
   pinRecoverIntervalMs: duration(
     '12m0s',
-    'How often this peer compares the pinset with the pins of its IPFS node, and repairs differences. With more than 10,000 pins, each comparison covers [only some of the pins](../operate/monitoring.md#comparisons-with-the-ipfs-node). The interval is also the maximum delay before the peer retries a failed pin.'
+    'Controls two kinds of repair. First, the peer compares the pinset with the pins of its IPFS node at this interval, and corrects differences (with more than 10,000 pins, [only some pins each time](../operate/monitoring.md#comparisons-with-the-ipfs-node)). Second, the delay between retries of a failed pin doubles until it reaches this interval.'
   ),
   mirrors: mirrorRules(
-    'Rules for [copying pins from other datacenters](../operate/datacenters.md#mirrors); set the same rules on all servers. To copy all pins of a datacenter, list its name. To copy only some pins, list an object: `from` is the datacenter, `name` is a prefix of the pin names, and `metadata` lists entries that the pins must have.'
+    'Rules for [copying pins from other datacenters](../operate/datacenters.md#mirrors); set the same rules on all servers. To copy all pins of a datacenter, list its name. To copy only some pins, list an object: `from` is the datacenter to copy from, `name` selects pins whose name begins with that text, and `metadata` selects pins that have those metadata entries.'
   ),
   replicationFactorMin: integer(
     -1,
@@ -279,9 +279,12 @@ export const clusterShape = {
   ),
   monitorPingIntervalMs: duration(
     '15s',
-    'How often this peer tells the other peers that it is alive. Each report expires after two intervals, which is 30 seconds by default.'
+    'How often this peer tells the other peers that it is alive. Each such message is valid for two intervals, which is 30 seconds by default.'
   ),
-  peerWatchIntervalMs: duration('5s', 'How often this peer checks whether it is still a member of the cluster.'),
+  peerWatchIntervalMs: duration(
+    '5s',
+    'While this server has no leader, it asks the other members at this interval whether it has been removed from the cluster.'
+  ),
   mdnsIntervalMs: duration(
     '10s',
     'How often this peer searches the local network for other peers by multicast DNS (mDNS). `0s` turns the search off.',
@@ -297,7 +300,7 @@ export const clusterShape = {
   ),
   repinGracePeriodMs: duration(
     '5m0s',
-    'How long a peer may be down before the cluster replaces its copies on other peers.'
+    'How long a peer may be down before the cluster allocates the pins of that peer to other peers, which then make new copies.'
   ),
   keepRemovedMs: duration(
     '0s',

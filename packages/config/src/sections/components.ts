@@ -12,7 +12,7 @@ export const statelessShape = {
   maxPinQueueSize: integer(1_000_000, 'The queue is on disk, and has no limit.', { min: 1, omit: true, inert: true }),
   concurrentPins: integer(
     32,
-    'Maximum number of pins that this peer processes at the same time. [Two kinds of pins](#pins-beyond-the-concurrency-limit) may exceed this limit.',
+    'Maximum number of pins whose content this peer fetches at the same time. Changes to trees, and batches of small pins, can [run in addition to this number](#pins-beyond-the-concurrency-limit).',
     { min: 1 }
   ),
   priorityPinMaxAgeMs: duration(
@@ -33,7 +33,7 @@ export const pubsubmonShape = {
 export const balancedShape = {
   allocateBy: texts(
     ['tag:group', 'freespace'],
-    'The metrics by which the cluster chooses the peers for a pin, in order of importance. The default spreads the copies across the values of the tag `group`, and prefers the peers with the most free space within each group.',
+    'The criteria by which the cluster chooses the peers for a pin, in order of importance. Each criterion is a metric that peers report through one of the `informer` sections. The default spreads the copies across the values of the tag `group`, and prefers the peers with the most free space within each group.',
     { nonEmpty: true }
   )
 } as const
@@ -59,7 +59,7 @@ export const pinqueueShape = {
   metricTtlMs: duration('30s', 'How long a value that this peer has reported remains valid.'),
   weightBucketSize: integer(
     100_000,
-    'Queue lengths are rounded down to a multiple of this number before peers are compared. With the default, peers with 0 and 99,999 pending pins rank equally, and the next metric in `allocate_by` decides.',
+    'When the cluster compares peers to allocate a pin, it first rounds the queue length of each peer down to a multiple of this number. With the default, peers with 0 and 99,999 pending pins rank equally, and the next metric in `allocate_by` decides.',
     { min: 0 }
   )
 } as const
@@ -72,11 +72,11 @@ export const metricsShape = {
   ),
   reportingIntervalMs: duration(
     '30s',
-    'How often this peer updates the metrics that count its pins by status. All other metrics are computed each time Prometheus requests them.'
+    'How often this peer updates the metrics for its numbers of queued, pinning and failed pins. All other metrics are computed each time Prometheus requests them.'
   ),
   allowedHosts: texts(
     [],
-    'Host names under which callers may request the metrics, in addition to [IP addresses and local names](http-api.md#access-control). `*.example.org` allows all names in that domain, and `*` allows any name. An empty list also allows any name, unless the endpoint listens on a loopback address.',
+    'Host names under which callers may request the metrics, in addition to [IP addresses and local names](http-api.md#access-control). `*.example.org` allows all names in that domain, and `*` allows any name. If the list is empty, the host name is checked only when the endpoint listens on a loopback address.',
     { omit: true }
   ),
   ...clientsShape

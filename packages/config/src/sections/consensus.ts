@@ -25,7 +25,7 @@ export const raftShape = {
   ),
   waitForLeaderTimeoutMs: duration(
     '15s',
-    'How long a write waits for a leader before it fails. When a cluster is formed with `init_peerset`, this timeout also limits how long the servers wait for each other at their first start. At later starts, a server waits indefinitely.'
+    'How long a change, such as adding a pin, waits for the servers to elect a leader before it fails. The timeout also applies to the very first start of a server with `init_peerset`: the server exits if a majority of the listed servers is not available in time. At later starts, a server waits indefinitely.'
   ),
   networkTimeoutMs: duration('10s', 'Exchanges have time limits of their own.', { inert: true }),
   commitRetries: integer(1, 'A write is tried again until `wait_for_leader_timeout`.', { min: 0, inert: true }),
@@ -41,11 +41,11 @@ export const raftShape = {
   datastoreNamespace: text('/r', 'The prefix of keys in the datastore.', { inert: true }),
   readTimeoutMs: duration(
     '2s',
-    'Before a peer responds to a request for a pin, a majority of the servers must confirm that the data is current. This key sets how long the peer waits for that confirmation. After this timeout, the peer responds from its local data, which may be out of date, and sets the header `X-Quorate-Stale`.'
+    'Before a peer responds to a request that reads a pin from the pinset, a majority of the servers must confirm that the data is current. This key sets how long the peer waits for that confirmation. After this timeout, the peer responds from its local data, which may be out of date, and sets the header `X-Quorate-Stale`.'
   ),
   heartbeatTimeoutMs: duration(
     '450ms',
-    'Determines how often the leader sends heartbeats to the other servers. The leader sends six heartbeats in this period, which is one every 75 ms by default. While the cluster is idle, the leader may send only half as many, but always more than three per `election_timeout`.',
+    'Determines how often the leader sends heartbeats to the other servers. The leader sends six heartbeats in this period, which is one every 75 ms by default. An idle leader can slow down to half that rate, provided that it still sends more than three heartbeats per `election_timeout`.',
     {
       minMs: 5
     }

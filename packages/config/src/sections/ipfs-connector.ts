@@ -28,7 +28,7 @@ import { disksField, repeatedFolder } from './disks.ts'
 const limits = {
   connectSwarmsDelayMs: duration(
     '30s',
-    'How long a peer that uses Kubo waits after starting before it connects Kubo to the IPFS nodes of the other peers. The embedded node ignores this key and connects immediately. `0s` means no delay.',
+    'Only with Kubo: the delay from the start of the peer until it connects Kubo to the IPFS nodes of the other peers. `0s` means no delay. The embedded node ignores this key and always connects immediately.',
     { zero: true }
   ),
   ipfsRequestTimeoutMs: duration('5m0s', 'Timeout for a request to the IPFS node. `0s` means no timeout.', {
@@ -96,7 +96,7 @@ export const embeddedShape = {
   allowedNetworks: {
     ...texts(
       [],
-      'The [private IP ranges](../install/public-network.md#private-addresses) that a `public` node may connect to. If the node learns a private address from the DHT, a router or an HTTP redirect, it connects only if the address is in one of these ranges. The node also announces its own addresses in these ranges.',
+      'The [private IP ranges](../install/public-network.md#private-addresses) that a `public` node may connect to. If the node learns a private address from the DHT, a router or an HTTP redirect, it connects only if the address is in one of these ranges. If the node itself has a private address in one of these ranges, it announces that address to other nodes.',
       { omit: true }
     ),
     schema: z.array(z.union([z.ipv4(), z.ipv6(), z.cidrv4(), z.cidrv6()])).readonly(),
@@ -115,7 +115,7 @@ export const embeddedShape = {
   ),
   disks: disksField,
   copyBytesPerSecond: rate(
-    'Limits the bandwidth that this peer uses to fetch content for its pins, for example to fill a new peer or to repair copies. The limit does not apply to blocks that another peer pushes during an upload, or to content that this peer fetches only to serve a read request.',
+    'Limits the bandwidth that this peer uses to fetch content for its pins, for example to fill a new peer or to repair copies. The limit does not apply to blocks that another peer pushes during an upload, or to content that this peer fetches only to pass it on to a caller, for example through the gateway.',
     { key: 'copy_bandwidth', omit: true }
   ),
   scrubIntervalMs: duration(

@@ -133,7 +133,7 @@ export const metricTable: readonly MetricSpec[] = [
   gauge('ipfscluster_pins', 'Pins in the pinset of the cluster.', ({ pins }) => pins),
   gauge(
     'ipfscluster_pins_pin_queued',
-    'Pins that wait in the queue of this peer to be fetched.',
+    'Pins that are queued on this peer, whose content it has not started to fetch.',
     ({ pinStates }) => pinStates.queued
   ),
   gauge('ipfscluster_pins_pinning', 'Pins whose content this peer is fetching.', ({ pinStates }) => pinStates.pinning),
@@ -154,7 +154,7 @@ export const metricTable: readonly MetricSpec[] = [
   ),
   counter(
     'ipfscluster_blocks_put',
-    'Requests to store blocks that this peer has sent to its IPFS node.',
+    'Requests in which this peer asked its IPFS node to store blocks.',
     ({ ipfs }) => ipfs.puts
   ),
   counter(
@@ -174,7 +174,7 @@ export const metricTable: readonly MetricSpec[] = [
   ),
   gauge(
     'ipfscluster_informer_disk',
-    'The disk space figure by which this peer is ranked for new pins (higher is preferred). It is the free space in bytes, or the used space as a negative number if pins are allocated by repository size.',
+    'Free space of the IPFS node in bytes. If informer.disk.metric_type is reposize, the value is instead the used space, as a negative number. Peers with a higher value are preferred for new pins.',
     ({ diskWeight }) => diskWeight
   ),
 
@@ -190,12 +190,12 @@ export const metricTable: readonly MetricSpec[] = [
   ),
   gauge(
     'quorate_dht_sweep_ratio',
-    'Progress, from 0 to 1, of the current round in which the embedded IPFS node announces its content to the DHT again. A round starts every 22 hours.',
+    'Progress, from 0 to 1, of the current reprovide round. The embedded IPFS node starts a round every 22 hours, to announce its content to the DHT again.',
     ({ ipfs }) => ipfs.announced?.sweepProgress
   ),
   gauge(
     'quorate_dht_found_ratio',
-    'The embedded IPFS node regularly looks up a sample of its own provider records in the DHT. This is the fraction that it found the last time, from 0 to 1.',
+    'Fraction, from 0 to 1, of its own provider records that the embedded IPFS node could find in the DHT when it last checked a sample.',
     ({ ipfs }) => ipfs.announced?.foundRatio
   ),
   gauge(
@@ -213,17 +213,17 @@ export const metricTable: readonly MetricSpec[] = [
 
   ofMirrors(
     'quorate_mirror_lag_seconds',
-    'How far the mirror lags behind the datacenter that it copies pins from: the time for which changes have been waiting to be copied.',
+    'How long pin changes in the source datacenter (the label from) have been waiting to be mirrored to this datacenter, or 0 if none are waiting.',
     ({ lagMs }) => lagMs / 1000
   ),
   ofMirrors(
     'quorate_mirror_refused_pins',
-    'Pins of a mirrored datacenter that could not be copied or removed here, for example because no peer has room.',
+    'Pins that a mirror could not add to this datacenter or remove from it, for example because no peer has room.',
     ({ refused }) => refused
   ),
   ofMirrors(
     'quorate_mirror_orphaned_pins',
-    'Mirrored pins that the source datacenter lost when it was rebuilt. The value returns to 0 when an operator decides to keep or release them.',
+    'Mirrored pins that the source datacenter lost when it was rebuilt. The value returns to 0 when an operator decides whether this datacenter keeps or removes those pins.',
     ({ orphaned = 0, decision }) => (decision === undefined ? orphaned : 0)
   ),
 
@@ -262,7 +262,7 @@ export const metricTable: readonly MetricSpec[] = [
   ),
   gaugeBy(
     'quorate_backup_failing',
-    'If the last scheduled backup failed, 1 for its cause and 0 for the other causes. The causes are target (the folder or bucket is not usable), content (the cluster lacks some content), prune (old backups were not removed) and run (anything else).',
+    '1 for the cause of the failure if the last scheduled backup failed, otherwise 0. The causes are target (the folder or bucket is not usable), content (the cluster lacks some content), prune (old backups were not removed) and run (anything else).',
     'cause',
     ({ backups }) =>
       backups === undefined
