@@ -10,7 +10,7 @@ import {
   updateOverview
 } from '@quorate/client'
 import { layoutOverview } from '../src/layout-overview.ts'
-import { FakePeer, run } from './harness.ts'
+import { deadHost, FakePeer, run } from './harness.ts'
 
 const nowMs = Date.UTC(2026, 10, 21, 12, 0, 0)
 const screen = { columns: 100, answeredMs: nowMs, nowMs }
@@ -89,6 +89,12 @@ describe('the overview of top', () => {
   it('escapes names that would control the terminal', () => {
     assert.match(shown([peer(1, { peername: 'a\x1b[2Jb' })], {}), /a\\x1b\[2Jb/)
   })
+})
+
+it('fails instead of waiting if the output is piped and no peer is running', async () => {
+  const { code, out } = await run(undefined, ['--host', await deadHost(), 'top'])
+  assert.equal(code, 1)
+  assert.match(out, /ECONNREFUSED/)
 })
 
 it('ends top and status --watch at q, and gives the terminal back', async () => {

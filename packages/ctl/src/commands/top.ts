@@ -73,6 +73,8 @@ async function show({ client, io, signal }: Context): Promise<void> {
 }
 
 async function printOnce({ client, io, signal, print }: Context): Promise<void> {
+  // The stream of events reconnects forever, so a script would hang if no peer is running.
+  await client.version({ signal })
   let overview: ClusterOverview = emptyOverview
   for await (const { event } of client.events({ types: ['state', 'stats'], signal })) {
     overview = updateOverview(overview, event)
