@@ -121,7 +121,7 @@ const table = {
     status: 409,
     retryable: false,
     meaning:
-      'The owner (tenant) cannot be removed, because it still has content or IPNS names. If only content in the trash and uploads without a pin are left, repeat the request with `purge-trash=true`. Nothing was changed.',
+      'The owner (tenant) cannot be removed, because it still has content or IPNS names. If its only remaining content is in the trash or was uploaded without being pinned, repeat the request with `purge-trash=true`. Nothing was changed.',
     message: 'the owner still has content'
   },
   'over-quota': {
@@ -213,7 +213,7 @@ const table = {
     status: 409,
     retryable: false,
     meaning:
-      'The request would remove a protected pin, so remove the protection first. An erasure also fails with this error if a protected pin could not be searched for the content to erase. Nothing was changed.',
+      'The request would remove a pin that is [protected against removal](http-api.md#protected-pins). An erasure also fails with this error if it cannot check whether a protected pin contains the content to erase. Nothing was changed.',
     message: 'the pin is protected'
   },
   'not-enough-allocations': {
@@ -235,7 +235,7 @@ const table = {
     status: 503,
     retryable: true,
     meaning:
-      'A majority of the servers did not respond in time. For a linearizable read, the peer could not confirm that its data is current. For a write, it is unknown whether the change was applied.',
+      'A majority of the servers did not respond in time. If the request was a [read that must be up to date](http-api.md#consistency-of-reads), the peer could not confirm that its data is current. If it was a write, the change may or may not have been applied.',
     message: 'no quorum could be reached',
     pattern: /^no quorum could be reached/
   },
@@ -284,7 +284,7 @@ const table = {
     status: 507,
     retryable: true,
     meaning:
-      'The leader’s disk is full, and no other server can take over as leader. Nothing was pinned. Pins can still be removed.',
+      'The leader’s disk is full, and no other server can take over as leader. Nothing was pinned. Requests to remove pins still work.',
     message: 'the disk is full'
   },
   'ipfs-error': {

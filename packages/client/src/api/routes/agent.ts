@@ -134,7 +134,8 @@ export const agentRoutes = {
   agent: route('GET', '/agent', {
     role: 'read',
     answer: objectOf(agentInfoCodec),
-    meaning: 'Returns the name of this node, its cluster, and what the node is waiting for, if anything.'
+    meaning:
+      'Returns the name, role and cluster ID of this node. If the node is not in a cluster yet, the response says what it is waiting for.'
   }),
   members: route('GET', '/agent/members', {
     role: 'read',
@@ -158,15 +159,14 @@ export const agentRoutes = {
   healthReachability: route('GET', '/health/reachability', {
     role: 'read',
     answer: streamOf(serverReachCodec),
-    meaning:
-      'Contacts the servers of all datacenters, and reports for each server whether it could be reached from here.'
+    meaning: 'Contacts the servers of all datacenters, and reports for each server whether this peer could reach it.'
   }),
   healthChecks: route('GET', '/health/checks', {
     role: 'read',
     query: localQuery,
     answer: streamOf(nodeCheckCodec),
     meaning:
-      'Makes the nodes test their ports by opening new connections to each other. For each node, the response lists the ports that the node can reach, and its pins that are receiving no blocks. The test takes up to 16 seconds.'
+      'Makes the nodes test their ports by opening new connections to each other. For each node, the response lists the ports that the node can reach, and its stalled fetches: the pins that it is fetching without receiving any blocks. The test takes up to 16 seconds.'
   }),
   leave: route('POST', '/agent/leave', {
     role: 'admin',

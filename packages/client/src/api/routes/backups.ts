@@ -45,7 +45,7 @@ export const backupRoutes = {
     role: 'read',
     answer: streamOf(extraCodec),
     meaning:
-      'Exports the owners, and their pins that the cluster has not fetched yet, for a [backup](#backups). If the cluster has owners, the role `admin` is required.'
+      'Exports the owners, together with their queued and failed pins, for a [backup](#backups). If the cluster has owners, the role `admin` is required.'
   }),
   backupRestoreOwners: route('POST', '/backup/owners', {
     role: 'admin',

@@ -59,7 +59,7 @@ export const denialRoutes = {
     role: 'admin',
     query: pathQuery,
     answer: objectOf(resolvedPathCodec),
-    meaning: 'Returns the CID that would be denied if you denied this path.'
+    meaning: 'Resolves the IPFS path or URL in `path` to the CID that `POST /denials` would deny. Nothing is changed.'
   }),
   denialVariants: route('GET', '/denials/:cid/variants', {
     role: 'admin',

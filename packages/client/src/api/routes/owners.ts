@@ -44,7 +44,7 @@ export const ownerRoutes = {
     query: queryOf<{ readonly purgeTrash?: boolean }>({ purgeTrash: queryFlag('purge-trash') }),
     answer: nothing,
     meaning:
-      'Removes an owner and revokes its tokens. The request is refused while the owner has content or IPNS names. If only content in the trash and uploads without a pin are left, `purge-trash=true` deletes them together with the owner.'
+      'Removes an owner and revokes its tokens. The request is refused while the owner has content or IPNS names. If its only remaining content is in the trash or was uploaded without being pinned, `purge-trash=true` deletes that content together with the owner.'
   }),
   ownOwner: route('GET', '/owner', {
     role: 'read',

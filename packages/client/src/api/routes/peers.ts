@@ -51,7 +51,7 @@ export const peerRoutes = {
     params: peerParams,
     answer: streamOf(drainProgressCodec),
     meaning:
-      'Drains a peer: moves all its pins to other peers, and reports progress until no pin is left. In each report, `removed` is the number of pins in the [trash](#trash) whose content no other peer has yet.'
+      'Drains a peer: moves all its pins to other peers, and reports progress until no pin is left. The content that the peer retains for removed pins in the [trash](#trash) moves too, and the field `removed` of each report says how many of these pins are left.'
   }),
   peerUndrain: route('DELETE', '/peers/:peer/drain', {
     role: 'admin',

@@ -162,7 +162,8 @@ export const pinRoutes = {
     ownerRole: 'read',
     query: localQuery,
     answer: objectOf(globalStatusCountCodec),
-    meaning: 'Returns the number of copies in each status. This is fast even with many pins.'
+    meaning:
+      'Returns how many copies have each status, such as `pinned` or `pin_error`. This is fast even with many pins.'
   }),
   search: route('GET', '/pins/search', {
     role: 'read',

@@ -40,7 +40,7 @@ export const syncRoutes = {
     body: syncNoteCodec,
     answer: objectOf(syncBaseCodec),
     meaning:
-      'Begins an [incremental upload](#sending-a-difference) to a path in the tree, by returning the path’s current CID. If the body lists `parts` that were uploaded earlier, the response says which of them are still stored.'
+      'Begins an [incremental upload](#sending-a-difference) to a path in the tree, by returning the path’s current CID. To resume an upload, list the CIDs already sent to `/sync/part` in the body’s field `parts`. The response says which of them are still stored.'
   }),
   syncOpen: route('POST', '/sync/open', {
     ...forReaders,
@@ -54,7 +54,7 @@ export const syncRoutes = {
     ...forWriters,
     answer: stored,
     meaning:
-      'Stores one part of a large [incremental upload](#sending-a-difference) in advance, and waits until the part has its copies.'
+      'Stores some of the new content of a large [incremental upload](#sending-a-difference) before the final `POST /sync`, and waits until that content has its copies.'
   }),
   sync: route('POST', '/sync', {
     ...forWriters,
@@ -76,6 +76,6 @@ export const syncRoutes = {
     parameters: ['base', ...pinParameters.filter((name) => !/^(?:expire-|protected|mode|pin-update)/.test(name))],
     answer: stored,
     meaning:
-      'Completes an [incremental upload](#sending-a-difference) for an IPNS name. The peer stores the blocks that the version `base` lacks, and pins the new root as a pending version, which you can then publish.'
+      'Completes an [incremental upload](#sending-a-difference) for an IPNS name. The body has the blocks that the previous version (`base`) lacks. The peer pins the new root as an unpublished version, which you then publish with `POST /versions/:name/:cid`.'
   })
 }

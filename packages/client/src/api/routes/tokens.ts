@@ -70,6 +70,6 @@ export const tokenRoutes = {
     body: 'multipart',
     answer: objectOf(addedOutputCodec),
     meaning:
-      'Receives the upload to an [upload URL](../secure/cluster.md#upload-urls), and pins it. The body is a multipart form with files, and any other body is stored as a single file. Each URL works once, and web pages of any origin may use it.'
+      'Receives the upload to an [upload URL](../secure/cluster.md#upload-urls), and pins it. The body is either a multipart form with files, or the raw bytes of a single file. Each URL works once, and web pages of any origin may use it.'
   })
 }

@@ -46,7 +46,7 @@ export const versionRoutes = {
     body: 'multipart',
     answer: addedEntries,
     meaning:
-      'Uploads files like `/add`, and pins their root as a pending version of an IPNS name. The name does not point to this version until you publish it with `POST /versions/:name/:cid`.'
+      'Uploads files like `/add`, and pins their root as an unpublished version of an IPNS name. The name does not point to this version until you publish it with `POST /versions/:name/:cid`.'
   }),
   publishVersion: route('POST', '/versions/:name/:cid', {
     role: 'pin',
