@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { globSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
@@ -38,24 +38,33 @@ it('each `config` command in the guides is accepted by a new peer, without any v
   t.after(() => rm(root, { recursive: true, force: true }))
   let count = 0
   for (const [at, { page, section }] of pages.entries()) {
-    const commands = section.left
-      .flatMap((line) => line.split(' | '))
-      .filter((one) => /^quorate-service config /.test(one))
-    for (const command of commands.length === 0
-      ? []
-      : ['quorate-service init --set cluster.datacenter=dc2', ...commands]) {
-      const [line = '', file] = command.split(' < ')
-      const words = line.match(/'[^']*'|\S+/g)!.map((word) => word.replaceAll("'", ''))
-      // A JSON file has the content that the page shows. Any other input is a secret.
-      const input = file?.endsWith('.json')
-        ? /```json\n(.*?)```/s.exec(section.text)![1]!
-        : String(count++ % 10).repeat(64)
-      const said: string[] = []
-      const io = { env: {}, stdin: Readable.from([input]), out: () => {}, err: (text: string) => void said.push(text) }
-      const code = await main(['--config', join(root, String(at)), ...words.slice(1)], io, () =>
-        assert.fail('no daemon')
-      )
-      assert.equal(code, 0, `${page}: ${command}\n${said.join('')}`)
+    const isConfig = (command: string): boolean => /^quorate-service config /.test(command)
+    const pipes = section.left.map((line) => line.split(' | ').filter(isConfig)).filter((pipe) => pipe.length > 0)
+    for (const pipe of pipes.length === 0 ? [] : [['quorate-service init --set cluster.datacenter=dc2'], ...pipes]) {
+      let piped: string | undefined
+      for (const command of pipe) {
+        const [line = '', file] = command.split(' < ')
+        const secret = String(count++ % 10).repeat(64)
+        await writeFile(join(root, 'new-secret.txt'), secret)
+        const words = line
+          .match(/'[^']*'|\S+/g)!
+          .map((word) => (word === 'new-secret.txt' ? join(root, word) : word.replaceAll("'", '')))
+        // A JSON file has the content that the page shows. Any other input that is not piped is a secret.
+        const input = file?.endsWith('.json') ? /```json\n(.*?)```/s.exec(section.text)![1]! : (piped ?? secret)
+        const printed: string[] = []
+        const said: string[] = []
+        const io = {
+          env: {},
+          stdin: Readable.from([input]),
+          out: (text: string) => void printed.push(text),
+          err: (text: string) => void said.push(text)
+        }
+        const code = await main(['--config', join(root, String(at)), ...words.slice(1)], io, () =>
+          assert.fail('no daemon')
+        )
+        assert.equal(code, 0, `${page}: ${command}\n${said.join('')}`)
+        piped = printed.join('')
+      }
     }
   }
   assert.ok(count > 20, `only ${count} commands were found`)
