@@ -67,7 +67,7 @@ export const clientsShape = {
   trustedProxies,
   rateLimit: integer(
     0,
-    'Maximum number of requests per second from each caller. A caller is identified by its token, user name or address. Requests above the limit are rejected with status 429. 0 means no limit.',
+    'Maximum number of requests per second from each caller. A caller that has authenticated is identified by its token or user name, and any other caller by its IP address. Requests above the limit are rejected with status 429. 0 means no limit.',
     { min: 0, max: 1_000_000, omit: true }
   ),
   rateLimitBurst: integer(
@@ -261,7 +261,7 @@ export const gatewayShape = {
       'The response headers that web pages from `cors_allowed_origins` may read.'
     ),
     publicUrl: publicUrl(
-      'The URL at which browsers reach [the gateway](../start/host-for-others.md#5-give-the-gateway-a-domain-of-its-own). Quorate’s web page builds all links to content from this URL, and uses subdomain links if the host is listed in `subdomain_hosts`. You need not add the host to `allowed_hosts`.'
+      'The URL at which browsers reach [the gateway](../start/host-for-others.md#5-give-the-gateway-a-domain-of-its-own). Quorate’s web page uses this URL for its links to content. If the host name in this URL is also listed in `subdomain_hosts`, those links use a subdomain for each CID. You need not add the host name to `allowed_hosts`.'
     ),
     subdomainHosts: texts(
       [],

@@ -53,7 +53,7 @@ export const clusterShape = {
   peername: {
     ...text(
       hostname,
-      `A readable name for this peer. You may enter up to ${MAX_PEERNAME_CHARACTERS} characters, but only the first ${MAX_PEERNAME_BYTES} bytes are used. Two peers may have the same name, unless they [join as Consul-style agents](../start/agents.md#names-and-addresses).`,
+      `A readable name for this peer. A name longer than ${MAX_PEERNAME_BYTES} bytes is shortened to that length, and a name longer than ${MAX_PEERNAME_CHARACTERS} characters is rejected. Two peers may have the same name, unless they [join as Consul-style agents](../start/agents.md#names-and-addresses).`,
       {
         fallbackText: 'the host name'
       }
@@ -70,7 +70,7 @@ export const clusterShape = {
   ),
   trustedPeers: peerIdsOrAll(
     ['*'],
-    'The IDs of the peers that are not members yet but [may connect and join the cluster](../secure/cluster.md#choose-who-may-connect). `["*"]` admits every peer that knows the secret, and `[]` admits no new peer. Existing members may always connect.',
+    'Which new peers [may connect and join the cluster](../secure/cluster.md#choose-who-may-connect). `["*"]` admits every peer that knows the secret, and `[]` admits no new peer. Existing members may always connect.',
     { omit: true }
   ),
   inviteOnly: boolean(
@@ -120,7 +120,7 @@ export const clusterShape = {
       { omit: true }
     ),
     advertise: host(
-      'The address at which other datacenters reach this node, such as its public IP address behind NAT. DNS and Consul’s API return this address to callers in other datacenters. If this node is a server and `wan.announce_multiaddress` is not set, the servers of other datacenters also connect to this address, on the port from `wan.listen_multiaddress`.',
+      'The address at which other datacenters reach this node, such as its public IP address behind NAT. DNS and Consul’s API return this address to callers in other datacenters. A server also announces this address, with the port from `wan.listen_multiaddress`, to the servers of other datacenters. To announce a different address to those servers, set `wan.announce_multiaddress`.',
       { omit: true, fallbackText: 'none' }
     ),
     secret: hexKey(
@@ -256,7 +256,7 @@ export const clusterShape = {
   stateSyncIntervalMs: duration('5m0s', 'How often the leader checks for expired pins.'),
   pinRecoverIntervalMs: duration(
     '12m0s',
-    'Controls two kinds of repair. First, the peer compares the pinset with the pins of its IPFS node at this interval, and corrects differences (with more than 10,000 pins, [only some pins each time](../operate/monitoring.md#comparisons-with-the-ipfs-node)). Second, the delay between retries of a failed pin doubles until it reaches this interval.'
+    'How often the peer compares the pinset with the pins of its IPFS node, and corrects differences. With more than 10,000 pins, each comparison [covers only some of the pins](../operate/monitoring.md#comparisons-with-the-ipfs-node). The value is also the longest delay between retries of a failed pin: that delay doubles after each failure, up to this value.'
   ),
   mirrors: mirrorRules(
     'Rules for [copying pins from other datacenters](../operate/datacenters.md#mirrors); set the same rules on all servers. To copy all pins of a datacenter, list its name. To copy only some pins, list an object: `from` is the datacenter to copy from, `name` selects pins whose name begins with that text, and `metadata` selects pins that have those metadata entries.'
@@ -279,7 +279,7 @@ export const clusterShape = {
   ),
   monitorPingIntervalMs: duration(
     '15s',
-    'How often this peer tells the other peers that it is alive. Each such message is valid for two intervals, which is 30 seconds by default.'
+    'How often this peer sends a ping to tell the other peers that it is alive. A ping expires after two intervals, which is 30 seconds by default.'
   ),
   peerWatchIntervalMs: duration(
     '5s',

@@ -12,7 +12,7 @@ export const statelessShape = {
   maxPinQueueSize: integer(1_000_000, 'The queue is on disk, and has no limit.', { min: 1, omit: true, inert: true }),
   concurrentPins: integer(
     32,
-    'Maximum number of pins whose content this peer fetches at the same time. Changes to trees, and batches of small pins, can [run in addition to this number](#pins-beyond-the-concurrency-limit).',
+    'Maximum number of pins whose content this peer fetches at the same time. The peer [may exceed this limit](#pins-beyond-the-concurrency-limit) for batches of small pins, and for changes to trees (replicated folders).',
     { min: 1 }
   ),
   priorityPinMaxAgeMs: duration(
@@ -21,7 +21,7 @@ export const statelessShape = {
   ),
   priorityPinMaxRetries: integer(
     5,
-    'A pin that has failed more than this many times loses its priority, so the peer processes other recent pins first.',
+    'The peer processes recent pins before older pins (see `priority_pin_max_age`). A recent pin loses this priority when it has failed more than this many times.',
     { min: 1 }
   )
 } as const

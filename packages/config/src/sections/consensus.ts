@@ -25,7 +25,7 @@ export const raftShape = {
   ),
   waitForLeaderTimeoutMs: duration(
     '15s',
-    'How long a change, such as adding a pin, waits for the servers to elect a leader before it fails. The timeout also applies to the very first start of a server with `init_peerset`: the server exits if a majority of the listed servers is not available in time. At later starts, a server waits indefinitely.'
+    'How long a peer waits for the servers to elect a leader. If there is still no leader after this time, a request for a change, such as adding a pin, fails. A server that starts for the first time with `init_peerset` exits if a majority of the listed servers is not available within this time. At later starts, that server waits indefinitely.'
   ),
   networkTimeoutMs: duration('10s', 'Exchanges have time limits of their own.', { inert: true }),
   commitRetries: integer(1, 'A write is tried again until `wait_for_leader_timeout`.', { min: 0, inert: true }),
@@ -45,7 +45,7 @@ export const raftShape = {
   ),
   heartbeatTimeoutMs: duration(
     '450ms',
-    'Determines how often the leader sends heartbeats to the other servers. The leader sends six heartbeats in this period, which is one every 75 ms by default. An idle leader can slow down to half that rate, provided that it still sends more than three heartbeats per `election_timeout`.',
+    'Determines how often the leader sends heartbeats to the other servers. The leader sends six heartbeats in this period, which is one every 75 ms by default. While the cluster is idle, the leader may send only half as many.',
     {
       minMs: 5
     }

@@ -28,7 +28,7 @@ import { disksField, repeatedFolder } from './disks.ts'
 const limits = {
   connectSwarmsDelayMs: duration(
     '30s',
-    'Only with Kubo: the delay from the start of the peer until it connects Kubo to the IPFS nodes of the other peers. `0s` means no delay. The embedded node ignores this key and always connects immediately.',
+    'How long a peer that uses Kubo waits after startup before it connects Kubo to the IPFS nodes of the other peers. `0s` means no delay. The key has no effect on a peer with the embedded node, which connects immediately.',
     { zero: true }
   ),
   ipfsRequestTimeoutMs: duration('5m0s', 'Timeout for a request to the IPFS node. `0s` means no timeout.', {
@@ -96,7 +96,7 @@ export const embeddedShape = {
   allowedNetworks: {
     ...texts(
       [],
-      'The [private IP ranges](../install/public-network.md#private-addresses) that a `public` node may connect to. If the node learns a private address from the DHT, a router or an HTTP redirect, it connects only if the address is in one of these ranges. If the node itself has a private address in one of these ranges, it announces that address to other nodes.',
+      'A `public` node normally ignores [private IP addresses](../install/public-network.md#private-addresses) that it learns from the DHT, a delegated router or an HTTP redirect. List the private ranges that the node may connect to anyway. The node also announces its own addresses in these ranges to other nodes.',
       { omit: true }
     ),
     schema: z.array(z.union([z.ipv4(), z.ipv6(), z.cidrv4(), z.cidrv6()])).readonly(),
@@ -115,7 +115,7 @@ export const embeddedShape = {
   ),
   disks: disksField,
   copyBytesPerSecond: rate(
-    'Limits the bandwidth that this peer uses to fetch content for its pins, for example to fill a new peer or to repair copies. The limit does not apply to blocks that another peer pushes during an upload, or to content that this peer fetches only to pass it on to a caller, for example through the gateway.',
+    'Limits the bandwidth that this peer uses to fetch content for its pins, for example to fill a new peer or to repair copies. Two kinds of traffic are not limited: blocks that another peer sends to this peer during an upload, and content that this peer fetches to serve a request, such as a gateway request.',
     { key: 'copy_bandwidth', omit: true }
   ),
   scrubIntervalMs: duration(

@@ -262,7 +262,7 @@ export const metricTable: readonly MetricSpec[] = [
   ),
   gaugeBy(
     'quorate_backup_failing',
-    '1 for the cause of the failure if the last scheduled backup failed, otherwise 0. The causes are target (the folder or bucket is not usable), content (the cluster lacks some content), prune (old backups were not removed) and run (anything else).',
+    'Why the last scheduled backup failed. The series for that cause is 1, and the others are 0. After a successful backup, all are 0. The causes are target (the folder or bucket is not usable), content (the cluster lacks some content), prune (old backups were not removed) and run (anything else).',
     'cause',
     ({ backups }) =>
       backups === undefined
@@ -272,13 +272,13 @@ export const metricTable: readonly MetricSpec[] = [
 
   gaugeBy(
     'quorate_raft_role',
-    '1 for the current Raft role of this server (follower, pre-candidate, candidate or leader), and 0 for the other roles.',
+    'The Raft role of this server: follower, pre-candidate, candidate or leader. The series for the current role is 1, and the others are 0.',
     'role',
     ({ raft }) => roles.map((role) => [role, role === raft.role ? 1 : 0])
   ),
   gaugeBy(
     'quorate_raft_health',
-    '1 for the current health of this server (good, degraded or unfit), and 0 for the other values. Health depends on the delays of the disk and the event loop, and healthier servers are preferred as leader.',
+    'The health of this server: good, degraded or unfit. The series for the current health is 1, and the others are 0. Health depends on the delays of the disk and the event loop, and healthier servers are preferred as leader.',
     'health',
     ({ raft }) => healths.map((health) => [health, health === raft.health ? 1 : 0])
   ),
@@ -439,7 +439,7 @@ export const metricTable: readonly MetricSpec[] = [
   ),
   sizes(
     'quorate_raft_inbox_depth',
-    'Number of messages and other inputs that are waiting each time Raft processes its input queue.',
+    'Length of the queue of messages and other inputs for Raft, measured each time Raft processes the queue.',
     (raft) => raft.inboxDepth
   ),
   counter(
