@@ -135,7 +135,7 @@ export const ignoredKeys: readonly KeyRule[] = [
   {
     keys: words('leave_on_terminate skip_leave_on_interrupt'),
     advice:
-      'When you stop a node, the list of members always shows it as `left`. A stopped server nevertheless remains a voting member. To remove a node from the cluster when it stops, set `cluster.leave_on_shutdown`'
+      'Stopping a node does not remove it from the cluster, although `consul members` shows it as `left`. A stopped server thus remains a voter. To remove a node whenever it stops, set `cluster.leave_on_shutdown`'
   },
   {
     keys: words('enable_script_checks enable_local_script_checks disable_remote_exec watches'),
