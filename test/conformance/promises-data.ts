@@ -101,7 +101,7 @@ const bootstrapExpect: readonly Row[] = [
   [
     'No cluster forms until at least one server has `-bootstrap-expect`',
     ['noNumber', 'oneNumber'],
-    'The server with the lowest peer ID always initiates the forming of the cluster, even if `-bootstrap-expect` was given only to other servers. This rule prevents two servers from forming a cluster at once'
+    'So that two servers never form a cluster at once, only the server with the lowest peer ID starts forming it. That server need not be the one that has `-bootstrap-expect`'
   ],
   [
     'A server that is waiting for more servers logs a warning with the number of servers that it has found',
@@ -198,7 +198,7 @@ const startingTheCluster: readonly Row[] = [
   [
     'An existing peer needs `--bootstrap` again only if it was removed from the cluster',
     ['member', 'backedUp', 'allPins'],
-    'A peer that is still a member ignores `--bootstrap` and restarts normally. However, if the address given to `--bootstrap` belongs to a different cluster, the peer backs up its consensus data and joins that cluster, as users of IPFS Cluster expect'
+    'If the `--bootstrap` address belongs to the cluster of which the peer is still a member, the peer ignores the option and restarts normally. If the address belongs to a different cluster, the peer backs up its consensus data and joins that cluster, as users of IPFS Cluster expect'
   ],
   ['`peers ls` lists all peers, and shows that each peer sees the same number of other peers', ['oneByOne']],
   ['The log shows the leader and the peers that join', ['oneByOne']]
