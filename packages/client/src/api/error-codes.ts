@@ -173,7 +173,7 @@ const table = {
     status: 503,
     retryable: true,
     meaning:
-      'No server of the requested datacenter could be reached, or the server that received the request failed before it responded.',
+      'No server of the requested datacenter could be reached, or one of its servers was reached but did not respond. In the second case, the request may have been carried out.',
     message: 'the datacenter could not be reached'
   },
   'method-not-allowed': {
@@ -219,7 +219,7 @@ const table = {
   'not-enough-allocations': {
     status: 500,
     retryable: true,
-    meaning: 'Too few peers are running and have free space to meet the minimum replication factor.',
+    meaning: 'The minimum replication factor is higher than the number of running peers with free space.',
     message: 'not enough peers to allocate CID',
     pattern: /^not enough peers to allocate CID/
   },
@@ -250,7 +250,7 @@ const table = {
     status: 409,
     retryable: false,
     meaning:
-      'The peer was not removed, for one of two reasons. Either it has the only copy of some pins and no other peer can store them, or too few of the remaining servers respond to form a majority without it.',
+      'The peer was not removed, for one of two reasons. Either it has the only copy of some pins and no other peer can store them, or the remaining servers would have no majority, because too many of them do not respond.',
     message: 'the cluster needs the peer'
   },
   'transfer-refused': {
@@ -331,7 +331,7 @@ const table = {
     status: 500,
     retryable: false,
     meaning:
-      'No IPFS node could store the blocks of an upload. The client library also reports this code when an IPFS Cluster peer rejects malformed content.',
+      'No IPFS node could store the blocks of an upload. If you use `@quorate/client` with IPFS Cluster, this code can also mean that the uploaded content is malformed.',
     message: 'adding failed',
     pattern: /^(failed to put block on all destinations|only CAR files with a single root|cannot wrap a CAR file)/
   },

@@ -193,7 +193,7 @@ export const agentRoutes = {
     query: inviteStoringQuery,
     answer: objectOf(invitationCodec),
     meaning:
-      'Creates an invitation for a [storing member](../secure/storing-members.md), which stores copies but may change nothing. From then on, the cluster admits new peers only by invitation. This cannot be undone.'
+      'Creates an invitation for a [storing member](../secure/storing-members.md), which stores copies but may change nothing. Creating the first such invitation permanently makes the cluster invitation-only: the cluster secret alone is no longer enough to join.'
   }),
   admit: route('POST', '/agent/admit/:peer', {
     role: 'admin',

@@ -33,7 +33,7 @@ export const denialRoutes = {
     role: 'admin',
     answer: streamOf(denialCodec),
     meaning:
-      'Lists the [denied and erased content](#denying-and-erasing-content), oldest first. Each variant (another CID of the same content) has its own entry, whose `path` is `/ipfs/` followed by the CID that was originally denied.'
+      'Lists the [denied and erased content](#denying-and-erasing-content), oldest first. Each variant (another CID of the same content) has its own entry. In the entry of a variant, `path` refers to the CID that was originally denied, as `/ipfs/CID`.'
   }),
   denialAdd: route('POST', '/denials', {
     role: 'admin',

@@ -162,7 +162,7 @@ export const fileRoutes = {
     ...reading,
     answer: objectOf(treeStatusCodec),
     meaning:
-      'Returns the root CID, the size and the copies of the [tree](#the-tree), a replicated folder whose files can be changed.'
+      'Describes the [tree](#the-tree), a replicated folder whose files can be changed. The response has its root CID, size and replication factors, and the peers that should store it.'
   }),
   filesStat: route('GET', '/files/stat', {
     ...reading,
@@ -271,7 +271,7 @@ export const fileRoutes = {
     query: queryOf<FileQuery>({ path: pathOrRoot }),
     answer: streamOf(removedFileCodec),
     meaning:
-      'Lists the [files that were removed](../start/files.md#recover-a-removed-file) from the tree at or below a path, and can still be restored.'
+      'Lists the tree’s [removed files](../start/files.md#recover-a-removed-file) that can still be restored. Only files at or below `path` are listed.'
   }),
   filesRestore: route('POST', '/files/restore', {
     ...changing,

@@ -51,7 +51,7 @@ export const peerRoutes = {
     params: peerParams,
     answer: streamOf(drainProgressCodec),
     meaning:
-      'Drains a peer: moves all its pins to other peers, and reports progress until no pin is left. The content that the peer retains for removed pins in the [trash](#trash) moves too, and the field `removed` of each report says how many of these pins are left.'
+      'Drains a peer: moves all its pins to other peers, and reports progress until no pin is left. The content of removed pins that are still in the [trash](#trash) moves too. In each progress report, the field `removed` counts the removed pins that have yet to move.'
   }),
   peerUndrain: route('DELETE', '/peers/:peer/drain', {
     role: 'admin',

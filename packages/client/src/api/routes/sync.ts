@@ -40,7 +40,7 @@ export const syncRoutes = {
     body: syncNoteCodec,
     answer: objectOf(syncBaseCodec),
     meaning:
-      'Begins an [incremental upload](#sending-a-difference) to a path in the tree, by returning the path’s current CID. To resume an upload, list the CIDs already sent to `/sync/part` in the body’s field `parts`. The response says which of them are still stored.'
+      'Begins an [incremental upload](#sending-a-difference) to a path in the tree, by returning the path’s current CID. To resume an upload, send the body `{"parts": [CID, …]}` with the root CIDs of your earlier uploads to `/sync/part`. The response lists the parts that are still stored.'
   }),
   syncOpen: route('POST', '/sync/open', {
     ...forReaders,
