@@ -167,9 +167,10 @@ describe('doctor', () => {
   })
 
   it('warns of what the backups leave out, and fails while a target is damaged', () => {
+    const nowMs = Date.now()
     const judge = (...records: object[]): string => {
       const whole = records.map((more, at) => ({
-        ...{ peer: [peerB, peerA][at], version: 1, intervalMs: 3_600_000, sinceMs: 0, goodAtMs: Date.now() - at },
+        ...{ peer: [peerB, peerA][at], version: 1, intervalMs: 3_600_000, sinceMs: 0, goodAtMs: nowMs - at },
         ...more
       }))
       const backups = [{ ...metric('backups', peerA, 0), value: JSON.stringify(whole) }]
