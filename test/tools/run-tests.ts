@@ -99,6 +99,8 @@ if (command.lists) {
   const checked = command.checks
     ? runStaticChecks(root, script).then((result) => results.push(print(result)))
     : undefined
+  // The full checks use both processors, which would disturb the timeouts of the first end-to-end tests.
+  if (script === 'check') await checked
   await runJobs(shareProcesses(root, allJobs))
   await checked
   const { text, hasPassed } = sumUp({ results, repeated, isCi, durationMs: performance.now() })
