@@ -91,7 +91,8 @@ export class Items {
   async variantKeys({ sources, encoding: { wrapWithDirectory = false } }: Item): Promise<string[]> {
     const added = (encoding: Partial<AddOptions> = {}) =>
       collect(this.#peer.client.add(sources, { ...encoding, wrapWithDirectory }))
-    const all = await Promise.all([added(), added(ENCODINGS.v1), added(ENCODINGS.profile)])
+    const { v1, profile, trickle } = ENCODINGS
+    const all = await Promise.all([{}, v1, profile, trickle, { ...v1, ...trickle }].map(added))
     return all.map((outputs) => multihashOf(outputs.at(-1)!.cid!))
   }
 

@@ -357,6 +357,13 @@ describe('doctor', () => {
     assert.equal(unknown.pins, 'not checked: not ready')
   })
 
+  it('does not blame the servers for refusing a storing member', () => {
+    const refused = { ...healthy, raft: [], failures: { raft: 'forbidden' } }
+    const members = [{ ...gossiped(peerA, 'alpha'), role: 'client', storing: 'uncounted' } as const]
+    const isUnknown = (facts: Facts) => diagnose(facts).find(({ check }) => check === 'quorum')!.unknown === true
+    assert.deepEqual([isUnknown(refused), isUnknown({ ...refused, members })], [false, true])
+  })
+
   it('gives up on a peer that accepts the connection and then hangs', { timeout: 10_000 }, async (t) => {
     const timeout = AbortSignal.timeout.bind(AbortSignal)
     t.mock.method(AbortSignal, 'timeout', () => timeout(20))

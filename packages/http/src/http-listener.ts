@@ -10,6 +10,7 @@ import { rm, stat } from 'node:fs/promises'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { connect } from 'node:net'
 import { hostname } from 'node:os'
+import { dirname } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { Server as TlsServer } from 'node:tls'
 import { errorMessage, type Logger, type Startable } from '@quorate/base'
@@ -177,7 +178,11 @@ export class HttpListener implements Startable {
     for (const address of httpListenMultiaddress) {
       try {
         const socketFile = /^\/unix(\/.*)$/s.exec(address)?.[1]
-        if (socketFile !== undefined) await removeDeadSocket(socketFile)
+        if (socketFile !== undefined) {
+          // This throws ENOENT if the socket's folder is missing, which `listen` would report as a denied permission.
+          await stat(dirname(socketFile))
+          await removeDeadSocket(socketFile)
+        }
         // A Unix socket does not use TLS, because its traffic never leaves this machine.
         const app = await this.#createApp({ isSecure: socketFile === undefined, isUnix: socketFile !== undefined })
         this.#apps.push(app)

@@ -42,6 +42,11 @@ describe('an HTTP listener', () => {
     assert.equal((await createClient({ multiaddr: `/unix${file}` }).id()).id, peerA)
   })
 
+  it('names the folder of a Unix socket if that is missing', async () => {
+    const httpListenMultiaddress = [`/unix${join(folder, 'missing', 'api.sock')}`]
+    await assert.rejects(ApiServer.start({}, { httpListenMultiaddress }), /no such file or directory.*missing'$/)
+  })
+
   /** Returns undefined if there is no openssl. */
   const makeCertificate = async (name: string) => {
     const files = { sslCertFile: join(folder, 'cert.pem'), sslKeyFile: join(folder, 'key.pem') }

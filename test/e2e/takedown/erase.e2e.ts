@@ -117,7 +117,7 @@ it('denies, allows and erases a file under the CIDs of all default settings', as
   await one.client.denials.add(`ipfs://${plain}`, 'notice 9')
   const listed = (await Array.fromAsync(one.client.denials.list())).filter(({ reason }) => /notice [89]/.test(reason))
   assert.partialDeepStrictEqual(listed, [{ cid: plain, reason: 'notice 9' }])
-  assert.deepEqual([listed.length, listed[0]?.variants?.length], [1, 2])
+  assert.deepEqual([listed.length, listed[0]?.variants?.length], [1, 4])
   assert.match((await succeed(one, 'deny', 'rm', url)).stdout, new RegExp(`allowed again .*${plain}`))
   assert.deepEqual(await statuses(one), [200, 200])
 
@@ -135,6 +135,33 @@ it('denies, allows and erases a file under the CIDs of all default settings', as
   assert.match(absent.stderr, /other CIDs of the same content could not be computed.*no peer that is up has the block/)
   assert.deepEqual((await one.client.denials.remove(plain)).variants, [])
 })
+
+for (const [size, bytes] of [
+  ['one block', 1000],
+  ['several blocks', CHUNK_BYTES + 32]
+] as const) {
+  it(`finds and erases the copies of a file of ${size} that were stored with files write`, async () => {
+    const { text, bytes: content } = chunk(bytes)
+    const [cid = ''] = await add(one.client, { content })
+    const paths = [`/${size}/0`, `/${size}/1`]
+    await two.client.files.write(paths[0]!, content, { create: true, parents: true })
+    await two.client.files.write(paths[1]!, content, { create: true, cidVersion: 1 })
+    const written = await Array.fromAsync(paths, async (path) => (await two.client.files.stat(path)).cid)
+    assert.equal(new Set([cid, ...written]).size, 3)
+    const statuses = () => Promise.all(written.map((copy) => statusOf(three, copy)))
+    assert.deepEqual(await statuses(), [200, 200])
+
+    const search = ['pin', 'search', '--contains', cid]
+    assert.doesNotMatch((await succeed(three, ...search)).stdout, /In trees of files/)
+    const { stdout } = await succeed(three, ...search, '--variants')
+    for (const path of paths) assert.ok(stdout.includes(`    ${path}\n`), stdout)
+    await succeed(three, 'deny', 'add', cid, '--reason', 'notice 11')
+    assert.deepEqual(await statuses(), [410, 410])
+    assert.match((await succeed(three, 'erase', cid, '--yes')).stdout, /^Erased on 4 of 4 peers/m)
+    for (const path of paths) await assert.rejects(one.client.files.stat(path), { status: 404 })
+    assert.deepEqual(await having(text), [])
+  })
+}
 
 it('wipes what a collection has left in a pack, and what a refused upload leaves', async () => {
   const [first, last] = [chunk(), chunk(1000)]

@@ -172,7 +172,7 @@ it('is only for admins. A backup with the role read lacks the reasons', async ()
   await succeed(other, 'backup', 'restore', join(folder, 'read'))
   const { reason, variants } = await other.client.denials.remove(cids.bad)
   assert.match(reason, /made without the reasons/)
-  assert.equal(variants?.length, 1)
+  assert.equal(variants?.length, 3)
 })
 
 it('is written to a file when a server joins another cluster', async () => {

@@ -209,6 +209,9 @@ function quorum(facts: Facts): Finding[] {
         'join the recovered cluster as the message describes. Do not run a second recovery on this peer. See docs/operate/lost-majority.md'
       )
     ]
+  const isStoring = facts.members.some(({ id, storing }) => id === agent.id && storing !== undefined)
+  if (failures?.raft !== undefined && isStoring)
+    return [unknown('quorum', 'not checked: a storing member may not ask the servers. Run doctor on a full member')]
   if (failures?.raft !== undefined)
     return [
       problem(

@@ -1,31 +1,13 @@
 /** `erase`: removes content from the disks of all peers. `ipfs-cluster-ctl` has no equivalent. */
 
-import {
-  ApiError,
-  type ErasureReport,
-  erasureReportCodec,
-  type PinClaims,
-  type TreeEntry,
-  type Variants
-} from '@quorate/client'
+import { type ErasureReport, erasureReportCodec, type PinClaims, type TreeEntry } from '@quorate/client'
 import { StatusLine } from '../backup/status-line.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { counted, printable } from '../layout.ts'
-import { contentOf, hashTimeoutOf, hashTimeoutOption, OLD_PEER, uncovered } from './deny.ts'
-import { layoutEntry, showSearch } from './pin-contains.ts'
-
-async function findVariants({ client, io, signal }: Context, cid: string, hashTimeoutMs?: number): Promise<Variants> {
-  using status = new StatusLine(io)
-  status.show(() => 'reading the content to compute its other CIDs')
-  try {
-    return await client.denials.variants(cid, { signal, hashTimeoutMs })
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return { cids: [], error: OLD_PEER }
-    throw error
-  }
-}
+import { contentOf, hashTimeoutOf, hashTimeoutOption, uncovered } from './deny.ts'
+import { findVariants, layoutEntry, showSearch } from './pin-contains.ts'
 
 /**
  * Shows the pins that contain the content, and asks the user to confirm the erasure unless `--yes` was given.

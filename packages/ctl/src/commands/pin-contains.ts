@@ -1,17 +1,20 @@
 /** Shows the pins that contain a block, for `pin search --contains` and `erase`. */
 
 import {
+  ApiError,
   encodeJson,
   type PinClaims,
   routes,
   type SearchReport,
   searchReportCodec,
-  type TreeEntry
+  type TreeEntry,
+  type Variants
 } from '@quorate/client'
 import { StatusLine } from '../backup/status-line.ts'
 import { type Context, jsonIndentSpaces } from '../context.ts'
 import { CtlError } from '../io.ts'
 import { printable } from '../layout.ts'
+import { OLD_PEER } from './deny.ts'
 import { layoutClaims } from './pin-why.ts'
 
 export interface SearchOutcome {
@@ -24,6 +27,22 @@ export function layoutEntry({ owner, path, removed, removedAtMs }: TreeEntry): s
   const when = removedAtMs === undefined ? '' : ` at ${new Date(removedAtMs).toISOString()}`
   const notes = [...(owner === '' ? [] : [`owner ${owner}`]), ...(removed ? [`older version, removed${when}`] : [])]
   return printable(`    ${path}${notes.length === 0 ? '' : ` (${notes.join(', ')})`}`)
+}
+
+/** Asks the peer for the other CIDs that the same content has with other import settings. */
+export async function findVariants(
+  { client, io, signal }: Context,
+  cid: string,
+  hashTimeoutMs?: number
+): Promise<Variants> {
+  using status = new StatusLine(io)
+  status.show(() => 'reading the content to compute its other CIDs')
+  try {
+    return await client.denials.variants(cid, { signal, hashTimeoutMs })
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 404) return { cids: [], error: OLD_PEER }
+    throw error
+  }
 }
 
 /**

@@ -8,18 +8,24 @@ import type { Arguments } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError, exitCodes, QuietExit } from '../io.ts'
+import { printable } from '../layout.ts'
 import { splitMetadata } from '../pin-flags.ts'
 import { printPins } from '../views.ts'
-import { cidOf } from './deny.ts'
-import { showSearch } from './pin-contains.ts'
+import { cidOf, hashTimeoutOf, hashTimeoutOption } from './deny.ts'
+import { findVariants, showSearch } from './pin-contains.ts'
 import { parseStatuses } from './status.ts'
 
 async function searchContaining(args: Arguments, context: Context): Promise<void> {
   const other = ['prefix', 'metadata', 'status'].find((name) => args.text(name) !== '')
   const given = args.integer('limit') !== 0 ? '--limit' : other ? `--${other}` : args.operands[0] && 'a name'
   if (given) throw new CtlError(`--contains cannot be combined with ${given}`)
-  const { unasked } = await showSearch(context, await cidOf(context, args.text('contains')))
-  if (unasked.length > 0) throw new QuietExit(exitCodes.failed)
+  const hashTimeoutMs = hashTimeoutOf(args)
+  const cid = await cidOf(context, args.text('contains'))
+  const { cids, error } = args.flag('variants') ? await findVariants(context, cid, hashTimeoutMs) : { cids: [] }
+  if (error !== undefined) await context.warn(printable(`the variants of ${cid} could not be computed: ${error}`))
+  let isComplete = error === undefined
+  for (const one of [cid, ...cids]) if ((await showSearch(context, one)).unasked.length > 0) isComplete = false
+  if (!isComplete) throw new QuietExit(exitCodes.failed)
 }
 
 export const command: Command = {
@@ -32,10 +38,14 @@ export const command: Command = {
     contains: {
       type: 'string',
       describe: 'The pins and removed pins with the block of this CID, path or URL. For admins'
-    }
+    },
+    variants: { type: 'boolean', describe: 'With --contains: also search for the other CIDs of the same content' },
+    'hash-timeout': hashTimeoutOption('10m')
   },
   operands: { usage: '[PART OF THE NAME]', min: 0, max: 1 },
   run: async (args, context) => {
+    if (args.flag('variants') && !args.has('contains')) throw new CtlError('option --variants needs --contains')
+    if (args.has('hash-timeout') && !args.flag('variants')) throw new CtlError('option --hash-timeout needs --variants')
     if (args.has('contains')) return await searchContaining(args, context)
     const { client, signal } = context
     const limit = args.integer('limit') || Number.POSITIVE_INFINITY

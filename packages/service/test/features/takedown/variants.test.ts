@@ -11,7 +11,13 @@ import { denialOperations } from '../../../src/features/takedown/deny/operations
 import { computeVariants } from '../../../src/features/takedown/deny/variants.ts'
 import { hashOfCid } from '../../../src/state/stored-denial.ts'
 
-const DEFAULTS = [{}, { cidVersion: 1, rawLeaves: true }, addDefaultsOf('unixfs-v1-2025')] as const
+const DEFAULTS = [
+  {},
+  { cidVersion: 1, rawLeaves: true },
+  addDefaultsOf('unixfs-v1-2025'),
+  { layout: 'trickle' },
+  { layout: 'trickle', cidVersion: 1, rawLeaves: true }
+] as const
 const { signal } = new AbortController()
 
 /** A text is the target of a link, and null a folder. */
@@ -77,9 +83,10 @@ describe('the variants of a CID', () => {
     const { add, variants } = cluster()
     const [node, leaf] = [await add({ a: small }), await add({ a: small }, DEFAULTS[1])]
     const spelled = (codec: number, cid: string): string => String(CID.createV1(codec, parseCid(cid).multihash))
+    const written = [await add({ a: small }, DEFAULTS[3]), await add({ a: small }, DEFAULTS[4])]
     assert.deepEqual(
       [await variants(spelled(RAW, node)), await variants(spelled(DAG_PB, leaf))],
-      [{ cids: [leaf] }, { cids: [node] }]
+      [{ cids: [leaf, ...written] }, { cids: [node, ...written] }]
     )
   })
 
@@ -137,7 +144,7 @@ it('keeps the denials of one content together, also if a request is interrupted 
     }
     assert.deepEqual(
       [...list.values()].map(({ reason }) => reason),
-      Array(5).fill('notice 3')
+      Array(cids.length).fill('notice 3')
     )
     await interrupted(() => api.remove(last))
     assert.equal(list.size, 0)

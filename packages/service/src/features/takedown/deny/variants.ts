@@ -11,12 +11,17 @@ import type { ReadBlocks } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { hashOfCid } from '../../../state/stored-denial.ts'
 
+const VERSION_1 = { ...defaultAddOptions, cidVersion: 1, rawLeaves: true } as const
+
 const SETTINGS = [
   // The settings of `add`, the APIs and upload URLs.
   defaultAddOptions,
   // The settings of `publish`, the web page and `--cid-version 1`.
-  { ...defaultAddOptions, cidVersion: 1, rawLeaves: true } as const,
-  addDefaultsOf('unixfs-v1-2025')
+  VERSION_1,
+  addDefaultsOf('unixfs-v1-2025'),
+  // The settings of `files write`, with each CID version.
+  { ...defaultAddOptions, layout: 'trickle' } as const,
+  { ...VERSION_1, layout: 'trickle' } as const
 ]
 
 /**
