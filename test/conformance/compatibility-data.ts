@@ -83,7 +83,8 @@ export const testLimits: Readonly<Record<Shown, string>> = {
   daemonFlags: 'Checks that the flags of `daemon` are parsed and passed on, without starting a daemon',
   initFlags: 'Runs `init` with its flags, and checks the configuration that it writes',
   state: 'Runs `state export`, `state cleanup` and `state import`, and checks that the pins are preserved',
-  flags: 'Checks only that `--help` lists each supported flag and no unsupported flag. The flags are not used',
+  flags:
+    'Checks that `--help` lists each supported flag and no unsupported flag. The effect of the flags is not tested',
   keys: "Checks that Quorate knows every key in IPFS Cluster's `service.json`. The effect of the keys is not tested",
   folder: "Checks that Quorate loads IPFS Cluster's `service.json` without an error"
 }
@@ -115,11 +116,11 @@ export const restRoutes: readonly Entry[] = [
     'routes',
     'the copies that the peer stores are moved to other peers before it is removed'
   ),
-  better('POST /add', 'uploads', 'the response is sent when the required number of copies has been written to disk'),
+  better('POST /add', 'uploads', 'the peer responds only after the required number of copies has been written to disk'),
   better(
     'GET /pins',
     'npm',
-    'if there are no pins, the response has status 200 and an empty body, so that the npm package `@nftstorage/ipfs-cluster` does not fail on an empty list'
+    'if there are no pins, the response has status 200 and an empty body. The npm package `@nftstorage/ipfs-cluster` therefore does not fail on an empty list'
   ),
   ...same('npm', 'GET /pins/{cid}', 'DELETE /pins/{cid}', 'POST /pins/{cid}/recover'),
   better('POST /pins/{cid}', 'mistakes', 'a request with an invalid option is rejected, and nothing is pinned'),
@@ -138,7 +139,7 @@ export const pinningRoutes: readonly Entry[] = [
   better(
     'GET /pins',
     'pages',
-    'pagination works with `ipfs pin remote ls`, so that command can list more than 25 pins'
+    '`ipfs pin remote ls` can list more than 25 pins, because pagination works with this command'
   ),
   ...same('pinning', 'POST /pins', 'GET /pins/{requestid}', 'DELETE /pins/{requestid}'),
   ...same('replaced', 'POST /pins/{requestid}'),
@@ -287,10 +288,10 @@ export const ignoredKeyNotes: Readonly<Record<string, string>> = {
   'consensus.raft.leader_lease_timeout':
     'a leader steps down when it has not heard from a majority of the servers for `election_timeout`',
   'ipfs_connector.ipfshttp.informer_trigger_interval':
-    'in IPFS Cluster, a peer sends an extra report of its metrics, such as free space, each time it has pinned this many CIDs',
+    'in IPFS Cluster, this key sets after how many pins a peer sends an extra report of its metrics, such as free space',
   'pin_tracker.stateless.max_pin_queue_size': 'the queue of pending pins is stored on disk, and has no size limit',
   'monitor.pubsubmon.check_interval':
-    'in IPFS Cluster, this key sets how often the metrics that peers report, such as free space, are checked for expiry. Quorate checks a metric each time it uses it',
+    'IPFS Cluster checks at this interval whether the metrics of its peers, such as free space, have expired. Quorate checks a metric each time it uses it',
   'observations.tracing.': 'Quorate does not support tracing with Jaeger'
 }
 

@@ -25,7 +25,7 @@ const manualBootstrap: readonly Row[] = [
   [
     'A server logs a warning if the cluster is set up with only one server, or with an even number of servers',
     ['serverCount', 'isolated', 'helpTable'],
-    'A single server started with plain `daemon` logs no such warning, because it is normal for the first peer to start alone and for the others to join later'
+    'If you start a single server with plain `daemon`, it logs no warning. With `daemon`, the first peer normally starts alone, and the others join later'
   ],
   [
     'Two servers that were each started with `-bootstrap` refuse to join each other. Each keeps its pins, and logs the IDs of both clusters',
@@ -101,7 +101,7 @@ const bootstrapExpect: readonly Row[] = [
   [
     'No cluster forms until at least one server has `-bootstrap-expect`',
     ['noNumber', 'oneNumber'],
-    'So that two servers never form a cluster at once, only the server with the lowest peer ID starts forming it. That server need not be the one that has `-bootstrap-expect`'
+    'The server with the lowest peer ID starts forming the cluster, even if only another server has `-bootstrap-expect`. This rule prevents two servers from forming clusters at the same time'
   ],
   [
     'A server that is waiting for more servers logs a warning with the number of servers that it has found',
@@ -113,14 +113,14 @@ const bootstrapExpect: readonly Row[] = [
     'Only AWS tags are built in. For other clouds, `exec=` runs a command of yours that prints the addresses'
   ],
   [
-    'If you run `join` on one of three servers and pass the addresses of all three, it reports that it contacted three nodes, including the server that it runs on',
+    '`join` also counts the server on which it runs. If you run it on one of three servers with the addresses of all three, it reports that it contacted three nodes',
     ['oneJoin']
   ],
   ['To connect the servers of a new cluster, you can run `join` on any one of them', ['oneJoin', 'eitherSide']],
   [
     'The log shows each server that is discovered, the servers that form the cluster, and the elected leader',
     ['oneJoin'],
-    'All servers that form the cluster log `attempting bootstrap`, not just one, because each of them writes the first Raft log entry itself'
+    '`attempting bootstrap` appears in the log of every server that forms the cluster, not just one, because each server writes the first Raft log entry itself'
   ],
   ['On the followers, `info` shows the number of peers and the same last log index as on the leader', ['oneJoin']],
   ['After the cluster has formed, a client can join through any member, and then appears in the catalog', ['oneJoin']],
@@ -198,7 +198,7 @@ const startingTheCluster: readonly Row[] = [
   [
     'An existing peer needs `--bootstrap` again only if it was removed from the cluster',
     ['member', 'backedUp', 'allPins'],
-    'If the `--bootstrap` address belongs to the cluster of which the peer is still a member, the peer ignores the option and restarts normally. If the address belongs to a different cluster, the peer backs up its consensus data and joins that cluster, as users of IPFS Cluster expect'
+    'A peer that is still a member ignores `--bootstrap` and restarts normally if the address belongs to its own cluster. If the address belongs to a different cluster, the peer backs up its consensus data and joins that cluster, as users of IPFS Cluster expect'
   ],
   ['`peers ls` lists all peers, and shows that each peer sees the same number of other peers', ['oneByOne']],
   ['The log shows the leader and the peers that join', ['oneByOne']]
@@ -314,7 +314,7 @@ const datacenters: readonly Row[] = [
   [
     'Addresses must be routable between datacenters, because there is no NAT traversal',
     ['nat'],
-    'For a server behind NAT, set `-advertise-wan`. DNS and the catalog always return that address to callers in other datacenters, which in Consul requires `translate_wan_addrs`. Servers do not use relays or hole punching'
+    'For a server behind NAT, set `-advertise-wan`. DNS and the catalog always return that address to callers in other datacenters. Consul does so only with `translate_wan_addrs`. Servers do not use relays or hole punching'
   ]
 ]
 

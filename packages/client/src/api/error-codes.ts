@@ -173,7 +173,7 @@ const table = {
     status: 503,
     retryable: true,
     meaning:
-      'No server of the requested datacenter could be reached, or one of its servers was reached but did not respond. In the second case, the request may have been carried out.',
+      'No server of the requested datacenter responded. If the request reached one of those servers, it may still have been carried out.',
     message: 'the datacenter could not be reached'
   },
   'method-not-allowed': {
@@ -213,7 +213,7 @@ const table = {
     status: 409,
     retryable: false,
     meaning:
-      'The request would remove a pin that is [protected against removal](http-api.md#protected-pins). An erasure also fails with this error if it cannot check whether a protected pin contains the content to erase. Nothing was changed.',
+      'The request would remove a pin that is [protected against removal](http-api.md#protected-pins). A request to erase content also fails with this error if the cluster cannot check whether a protected pin contains that content. Nothing was changed.',
     message: 'the pin is protected'
   },
   'not-enough-allocations': {
@@ -235,7 +235,7 @@ const table = {
     status: 503,
     retryable: true,
     meaning:
-      'A majority of the servers did not respond in time. If the request was a [read that must be up to date](http-api.md#consistency-of-reads), the peer could not confirm that its data is current. If it was a write, the change may or may not have been applied.',
+      'A majority of the servers did not respond in time. A [read that must be up to date](http-api.md#consistency-of-reads) then fails, because the peer cannot confirm that its data is current. A write that fails with this error may or may not have been applied.',
     message: 'no quorum could be reached',
     pattern: /^no quorum could be reached/
   },
@@ -250,7 +250,7 @@ const table = {
     status: 409,
     retryable: false,
     meaning:
-      'The peer was not removed, for one of two reasons. Either it has the only copy of some pins and no other peer can store them, or the remaining servers would have no majority, because too many of them do not respond.',
+      'The peer was not removed, for one of two reasons. (1) It has the only copy of some pins, and no other peer can store them. (2) Too few of the remaining servers respond to form a majority without it.',
     message: 'the cluster needs the peer'
   },
   'transfer-refused': {
@@ -339,7 +339,7 @@ const table = {
     status: 503,
     retryable: true,
     meaning:
-      'The peer is starting or waiting for its cluster, or the request needs a feature that is disabled until all servers are upgraded. Nothing was changed. The message gives the reason, and the header `Retry-After` says how many seconds to wait.',
+      'The peer is starting or waiting for its cluster. This error also occurs if the request needs a feature that stays disabled until all servers are upgraded. Nothing was changed. The message gives the reason, and the header `Retry-After` says how many seconds to wait.',
     message: 'this peer is not ready yet',
     pattern: /^this peer is not ready yet/
   },

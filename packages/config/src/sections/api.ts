@@ -204,7 +204,7 @@ export const ipfsproxyShape = {
   reportedVersion: {
     ...text(
       '',
-      'The version that the proxy reports for `ipfs version`. Set it if a client checks the version: `ipfshttpclient` 0.7.0 requires `0.7.0`, and other clients require a recent Kubo version. If the key is empty, the proxy reports the version of Quorate, or the version of Kubo if the peer uses Kubo.',
+      'The version that the proxy reports for `ipfs version`. Set it if a client checks the version. For example, `ipfshttpclient` 0.7.0 requires `0.7.0`, and other clients require a recent Kubo version. By default, a peer with the embedded node reports Quorate’s version, and a peer that uses Kubo reports Kubo’s version.',
       { omit: true }
     ),
     // The `ipfs` command refuses to talk to a server whose version has a different format.

@@ -36,7 +36,7 @@ export const backupShape = {
   ),
   verifyWithinMs: duration(
     '720h',
-    'The period within which all stored backup data is read back and verified. Each backup run verifies a share of the data: about one thirtieth with the defaults (daily runs, 30 days). `0s` turns verification off.',
+    'The period within which all stored backup data is read back and verified. Each backup run verifies a share of the data. With the defaults, a daily run verifies about one thirtieth, so all data is covered in 30 days. `0s` turns verification off.',
     { zero: true, longestMs: Number.POSITIVE_INFINITY }
   ),
   withNames: boolean(
@@ -55,7 +55,7 @@ export const backupShape = {
   s3Endpoint: text('', 'The URL of the S3 service. Leave it empty for Amazon S3.', secret),
   s3Region: text(
     '',
-    'The region of the bucket. If the key is empty, the peer uses the region that the S3 service reports.'
+    'The region of the bucket. If you leave it empty, the peer uses the region that the S3 service reports.'
   ),
   s3Addressing: choice(
     ['auto', 'path', 'virtual'],

@@ -53,7 +53,7 @@ export const clusterShape = {
   peername: {
     ...text(
       hostname,
-      `A readable name for this peer. A name longer than ${MAX_PEERNAME_BYTES} bytes is shortened to that length, and a name longer than ${MAX_PEERNAME_CHARACTERS} characters is rejected. Two peers may have the same name, unless they [join as Consul-style agents](../start/agents.md#names-and-addresses).`,
+      `A readable name for this peer. The name may have up to ${MAX_PEERNAME_CHARACTERS} characters, but only its first ${MAX_PEERNAME_BYTES} bytes are used. Two peers may have the same name, unless they [join as Consul-style agents](../start/agents.md#names-and-addresses).`,
       {
         fallbackText: 'the host name'
       }
@@ -65,7 +65,7 @@ export const clusterShape = {
     { fallbackText: 'none; `init` generates a random secret' }
   ),
   previousSecret: hexKey(
-    'The old secret, while you [change the secret of a running cluster](../secure/cluster.md#change-the-secret). This peer then connects to peers that know either the old or the new secret. Remove the key when the change is complete.',
+    'The old secret, while you [change the secret of a running cluster](../secure/cluster.md#change-the-secret). This peer then connects to peers that know either the old or the new secret. Remove `previous_secret` when the change is complete.',
     { omit: true, fallbackText: 'none' }
   ),
   trustedPeers: peerIdsOrAll(
@@ -85,7 +85,7 @@ export const clusterShape = {
   ),
   countStoringPeers: boolean(
     false,
-    'If true, copies on the peers listed in `storing_peers` count towards the minimum replication factor of a pin. Changing this key affects only storing members that join afterwards.',
+    'If true, copies on the peers listed in `storing_peers` count towards the minimum replication factor of a pin. A new value applies only to storing members that join after you change it.',
     { omit: true }
   ),
   pinContent: boolean(
@@ -120,7 +120,7 @@ export const clusterShape = {
       { omit: true }
     ),
     advertise: host(
-      'The address at which other datacenters reach this node, such as its public IP address behind NAT. DNS and Consul’s API return this address to callers in other datacenters. A server also announces this address, with the port from `wan.listen_multiaddress`, to the servers of other datacenters. To announce a different address to those servers, set `wan.announce_multiaddress`.',
+      'The address at which other datacenters reach this node, such as its public IP address behind NAT. DNS and Consul’s API return this address to callers in other datacenters. A server also announces this address to the servers of other datacenters, with the port from `wan.listen_multiaddress`. If you set `wan.announce_multiaddress`, the server announces those addresses instead.',
       { omit: true, fallbackText: 'none' }
     ),
     secret: hexKey(
@@ -183,7 +183,7 @@ export const clusterShape = {
   role: choice(
     ['server', 'client', 'storing'],
     'server',
-    'A `server` stores the pinset and votes in consensus, whereas a `client` does not vote and reads the pinset from the servers. Both store content and serve the API. A `storing` peer is a client that [stores copies but cannot change anything](../secure/storing-members.md).',
+    'A `server` stores the pinset and votes in consensus. A `client` reads the pinset from the servers and does not vote. Both store content and serve the API. A `storing` peer is a client that [stores copies but cannot change anything](../secure/storing-members.md).',
     { omit: true }
   ),
   autoJoin: boolean(
@@ -193,7 +193,7 @@ export const clusterShape = {
   ),
   autoJoinName: text(
     '',
-    'A cluster name for `auto_join`, which keeps clusters apart if they share a secret. A node joins only nodes that have the same value. If the key is not set, the node joins only nodes that have not set it either.',
+    'A cluster name that keeps clusters apart if they use `auto_join` with the same secret. A node joins only nodes that have the same cluster name. Nodes without a cluster name join only each other.',
     { omit: true, fallbackText: 'none' }
   ),
   autoJoinBootstrap: addresses(
@@ -256,10 +256,10 @@ export const clusterShape = {
   stateSyncIntervalMs: duration('5m0s', 'How often the leader checks for expired pins.'),
   pinRecoverIntervalMs: duration(
     '12m0s',
-    'How often the peer compares the pinset with the pins of its IPFS node, and corrects differences. With more than 10,000 pins, each comparison [covers only some of the pins](../operate/monitoring.md#comparisons-with-the-ipfs-node). The value is also the longest delay between retries of a failed pin: that delay doubles after each failure, up to this value.'
+    'How often the peer compares the pinset with the pins of its IPFS node, and corrects differences. With more than 10,000 pins, each comparison [covers only some of the pins](../operate/monitoring.md#comparisons-with-the-ipfs-node). This interval also limits the delay between retries of a failed pin. The delay doubles after each failure, until it reaches this interval.'
   ),
   mirrors: mirrorRules(
-    'Rules for [copying pins from other datacenters](../operate/datacenters.md#mirrors); set the same rules on all servers. To copy all pins of a datacenter, list its name. To copy only some pins, list an object: `from` is the datacenter to copy from, `name` selects pins whose name begins with that text, and `metadata` selects pins that have those metadata entries.'
+    'Rules for [copying pins from other datacenters](../operate/datacenters.md#mirrors); set the same rules on all servers. To copy all pins of a datacenter, list its name. To copy only some pins, list an object whose field `from` names the datacenter. The field `name` selects pins by a prefix of their name, and `metadata` selects pins by their metadata entries.'
   ),
   replicationFactorMin: integer(
     -1,
@@ -283,7 +283,7 @@ export const clusterShape = {
   ),
   peerWatchIntervalMs: duration(
     '5s',
-    'While this server has no leader, it asks the other members at this interval whether it has been removed from the cluster.'
+    'How often this server asks the other members whether it has been removed from the cluster. The server asks only while it knows of no leader.'
   ),
   mdnsIntervalMs: duration(
     '10s',

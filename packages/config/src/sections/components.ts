@@ -33,7 +33,7 @@ export const pubsubmonShape = {
 export const balancedShape = {
   allocateBy: texts(
     ['tag:group', 'freespace'],
-    'The criteria by which the cluster chooses the peers for a pin, in order of importance. Each criterion is a metric that peers report through one of the `informer` sections. The default spreads the copies across the values of the tag `group`, and prefers the peers with the most free space within each group.',
+    'The criteria by which the cluster chooses the peers for a pin, in order of importance. Each criterion is a metric that peers report through one of the `informer` sections. By default, the cluster spreads the copies across peers with different values of the tag `group`. Within each group, it prefers the peers with the most free space.',
     { nonEmpty: true }
   )
 } as const
@@ -72,7 +72,7 @@ export const metricsShape = {
   ),
   reportingIntervalMs: duration(
     '30s',
-    'How often this peer updates the metrics for its numbers of queued, pinning and failed pins. All other metrics are computed each time Prometheus requests them.'
+    'How often this peer updates three metrics: the number of pins that are queued, being fetched, and failed. All other metrics are computed each time Prometheus requests them.'
   ),
   allowedHosts: texts(
     [],

@@ -20,12 +20,12 @@ export const raftShape = {
   ),
   bootstrapExpect: integer(
     0,
-    'The number of servers that form a new cluster, including this server. The cluster forms when that many servers have found each other. All servers that set the key must use the same number, and 0 means not set. The key cannot be combined with `init_peerset`, and is ignored once the cluster has elected its first leader.',
+    'The number of servers that form a new cluster, including this server. The cluster forms when that many servers have found each other. A server may leave the key unset (0), but all servers that set it must use the same number. You cannot combine this key with `init_peerset`. The key is ignored once the cluster has elected its first leader.',
     { min: 0, max: 64, omit: true }
   ),
   waitForLeaderTimeoutMs: duration(
     '15s',
-    'How long a peer waits for the servers to elect a leader. If there is still no leader after this time, a request for a change, such as adding a pin, fails. A server that starts for the first time with `init_peerset` exits if a majority of the listed servers is not available within this time. At later starts, that server waits indefinitely.'
+    'How long a peer waits for the servers to elect a leader. A write, such as adding a pin, fails if there is still no leader after this time. The timeout also applies to the first start of a server with `init_peerset`: the server exits unless a majority of the listed servers becomes available in time. At later starts, the server waits indefinitely.'
   ),
   networkTimeoutMs: duration('10s', 'Exchanges have time limits of their own.', { inert: true }),
   commitRetries: integer(1, 'A write is tried again until `wait_for_leader_timeout`.', { min: 0, inert: true }),
@@ -41,7 +41,7 @@ export const raftShape = {
   datastoreNamespace: text('/r', 'The prefix of keys in the datastore.', { inert: true }),
   readTimeoutMs: duration(
     '2s',
-    'Before a peer responds to a request that reads a pin from the pinset, a majority of the servers must confirm that the data is current. This key sets how long the peer waits for that confirmation. After this timeout, the peer responds from its local data, which may be out of date, and sets the header `X-Quorate-Stale`.'
+    'When a caller reads a pin, the peer first asks a majority of the servers to confirm that its pinset is current. This key sets how long the peer waits for that confirmation. After this timeout, the peer responds from its local data, which may be out of date, and sets the header `X-Quorate-Stale`.'
   ),
   heartbeatTimeoutMs: duration(
     '450ms',

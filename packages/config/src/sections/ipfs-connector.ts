@@ -115,7 +115,7 @@ export const embeddedShape = {
   ),
   disks: disksField,
   copyBytesPerSecond: rate(
-    'Limits the bandwidth that this peer uses to fetch content for its pins, for example to fill a new peer or to repair copies. Two kinds of traffic are not limited: blocks that another peer sends to this peer during an upload, and content that this peer fetches to serve a request, such as a gateway request.',
+    'Limits the bandwidth that this peer uses to fetch content for its pins, for example to fill a new peer or to repair copies. The limit does not apply to blocks that other peers send during an upload. Nor does it apply to content that this peer fetches to serve a request, such as a gateway request.',
     { key: 'copy_bandwidth', omit: true }
   ),
   scrubIntervalMs: duration(

@@ -166,7 +166,7 @@ export const agentRoutes = {
     query: localQuery,
     answer: streamOf(nodeCheckCodec),
     meaning:
-      'Makes the nodes test their ports by opening new connections to each other. For each node, the response lists the ports that the node can reach, and its stalled fetches: the pins that it is fetching without receiving any blocks. The test takes up to 16 seconds.'
+      'Makes the nodes test their ports by opening new connections to each other. For each node, the response lists the ports that the node can reach. It also lists stalled pins, which a node is fetching without receiving any blocks. The test takes up to 16 seconds.'
   }),
   leave: route('POST', '/agent/leave', {
     role: 'admin',

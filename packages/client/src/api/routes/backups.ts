@@ -30,7 +30,7 @@ export const backupRoutes = {
     role: 'read',
     answer: streamOf(extraCodec),
     meaning:
-      'Exports the version lists of IPNS names, the follows (pins that track a name) and the denied CIDs, for a [backup](#backups). If the cluster has owners, the role `admin` is required.'
+      'Exports three kinds of data for a [backup](#backups): the versions of each IPNS name, the pins that follow a name, and the denied CIDs. If the cluster has owners, the role `admin` is required.'
   }),
   backupRestoreSeries: route('POST', '/backup/series', {
     role: 'admin',
@@ -39,7 +39,7 @@ export const backupRoutes = {
     maxBodyBytes: backupLimits.seriesBytes,
     answer: objectOf(notesCodec),
     meaning:
-      'Restores one line that `GET /backup/series` has exported: the version list of an IPNS name, a follow (a pin that tracks a name), or a list of denied CIDs.'
+      'Restores one line that `GET /backup/series` has exported: the versions of an IPNS name, a pin that follows a name, or a list of denied CIDs.'
   }),
   backupOwners: route('GET', '/backup/owners', {
     role: 'read',
@@ -73,7 +73,7 @@ export const backupRoutes = {
     role: 'admin',
     body: 'frames',
     answer: objectOf(storedCodec),
-    meaning: 'Reports for each CID in the body whether it is pinned and a peer has a complete copy.'
+    meaning: 'Reports which of the CIDs in the body are pinned and have a complete copy on at least one peer.'
   }),
   // This requires `admin`, because it sets fields that the role `pin` cannot set, such as a pin's timestamp and type.
   backupRestore: route('POST', '/backup/pins', {

@@ -33,7 +33,7 @@ export const denialRoutes = {
     role: 'admin',
     answer: streamOf(denialCodec),
     meaning:
-      'Lists the [denied and erased content](#denying-and-erasing-content), oldest first. Each variant (another CID of the same content) has its own entry. In the entry of a variant, `path` refers to the CID that was originally denied, as `/ipfs/CID`.'
+      'Lists the [denied and erased content](#denying-and-erasing-content), oldest first. Other CIDs of the same content, called variants, have their own entries. In a variant’s entry, `path` is `/ipfs/` followed by the CID that was originally denied.'
   }),
   denialAdd: route('POST', '/denials', {
     role: 'admin',

@@ -207,7 +207,7 @@ export const fileRoutes = {
     body: 'multipart',
     answer: addedEntries,
     meaning:
-      'Uploads files like `/add`, and puts them into the [tree](#the-tree). Set `no-pin=false` to give the upload a pin of its own as well.'
+      'Uploads files like `/add`, and puts them into the [tree](#the-tree). By default, the upload gets no pin of its own. To pin it as well, set `no-pin=false`.'
   }),
   filesMkdir: route('POST', '/files/mkdir', {
     ...changing,

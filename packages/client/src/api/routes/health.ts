@@ -45,14 +45,14 @@ export const healthRoutes = {
     params: nameParams,
     answer: nothing,
     meaning:
-      'Keeps this datacenter’s [orphaned copies](../operate/datacenters.md#if-the-source-is-rebuilt), and clears the alert about them. A mirrored pin is orphaned when its source, the datacenter `:name`, has lost the pin, for example in a rebuild.'
+      'Keeps this datacenter’s [orphaned copies](../operate/datacenters.md#if-the-source-is-rebuilt), and clears the alert about them. These are mirrored pins that the source datacenter has lost, for example in a rebuild. `:name` is the source datacenter.'
   }),
   mirrorRelease: route('POST', '/mirrors/:name/release', {
     role: 'admin',
     params: nameParams,
     answer: nothing,
     meaning:
-      'Unpins this datacenter’s [orphaned copies](../operate/datacenters.md#if-the-source-is-rebuilt) in the background. A mirrored pin is orphaned when its source, the datacenter `:name`, has lost the pin, for example in a rebuild.'
+      'Unpins this datacenter’s [orphaned copies](../operate/datacenters.md#if-the-source-is-rebuilt) in the background. These are mirrored pins that the source datacenter has lost, for example in a rebuild. `:name` is the source datacenter.'
   }),
   identity: route('GET', '/identity', {
     role: 'read',

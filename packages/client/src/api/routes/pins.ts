@@ -218,7 +218,7 @@ export const pinRoutes = {
     params: cidParams,
     answer: objectOf(pinClaimsCodec),
     meaning:
-      'Shows why a CID is pinned. Each reason, such as a caller’s request or a version of a site, is called a [claim](claims.md).'
+      'Shows why a CID is pinned. Each reason is called a [claim](claims.md). Examples are a caller’s request and a version of a site.'
   }),
   replacements: route('GET', '/replacements', {
     role: 'read',

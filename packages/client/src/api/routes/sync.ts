@@ -40,7 +40,7 @@ export const syncRoutes = {
     body: syncNoteCodec,
     answer: objectOf(syncBaseCodec),
     meaning:
-      'Begins an [incremental upload](#sending-a-difference) to a path in the tree, by returning the path’s current CID. To resume an upload, send the body `{"parts": [CID, …]}` with the root CIDs of your earlier uploads to `/sync/part`. The response lists the parts that are still stored.'
+      'Begins an [incremental upload](#sending-a-difference) to a path in the tree, by returning the path’s current CID. To resume an upload, list the root CIDs of the parts that you have already uploaded with `/sync/part`, as the body `{"parts": [CID, …]}`. The response says which of them are still stored.'
   }),
   syncOpen: route('POST', '/sync/open', {
     ...forReaders,
@@ -48,13 +48,13 @@ export const syncRoutes = {
     body: 'frames',
     answer: bytes,
     meaning:
-      'Returns the requested blocks of the previous version (`base`), so that the caller of an [incremental upload](#sending-a-difference) can find out what has changed. Only folders and other blocks with links are returned.'
+      'Returns the requested blocks of the previous version (`base`). During an [incremental upload](#sending-a-difference), the caller uses them to find out what has changed. Only folders and other blocks with links are returned.'
   }),
   syncPart: route('POST', '/sync/part', {
     ...forWriters,
     answer: stored,
     meaning:
-      'Stores some of the new content of a large [incremental upload](#sending-a-difference) before the final `POST /sync`, and waits until that content has its copies.'
+      'Stores one part of a large [incremental upload](#sending-a-difference), ahead of the final `POST /sync`. The peer responds when the part has been replicated.'
   }),
   sync: route('POST', '/sync', {
     ...forWriters,

@@ -195,7 +195,7 @@ export const metricTable: readonly MetricSpec[] = [
   ),
   gauge(
     'quorate_dht_found_ratio',
-    'Fraction, from 0 to 1, of its own provider records that the embedded IPFS node could find in the DHT when it last checked a sample.',
+    'The embedded IPFS node looks up a sample of its own provider records in the DHT. The value is the fraction, from 0 to 1, that it found in the last check.',
     ({ ipfs }) => ipfs.announced?.foundRatio
   ),
   gauge(
@@ -213,7 +213,7 @@ export const metricTable: readonly MetricSpec[] = [
 
   ofMirrors(
     'quorate_mirror_lag_seconds',
-    'How long pin changes in the source datacenter (the label from) have been waiting to be mirrored to this datacenter, or 0 if none are waiting.',
+    'How long changes to the pins of another datacenter have been waiting to be mirrored here, or 0 if none are waiting. The label "from" names that datacenter.',
     ({ lagMs }) => lagMs / 1000
   ),
   ofMirrors(
@@ -227,7 +227,11 @@ export const metricTable: readonly MetricSpec[] = [
     ({ orphaned = 0, decision }) => (decision === undefined ? orphaned : 0)
   ),
 
-  ofOwners('quorate_owner_bytes', 'Bytes of its quota that an owner (a tenant) is using.', ({ bytes }) => bytes),
+  ofOwners(
+    'quorate_owner_bytes',
+    'How much of its quota an owner (a tenant) is using, in bytes.',
+    ({ bytes }) => bytes
+  ),
   ofOwners(
     'quorate_owner_quota_bytes',
     'The quota of an owner in bytes, or 0 if there is no limit.',
@@ -247,7 +251,7 @@ export const metricTable: readonly MetricSpec[] = [
   ),
   gauge(
     'quorate_backup_overdue',
-    '1 if no scheduled backup has succeeded for twice the backup interval plus one minute, otherwise 0. The metric is absent if no backups are scheduled.',
+    '1 if no scheduled backup has succeeded for two backup intervals plus one minute, otherwise 0. With daily backups, that is 48 hours and 1 minute. The metric is absent if no backups are scheduled.',
     ({ backups }) => backups && Number(backups.isOverdue)
   ),
   gauge(
@@ -262,7 +266,7 @@ export const metricTable: readonly MetricSpec[] = [
   ),
   gaugeBy(
     'quorate_backup_failing',
-    'Why the last scheduled backup failed. The series for that cause is 1, and the others are 0. After a successful backup, all are 0. The causes are target (the folder or bucket is not usable), content (the cluster lacks some content), prune (old backups were not removed) and run (anything else).',
+    'Why the last scheduled backup failed. There is one series for each cause: target (the folder or bucket is not usable), content (the cluster lacks some content), prune (old backups were not removed) and run (anything else). The series for the cause of the failure is 1, and the others are 0. After a successful backup, all are 0.',
     'cause',
     ({ backups }) =>
       backups === undefined
@@ -408,7 +412,7 @@ export const metricTable: readonly MetricSpec[] = [
   ),
   counter(
     'quorate_raft_reads_total',
-    'Requests for linearizable reads, for which a majority of the servers confirms that the data is current.',
+    'Requests for linearizable reads. In a linearizable read, a majority of the servers confirms that the data is current.',
     ({ raft }) => raft.reads
   ),
   seconds(
