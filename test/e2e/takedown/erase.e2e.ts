@@ -112,12 +112,12 @@ it('denies, allows and erases a file under the CIDs of all default settings', as
   const url = `https://${site}.ipfs.dweb.link/a%20%C3%A4?download=true#top`
 
   const denied = await succeed(client, 'deny', 'add', url, '--reason', 'notice 8')
-  assert.match(denied.stdout, new RegExp(`^${published} \\| denied .* Same content: ${plain}, bafk\\w+ `))
+  assert.match(denied.stdout, new RegExp(`^${published} \\| denied .* Same content: ${plain}, bafk\\w+, Qm\\w+ `))
   assert.deepEqual([denied.stderr, await statuses(client)], ['', [410, 410]])
   await one.client.denials.add(`ipfs://${plain}`, 'notice 9')
   const listed = (await Array.fromAsync(one.client.denials.list())).filter(({ reason }) => /notice [89]/.test(reason))
   assert.partialDeepStrictEqual(listed, [{ cid: plain, reason: 'notice 9' }])
-  assert.deepEqual([listed.length, listed[0]?.variants?.length], [1, 4])
+  assert.deepEqual([listed.length, listed[0]?.variants?.length], [1, 3])
   assert.match((await succeed(one, 'deny', 'rm', url)).stdout, new RegExp(`allowed again .*${plain}`))
   assert.deepEqual(await statuses(one), [200, 200])
 

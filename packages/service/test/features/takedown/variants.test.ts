@@ -137,14 +137,14 @@ it('keeps the denials of one content together, also if a request is interrupted 
     throw new Error('the repetitions make no progress')
   }
   for (const last of cids) {
-    for (const [at, cid] of [cids[3]!, cids[4]!, cids[1]!, last].entries()) {
+    for (const [at, cid] of [...cids.slice(-2), cids[1]!, last].entries()) {
       const path = at % 2 === 0 ? `/ipns/a.example/${at}` : ''
       await interrupted(() => api.add({ cid, path, reason: `notice ${at}`, by: 'a' }))
       assert.equal(groupDenials([...list.values()]).length, 1)
     }
     assert.deepEqual(
       [...list.values()].map(({ reason }) => reason),
-      Array(cids.length).fill('notice 3')
+      Array(new Set(cids).size).fill('notice 3')
     )
     await interrupted(() => api.remove(last))
     assert.equal(list.size, 0)

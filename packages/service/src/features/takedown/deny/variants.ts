@@ -9,7 +9,7 @@ import { DAG_PB, inlineBytes, isEmptyBlock, PbNode, parseCid, RAW, statOf } from
 import { reimport } from '@quorate/ipfs/import'
 import type { ReadBlocks } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
-import { hashOfCid } from '../../../state/stored-denial.ts'
+import { othersOf } from './denial-group.ts'
 
 const VERSION_1 = { ...defaultAddOptions, cidVersion: 1, rawLeaves: true } as const
 
@@ -58,14 +58,7 @@ export async function computeVariants(
   try {
     const start = root.code === RAW || root.code === DAG_PB ? withOwnCodec(root, await read(root)) : root
     const cids = (await reimport(start, SETTINGS, { read, get }, signal)) ?? []
-    const byHash = new Map(cids.toReversed().map((cid) => [hashOfCid(String(cid)), cid]))
-    byHash.delete(hashOfCid(text))
-    return {
-      cids: [...byHash.values()]
-        .filter((cid) => !isEmptyBlock(cid))
-        .map(String)
-        .reverse()
-    }
+    return { cids: othersOf(text, cids.filter((cid) => !isEmptyBlock(cid)).map(String)) }
   } catch (error) {
     outer.throwIfAborted()
     const late = `reading it takes longer than ${formatDuration(timeoutMs)}. Allow more time with --hash-timeout`
