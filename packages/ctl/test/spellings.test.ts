@@ -39,7 +39,9 @@ describe('the options of all commands', () => {
         const given = Array.from({ length: operands?.min ?? 0 }, () =>
           isLocal ? file : /owner/.test(name) ? 'a' : cid
         )
-        const needed = ['wait', 'shard', 'removed', 'yes'].filter((flag) => flag in options).map((flag) => `--${flag}`)
+        const needed = ['wait', 'shard', 'removed', 'yes', 'variants']
+          .filter((flag) => flag in options)
+          .map((flag) => `--${flag}`)
         const line = [
           ...name.split(' '),
           ...given,

@@ -15,11 +15,10 @@ import { cidOf, hashTimeoutOf, hashTimeoutOption } from './deny.ts'
 import { findVariants, showSearch } from './pin-contains.ts'
 import { parseStatuses } from './status.ts'
 
-async function searchContaining(args: Arguments, context: Context): Promise<void> {
+async function searchContaining(args: Arguments, context: Context, hashTimeoutMs?: number): Promise<void> {
   const other = ['prefix', 'metadata', 'status'].find((name) => args.text(name) !== '')
   const given = args.integer('limit') !== 0 ? '--limit' : other ? `--${other}` : args.operands[0] && 'a name'
   if (given) throw new CtlError(`--contains cannot be combined with ${given}`)
-  const hashTimeoutMs = hashTimeoutOf(args)
   const cid = await cidOf(context, args.text('contains'))
   const { cids, error } = args.flag('variants') ? await findVariants(context, cid, hashTimeoutMs) : { cids: [] }
   if (error !== undefined) await context.warn(printable(`the variants of ${cid} could not be computed: ${error}`))
@@ -44,9 +43,10 @@ export const command: Command = {
   },
   operands: { usage: '[PART OF THE NAME]', min: 0, max: 1 },
   run: async (args, context) => {
+    const hashTimeoutMs = hashTimeoutOf(args)
     if (args.flag('variants') && !args.has('contains')) throw new CtlError('option --variants needs --contains')
     if (args.has('hash-timeout') && !args.flag('variants')) throw new CtlError('option --hash-timeout needs --variants')
-    if (args.has('contains')) return await searchContaining(args, context)
+    if (args.has('contains')) return await searchContaining(args, context, hashTimeoutMs)
     const { client, signal } = context
     const limit = args.integer('limit') || Number.POSITIVE_INFINITY
     const search: Omit<PinSearch, 'limit' | 'after'> = {
