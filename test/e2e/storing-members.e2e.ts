@@ -43,6 +43,9 @@ it('an invited member holds copies, cannot unpin, restarts, and is removed', asy
   assert.equal(checks.find(({ id }) => id === store.id)?.error, '')
   assert.equal((await collect(server.client.peers())).find(({ id }) => id === store.id)?.error, '')
 
+  assert.match((await store.ctl('status')).stdout, /Run the command on a full member/)
+  assert.match((await store.ctl('top')).stdout, /403.*only stores/s)
+  assert.doesNotMatch((await store.ctl('doctor')).stdout, /PROBLEM +quorum/)
   await assert.rejects(store.client.unpin(before), { code: 'forbidden', message: /only stores/ })
   assert.ok((await allocationsOf(server)).has(before))
   const twoCopies = { replicationFactorMin: 2, replicationFactorMax: 2 }

@@ -357,7 +357,10 @@ it('an admin changes the tree of an owner with quorate-ctl, and each change name
   await assert.rejects(files.mkdir('/ipfs'), { code: 'file-exists' })
   await assert.rejects(files.stat('/ipfs/b'), { code: 'content-not-found' })
   assert.equal((await files.restore('/ipfs/a', { to: '/old' })).root, await files.flush())
-  await assert.rejects(files.mv('/old', '/ipfs/a', { noClobber: true }), { code: 'file-changed' })
+  await assert.rejects(files.mv('/old', '/ipfs/a', { noClobber: true }), {
+    code: 'file-changed',
+    message: /already exists/
+  })
   assert.equal(Buffer.concat(await all(files.read('/old', { offset: 1, length: 3 }))).toString(), 'irs')
 
   await assert.rejects(all(files.add('/x', [{ path: 'x', content: 'x' }], { name: 'a pin' })), { code: 'bad-request' })

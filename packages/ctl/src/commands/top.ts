@@ -73,8 +73,9 @@ async function show({ client, io, signal }: Context): Promise<void> {
 }
 
 async function printOnce({ client, io, signal, print }: Context): Promise<void> {
-  // The stream of events reconnects forever, so a script would hang if no peer is running.
-  await client.version({ signal })
+  // The stream of events reconnects forever, and has no statistics if the peer cannot ask the servers for their state.
+  // Make that request first, so that a script gets an error instead of waiting.
+  await Array.fromAsync(client.peersRaft({ signal }))
   let overview: ClusterOverview = emptyOverview
   for await (const { event } of client.events({ types: ['state', 'stats'], signal })) {
     overview = updateOverview(overview, event)

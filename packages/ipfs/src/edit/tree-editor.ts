@@ -168,7 +168,8 @@ export class TreeEditor {
     const actual = slot && linkOf(slot.target)
     if (expected === '' ? actual === undefined : actual && isSameContent(actual, linkTo(expected, 0))) return
     const found = actual === undefined ? 'does not exist' : `is ${textOf(actual)}`
-    throw new TreeEditError('changed', `${joinPath(names)} has changed: it ${found} now`)
+    const problem = expected === '' ? `already exists: it ${found}` : `has changed: it ${found} now`
+    throw new TreeEditError('changed', `${joinPath(names)} ${problem}`)
   }
 
   async #mkdir(names: Names, parents: boolean, format: CidFormat | undefined): Promise<void> {

@@ -13,6 +13,7 @@
  */
 
 import { randomBytes } from 'node:crypto'
+import { access, constants } from 'node:fs/promises'
 import type { Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
@@ -308,10 +309,13 @@ export class Network {
     const publicParts = routing && { routing, addresses, dials, announceMultiaddrs, hostInit }
     network = new Network(libp2p, components, host, publicParts)
     limits.start(libp2p)
-    await Promise.resolve(libp2p.start()).catch((cause: unknown) => {
+    await Promise.resolve(libp2p.start()).catch(async (cause: unknown) => {
       // libp2p's error message is replaced, because it contains stack traces and advice about libp2p's own options.
       const address = addressInUse(cause)
-      if (address === undefined) throw cause
+      if (address === undefined) {
+        for (const file of Object.values(init.certificate ?? {})) await access(file, constants.R_OK)
+        throw cause
+      }
       const advice = 'If that is Kubo, stop it. Otherwise change listen_multiaddress in ipfs_connector.embedded'
       throw new Error(`another program listens on ${address}. ${advice}`, { cause })
     })

@@ -360,7 +360,10 @@ export class ClusterStatus {
     pin: Pick<Pin, 'allocations'> | undefined,
     silence: (peer: PeerIdString) => Promise<number>
   ): Promise<PinInfoShort> {
-    const next = nextOfSilentPeer(this.#init.repinGraceMs, pin?.allocations.length === 0)
+    const next =
+      errorCode(error) === 'forbidden'
+        ? 'This peer may not ask for the status of the copy. Run the command on a full member.'
+        : nextOfSilentPeer(this.#init.repinGraceMs, pin?.allocations.length === 0)
     return synthesize(label, 'cluster_error', errorMessage(error), await silence(label.id), next)
   }
 

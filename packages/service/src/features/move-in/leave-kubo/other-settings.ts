@@ -87,7 +87,10 @@ export function otherSettings(kubo: KuboConfig, next: ServiceConfig): string[] {
     'Provide.Enabled': [node.announce !== 'none'],
     'Routing.Type': node.network === 'private' ? ['none'] : []
   }
-  return [...changedIn(kubo), ...ofHosts(kubo)].flatMap(([key, value]) => {
+  // Most empty lists are defaults, but this one turns off the routers that a public node would use.
+  const losesOptOut = node.network === 'public' && isDeepStrictEqual(kubo.Routing.DelegatedRouters, [])
+  const optOuts: Setting[] = losesOptOut ? [['Routing.DelegatedRouters', []]] : []
+  return [...changedIn(kubo), ...optOuts, ...ofHosts(kubo)].flatMap(([key, value]) => {
     const left = [value].flat().filter((one) => !taken[key]?.includes(one))
     if (key in taken && left.length === 0) return []
     // Only paths, multiaddresses and short words are shown. Other strings may be tokens, or URLs with passwords.

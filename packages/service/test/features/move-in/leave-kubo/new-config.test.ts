@@ -33,6 +33,7 @@ describe('the configuration of a peer that leaves Kubo', () => {
       Bootstrap: ['auto'],
       API: { HTTPHeaders: {}, Authorizations: { ann: { AuthSecret: 'secret' } } },
       AutoTLS: { RegistrationToken: 'secret' },
+      Routing: { DelegatedRouters: [] },
       DNS: { Resolvers: { '.': 'auto', 'eth.': 'https://a:secret@dns.example' } },
       Swarm: { AddrFilters: null, DisableNatPortMap: false, Transports: { Network: { TCP: false } } },
       Gateway: {
@@ -66,6 +67,7 @@ describe('the configuration of a peer that leaves Kubo', () => {
       'Gateway.PublicGateways.none.example.DeserializedResponses = false',
       'Gateway.PublicGateways.none.example.Paths = []',
       'Gateway.PublicGateways.off.example = null',
+      'Routing.DelegatedRouters = []',
       'Swarm.Transports.Network.TCP = false'
     ])
   })
