@@ -313,6 +313,7 @@ export class Network {
       // libp2p's error message is replaced, because it contains stack traces and advice about libp2p's own options.
       const address = addressInUse(cause)
       if (address === undefined) {
+        // If a certificate file cannot be read, this throws a short error that names the file.
         for (const file of Object.values(init.certificate ?? {})) await access(file, constants.R_OK)
         throw cause
       }
