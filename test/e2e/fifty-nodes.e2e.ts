@@ -1,13 +1,19 @@
 /** Three servers and 47 clients, each in a process of its own. It needs several GB of memory, so it runs only before a release. */
 
 import assert from 'node:assert/strict'
+import { availableParallelism } from 'node:os'
 import { after, before, describe, it } from 'node:test'
+import { pause } from '@quorate/base'
+import { cpuMsOf } from '../bench/support/process.ts'
 import { readContent, untilStatus } from './support/content.ts'
 import { bootstrapCluster, cleanUp, Daemon, secret, until } from './support/daemon.ts'
 
 const NODES = 50
 const SERVERS = 3
 const PATIENCE_MS = 180_000
+/** The next step begins when the daemons have used at most `CALM_SHARE` of the processors for `CALM_MS`. */
+const CALM_SHARE = 0.85
+const CALM_MS = 3_000
 
 describe('fifty nodes', () => {
   const env = { CLUSTER_SECRET: secret(), CLUSTER_MONITORPINGINTERVAL: '15s' }
@@ -24,17 +30,37 @@ describe('fifty nodes', () => {
       PATIENCE_MS
     )
 
+  /**
+   * Fifty idle daemons use most of two processors, and each join makes work for all of them. If the next step began
+   * before that work is done, the daemons would answer each other late, and false suspicions would add to the load.
+   */
+  const untilCalm = (): Promise<unknown> =>
+    until(
+      `${daemons.length} daemons leave some processor time free`,
+      async () => {
+        const pids = daemons.map(({ pid }) => pid!)
+        const [startMs, usedMs] = [performance.now(), await cpuMsOf(pids)]
+        await pause(CALM_MS)
+        const processors = ((await cpuMsOf(pids)) - usedMs) / (performance.now() - startMs)
+        // On a system other than Linux, the figure is NaN.
+        return Number.isNaN(processors) || processors < CALM_SHARE * availableParallelism()
+      },
+      PATIENCE_MS
+    )
+
   it('join through any node, and each lists all others', async () => {
     while (daemons.length < NODES) {
       const contact = daemons.at(-1)!
       const client = await Daemon.init({ name: `client${daemons.length}`, env })
       daemons.push(client)
       await client.start(['--client', '--join', contact.address]).ready(PATIENCE_MS)
+      await untilCalm()
     }
     for (const daemon of daemons) await untilListed(daemon, 'alive', NODES)
   })
 
   it('all store a file that one client adds', async () => {
+    await untilCalm()
     const content = 'for fifty nodes'
     const form = new FormData()
     form.append('file', new File([content], 'file.txt'))
@@ -45,6 +71,7 @@ describe('fifty nodes', () => {
   })
 
   it('notice that five clients were killed', async () => {
+    await untilCalm()
     await Promise.all(daemons.slice(-5).map((daemon) => daemon.stop('SIGKILL')))
     for (const daemon of daemons.slice(0, -5)) await untilListed(daemon, 'failed', 5)
   })
