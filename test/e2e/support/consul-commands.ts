@@ -162,8 +162,20 @@ export const AFTER_A_CRASH: readonly Command[] = [
   { ...peers, when: 'after the removal', shows: /^Node.*\n((one|two) .*\n){2}$/ },
   { line: 'force-leave three' },
   { line: 'leave', on: 'four', shows: /Graceful leave complete/ },
-  { line: 'members', when: 'after both', reads: true, shows: /(left[\s\S]*){2}/, part: members },
+  {
+    line: 'members',
+    when: 'after `three` and the client have left',
+    reads: true,
+    shows: /(left[\s\S]*){2}/,
+    part: members
+  },
   { line: 'force-leave -prune three' },
-  { line: 'members', when: 'after that', reads: true, shows: /^(?![\s\S]*three)[\s\S]*four/, part: members },
+  {
+    line: 'members',
+    when: 'after `three` was pruned',
+    reads: true,
+    shows: /^(?![\s\S]*three)[\s\S]*four/,
+    part: members
+  },
   { line: 'operator raft remove-peer -id=$TWO', shows: /Removed peer with id/ }
 ]
