@@ -280,6 +280,7 @@ describe('doctor', () => {
         /Kubo/
       ],
       ['disk', { free: [metric('freespace', peerA, 5)] }, /alpha has only 5 B of its 105 B of storage free/, /ipfs gc/],
+      ['disk', { free: [metric('freespace', peerA, 0)], used: [] }, /alpha has only 0 B of its 0 B/, /free space/],
       ['pins', { alerts: [alert] }, /beta: 3 pins fail/, /--filter error/]
     ]
     for (const [check, change, message, advice] of cases) {

@@ -245,7 +245,8 @@ function quorum(facts: Facts): Finding[] {
 function disk(facts: Facts): Finding[] {
   return facts.free.flatMap(({ peer, weight: free }) => {
     const used = Number(facts.used.find((metric) => metric.peer === peer)?.value ?? 0)
-    if (free >= LOW_SPACE * (free + used)) return []
+    // The comparison is strict, because an empty repository on a full disk has 0 of 0 bytes free.
+    if (free > LOW_SPACE * (free + used)) return []
     return problem(
       'disk',
       `${nameOf(facts, peer)} has only ${formatBytes(free)} of its ${formatBytes(free + used)} of storage free`,

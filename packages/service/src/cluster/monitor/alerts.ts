@@ -26,7 +26,7 @@ const RAISE_AFTER_MS = 3_000
  * and still be starting.
  */
 const RAISE_UNMET_AFTER_MS = 15_000
-/** A disk is reported as almost full when less than this fraction of its storage is free. */
+/** A disk is reported as almost full when at most this fraction of its storage is free, which includes 0 of 0 bytes. */
 const LOW_SPACE = 0.05
 
 const LOST_WRITES =
@@ -105,7 +105,7 @@ function* reportedProblems(
   const [free, used] = [value('freespace'), value('reposize')]
   if (free === undefined && monitor.lastOf('freespace', peer) !== undefined)
     yield ['ipfs', 'the IPFS node of the peer does not answer']
-  if (free !== undefined && used !== undefined && free < LOW_SPACE * (free + used))
+  if (free !== undefined && used !== undefined && free <= LOW_SPACE * (free + used))
     yield ['disk', `only ${free} of the ${free + used} bytes of its IPFS storage are free`]
   const failed = value(FAILED_DISKS_METRIC) ?? 0
   if (failed > 0)

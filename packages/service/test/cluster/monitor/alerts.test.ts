@@ -101,4 +101,11 @@ describe('an alert', () => {
     assert.match(alerts.list().find(({ name }) => name === 'leader')?.value ?? '', /old copies/)
     assert.match(alerts.list().find(({ name }) => name === 'disk')?.value ?? '', /only 4 of the 100 bytes/)
   })
+
+  it('is raised for a full disk on a peer that stores nothing yet', () => {
+    const { measure, pass } = setUp()
+    measure('a', 'freespace', 0)
+    measure('a', 'reposize', 0)
+    assert.deepEqual(pass(10), ['disk a'])
+  })
 })
