@@ -163,6 +163,23 @@ for (const [size, bytes] of [
   })
 }
 
+it('wipes the chunks that an upload with other settings left when it was refused before the erasure', async () => {
+  const [first, last] = [chunk(), chunk(1000)]
+  const content = Buffer.concat([first.bytes, Buffer.alloc(16 * CHUNK_BYTES), last.bytes])
+  const [cid = ''] = await add(one.client, { content }, { cidVersion: 1, ...only(one) })
+  await one.client.denials.add(cid, 'notice 12')
+  async function* slowly(): AsyncGenerator<Buffer> {
+    yield content.subarray(0, -1)
+    await until('a leaf has reached a disk', async () => (await having(first.text, [two])).length > 0)
+    yield content.subarray(-1)
+  }
+  await assert.rejects(Array.fromAsync(two.client.add([{ path: 'again', content: slowly() }])), {
+    code: 'content-denied'
+  })
+  assert.match((await succeed(three, 'erase', cid, '--yes', '--hash-timeout', '1m')).stdout, /^Erased on 4 of 4 peers/m)
+  assert.deepEqual([await having(first.text), await having(last.text)], [[], []])
+})
+
 it('wipes what a collection has left in a pack, and what a refused upload leaves', async () => {
   const [first, last] = [chunk(), chunk(1000)]
   const content = Buffer.concat([first.bytes, Buffer.alloc(16 * CHUNK_BYTES), last.bytes])

@@ -99,6 +99,7 @@ export const command: Command = {
         reason: args.text('reason'),
         path,
         variants,
+        hashTimeoutMs,
         allowUnsearched: args.flag('allow-unsearched'),
         signal
       }
@@ -108,6 +109,7 @@ export const command: Command = {
       }
     }
     if (last?.done !== true) throw new CtlError('the answer of the peer has ended early. Run this command again')
+    if (last.variantsError !== undefined) await context.warn(uncovered(last.variantsError))
     const whole = { ...last, removed, ...(files.length > 0 && { files }), ...(error && { variantsError: error }) }
     await context.print(erasureReportCodec, whole, (report) => layoutReport(cid, report, (id) => names.get(id) || id))
   }

@@ -6,11 +6,11 @@
 import { PassThrough, Readable } from 'node:stream'
 import { threadTurns } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import { packCid } from '../dag/cids.ts'
+import { packCid, parseCid } from '../dag/cids.ts'
 import { contentOf, isSymlink, type OpenFile } from '../dag/file-content.ts'
 import type { BlockSource } from '../dag/unixfs-node.ts'
 import { type NamedNode, utf8Of } from './dag-pb.ts'
-import { type DagNode, type UnixfsOptions, UnixfsWriter } from './unixfs.ts'
+import { type DagNode, type PutBlock, type UnixfsOptions, UnixfsWriter } from './unixfs.ts'
 
 /** Maximum depth of folders, the same as for an upload. */
 const MAX_LEVELS = 256
@@ -20,12 +20,11 @@ const MAX_LEVELS = 256
  */
 const MAX_OPEN_ENTRIES = 200_000
 
-const discard = async (): Promise<void> => undefined
-
 /**
  * Computes the root CID of stored content for each set of import options. Modes and modification times are left out, as
  * in an upload with the default options.
  *
+ * @param onBlock - called at least once for each block, with the position of its options in `options`
  * @returns one CID for each set of options, or undefined if the root is neither a file nor a folder
  * @throws {Error} if a block cannot be read, or if an upload could not produce this content
  */
@@ -33,10 +32,16 @@ export async function reimport(
   root: CID,
   options: readonly UnixfsOptions[],
   blocks: BlockSource,
-  signal: AbortSignal
+  signal: AbortSignal,
+  onBlock?: (at: number, cid: CID) => void
 ): Promise<CID[] | undefined> {
   const { exporter } = await import('../dag/unixfs-exporter.ts')
   const writers = options.map((one) => new UnixfsWriter(one))
+  const puts = options.map(
+    (_one, at): PutBlock =>
+      async ({ cid }) =>
+        onBlock?.(at, parseCid(cid))
+  )
   let openCount = 0
 
   async function encode(cid: CID, level: number): Promise<DagNode[] | undefined> {
@@ -45,12 +50,14 @@ export async function reimport(
     if (level > MAX_LEVELS) throw new Error(`its folders are more than ${MAX_LEVELS} levels deep`)
     const entry = await exporter(cid, blocks, { signal })
     if (entry.type === 'object') return undefined
-    if (entry.type !== 'directory') return await encodeFile(entry, writers, signal)
+    if (entry.type !== 'directory') return await encodeFile(entry, writers, puts, signal)
     const children: { readonly key: string; readonly nodes: readonly NamedNode[] }[] = []
     for await (const { name, cid } of entry.entries({ signal })) {
       if (++openCount > MAX_OPEN_ENTRIES) throw new Error(`it has a folder with more than ${MAX_OPEN_ENTRIES} entries`)
       const nodes = await encode(cid, level + 1)
       if (nodes === undefined) throw new Error(`its entry ${cid} is neither a file nor a folder`)
+      // The writers do not pass symbolic links and unsharded folders to `puts`.
+      for (const [at, node] of nodes.entries()) onBlock?.(at, node.cid)
       const named = nodes.map(({ cid, dagBytes }) => ({ name, packedCid: packCid(cid), dagBytes }))
       children.push({ key: utf8Of(name), nodes: named })
     }
@@ -58,14 +65,19 @@ export async function reimport(
     children.sort((a, b) => (a.key < b.key ? -1 : 1))
     return await Array.fromAsync(writers, (writer, at) => {
       const links = children.map(({ nodes }) => nodes[at]!)
-      return writer.flatDirectory(links)?.node ?? writer.shardedDirectory(links, discard, signal)
+      return writer.flatDirectory(links)?.node ?? writer.shardedDirectory(links, puts[at]!, signal)
     })
   }
 
   return (await encode(root, 0))?.map(({ cid }) => cid)
 }
 
-async function encodeFile(file: OpenFile, writers: readonly UnixfsWriter[], signal: AbortSignal): Promise<DagNode[]> {
+async function encodeFile(
+  file: OpenFile,
+  writers: readonly UnixfsWriter[],
+  puts: readonly PutBlock[],
+  signal: AbortSignal
+): Promise<DagNode[]> {
   if (isSymlink(file)) return writers.map((writer) => writer.symlink(Buffer.from(file.unixfs.data ?? [])).node)
   // The file is read once and piped to all writers. Reading proceeds at the speed of the slowest writer, so the whole
   // file is never in memory.
@@ -75,7 +87,7 @@ async function encodeFile(file: OpenFile, writers: readonly UnixfsWriter[], sign
     for (const copy of copies) copy.destroy(error)
   })
   try {
-    return await Promise.all(writers.map((writer, at) => writer.file(copies[at]!, discard, () => undefined)))
+    return await Promise.all(writers.map((writer, at) => writer.file(copies[at]!, puts[at]!, () => undefined)))
   } finally {
     for (const stream of [source, ...copies]) stream.destroy()
   }

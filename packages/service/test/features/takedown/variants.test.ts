@@ -3,12 +3,12 @@ import { randomBytes } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { addDefaultsOf, type Denial, defaultAddOptions, groupDenials } from '@quorate/client/api'
 import type { ImportOptions } from '@quorate/ipfs'
-import { DAG_PB, parseCid, RAW } from '@quorate/ipfs/dag'
+import { DAG_PB, parseCid, RAW, unpackCid } from '@quorate/ipfs/dag'
 import { importFiles } from '@quorate/ipfs/import'
 import type { Denials, ReadBlocks } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { denialOperations } from '../../../src/features/takedown/deny/operations.ts'
-import { computeVariants } from '../../../src/features/takedown/deny/variants.ts'
+import { blocksOfVariants, computeVariants } from '../../../src/features/takedown/deny/variants.ts'
 import { hashOfCid } from '../../../src/state/stored-denial.ts'
 
 const DEFAULTS = [
@@ -75,6 +75,17 @@ describe('the variants of a CID', () => {
         const { add, variants } = cluster()
         const cid = await add(files, options)
         assert.deepEqual(await variants(cid), { cids: [...new Set(expected)].filter((other) => other !== cid) })
+      }
+    })
+
+    it(`consist of the blocks that uploads of ${what} store`, async () => {
+      const { add, read } = cluster()
+      const { byVariant } = await blocksOfVariants(read, await add(files), 60_000, signal)
+      for (const options of DEFAULTS) {
+        const other = cluster()
+        const root = hashOfCid(await other.add(files, options))
+        const computed = Array.from(byVariant.get(root)!, (packed) => hashOfCid(String(unpackCid(packed))))
+        assert.deepEqual(new Set([root, ...computed]), new Set(other.blocks.keys()))
       }
     })
   }

@@ -18,7 +18,7 @@ const DENY_HASH_TIMEOUT_MS = 45_000
  * Default time limit for computing the variants before an erasure. It is long, because the erasure destroys the content
  * and the computation cannot be repeated afterwards.
  */
-const ERASE_HASH_TIMEOUT_MS = 10 * 60_000
+export const ERASE_HASH_TIMEOUT_MS = 10 * 60_000
 
 export interface DenialOperationsComponents {
   readonly denials: Denials

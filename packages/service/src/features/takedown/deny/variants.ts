@@ -5,11 +5,15 @@
 
 import { Deadline, errorMessage, Lock, orUndefined, threadTurns } from '@quorate/base'
 import { addDefaultsOf, type CidString, defaultAddOptions, formatDuration, type Variants } from '@quorate/client/api'
-import { DAG_PB, inlineBytes, isEmptyBlock, PbNode, parseCid, RAW, statOf } from '@quorate/ipfs/dag'
+import { DAG_PB, inlineBytes, isEmptyBlock, PbNode, packCid, parseCid, RAW, statOf } from '@quorate/ipfs/dag'
 import { reimport } from '@quorate/ipfs/import'
 import type { ReadBlocks } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
+import { hashOfCid } from '../../../state/stored-denial.ts'
 import { othersOf } from './denial-group.ts'
+
+/** `blocksOfVariants` lists at most this many blocks of each variant, which is about 25 GB of content. */
+export const MAX_VARIANT_BLOCKS = 100_000
 
 const VERSION_1 = { ...defaultAddOptions, cidVersion: 1, rawLeaves: true } as const
 
@@ -24,18 +28,51 @@ const SETTINGS = [
   { ...VERSION_1, layout: 'trickle' } as const
 ]
 
-/**
- * Reads the content and hashes it again with each of the settings. This has a time limit, because a few blocks can
- * describe a practically endless file.
- *
- * @returns the variants, or an `error` if the content could not be read completely
- */
+/** @returns the variants, or an `error` if the content could not be read completely */
 export async function computeVariants(
   readBlocks: ReadBlocks,
   text: CidString,
   timeoutMs: number,
-  outer: AbortSignal
+  signal: AbortSignal
 ): Promise<Variants> {
+  const { cids, error } = await hashAgain(readBlocks, text, timeoutMs, signal)
+  const others = cids.filter((cid) => !isEmptyBlock(cid)).map(String)
+  return { cids: othersOf(text, others), ...(error && { error }) }
+}
+
+/**
+ * Computes the blocks of which each variant consists. An upload that was refused or interrupted leaves blocks without
+ * their root, so they cannot be found by following links.
+ *
+ * @returns the CIDs of the blocks, encoded with `packCid`, by the `hashOfCid` of their variant. There are none if
+ *   `error` says why the content could not be read completely
+ */
+export async function blocksOfVariants(
+  readBlocks: ReadBlocks,
+  text: CidString,
+  timeoutMs: number,
+  signal: AbortSignal
+): Promise<{ byVariant: ReadonlyMap<string, ReadonlySet<string>>; error: string | undefined }> {
+  const blocks = SETTINGS.map(() => new Set<string>())
+  const { cids, error } = await hashAgain(readBlocks, text, timeoutMs, signal, (at, cid) => {
+    if (blocks[at]!.size < MAX_VARIANT_BLOCKS) blocks[at]!.add(packCid(cid))
+  })
+  return { byVariant: new Map(cids.map((root, at) => [hashOfCid(String(root)), blocks[at]!])), error }
+}
+
+/**
+ * Reads the content and hashes it again with each of the settings. This has a time limit, because a few blocks can
+ * describe a practically endless file.
+ *
+ * @returns one root for each entry of `SETTINGS`, or none if the content has no variants or there is an `error`
+ */
+async function hashAgain(
+  readBlocks: ReadBlocks,
+  text: CidString,
+  timeoutMs: number,
+  outer: AbortSignal,
+  onBlock?: (at: number, cid: CID) => void
+): Promise<{ cids: readonly CID[]; error?: string }> {
   const root = parseCid(text)
   if (isEmptyBlock(root)) return { cids: [], error: 'it is empty, and unrelated content has the other CIDs' }
   using deadline = new Deadline(timeoutMs, outer)
@@ -57,8 +94,7 @@ export async function computeVariants(
   }
   try {
     const start = root.code === RAW || root.code === DAG_PB ? withOwnCodec(root, await read(root)) : root
-    const cids = (await reimport(start, SETTINGS, { read, get }, signal)) ?? []
-    return { cids: othersOf(text, cids.filter((cid) => !isEmptyBlock(cid)).map(String)) }
+    return { cids: (await reimport(start, SETTINGS, { read, get }, signal, onBlock)) ?? [] }
   } catch (error) {
     outer.throwIfAborted()
     const late = `reading it takes longer than ${formatDuration(timeoutMs)}. Allow more time with --hash-timeout`

@@ -105,7 +105,13 @@ export class BlockList {
     this.isComplete ||= isWhole
   }
 
-  /** Commits the blocks that `extend` has added. */
+  /** Adds descendants that were computed instead of read. Their CIDs are encoded with `packCid`. */
+  include(blocks: ReadonlySet<string>): void {
+    const listed = new Set([packCid(parseCid(this.cid)), ...this.#blocks])
+    for (const packed of blocks.difference(listed)) if (this.count < MAX_LISTED_BLOCKS) this.#blocks.push(packed)
+  }
+
+  /** Commits the blocks that `extend` and `include` have added. */
   async store(log: Pick<ErasureLog, 'addBlocks'>, call: AbortOptions): Promise<void> {
     while (this.hasUnstored) {
       const chunk = this.#blocks.slice(this.#storedCount, this.#storedCount + listLimits.blocks)

@@ -36,6 +36,8 @@ import { protectedMessage } from '../../../state/erase-writes.ts'
 import { hashOfCid } from '../../../state/stored-denial.ts'
 import { erasureMethods, MAX_REPORT_ENTRIES } from '../calls.ts'
 import { denyGroup, groupOf, othersOf } from '../deny/denial-group.ts'
+import { ERASE_HASH_TIMEOUT_MS } from '../deny/operations.ts'
+import { blocksOfVariants, MAX_VARIANT_BLOCKS } from '../deny/variants.ts'
 import { SILENCE_MS, withHeartbeat } from '../steps.ts'
 import { BlockList } from './block-list.ts'
 import { isOfTree, removeFromTrees } from './tree-removal.ts'
@@ -96,6 +98,9 @@ export async function* erase(
   // Prepare the CID and all variants before changing anything, so that a protected pin stops the whole erasure.
   const targets: Target[] = []
   for (const one of [cid, ...variants]) targets.push(yield* prepare(parts, one, allowUnsearched, signal))
+  const lists = targets.map(({ list }) => list)
+  const unlisted = yield* withHeartbeat((signal) => listUnlinked(parts, lists, hashTimeoutMs, signal), NO_NEWS, signal)
+  const variantsError = error ?? unlisted
 
   await confirm?.()
   const found = new Map(targets.flatMap((target) => [...target.found]))
@@ -118,7 +123,7 @@ export async function* erase(
     .filter(({ claims, names }) => claims.length + names.length > 0)
   for (let at = 0; at < removed.length; at += MAX_CIDS) yield { ...NO_NEWS, removed: removed.slice(at, at + MAX_CIDS) }
   for await (const report of awaitPeers(parts, indexes, signal))
-    yield { ...report, variants, ...(error && { variantsError: error }) }
+    yield { ...report, variants, ...(variantsError && { variantsError }) }
 }
 
 const hasBlock = (cid: CidString): boolean => builtInBytes(parseCid(cid)) === undefined
@@ -149,6 +154,32 @@ async function* prepare(
     yield* withHeartbeat((signal) => refuseUnsearched(parts, cid, unasked, { signal }), NO_NEWS, signal)
   if (!list.isComplete) await list.extend(parts.readBlocks, signal)
   return { list, found, files }
+}
+
+/**
+ * Adds the blocks of the variants that the peers do not store completely to their lists. The peers may still have some
+ * of these blocks, for example from an upload that was refused after `deny add`.
+ *
+ * @param lists - the list of the requested CID, followed by those of its variants
+ * @returns an error message if the content could not be read again
+ */
+async function listUnlinked(
+  { readBlocks }: EraseComponents,
+  lists: readonly BlockList[],
+  timeoutMs: number | undefined,
+  signal: AbortSignal
+): Promise<string | undefined> {
+  const partial = lists.filter(({ isComplete }) => !isComplete)
+  const source = lists.find(({ isComplete, erasedIndex }) => isComplete && erasedIndex === 0)
+  if (partial.length === 0 || source === undefined || source.count > MAX_VARIANT_BLOCKS) return undefined
+  const { byVariant, error } = await blocksOfVariants(
+    readBlocks,
+    source.cid,
+    timeoutMs ?? ERASE_HASH_TIMEOUT_MS,
+    signal
+  )
+  for (const list of partial) list.include(byVariant.get(hashOfCid(list.cid)) ?? new Set())
+  return error
 }
 
 async function* searchFor({ search }: EraseComponents, cid: CidString, signal: AbortSignal) {
