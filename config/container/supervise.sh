@@ -26,7 +26,11 @@ await() {
   "$@" &
   child=$!
   echo "$child" > "$run/pid"
-  if $is_stopping || { [ "$1" != flock ] && [ -e "$run/asked" ]; }; then pass_on TERM; fi
+  if $is_stopping || { [ "$1" != flock ] && [ -e "$run/asked" ]; }; then
+    # A new child has the traps of this shell until it has started its command, and would lose the signal.
+    sleep 0.2
+    pass_on TERM
+  fi
   # A signal interrupts `wait`.
   while wait "$child"; code=$?; kill -0 "$child" 2> /dev/null; do :; done
   child=
