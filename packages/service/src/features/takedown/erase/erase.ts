@@ -157,10 +157,10 @@ async function* prepare(
 }
 
 /**
- * Adds the blocks of the variants that the peers do not store completely to their lists. The peers may still have some
- * of these blocks, for example from an upload that was refused after `deny add`.
+ * Finds the blocks of each variant that the peers do not store completely, by hashing the content again. The peers may
+ * still have some of these blocks, for example from an upload that was refused after `deny add`.
  *
- * @param lists - the list of the requested CID, followed by those of its variants
+ * @param lists - the blocks to erase, in one list for each CID. The function adds to the incomplete lists
  * @returns an error message if the content could not be read again
  */
 async function listUnlinked(
