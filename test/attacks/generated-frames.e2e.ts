@@ -142,6 +142,9 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Trees.release': { tree: '', cid, after: 1 },
     'Trees.incomplete': { root: cid },
     'Trees.lacking': { blocks: [cid] },
+    'Trees.purged': { tree: '', after: 0 },
+    'Trees.versions': null,
+    'Trees.leftOut': { root: cid, outer: cid, timestampMs: 1, purged: new Uint8Array(24) },
     'Trees.change': {
       tree: 'nobody',
       id: 'a',

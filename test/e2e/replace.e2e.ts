@@ -71,6 +71,8 @@ const untilPinned = (cid: string, api = admin) =>
 
 const holders = async (cid: string, api = admin) => (await api.claims(cid)).claims.map(({ holder }) => holder)
 const untilReleased = (cid: string) => until(`${cid} has no claim`, async () => (await holders(cid)).length === 0)
+const untilInTrash = (cid: string) =>
+  until(`${cid} is in the trash`, async () => (await holders(cid)).join() === 'trash')
 const block = (bytes = 1000): Buffer => randomBytes(bytes)
 
 async function collect(): Promise<void> {
@@ -127,7 +129,7 @@ for (const [route, swap] of Object.entries({
   })
 }
 
-it('lets the old content wait for the newest version, also after kill -9, and releases it with that version', async () => {
+it('lets the old content wait for the newest version, also after kill -9, and keeps it in the trash if that is removed', async () => {
   const kept = block()
   const old = await pinned([kept])
   const [second, third] = [await version([], [block()]), await version([], [block()])]
@@ -139,12 +141,56 @@ it('lets the old content wait for the newest version, also after kill -9, and re
   await collect()
   assert.deepEqual(await readContent(client, rawCid(kept)), kept)
   assert.deepEqual([await holders(old), await holders(second)], [['superseded'], ['superseded']])
-  await admin.unpin(third)
-  await untilReleased(old)
-  await untilReleased(second)
-  await until('the log names the old pin', () =>
-    peers.some(({ log }) => new RegExp(`removed before it had its copies.*${old}`).test(log))
+  const named = new RegExp(`replaced ${second}.*\\n.*replaced ${old}`)
+  assert.match((await succeed(client, 'pin', 'why', third)).stdout, named)
+  assert.match((await succeed(client, 'pin', 'rm', '--no-status', third)).stderr, named)
+  await untilInTrash(old)
+  await untilInTrash(second)
+  await collect()
+  assert.deepEqual(await readContent(client, rawCid(kept)), kept)
+  assert.deepEqual(
+    [await allocationsOf(client, 'linearizable'), await Array.fromAsync(admin.replacements())],
+    [new Set(), []]
   )
+  await Array.fromAsync(admin.purgePins({ cids: [old, second] }))
+  await until('the old content is collected', async () => (await collect().then(() => isStored(kept))) === false)
+})
+
+it('takes a second update from a pin whose first replacement is waiting, or was cancelled', async () => {
+  const old = await pinned([block()], { name: 'site' })
+  const [wrong, right] = [await version([], [block()]), await version([block()])]
+  await proxy(`pin/update?arg=${old}&arg=${wrong}`)
+  assert.equal((await proxy(`pin/update?arg=${old}&arg=${wrong}&offline=true`)).status, 500)
+  assert.deepEqual(await holders(old), ['superseded'])
+  assert.equal((await replace(old, { cid: wrong })).status, 202)
+  await admin.unpin(wrong)
+  await untilInTrash(old)
+  assert.equal((await proxy(`pin/update?arg=${old}&arg=${right}`)).status, 200)
+  assert.deepEqual(await allocationsOf(client, 'linearizable'), new Set([right]))
+  await untilInTrash(old)
+  assert.equal((await admin.unpin(right)).name, 'site')
+})
+
+it('does not end a pin to which a name of the same owner points, or a published version', async () => {
+  const { token, api } = await ownerWith('publisher', 1_000_000)
+  for (const [caller, key] of [[admin], [api, token]] as const) {
+    const [live, other] = [await pinned([block()], {}, caller), await version([block()])]
+    await caller.names.create('www')
+    await caller.names.publish('www', `/ipfs/${live}`)
+    const { json } = await proxy(`pin/update?arg=${live}&arg=${other}`, undefined, key)
+    assert.match(json.Warning, new RegExp(`${live} stays pinned, because the name \\S*www points to it`))
+    for (const cid of [live, other]) await until(`${cid} is pinned`, () => caller.allocation(cid))
+    await caller.names.remove('www')
+    for (const cid of [live, other]) await caller.unpin(cid)
+  }
+  await admin.names.create('site')
+  const versions = [await version([block()]), await version([block()])]
+  for (const cid of versions) await admin.versions.publish('site', cid)
+  const other = await version([block()])
+  assert.equal((await replace(versions[0]!, { cid: other })).status, 202)
+  assert.deepEqual(await holders(versions[0]!), ['version'])
+  await admin.names.remove('site')
+  for (const cid of [...versions, other]) await admin.unpin(cid)
 })
 
 it('restores and erases a pin that waits for its successor', async () => {

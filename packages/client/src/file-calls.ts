@@ -4,7 +4,16 @@ import { readObjectAnswer } from './answers.ts'
 import type { AddedOutput } from './api/add-codec.ts'
 import type { AddOptions } from './api/add-options.ts'
 import { type ContentListing, type FileStat, listingLimits } from './api/content-codec.ts'
-import type { PurgedFiles, RemovedFile, RestoredFile, TreeRepair, TreeStatus, TreeVersion } from './api/file-codec.ts'
+import type {
+  LostTree,
+  PurgedFiles,
+  RemovedFile,
+  RestoredFile,
+  TreeRepair,
+  TreeRollback,
+  TreeStatus,
+  TreeVersion
+} from './api/file-codec.ts'
 import type {
   FileCondition,
   MkdirOptions,
@@ -13,6 +22,7 @@ import type {
   RemoveFileOptions,
   RepairFilesOptions,
   RestoreFileOptions,
+  RollbackFilesOptions,
   TouchFileOptions,
   WriteFileOptions
 } from './api/routes/files.ts'
@@ -133,6 +143,16 @@ export class FileCalls {
   /** Makes every holder read its whole copy, and fetch damaged blocks again. */
   async repair(options: AbortOptions & RepairFilesOptions = {}): Promise<TreeRepair> {
     return await this.#send.object(routes.filesRepair, {}, options, options)
+  }
+
+  /** Lists the trees of the operators and of all owners whose current version is lost, but that have an older one. */
+  lost(options: AbortOptions = {}): AsyncGenerator<LostTree> {
+    return this.#send.stream(routes.filesLost, {}, {}, options)
+  }
+
+  /** Takes a tree that `lost` lists back to its older version. Without `to`, it only describes the rollback. */
+  async rollback(options: AbortOptions & RollbackFilesOptions = {}): Promise<TreeRollback> {
+    return await this.#send.object(routes.filesRollback, {}, options, options)
   }
 
   /** Lists the deleted and overwritten files at or below a path that can still be restored. */

@@ -33,8 +33,7 @@ const codeByName: Readonly<Record<string, ErrorCode>> = {
 }
 
 /**
- * Maps the `code` of an `AddError` or `IpfsRequestError` to an API error code, for failures that the request itself
- * caused.
+ * Maps the `code` of an `AddError` or `IpfsRequestError` to an API error code, for failures that the caller can act on.
  */
 const codeByReason: Readonly<Record<string, ErrorCode>> = {
   'invalid-parameter': 'bad-request',
@@ -42,6 +41,7 @@ const codeByReason: Readonly<Record<string, ErrorCode>> = {
   'unacceptable-content': 'bad-request',
   unsupported: 'bad-request',
   denied: 'content-denied',
+  'no-space': 'disk-full',
   'not-found': 'content-not-found'
 }
 

@@ -93,6 +93,14 @@ export const SMALL_UPLOAD = { blocks: 32, bytes: 128 * 1024 } as const
 export interface PutBlocksOptions extends AbortOptions {
   /** Other nodes that should receive the blocks too. The Kubo connector ignores this option. */
   readonly copyTo?: BlockCopies
+  /**
+   * What the embedded node does with a block for which it has no room. With `pass-on`, it only sends the block to the
+   * nodes in `copyTo`, and fails if none of them takes it. With `reserve`, this node and those nodes store the block
+   * beyond their limits, which is only meant for the few blocks that are needed to remove content.
+   *
+   * @default the call fails with `no-space`
+   */
+  readonly whenFull?: 'pass-on' | 'reserve' | undefined
 }
 
 /** What a table of reference counts says about a pinned DAG, and about some nodes that may be in it. */

@@ -38,6 +38,8 @@ export interface ProxyCall<Given = unknown> extends RawCall {
    * the form `{"/": …}`, which the `ipfs` program converts by itself.
    */
   readonly cidText: CidWriter
+  /** Set once the command has looked up a path in the tree. Only members can then have the blocks that it reads. */
+  readsTree?: true
 }
 
 /**

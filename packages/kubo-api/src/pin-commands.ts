@@ -4,10 +4,10 @@
  */
 
 import { type CidString, defaultPinOptions, type Pin, PinNotFoundError, parseContentPath } from '@quorate/client/api'
-import { nameOfSender } from '@quorate/http'
+import { nameOfSender, withWarning } from '@quorate/http'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
-import { type ClusterPeer, refuseProtected } from '@quorate/ports'
+import { type ClusterPeer, refuseProtected, updatingPin } from '@quorate/ports'
 import { type CommandParts, type Commands, command, FOR_PINNERS, type ProxyCall } from './commands.ts'
 import { FAST_PROVIDE, flag, noEffect, text } from './options.ts'
 import { absentBlock, blocksOf, inKubosWords, ipfsPath, resolve } from './reading.ts'
@@ -90,17 +90,18 @@ export function pinCommands({ peer, connector, owned }: CommandParts): Commands 
       async run(call) {
         const { signal } = call
         const [old, cid] = (await cidsAt(connector, call)) as [CidString, CidString]
-        const pin = await pinOf(peer, old, signal)
-        if (pin?.mode !== 'recursive')
-          throw new IpfsRequestError("'from' cid was not recursively pinned already", 'not-found')
-        if (cid !== old) {
+        const by = nameOfSender(call.request)
+        const warning = await updatingPin(peer, old, { signal, by }, async (pin) => {
+          if (pin?.mode !== 'recursive')
+            throw new IpfsRequestError("'from' cid was not recursively pinned already", 'not-found')
+          if (cid === old) return undefined
           if (call.options.unpin) refuseProtected(pin)
           if (call.isOffline) await requireHeld(peer, [cid], call)
           const replaces = call.options.unpin ? old : undefined
-          const by = nameOfSender(call.request)
-          await peer.pins.pin(cid, { ...defaultPinOptions, pinUpdate: old }, { signal, replaces, by })
-        }
-        return { Pins: [old, cid].map(call.cidText) }
+          const options = { ...defaultPinOptions, pinUpdate: old }
+          return (await withWarning((warn) => peer.pins.pin(cid, options, { signal, replaces, by, warn }))).warning
+        })
+        return { Pins: [old, cid].map(call.cidText), ...(warning !== undefined && { Warning: warning }) }
       }
     })
   }

@@ -1,11 +1,12 @@
 /** Resolves the path arguments of the proxy's commands, and reads the blocks and UnixFS entries that they refer to. */
 
-import { errorMessage } from '@quorate/base'
+import { errorCode, errorMessage } from '@quorate/base'
 import { BadRequestError, formatContentPath, parseContentPath } from '@quorate/client/api'
 import { loadUnixfs } from '@quorate/gateway'
 import { readingAlong } from '@quorate/http'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
-import { localBlock, type ReadableBlocks, readableBlocks, resolveToBlock } from '@quorate/ipfs/dag'
+import { givingUp, localBlock, type ReadableBlocks, readableBlocks, resolveToBlock } from '@quorate/ipfs/dag'
+import { isLostBlock, lostBlockError } from '@quorate/ports'
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import type { ProxyCall } from './commands.ts'
@@ -73,28 +74,19 @@ export function blocksOf(connector: IpfsConnector, call: ProxyCall): ReadableBlo
     if (!(await embedded?.findNear([cid], { signal }))?.length) throw absentBlock(cid)
     return await connector.getBlock(cid, { signal })
   }
-  const getInReach = async (cid: string): Promise<Uint8Array> => {
-    const ended = new AbortController()
-    const onAbort = (): void => ended.abort(signal.reason)
-    signal.throwIfAborted()
-    // Use a plain listener, because `AbortSignal.any` would take longer than reading a block.
-    signal.addEventListener('abort', onAbort)
-    const waiting = { signal: ended.signal }
-    const timer = setInterval(() => {
-      embedded?.isOutOfReach?.(cid, waiting).then(
-        (isOut) => isOut && ended.abort(absentBlock(cid)),
-        () => undefined
-      )
-    }, REACH_CHECK_MS)
-    try {
-      return await connector.getBlock(cid, waiting)
-    } finally {
-      clearInterval(timer)
-      signal.removeEventListener('abort', onAbort)
-    }
+  const whyHopeless: Parameters<typeof givingUp>[3] = async (cid, waitedMs, own) => {
+    if (call.readsTree === true)
+      return (await isLostBlock(connector, cid, waitedMs, own)) ? lostBlockError(cid) : undefined
+    return (await embedded?.isOutOfReach?.(cid, own)) === true ? absentBlock(cid) : undefined
   }
-  const getBlock = call.isOffline ? getOffline : timeoutOf(call.query) === 0 ? getInReach : undefined
-  return readableBlocks(getBlock ? { embedded, getBlock } : connector, signal, undefined, allowance, call.guard)
+  const waiting = timeoutOf(call.query) === 0 ? givingUp(connector, signal, REACH_CHECK_MS, whyHopeless) : connector
+  // An owner's connector only reads what the members have, and fails at once.
+  const getOfTree = (cid: string): Promise<Uint8Array> =>
+    waiting.getBlock(cid, { signal }).catch((error: unknown) => {
+      throw errorCode(error) === 'not-found' ? lostBlockError(cid) : error
+    })
+  const getBlock = call.isOffline ? getOffline : call.readsTree ? getOfTree : undefined
+  return readableBlocks(getBlock ? { embedded, getBlock } : waiting, signal, undefined, allowance, call.guard)
 }
 
 /**

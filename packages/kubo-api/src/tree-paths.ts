@@ -49,6 +49,7 @@ export async function findInTree(
   const names = treePath(path)
     .split('/')
     .filter((name) => name !== '')
+  call.readsTree = true
   const blocks = blocksOf(connector, call)
   let isUnreadable = false
   const read = (cid: CID): Promise<Uint8Array> =>

@@ -4,7 +4,16 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import type { AddedOutput, AddOptions, CidString, PeerIdString, PinOptions, RestoredPin } from '@quorate/client/api'
+import type {
+  AddedOutput,
+  AddOptions,
+  CidString,
+  LostTree,
+  PeerIdString,
+  PinOptions,
+  RestoredPin,
+  TreeRollback
+} from '@quorate/client/api'
 import type { AddEntry, ImportOutput, IpfsBlock, TreeEdit, WriteOptions } from '@quorate/ipfs'
 import type { AddCall } from './content.ts'
 
@@ -148,10 +157,19 @@ export interface SavedTree {
   readonly copies: TreeCopies
 }
 
-/** Access to the trees of the operators and of all owners, for `erase` and backups. Owners cannot use it. */
+export interface RollbackOptions extends AbortOptions {
+  /** The root of the older version, as a confirmation. Without it, nothing is changed. */
+  readonly to?: CidString | undefined
+}
+
+/** Access to the trees of the operators and of all owners, for `erase`, backups and rollbacks. Owners cannot use it. */
 export interface TreesApi {
   /** Lists the trees that were ever changed, after a read barrier. */
   list(call?: AbortOptions): Promise<readonly TreeRoots[]>
+  /** Lists the trees whose current version no reachable peer can complete, and of which a peer has an older version. */
+  lost(call?: AbortOptions): AsyncIterable<LostTree>
+  /** Takes a tree that `lost` lists back to its older version, without the files that were purged or erased since. */
+  rollBack(tree: string, options: RollbackOptions): Promise<TreeRollback>
   /**
    * Adds a saved tree to the present one, in a subfolder unless that is empty. All its blocks must be on this peer, and
    * stay there until the call has resolved.

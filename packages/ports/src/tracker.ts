@@ -52,6 +52,8 @@ export interface CopyStatus extends PinInfo {
    * `isAwaited`. Peers with older releases do not send it.
    */
   readonly blockCount?: number | undefined
+  /** True if the last attempt has failed for lack of space. Set under the same conditions as `blockCount`. */
+  readonly isFull?: boolean | undefined
 }
 
 /**

@@ -22,12 +22,18 @@ export interface Retention {
  * between them could be missed.
  *
  * With the `lineage` of a tree of files (`service/src/state/marks.ts`), `latest` is the pin of that tree's current
- * root.
+ * root. `versionAtMs` is then the time at which the version with the given CID was made, or 0 if the CID is neither a
+ * current nor a staged root of that tree. Servers up to release 0.16.1 do not report that time.
  */
 export type KeptLookUp = (
   cid: CidString,
   call?: AbortOptions & { readonly lineage?: string | undefined }
-) => Promise<{ readonly pin: Pin | undefined; readonly kept: Retention | undefined; readonly latest?: Pin | undefined }>
+) => Promise<{
+  readonly pin: Pin | undefined
+  readonly kept: Retention | undefined
+  readonly latest?: Pin | undefined
+  readonly versionAtMs?: number | undefined
+}>
 
 /**
  * Lists, restores and purges removed pins. Every method yields its results in batches, and throws the {@link ApiError}

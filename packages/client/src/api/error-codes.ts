@@ -284,7 +284,7 @@ const table = {
     status: 507,
     retryable: true,
     meaning:
-      'The leader’s disk is full, and no other server can take over as leader. Nothing was pinned. Requests to remove pins still work.',
+      'A peer has no room for the content, or the leader’s disk is full and no other server can take over as leader. Requests to remove pins and files still work.',
     message: 'the disk is full'
   },
   'ipfs-error': {

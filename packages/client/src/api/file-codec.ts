@@ -71,3 +71,27 @@ const treeRepair = {
 }
 export interface TreeRepair extends s.Shape<typeof treeRepair> {}
 export const treeRepairCodec: Codec<TreeRepair> = s.object('repair', treeRepair)
+
+const lostTree = {
+  /** The owner of the tree, or an empty string for the operators' tree. */
+  owner: s.text,
+  /** The current root, of which the peers that are up lack blocks. */
+  root: s.cid,
+  /** The newest version that still exists, with the time at which it was made and the peer that has it. */
+  older: s.object('older version', { root: s.cid, timestampMs: s.named('time', s.time), peer: s.peerId }),
+  /** The peers that did not answer. They may have a newer version. */
+  silent: s.strings(s.peerId)
+}
+export interface LostTree extends s.Shape<typeof lostTree> {}
+export const lostTreeCodec: Codec<LostTree> = s.object('lost tree', lostTree)
+
+const treeRollback = {
+  ...lostTree,
+  ...treeVersion,
+  /** False if the request only described the rollback. Otherwise `root` and `revision` are those of the result. */
+  isDone: s.named('done', s.boolean),
+  /** The files and folders of the older version that do not come back. */
+  leftOut: s.list(s.object('left-out file', { path: s.text, reason: s.oneOf(['purged', 'erased', 'damaged']) }))
+}
+export interface TreeRollback extends s.Shape<typeof treeRollback> {}
+export const treeRollbackCodec: Codec<TreeRollback> = s.object('rollback', treeRollback)

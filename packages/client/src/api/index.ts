@@ -77,6 +77,7 @@ export {
   type RemoveFileOptions,
   type RepairFilesOptions,
   type RestoreFileOptions,
+  type RollbackFilesOptions,
   type TouchFileOptions,
   type WriteFileOptions
 } from './routes/files.ts'

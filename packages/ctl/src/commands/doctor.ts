@@ -10,7 +10,7 @@ import type { Command } from '../command.ts'
 import { hostsOf } from '../context.ts'
 import { openApis } from '../doctor/access.ts'
 import { backups } from '../doctor/backups.ts'
-import { lackingCopies, nameContents, soundPins, waitingReplacements } from '../doctor/content.ts'
+import { lackingCopies, lostTrees, nameContents, soundPins, waitingReplacements } from '../doctor/content.ts'
 import { denylists } from '../doctor/denylists.ts'
 import { type Facts, gather, nameOf } from '../doctor/facts.ts'
 import { type Finding, fine, listNames, note, problem, unknown } from '../doctor/finding.ts'
@@ -104,6 +104,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
       ),
       ...unasked.map(({ name }) => name)
     ]),
+    ...lostTrees(facts),
     ...orphanedCopies(facts),
     ...waitingReplacements(facts),
     ...nameContents(facts),

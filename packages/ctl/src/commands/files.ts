@@ -9,10 +9,12 @@ import { changeCommands } from '../files/change.ts'
 import { copiesCommands } from '../files/copies.ts'
 import { readCommands } from '../files/read.ts'
 import { removedCommands } from '../files/removed.ts'
+import { rollbackCommand } from '../files/rollback.ts'
 
 export const commands: readonly CommandEntry[] = [
   ...readCommands,
   ...changeCommands,
   ...copiesCommands,
+  rollbackCommand,
   ...removedCommands
 ].map((entry) => ({ ...entry, run: (args, context) => onNewPeer(entry.run(args, context)) }) satisfies Command)

@@ -9,7 +9,7 @@ import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { printable } from '../layout.ts'
 import { checkWaitFlags, finishChange, waitFlags } from '../pin-flags.ts'
-import { describeClaimant } from './pin-why.ts'
+import { describeClaimant, replacedBy } from './pin-why.ts'
 
 /**
  * Fetches the claims on a CID. Returns undefined if the peer does not provide them, as with IPFS Cluster and earlier
@@ -38,6 +38,14 @@ async function warnOfOthers(context: Context, { cid, claims, names }: PinClaims)
   }
 }
 
+/** Names the earlier versions of a removed pin, which may be the only complete ones. */
+async function warnOfReplaced(context: Context, replaced: readonly PinClaims[]): Promise<void> {
+  for (const { cid } of replaced)
+    await context.warn(
+      `this pin had replaced ${cid}, whose content is still in the trash. To keep it: quorate-ctl pin restore ${cid}`
+    )
+}
+
 export const command: Command = {
   examples: ['pin rm $CID'],
   options: waitFlags,
@@ -50,6 +58,8 @@ export const command: Command = {
     // Read the claims before unpinning if possible. For an IPNS name or a path with segments, the CID is known only
     // from the unpin response, when the claims are already removed.
     const before = namespace !== 'ipns' && segments.length === 0 ? await claimsOf(context, root) : undefined
+    const findReplaced = (of: PinClaims | undefined) => of && replacedBy(context, of).catch(() => [])
+    const replacedBefore = await findReplaced(before)
     const pin = await context.client.unpin(path, { signal: context.signal })
     const claims = before ?? (await claimsOf(context, pin.cid))
     // Check whether the claim of an owner or a tree remains. If the caller is an owner, this finds nothing: an owner
@@ -57,6 +67,7 @@ export const command: Command = {
     const left = claims?.claims.some(stays) ? (await claimsOf(context, pin.cid))?.claims.find(stays) : undefined
     if (claims !== undefined) await warnOfOthers(context, left === undefined ? claims : { ...claims, names: [] })
     if (left !== undefined) await context.warn(`the content stays pinned, because ${describeClaimant(left)} needs it`)
+    await warnOfReplaced(context, replacedBefore ?? (await findReplaced(claims)) ?? [])
     await finishChange(args, context, pin, left === undefined ? 'unpinned' : 'pinned')
   }
 }

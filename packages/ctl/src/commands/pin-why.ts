@@ -5,6 +5,7 @@
 
 import { formatTime, type PinClaim, type PinClaims, pinClaimsCodec } from '@quorate/client'
 import type { Command } from '../command.ts'
+import type { Context } from '../context.ts'
 import { printable } from '../layout.ts'
 import { cidOf } from './deny.ts'
 
@@ -54,11 +55,35 @@ export function layoutClaims({ cid, claims, names }: PinClaims): string {
   ].join('\n')
 }
 
+/** Limits the requests for a chain of replacements. */
+const MAX_REPLACED = 8
+
+/**
+ * Returns the pins that a CID has replaced, directly or through other replacements, and whose content is still kept.
+ * The newest comes first. A pin names the pin that it has replaced, also while it is in the trash.
+ */
+export async function replacedBy({ client, signal }: Context, { cid, claims }: PinClaims): Promise<PinClaims[]> {
+  const sourceOf = (some: readonly Pick<PinClaim, 'pin'>[]) => some.find(({ pin }) => pin.pinUpdate)?.pin.pinUpdate
+  const inTrash = () => Array.fromAsync(client.removedPins({ cids: [cid], signal })).catch(() => [])
+  const replaced: PinClaims[] = []
+  for (let old = sourceOf(claims.length > 0 ? claims : await inTrash()); old && replaced.length < MAX_REPLACED; ) {
+    const found = await client.claims(old, { signal })
+    const kept = found.claims.filter(({ holder }) => holder.endsWith('superseded') || holder === 'trash')
+    if (kept.length === 0 || old === cid || replaced.some((one) => one.cid === found.cid)) break
+    replaced.push({ ...found, claims: kept })
+    old = sourceOf(kept)
+  }
+  return replaced
+}
+
 export const command: Command = {
   examples: ['pin why $CID'],
   operands: { usage: '<CID|path|URL>', min: 1, max: 1 },
   run: async (args, context) => {
     const cid = await cidOf(context, args.operands[0])
-    await context.print(pinClaimsCodec, await context.client.claims(cid, { signal: context.signal }), layoutClaims)
+    const claims = await context.client.claims(cid, { signal: context.signal })
+    const replaced = context.json ? [] : await replacedBy(context, claims)
+    const more = replaced.map((old) => `It has replaced ${old.cid}, whose content is still kept.`)
+    await context.print(pinClaimsCodec, claims, () => [layoutClaims(claims), ...more].join('\n'))
   }
 }

@@ -2,7 +2,8 @@
  * The `doctor` checks for the status of the pins' copies, and for the content that the cluster's IPNS names point to.
  */
 
-import { type Facts, MAX_REPLACEMENTS } from './facts.ts'
+import { formatTime } from '@quorate/client'
+import { type Facts, MAX_REPLACEMENTS, nameOf } from './facts.ts'
 import { type Finding, fine, listNames, note, problem, unknown } from './finding.ts'
 
 const MAX_NAME_FINDINGS = 10
@@ -50,8 +51,25 @@ export function waitingReplacements({ replacements = [] }: Facts): Finding[] {
       return warning('more replacements are waiting', 'to list them all, request GET /replacements from the REST API')
     const ctl = owner === '' ? 'quorate-ctl' : `quorate-ctl --owner ${owner}`
     return warning(
-      `${name === '' ? cid : `${name} (${cid})`} was replaced by ${successor}, and is kept until the replacement has enough copies`,
+      `${name === '' ? cid : `${name} (${cid})`} was replaced by ${successor}, and is kept until the replacement has enough copies and no name points to it`,
       `see what the replacement is waiting for: ${ctl} status ${successor}. To undo the replacement: ${ctl} pin restore ${cid}`
+    )
+  })
+}
+
+/** Reports each tree whose current version is lost, with the newest version that still exists. */
+export function lostTrees(facts: Facts): Finding[] {
+  const { lostTrees: trees = [], failures, count } = facts
+  // A tree can be lost only if some copy is unfinished or unknown.
+  const isSettled = Object.entries(count?.copies ?? {}).every(([status, number]) => status === 'pinned' || !number)
+  if (failures?.trees !== undefined && !isSettled) return [unknown('files', `not checked: ${failures.trees}`)]
+  return trees.map(({ owner, root, older, silent }) => {
+    const tree = owner === '' ? 'the tree of files' : `the tree of the owner ${owner}`
+    const start = `start ${listNames(silent.map((peer) => nameOf(facts, peer)))}, which may have the current version. Otherwise, `
+    return problem(
+      'files',
+      `no peer that is up has the current version ${root} of ${tree}. The newest version that still exists is ${older.root}, of ${formatTime(older.timestampMs)}, on ${nameOf(facts, older.peer)}`,
+      `${silent.length > 0 ? start : ''}go back to that version: quorate-ctl files rollback${owner === '' ? '' : ` --owner ${owner}`}`
     )
   })
 }

@@ -15,6 +15,7 @@ import {
   type GlobalPinInfo,
   type GlobalStatusCount,
   type GroupMember,
+  type LostTree,
   type NodeCheck,
   type PeerInfo,
   type PeerMetric,
@@ -46,9 +47,10 @@ const RATE_LIMITED_ATTEMPTS = 5
  */
 const SETTLE_MS = 3_000
 const MAX_FAILED_PINS = 3
+const MAX_LOST_TREES = 10
 export const MAX_REPLACEMENTS = 5
 
-type Subject = 'checks' | 'peers' | 'raft' | 'alerts' | 'disks' | 'backups' | 'copies' | 'names'
+type Subject = 'checks' | 'peers' | 'raft' | 'alerts' | 'disks' | 'backups' | 'copies' | 'names' | 'trees'
 
 /** The information collected from the queried peer and from connection tests. */
 export interface Facts {
@@ -69,6 +71,8 @@ export interface Facts {
   readonly failedPins?: readonly GlobalPinInfo[]
   /** The first few replaced pins that are kept until their replacements have enough copies. */
   readonly replacements?: readonly Replacement[]
+  /** The first few trees whose current version is lost. */
+  readonly lostTrees?: readonly LostTree[]
   /** Whether the cluster has owners. Also false if the caller is not allowed to list them. */
   readonly hasOwners?: boolean
   /**
@@ -159,6 +163,7 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
       collect(client.statusAll({ ...options, filter: new Set(['pin_error']) }), MAX_FAILED_PINS)
     ),
     replacements: ask(undefined, (options) => collect(client.replacements(options), MAX_REPLACEMENTS + 1)),
+    lostTrees: ask('trees', (options) => collect(client.files.lost(options), MAX_LOST_TREES)),
     names: ask('names', (options) => client.names.list(options)),
     workers: ask(undefined, async (options) => [await collect(client.workers(options))]).then(([workers]) => workers),
     hasOwners: ask(undefined, (options) => collect(client.owners(options), 1)).then((owners) => owners.length > 0),

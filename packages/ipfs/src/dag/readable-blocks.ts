@@ -115,3 +115,43 @@ export function withoutFetching(
     }
   }
 }
+
+/**
+ * Returns a source of blocks that gives up a read which is hopeless. A read would otherwise wait for ever, in case some
+ * node supplies the block later.
+ *
+ * @param whyHopeless - is called every `intervalMs` while a read waits, and returns the error with which it should end
+ */
+export function givingUp(
+  connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>,
+  signal: AbortSignal,
+  intervalMs: number,
+  whyHopeless: (cid: string, waitedMs: number, call: { readonly signal: AbortSignal }) => Promise<Error | undefined>
+): Pick<IpfsConnector, 'getBlock' | 'embedded'> {
+  const { embedded } = connector
+  async function getBlock(cid: string): Promise<Uint8Array> {
+    const ended = new AbortController()
+    const onAbort = (): void => ended.abort(signal.reason)
+    signal.throwIfAborted()
+    // Use a plain listener, because `AbortSignal.any` would take longer than reading a block.
+    signal.addEventListener('abort', onAbort)
+    const waiting = { signal: ended.signal }
+    let waitedMs = 0
+    const timer = setInterval(() => {
+      waitedMs += intervalMs
+      whyHopeless(cid, waitedMs, waiting).then(
+        (error) => error && ended.abort(error),
+        () => undefined
+      )
+    }, intervalMs)
+    try {
+      return await connector.getBlock(cid, waiting)
+    } catch (error) {
+      throw ended.signal.reason ?? error
+    } finally {
+      clearInterval(timer)
+      signal.removeEventListener('abort', onAbort)
+    }
+  }
+  return { ...(embedded && { embedded }), getBlock }
+}

@@ -3,7 +3,7 @@
  * fetched from other nodes and stored, without being pinned.
  */
 
-import type { Logger } from '@quorate/base'
+import { errorCode, type Logger } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { isOnlyUse, LARGE_BLOCK_BYTES } from '../dag/block-buffers.ts'
 import { assertHashKnown, builtInBytes, parseCid, unpackCid } from '../dag/cids.ts'
@@ -91,10 +91,16 @@ export class BlockLoader {
     const network = this.#parts.network()
     const ask = supply ?? network.supplyOfReads
     // A pin stores the empty folder like any other block, so that nodes that do not know it can fetch it from here.
-    const data =
-      builtInBytes(cid) ?? (await network.exchange.want(cid, signal, isRepair ? ask : network.unlessDenied(ask)))
+    const known = builtInBytes(cid)
+    const data = known ?? (await network.exchange.want(cid, signal, isRepair ? ask : network.unlessDenied(ask)))
     const isCold = purpose === 'pin' || data.length >= LARGE_BLOCK_BYTES
-    await (isRepair ? writer.put(cid, data, true) : writer.store(cid, data, isCold))
+    try {
+      if (isRepair) await writer.put(cid, data, true)
+      else await (known === undefined ? writer.store(cid, data, isCold) : writer.storeAnyway(cid, data))
+    } catch (error) {
+      // A plain read stores the block only as a cache, so it also works on a full node.
+      if (purpose !== 'read' || supply !== undefined || errorCode(error) !== 'no-space') throw error
+    }
     return data
   }
 

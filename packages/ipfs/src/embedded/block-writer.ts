@@ -3,6 +3,8 @@
  * conditions: the deny list does not mark it as erased, and the repository has room for it.
  */
 
+import { errorCode } from '@quorate/base'
+import { withRoom } from '@quorate/base/disk'
 import type { CID } from 'multiformats/cid'
 import type { RepoStat } from '../connector.ts'
 import type { DenyList } from '../deny/deny-list.ts'
@@ -17,6 +19,8 @@ export interface BlockWriterComponents {
   readonly garbage: Garbage
   readonly collector: Collector
   readonly limit: RepoLimit
+  /** The folder of the node, whose disk has a reserve. */
+  readonly folder: string
   readonly denyList: () => DenyList
   /** Called after each write, also if the block already existed. */
   readonly onStored: (cid: CID, bytes: Uint8Array) => void
@@ -75,6 +79,25 @@ export class BlockWriter {
       )
     }
     return await this.put(cid, data, isCold)
+  }
+
+  /**
+   * Like `store`, for the few blocks that are needed to remove content, such as a folder without a deleted file. If
+   * there is no room, the block exceeds the limit of the repository, and may use the reserve of a full disk.
+   */
+  async storeAnyway(cid: CID, data: Uint8Array): Promise<boolean> {
+    const { blocks, folder } = this.#parts
+    try {
+      return await this.store(cid, data)
+    } catch (error) {
+      if (errorCode(error) !== 'no-space') throw error
+    }
+    return await withRoom(folder, data.byteLength, async () => {
+      const { mark } = blocks
+      const isNew = await this.put(cid, data, false)
+      await blocks.commit([], mark)
+      return isNew
+    })
   }
 
   /** Like `store`, but ignores the size limit of the repository. */

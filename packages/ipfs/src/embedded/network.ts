@@ -469,12 +469,13 @@ export class Network {
   /**
    * Creates the pusher that sends the blocks of an upload to `nodes`. Nodes that are not connected sources are skipped.
    */
-  pushTo(nodes: readonly string[], uploadId: number): BlockPusher {
+  pushTo(nodes: readonly string[], uploadId: number, usesReserve?: boolean): BlockPusher {
     const connected = this.#swarm.connectedSources().filter((node) => nodes.includes(node))
     return new BlockPusher(
       { rpc: this.#rpc, direct: this.#direct, held: this.#heldForPeers, ...this.#components },
       uploadId,
-      connected
+      connected,
+      usesReserve
     )
   }
 

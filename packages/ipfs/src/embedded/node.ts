@@ -189,6 +189,7 @@ export class EmbeddedNode {
     )
     this.writer = new BlockWriter({
       ...shared,
+      folder: init.folder,
       limit: new RepoLimit(init.storageMaxBytes, () => spaceOf(init.folder), this.disks),
       onStored: (cid, bytes) => this.network.exchange.stored(cid, bytes)
     })
@@ -213,8 +214,9 @@ export class EmbeddedNode {
     })
     this.uploads = new Uploads({
       ...shared,
-      store: (cid, bytes) => this.writer.store(cid, bytes),
-      pushTo: (nodes, uploadId) => this.network.pushTo(nodes, uploadId),
+      store: (cid, bytes, usesReserve) =>
+        usesReserve ? this.writer.storeAnyway(cid, bytes) : this.writer.store(cid, bytes),
+      pushTo: (...upload) => this.network.pushTo(...upload),
       onReleased: () => this.collector.noteGarbage()
     })
     this.fetches = new Fetches({

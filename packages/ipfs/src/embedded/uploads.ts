@@ -3,12 +3,13 @@
  * comes either from this peer's connector or from another member's IPFS node (`exchange/pushed-blocks.ts`).
  */
 
+import { errorCode } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import type { BlockCopies, IpfsBlock } from '../connector.ts'
+import type { BlockCopies, IpfsBlock, PutBlocksOptions } from '../connector.ts'
 import { inlineBytes, MAX_BLOCK_BYTES, parseCid, unpackCid } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import type { BlockPusher } from './exchange/block-pusher.ts'
-import type { BlockSink } from './exchange/pushed-blocks.ts'
+import type { BlockSink, KeepOptions } from './exchange/pushed-blocks.ts'
 import { verifyBlock } from './exchange/verify-block.ts'
 import type { BlockStore } from './store/block-store.ts'
 import { despiteBusyDisks } from './store/disk-io.ts'
@@ -17,15 +18,17 @@ import type { Garbage, Hold } from './store/garbage.ts'
 /** The number of blocks of an upload that are verified and written concurrently. */
 const CONCURRENT_PUTS = 16
 
+export type UploadOptions = Pick<PutBlocksOptions, 'whenFull'> & { readonly copyTo?: BlockCopies | undefined }
+
 export interface UploadsComponents {
   readonly blocks: BlockStore
   readonly garbage: Garbage
   /**
-   * Stores a copy of a verified block, subject to the size limit of the repository. Resolves to false if the block
-   * already existed.
+   * Stores a copy of a verified block, subject to the size limit of the repository unless it `usesReserve`. Resolves to
+   * false if the block already existed.
    */
-  readonly store: (cid: CID, bytes: Uint8Array) => Promise<boolean>
-  readonly pushTo: (nodes: readonly string[], uploadId: number) => BlockPusher
+  readonly store: (cid: CID, bytes: Uint8Array, usesReserve: boolean) => Promise<boolean>
+  readonly pushTo: (nodes: readonly string[], uploadId: number, usesReserve: boolean) => BlockPusher
   /**
    * Called when the blocks of an upload are no longer protected from garbage collection. Those that were not pinned are
    * then garbage.
@@ -54,10 +57,10 @@ export class Uploads implements BlockSink {
     source: AsyncIterable<IpfsBlock>,
     uploadId: number,
     signal: AbortSignal,
-    copyTo: BlockCopies = { nodes: [], count: 0 }
+    { copyTo = { nodes: [], count: 0 }, whenFull }: UploadOptions = {}
   ): Promise<void> {
     const hold = this.hold()
-    const pusher = this.#components.pushTo(copyTo.nodes, uploadId)
+    const pusher = this.#components.pushTo(copyTo.nodes, uploadId, whenFull === 'reserve')
     this.#uploads.set(uploadId, { hold, pusher })
     const since = this.#components.blocks.mark
     const running = new Set<Promise<void>>()
@@ -66,7 +69,7 @@ export class Uploads implements BlockSink {
       for await (const block of source) {
         signal.throwIfAborted()
         if (failure !== undefined) break
-        const putting: Promise<void> = this.#putBlock(block, hold, pusher)
+        const putting: Promise<void> = this.#putBlock(block, hold, pusher, whenFull)
           .catch((error) => {
             failure ??= { error }
           })
@@ -87,14 +90,29 @@ export class Uploads implements BlockSink {
     }
   }
 
-  async #putBlock(block: IpfsBlock, hold: Hold, pusher: BlockPusher): Promise<void> {
+  async #putBlock(
+    block: IpfsBlock,
+    hold: Hold,
+    pusher: BlockPusher,
+    whenFull: UploadOptions['whenFull']
+  ): Promise<void> {
     const cid = block.packedCid === undefined ? parseCid(block.cid) : unpackCid(block.packedCid)
     if (inlineBytes(cid) !== undefined) return
-    await this.keep(cid, block.bytes, hold, block.isHashed)
+    try {
+      await this.keep(cid, block.bytes, hold, { isHashed: block.isHashed, usesReserve: whenFull === 'reserve' })
+    } catch (error) {
+      if (whenFull === 'pass-on' && errorCode(error) === 'no-space' && (await pusher.deliver(cid, block.bytes))) return
+      throw error
+    }
     pusher.add(cid, block.bytes, block.isTransferable)
   }
 
-  async keep(cid: CID, bytes: Uint8Array, hold: Hold, isHashed = false): Promise<void> {
+  async keep(
+    cid: CID,
+    bytes: Uint8Array,
+    hold: Hold,
+    { isHashed, usesReserve = false }: KeepOptions = {}
+  ): Promise<void> {
     if (bytes.byteLength > MAX_BLOCK_BYTES) {
       throw new IpfsRequestError(
         `block ${cid} has ${bytes.byteLength} bytes; at most ${MAX_BLOCK_BYTES} can be exchanged`,
@@ -108,8 +126,8 @@ export class Uploads implements BlockSink {
     const { blocks, store } = this.#components
     // `store` returns false if the block already existed. The existing copy is then verified, and is replaced if it is
     // damaged. Uploading content again thus repairs its damaged blocks.
-    if (!(await store(cid, bytes)) && (await despiteBusyDisks(() => blocks.verify(cid))) !== 'intact')
-      await store(cid, bytes)
+    if (!(await store(cid, bytes, usesReserve)) && (await despiteBusyDisks(() => blocks.verify(cid))) !== 'intact')
+      await store(cid, bytes, usesReserve)
   }
 
   /**

@@ -144,8 +144,12 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
   handle(rpcMethods.pins.get, async ({ cid, lineage }, { peer }) => {
     // A storing member must not learn the roots of trees that it does not hold.
     const isStoring = components.records.get(peer)?.storing !== undefined
-    const { pin, kept, latest } = await components.trash.lookUp(cid, { lineage })
-    const more = { kept, ...(latest && (!isStoring || concerns(latest, peer)) && { latest: encodePin(latest) }) }
+    const { pin, kept, latest, versionAtMs } = await components.trash.lookUp(cid, { lineage })
+    const more = {
+      kept,
+      versionAtMs,
+      ...(latest && (!isStoring || concerns(latest, peer)) && { latest: encodePin(latest) })
+    }
     if (pin === undefined) return more
     const shown = await pins.listed(cid)
     const [record, listed] = [encodePin(pin), shown && encodePin(shown)]

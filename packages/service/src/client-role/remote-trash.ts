@@ -25,8 +25,13 @@ export function remoteTrash({ link, seen }: Pick<RemotePinsComponents, 'link' | 
   return {
     async lookUp(cid, { lineage, ...call } = {}) {
       const request = () => ({ cid, after: seen.index, ...(lineage && { lineage }) })
-      const { pin, kept, latest } = await link.call('read a pin', pins.get, request, call)
-      return { pin: pin && decodePin(pin).pin, kept, ...(latest && { latest: decodePin(latest).pin }) }
+      const { pin, kept, latest, versionAtMs } = await link.call('read a pin', pins.get, request, call)
+      return {
+        pin: pin && decodePin(pin).pin,
+        kept,
+        ...(latest && { latest: decodePin(latest).pin }),
+        ...(lineage && { versionAtMs })
+      }
     },
     /** If the server fails, the next server continues after the last entry received. */
     async *list(selection, call = {}) {

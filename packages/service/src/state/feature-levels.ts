@@ -19,7 +19,8 @@ export const FEATURE_LEVELS = {
   denials: 9,
   supersededClaims: 10,
   foundingId: 10,
-  trees: 11
+  trees: 11,
+  lastVersions: 12
 } as const
 
 /**
@@ -37,7 +38,9 @@ export const TRASH_IS_OFF = 'the trash is not on yet: a server of the cluster ru
 export const OWNERS_ARE_OFF = 'there are no owners yet: upgrade all servers, and start those that are down'
 export const TREES_ARE_OFF =
   'files cannot be changed yet: upgrade all servers to 0.14.0 or later, and start those that are down'
+export const ROLLBACKS_ARE_OFF =
+  'a tree cannot be rolled back yet: upgrade all servers to 0.17.0 or later, and start or remove those that are down'
 export const DENIALS_ARE_OFF = 'content cannot be denied yet: upgrade all servers, and start those that are down'
 
 /** The highest feature level that this release supports. */
-export const SUPPORTED_LEVEL = 11
+export const SUPPORTED_LEVEL = 12

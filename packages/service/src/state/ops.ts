@@ -318,7 +318,8 @@ export const KIND = {
   'owner-sweep': 51,
   'tree-stage': 52,
   'tree-switch': 53,
-  'tree-remove': 54
+  'tree-remove': 54,
+  'tree-purged': 55
 } as const
 
 /**
@@ -419,6 +420,7 @@ function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
     case 'tree-stage':
     case 'tree-switch':
     case 'tree-remove':
+    case 'tree-purged':
       return writeTreeOperation(writer.u8(KIND[operation.kind]), operation)
   }
 }

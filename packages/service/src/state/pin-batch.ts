@@ -206,6 +206,7 @@ export class PinBatch {
       case 'tree-stage':
       case 'tree-switch':
       case 'tree-remove':
+      case 'tree-purged':
         return this.pins.trees.perform(index, operation)
       case 'deny-add':
       case 'deny-remove':

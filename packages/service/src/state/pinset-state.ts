@@ -25,7 +25,7 @@ import { decodeTokenRecord } from './access-token.ts'
 import type { ClaimedPin } from './claims.ts'
 import { DenialsState } from './denials-state.ts'
 import { keepAsDamaged, makeCurrent, nextGeneration, openCurrentGeneration } from './generations.ts'
-import { scan, scanPages } from './level-store.ts'
+import { readKey, scan, scanPages } from './level-store.ts'
 import { isOuterLineage, lineageFor } from './marks.ts'
 import type { OpResult } from './ops.ts'
 import { decodeOwned, type OwnedContent } from './owned-content.ts'
@@ -63,7 +63,7 @@ import {
   recordWithoutOwners
 } from './stored-claims.ts'
 import { decodeName, type StoredName, type StoredNames } from './stored-name.ts'
-import { decodeTree, type StoredTree, type StoredTrees } from './stored-tree.ts'
+import { decodePurged, decodeTree, purgedKey, type StoredTree, type StoredTrees } from './stored-tree.ts'
 import { TokenTable } from './token-table.ts'
 
 /** The replicated records of the members, with the name and addresses that each member has published. */
@@ -136,6 +136,10 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
   trees(): StoredTrees
   /** Returns the pin of the current root of the tree with this lineage (`marks.ts`), if there is such a tree. */
   latestRoot(lineage: string): Promise<Pin | undefined>
+  /** Returns the record of the tree with this lineage, if there is such a tree. */
+  treeOf(lineage: string): StoredTree | undefined
+  /** Returns the record of the files that were purged from a tree (`purged-files.ts`), if it has one. */
+  purgedFrom(tree: string): Promise<Uint8Array | undefined>
   /**
    * Calls `listener` after each change of the names. The listener must not throw.
    *
@@ -267,16 +271,25 @@ class LevelPinsetState implements PinsetState {
     return this.#trees
   }
 
+  treeOf(lineage: string): StoredTree | undefined {
+    const id = this.#lineages.get(lineage.replace(/^outer/, 'files'))
+    return id === undefined ? undefined : this.#trees.get(id)
+  }
+
+  async purgedFrom(tree: string): Promise<Uint8Array | undefined> {
+    const record = await readKey(this.#store.store, purgedKey(tree))
+    return record && decodePurged(record).purged
+  }
+
   async latestRoot(lineage: string): Promise<Pin | undefined> {
     for (;;) {
-      const id = this.#lineages.get(lineage.replace(/^outer/, 'files'))
-      const version = id === undefined ? undefined : this.#trees.get(id)?.current
+      const version = this.treeOf(lineage)?.current
       if (version === undefined) return undefined
       const pin = await this.get((isOuterLineage(lineage) && version.outer) || version.root)
       if (pin !== undefined) return pin
       // A batch that replaces this root is being applied. The record of the tree changes when it has finished.
       await this.#lock.run(async () => undefined)
-      if (this.#trees.get(id!)?.current === version) return undefined
+      if (this.treeOf(lineage)?.current === version) return undefined
     }
   }
 

@@ -186,11 +186,15 @@ export function pointsInto(value: string | undefined, cid: CidString): boolean {
 }
 
 /**
- * Whether a name points into the content of `cid`. Only names with the same owner as the series are considered, so that
- * nobody can keep content pinned at another owner's expense.
+ * Returns the label of a name that points into the content of `cid`. Only the names of `owner` are considered, or the
+ * operators' names if it is undefined, so that nobody can keep content pinned at another owner's expense.
  */
+export const nameFor = (names: StoredNames, cid: CidString, owner: string | undefined): string | undefined =>
+  names.values().find(({ label, published }) => ownerIn(label) === owner && pointsInto(published?.value, cid))?.label
+
+/** Whether a name with the same owner as the series points into the content of `cid`. */
 export const isNamed = (names: StoredNames, cid: CidString, { id }: Pick<Series, 'id'>): boolean =>
-  names.values().some(({ label, published }) => ownerIn(label) === ownerIn(id) && pointsInto(published?.value, cid))
+  nameFor(names, cid, ownerIn(id)) !== undefined
 
 /**
  * The command that changes a series, and optionally a claim and a name. Either all of it is applied or nothing.

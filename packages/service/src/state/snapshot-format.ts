@@ -7,7 +7,7 @@
  * 2. The records, each a kind byte followed by length-prefixed bytes. They come in this order: pins by the bytes of
  *    their CIDs, peer records by peer ID, session records by key, access tokens by ID, trash entries by CID, the IDs of
  *    revoked tokens, IPNS names by ID, series by ID, owners by name, the owners' records by owner and CID, denials by
- *    multihash, the lists of erased blocks, and trees. A session record consists of a length-prefixed key and a value.
+ *    multihash, the lists of erased blocks, trees, and their lists of purged files. A session record consists of a length-prefixed key and a value.
  * 3. The trailer: the kind byte 0, followed by the numbers of pins, peer records and session records as varints. Each
  *    further kind adds its number only if it has any records.
  *
@@ -42,7 +42,8 @@ const RECORD = {
   owned: 10,
   denial: 11,
   erased: 12,
-  tree: 13
+  tree: 13,
+  purged: 14
 } as const
 const RECORD_NAMES = [
   undefined,
@@ -58,7 +59,8 @@ const RECORD_NAMES = [
   'owned',
   'denial',
   'erased',
-  'tree'
+  'tree',
+  'purged'
 ] as const
 /** The kinds of records whose number appears in the trailer only if it is not zero. */
 const FURTHER_KINDS = [
@@ -71,7 +73,8 @@ const FURTHER_KINDS = [
   'owned',
   'denial',
   'erased',
-  'tree'
+  'tree',
+  'purged'
 ] as const
 
 /**
@@ -110,7 +113,8 @@ const noCounts = (): Record<StoredRecord['kind'], number> => ({
   owned: 0,
   denial: 0,
   erased: 0,
-  tree: 0
+  tree: 0,
+  purged: 0
 })
 
 /** Encodes a snapshot as a stream of chunks. Keeps only one chunk and one record in memory. */

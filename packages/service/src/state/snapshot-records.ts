@@ -24,6 +24,7 @@ import {
   OWNER_PREFIX,
   PEER_PREFIX,
   PIN_PREFIX,
+  PURGED_PREFIX,
   REVOKED_PREFIX,
   SERIES_PREFIX,
   SESSION_PREFIX,
@@ -37,7 +38,7 @@ import { decodeClaims, hasClaims, hasSuperseded, recordIn } from './stored-claim
 import { decodeDenial, hashOfCid } from './stored-denial.ts'
 import { decodeName } from './stored-name.ts'
 import { decodeOwner } from './stored-owner.ts'
-import { decodeTree, treeKey } from './stored-tree.ts'
+import { decodePurged, decodeTree, purgedKey, treeKey } from './stored-tree.ts'
 
 /**
  * Maximum number of entries in one write batch of a restore. It is enough for LevelDB's full speed, and amounts to a
@@ -69,6 +70,7 @@ export async function* recordsOf(
   for await (const [, value] of scan(store.store, DENIAL_PREFIX, { snapshot, signal })) yield { kind: 'denial', value }
   for await (const [, value] of scan(store.store, ERASED_PREFIX, { snapshot, signal })) yield { kind: 'erased', value }
   for await (const [, value] of scan(store.store, TREE_PREFIX, { snapshot, signal })) yield { kind: 'tree', value }
+  for await (const [, value] of scan(store.store, PURGED_PREFIX, { snapshot, signal })) yield { kind: 'purged', value }
 }
 
 /**
@@ -164,6 +166,9 @@ class Filling {
       }
       case 'tree':
         this.#write(treeKey(decodeTree(record.value).id), record.value)
+        break
+      case 'purged':
+        this.#write(purgedKey(decodePurged(record.value).id), record.value)
         break
       case 'revoked':
         this.#write(REVOKED_PREFIX + Buffer.from(record.value).toString(), record.value)

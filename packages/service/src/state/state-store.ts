@@ -17,6 +17,7 @@
  *   /v/<token id>                  the ID of a revoked token, so that no backup can restore it
  *   /w/<owner>/                    a tree of files (`stored-tree.ts`). The operators' tree has an empty name
  *   /x/<hex of the CID>            an entry of the trash (`removed-pin.ts`)
+ *   /y/<owner>/                    what was purged from a tree (`stored-tree.ts`)
  *   /m/books                       the totals: format version, applied index, number of pins, digest
  *   /m/durable                     the log index up to which everything is synced to disk
  *   /b/<index, 14 hex digits>      one batch. The key has the applied index after it, the value the index before it
@@ -63,6 +64,7 @@ export const SUPERSEDED_PREFIX = '/u/'
 export const REVOKED_PREFIX = '/v/'
 export const TREE_PREFIX = '/w/'
 export const TRASH_PREFIX = '/x/'
+export const PURGED_PREFIX = '/y/'
 const BATCH_PREFIX = '/b/'
 const TOTALS_KEY = '/m/books'
 const DURABLE_KEY = '/m/durable'

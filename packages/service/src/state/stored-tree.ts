@@ -11,7 +11,7 @@ import { readCid, writeCid } from './owned-content.ts'
 import { readOptional, writeOptional } from './owner-ops.ts'
 import { cidFromBytes } from './pin-codec.ts'
 import { checkFactors } from './replication-factors.ts'
-import { TREE_PREFIX } from './state-store.ts'
+import { PURGED_PREFIX, TREE_PREFIX } from './state-store.ts'
 import { readOwnerName } from './stored-owner.ts'
 
 /** The root of a tree that has no record. */
@@ -123,6 +123,31 @@ export function decodeTree(record: Uint8Array): StoredTree {
   reader.end()
   if (edits.length % EDIT_BYTES !== 0) throw new MalformedError(`the edits of a tree have ${edits.length} bytes`)
   return { ...head, expiresAtMs, current, staged, edits }
+}
+
+/**
+ * Maximum size of the list of a tree's purged files, which the state stores without reading it
+ * (`features/files/purged-files.ts`). The list has a key of its own, so that ordinary changes do not write it again.
+ */
+export const MAX_PURGED_BYTES = 128 * 1024
+
+export const purgedKey = (id: string): string => `${PURGED_PREFIX}${id}/`
+
+export const encodePurged = (id: string, purged: Uint8Array): Uint8Array =>
+  writeTreeId(new ByteWriter(), id).bytes(purged).finish()
+
+/** @throws {MalformedError} */
+export function decodePurged(record: Uint8Array): { readonly id: string; readonly purged: Uint8Array } {
+  const reader = new ByteReader(record)
+  const decoded = { id: readTreeId(reader), purged: readPurged(reader) }
+  reader.end()
+  return decoded
+}
+
+export function readPurged(reader: ByteReader): Uint8Array {
+  const bytes = reader.bytes()
+  if (bytes.length > MAX_PURGED_BYTES) throw new MalformedError(`a list of purged files has ${bytes.length} bytes`)
+  return bytes
 }
 
 export function readFlag(reader: ByteReader): boolean {

@@ -1,6 +1,6 @@
 /**
  * Defines the commands that change trees (`stored-tree.ts`), and encodes the bytes that follow the kind byte
- * (`ops.ts`). These commands require feature level 11.
+ * (`ops.ts`). These commands require feature level 11, and `tree-purged` requires level 12.
  *
  * A change takes two commands. `tree-stage` claims the new roots, so that the holders fetch them. Once they have their
  * copies, `tree-switch` makes them current. Both are refused unless the tree still has the given `revision`.
@@ -13,6 +13,7 @@ import { readOptional, writeOptional } from './owner-ops.ts'
 import { cidFromBytes } from './pin-codec.ts'
 import {
   readFlag,
+  readPurged,
   readRoots,
   readStaged,
   readTreeId,
@@ -55,13 +56,16 @@ export type TreeOperation = { readonly tree: string } & (
     })
   /** Deletes a tree with its removed files. Used when its owner is removed. */
   | { readonly kind: 'tree-remove'; readonly revision: number }
+  /** Replaces the list of the files that were purged from a tree. It precedes the switch that purges them. */
+  | { readonly kind: 'tree-purged'; readonly revision: number; readonly purged: Uint8Array }
 )
 
-export const TREE_KINDS = ['tree-stage', 'tree-switch', 'tree-remove'] as const
+export const TREE_KINDS = ['tree-stage', 'tree-switch', 'tree-remove', 'tree-purged'] as const
 
 export function writeTreeOperation(writer: ByteWriter, operation: TreeOperation): ByteWriter {
   writeTreeId(writer, operation.tree).varint(operation.revision)
   if (operation.kind === 'tree-remove') return writer
+  if (operation.kind === 'tree-purged') return writer.bytes(operation.purged)
   if (operation.kind === 'tree-stage') return writeStaged(writer, operation.staged)
   const { bytes, freedBytes = 0, expiresAtMs, editIds, releases, isUnlimited } = operation
   writeOptional(writeRoots(writer, operation).varint(bytes).varint(freedBytes), expiresAtMs).u8(Number(isUnlimited))
@@ -76,6 +80,7 @@ export function writeTreeOperation(writer: ByteWriter, operation: TreeOperation)
 export function readTreeOperation(kind: TreeOperation['kind'], reader: ByteReader): TreeOperation {
   const [tree, revision] = [readTreeId(reader), reader.varint()]
   if (kind === 'tree-remove') return { kind, tree, revision }
+  if (kind === 'tree-purged') return { kind, tree, revision, purged: readPurged(reader) }
   if (kind === 'tree-stage') return { kind, tree, revision, staged: readStaged(reader) }
   const readList = <T>(what: keyof typeof switchLimits, read: () => T): T[] => {
     const length = reader.count(1)

@@ -24,8 +24,10 @@ import type { Refused } from './ops.ts'
 import { missing, type OwnerWrites } from './owner-writes.ts'
 import { keepsAllOf } from './removed-pin.ts'
 import {
+  encodePurged,
   encodeTree,
   isEmptyVersion,
+  purgedKey,
   rootsOf,
   type StagedVersion,
   type StoredTree,
@@ -106,6 +108,11 @@ export class TreeWrites {
       return { code: 'TREE_CHANGED', message: `the tree has the revision ${tree.revision}, not ${command.revision}` }
     if (command.kind === 'tree-remove') return void this.remove(index, tree.id)
     if (command.kind === 'tree-switch') return this.#switch(index, tree, command)
+    if (command.kind === 'tree-purged') {
+      const record = encodePurged(tree.id, command.purged)
+      this.#batch.set(purgedKey(tree.id), record)
+      return void this.#batch.chain(index, OUTCOME.tree, record)
+    }
     const refused = command.staged && this.#checkStage(tree, command.staged)
     if (refused !== undefined) return refused
     this.cancel(index, tree.id)
@@ -195,6 +202,7 @@ export class TreeWrites {
       // Even an empty tree leaves a leftover, which makes the leader delete the earlier versions too.
       this.#owners.leave(index, id, current.outer ?? current.root, Math.max(1, bytes), false)
     }
+    this.#batch.set(purgedKey(id), undefined)
     this.#put(index, treeIn(new Map(), id))
   }
 

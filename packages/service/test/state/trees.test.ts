@@ -221,3 +221,18 @@ it('has exactly the claims of its versions after any commands, in any batches an
     assert.deepEqual([...restored.state.trees().keys()].sort(), [...state.trees().keys()].sort())
   }
 })
+
+it('keeps the list of purged files across changes and a snapshot, until the tree is removed', async (t) => {
+  const [{ state, apply, write }, restored] = [await open(t), await open(t)]
+  const purged = new Uint8Array(24).fill(7)
+  await write('', one)
+  const record = (revision: number) => ({ kind: 'tree-purged', tree: '', revision, purged }) as const
+  assert.equal(await apply(record(0), record(1)), 'TREE_CHANGED,ok')
+  await write('', two)
+  const snapshot = await state.snapshot()
+  await restored.state.restore(snapshot.index, snapshot.chunks(t.signal))
+  await snapshot.close()
+  assert.deepEqual(Buffer.from((await restored.state.purgedFrom(''))!), Buffer.from(purged))
+  await apply({ kind: 'tree-remove', tree: '', revision: 2 })
+  assert.equal(await state.purgedFrom(''), undefined)
+})

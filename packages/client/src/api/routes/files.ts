@@ -4,15 +4,18 @@ import { type AddOptions, readAddOptions, writeAddOptions } from '../add-options
 import { contentListingCodec, fileStatCodec } from '../content-codec.ts'
 import { BadRequestError } from '../errors.ts'
 import {
+  lostTreeCodec,
   parseTreePath,
   purgedFilesCodec,
   removedFileCodec,
   restoredFileCodec,
   treeRepairCodec,
+  treeRollbackCodec,
   treeStatusCodec,
   treeVersionCodec
 } from '../file-codec.ts'
 import { parseCid } from '../identifiers.ts'
+import { parseOwnerName } from '../owner-codec.ts'
 import { writePinOptions } from '../pin-options.ts'
 import { booleanParameter, type QueryCodec } from '../query.ts'
 import { formatTime, parseTime } from '../times.ts'
@@ -95,6 +98,13 @@ export interface RestoreFileOptions {
 export interface RepairFilesOptions {
   /** Permanently deletes the files that have lost a block on every holder. Until then, they block every change. */
   readonly removeLost?: boolean | undefined
+}
+
+export interface RollbackFilesOptions {
+  /** The owner whose tree is rolled back. @default the operators' tree */
+  readonly owner?: string | undefined
+  /** The root of the older version, as a confirmation. Without it, the rollback is only described. */
+  readonly to?: string | undefined
 }
 
 export interface FileQuery {
@@ -265,6 +275,22 @@ export const fileRoutes = {
     answer: objectOf(treeRepairCodec),
     meaning:
       'Makes every peer that stores the [tree](#the-tree) verify its copy and fetch damaged blocks again. With `remove-lost=true`, files that are damaged on all of these peers are deleted.'
+  }),
+  filesLost: route('GET', '/files/lost', {
+    role: 'read',
+    answer: streamOf(lostTreeCodec),
+    meaning:
+      'Lists the [trees](#the-tree) whose current version is lost on all peers that are up, each with the newest version that still exists.'
+  }),
+  filesRollback: route('POST', '/files/rollback', {
+    role: 'admin',
+    query: queryOf<RollbackFilesOptions>({
+      owner: queryOptional('owner', parseOwnerName),
+      to: queryOptional('to', parseCid)
+    }),
+    answer: objectOf(treeRollbackCodec),
+    meaning:
+      'Takes a lost tree [back to the newest version that still exists](../start/files.md#if-the-current-version-is-lost). `to` must be the root of that version. Without `to`, the response describes the rollback, and nothing is changed.'
   }),
   filesRemoved: route('GET', '/files/removed', {
     ...reading,

@@ -128,7 +128,7 @@ export const UPLOAD_ID_BYTES = 4
 
 export function encodeUploadId(id: number): Uint8Array {
   const bytes = Buffer.allocUnsafe(UPLOAD_ID_BYTES)
-  bytes.writeUInt32LE(id, 0)
+  bytes.writeUInt32LE(id % 2 ** 32, 0)
   return bytes
 }
 

@@ -8,7 +8,7 @@
  */
 
 import type { Logger } from '@quorate/base'
-import { freeBytes, Wakeup } from '@quorate/base'
+import { freeBytes, Semaphore, Wakeup } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import { packCid, unpackCid } from '../../dag/cids.ts'
@@ -99,10 +99,17 @@ export class BlockPusher {
   #progressAtMs = this.#startMs
   #isFinishing = false
   readonly #changed = new Wakeup()
+  readonly #deliveries = new Semaphore(CONCURRENT_CALLS)
+  readonly #usesReserve: boolean
 
-  /** @param id - the ID of the upload, which must be unique among the running uploads of this node */
-  constructor(components: BlockPusherComponents, id: number, nodes: readonly string[]) {
+  /**
+   * @param id - the ID of the upload, which must be unique among the running uploads of this node
+   * @param usesReserve - whether the nodes store the blocks even if they are full. Nodes up to release 0.16.1 refuse
+   *   such a push, and fetch the blocks instead
+   */
+  constructor(components: BlockPusherComponents, id: number, nodes: readonly string[], usesReserve = false) {
     this.#components = components
+    this.#usesReserve = usesReserve
     this.#id = encodeUploadId(id)
     this.#targets = nodes.map((node) => ({ node, queue: [], heldBytes: 0, calls: 0, isGivenUp: false }))
   }
@@ -127,6 +134,23 @@ export class BlockPusher {
       else this.#send(target)
     }
     release(held)
+  }
+
+  /**
+   * Sends a block that this node could not store. It bypasses the queues, which rely on the disk.
+   *
+   * @returns whether any node has taken the block
+   */
+  async deliver(cid: CID, bytes: Uint8Array): Promise<boolean> {
+    const parts = [this.#id, ...encodeRecord({ cid, bytes })]
+    const send = async (target: Target): Promise<void> => {
+      if (target.isGivenUp) return
+      await this.#components.rpc
+        .call(target.node, 'put', parts, { timeoutMs: CALL_TIMEOUT_MS })
+        .catch((error: Error) => this.#giveUp(target, error.message))
+    }
+    await this.#deliveries.run(() => Promise.all(this.#targets.map(send)))
+    return this.#targets.some(({ isGivenUp }) => !isGivenUp)
   }
 
   /**
@@ -210,8 +234,9 @@ export class BlockPusher {
       while (this.#isDue(target, target.calls - 1)) {
         const { parts, blocks } = this.#nextMessage(target)
         const { direct, rpc } = this.#components
-        const sending = direct.put(target.node, parts)
-        await (sending ?? rpc.call(target.node, 'put', parts, { timeoutMs: CALL_TIMEOUT_MS }))
+        const sending = this.#usesReserve ? undefined : direct.put(target.node, parts)
+        const method = this.#usesReserve ? 'put-reserved' : 'put'
+        await (sending ?? rpc.call(target.node, method, parts, { timeoutMs: CALL_TIMEOUT_MS }))
         // The buffers of the sent blocks are freed only after a send over a direct connection (plain TLS, without
         // libp2p). After a send over libp2p that would be unsafe, because libp2p may still reference the buffers when
         // the response arrives.

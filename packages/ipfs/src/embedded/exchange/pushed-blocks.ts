@@ -17,6 +17,13 @@ const MAX_UPLOADS = 64
 /** An upload expires if no message arrives for it for this long. */
 const SILENCE_MS = 120_000
 
+export interface KeepOptions {
+  /** True if this process computed the CID from the bytes. */
+  readonly isHashed?: boolean | undefined
+  /** Stores the block even if the repository or its disk is full. */
+  readonly usesReserve?: boolean
+}
+
 /** Stores the received blocks. A `Hold` protects a set of blocks from garbage collection until it is released. */
 export interface BlockSink {
   hold(): Hold
@@ -25,7 +32,7 @@ export interface BlockSink {
    *
    * @throws {IpfsRequestError} if the bytes do not match the CID or there is no space
    */
-  keep(cid: CID, bytes: Uint8Array, hold: Hold): Promise<void>
+  keep(cid: CID, bytes: Uint8Array, hold: Hold, options?: KeepOptions): Promise<void>
   release(hold: Hold): void
 }
 
@@ -49,6 +56,10 @@ export class PushedBlocks {
       await this.put(peer, request)
       return new Uint8Array(0)
     })
+    rpc.handle('put-reserved', async (request, { peer }) => {
+      await this.put(peer, request, { usesReserve: true })
+      return new Uint8Array(0)
+    })
     rpc.handle('end', (request, { peer }) => {
       this.#end(peer, readUploadId(request))
       return new Uint8Array(0)
@@ -58,10 +69,10 @@ export class PushedBlocks {
   /**
    * Stores the blocks in one message. No reference to `message` is kept, so the caller may reuse its buffer afterwards.
    */
-  async put(peer: string, message: Uint8Array): Promise<void> {
+  async put(peer: string, message: Uint8Array, options?: KeepOptions): Promise<void> {
     const { hold } = this.#upload(peer, readUploadId(message))
     for (const { cid, bytes } of decodeRecords(message.subarray(UPLOAD_ID_BYTES))) {
-      if (bytes !== undefined) await this.#sink.keep(cid, bytes, hold)
+      if (bytes !== undefined) await this.#sink.keep(cid, bytes, hold, options)
     }
   }
 

@@ -4,15 +4,7 @@
  * Arguments are not validated, because only the connector sends them.
  */
 
-import type {
-  BlockCopies,
-  Discard,
-  DiskInit,
-  IpfsBlock,
-  LargestQuery,
-  PinProgress,
-  SwarmRoles
-} from '../../connector.ts'
+import type { Discard, DiskInit, IpfsBlock, LargestQuery, PinProgress, SwarmRoles } from '../../connector.ts'
 import { parseCid, rawCidOf, unpackCid } from '../../dag/cids.ts'
 import { readFile, resolvePath } from '../../dag/unixfs.ts'
 import { DenyList, type DenyListData } from '../../deny/deny-list.ts'
@@ -20,6 +12,7 @@ import type { NodeAddresses } from '../../network-features.ts'
 import type { CidString, MultiaddrString, PeerIdString, PinRoot } from '../../types.ts'
 import type { EmbeddedNode } from '../node.ts'
 import type { NodePinOptions } from '../pinner.ts'
+import type { UploadOptions } from '../uploads.ts'
 import type { Handler, ServedCall } from './channel.ts'
 
 /**
@@ -87,8 +80,8 @@ export const calls = {
   compared: ({ onCompared, upload }: NodeCall<ComparisonLine>, id: number) => onCompared(id, upload),
   isOutOfReach: ({ node }, cid: CidString) => node.loader.isOutOfReach(cid),
   findNear: async ({ node }, cids: string) => (await node.loader.findNear(cids.split(' '))).join(' '),
-  putBlocks: ({ node, upload, id, signal }: NodeCall<IpfsBlock>, copyTo?: BlockCopies) =>
-    node.uploads.put(upload, id, signal, copyTo),
+  putBlocks: ({ node, upload, id, signal }: NodeCall<IpfsBlock>, options: UploadOptions) =>
+    node.uploads.put(upload, id, signal, options),
   release: async ({ node }, id: number) => node.uploads.end(id),
   getBlock: ({ node, signal }, cid: CidString, isLocal: boolean) => node.loader.getBlock(cid, isLocal, signal),
   openFetch: async ({ node }, id: string, root: CidString, origins: readonly MultiaddrString[]) =>

@@ -183,7 +183,8 @@ async function putBlocks(
   options?: PutBlocksOptions
 ): Promise<{ release(): void }> {
   const { caller } = thread
-  const { id, result } = caller.call('putBlocks', [options?.copyTo], { signal: options?.signal, upload })
+  const { copyTo, whenFull, signal } = options ?? {}
+  const { id, result } = caller.call('putBlocks', [{ copyTo, whenFull }], { signal, upload })
   const release = () => caller.tell('release', [id])
   try {
     await result

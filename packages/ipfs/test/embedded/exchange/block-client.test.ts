@@ -288,7 +288,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
     const addresses = [ipfs, trusted].flatMap((each) => each.id().addresses)
     await Promise.all([ipfs, trusted].map((each) => each.network.connectSwarm(addresses, patience())))
     const dag = randomDag(100, 20_000)
-    await ipfs.uploads.put(streamOf(dag.blocks), 1, never, { nodes: [trusted.id().id!], count: 1 })
+    await ipfs.uploads.put(streamOf(dag.blocks), 1, never, { copyTo: { nodes: [trusted.id().id!], count: 1 } })
     assert.deepEqual(await collect(trusted.collector.collect(never)), [])
     await ipfs.stop()
     nodes.splice(nodes.indexOf(ipfs), 1)
@@ -301,7 +301,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
     await ipfs.network.connectSwarm([hanging.address], patience())
     const startMs = performance.now()
     const copyTo = { nodes: [hanging.libp2p.peerId.toString()], count: 1 }
-    await ipfs.uploads.put(streamOf(randomDag(10).blocks), 1, never, copyTo)
+    await ipfs.uploads.put(streamOf(randomDag(10).blocks), 1, never, { copyTo })
     assert.ok(performance.now() - startMs < 4000)
   })
 

@@ -164,7 +164,7 @@ it('copies pins and uploads between two nodes, whose blocks stay whole although 
   for (const [id, copies] of [0, 0, 1].entries()) {
     const { root, blocks } = dagOf()
     const copyTo = { nodes: copies === 0 ? [] : [receiver.id().id!], count: copies }
-    await sender.uploads.put(streamOf(blocks), id, never, copyTo)
+    await sender.uploads.put(streamOf(blocks), id, never, { copyTo })
     const reads = blocks.slice(0, 20).map(({ cid }) => receiver.loader.getBlock(cid, false, never))
     await receiver.pinner.pin(root, { mode: 'recursive' }, never, () => undefined)
     for (const [at, bytes] of (await Promise.all(reads)).entries())

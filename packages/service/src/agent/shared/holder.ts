@@ -15,7 +15,9 @@ import {
   reasonToAwaitCheck,
   reasonToKeep
 } from '../../pins/placement/copies-confirmed.ts'
+import { stayingPeers } from '../../pins/placement/hand-over.ts'
 import { createWantedPins } from '../../pins/placement/wanted-pins.ts'
+import { concerns } from '../../pins/tracker/decide.ts'
 import { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import { adviceOf, type PeerComponents, type RoleComponents, storingIn } from './components.ts'
 import { type AllCopyCalls, connectCopyCalls } from './copy-calls.ts'
@@ -46,6 +48,14 @@ export function createHolder(
   const folders = folderLayout(config.folder)
   const { lookUp } = trash
   const calls = connectCopyCalls({ ...sources, id, rpc, connector, storingOf, tracker: () => tracker })
+  const sizeOf: CopiesConfirmedComponents['sizeOf'] = async (pin, options) => {
+    const request = { pins: [{ cid: pin.cid, mode: pin.mode }] }
+    for (const peer of stayingPeers(members, id).filter((peer) => concerns(pin, peer))) {
+      const answer = await rpc.call(peer, rpcMethods.ipfs.sizes, request, options).catch(() => undefined)
+      if (typeof answer?.bytes[0] === 'number') return answer.bytes[0]
+    }
+    return undefined
+  }
   const keepsUnless = async (
     unchecked: CopiesConfirmedComponents['unchecked'],
     cid: CidString,
@@ -53,7 +63,12 @@ export function createHolder(
     removed?: Pin
   ): Promise<string | Retention | undefined> =>
     hooks.pausedFor() ??
-    (await reasonToKeep({ ...calls, id, holdsPins, lookUp, caughtUp, storingOf, unchecked }, cid, signal, removed))
+    (await reasonToKeep(
+      { ...calls, id, holdsPins, lookUp, caughtUp, storingOf, unchecked, sizeOf, versions: tracker.versions },
+      cid,
+      signal,
+      removed
+    ))
   // This is the rule for garbage collection, which never starts a check of other peers' copies. It keeps a copy until
   // the tracker has removed it, even if the IPFS node has lost the pin.
   const keepsCopy = (cid: CidString, signal: AbortSignal): Promise<string | Retention | undefined> =>

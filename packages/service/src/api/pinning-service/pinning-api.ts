@@ -13,6 +13,7 @@ import {
   type GlobalPinInfo,
   type MultiaddrString,
   type Pin,
+  PinNotFoundError,
   type PinOptions,
   parseCid
 } from '@quorate/client/api'
@@ -36,7 +37,7 @@ import {
   userToken,
   withWarning
 } from '@quorate/http'
-import { type AccessTokens, type ClusterPeer, refuseProtected, reserveMemory } from '@quorate/ports'
+import { type AccessTokens, type ClusterPeer, refuseProtected, reserveMemory, updatingPin } from '@quorate/ports'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { delegatesOf } from './delegates.ts'
 import { listPins, readListQuery } from './listing.ts'
@@ -225,12 +226,15 @@ class PinRoutes {
     const { request, signal, peer, isOwner } = call
     const old = requestIdOf(request)
     const { cid, options } = readPin(bodyOf(request))
-    const { pin: replaced } = await peer.pins.allocation(old, 'default', { signal })
-    if (cid !== old && !isOwner) refuseProtected(replaced)
-    const named =
-      cid === old ? options : { ...(await keepingName(cid, options, call)), pinUpdate: isOwner ? undefined : old }
-    const replacing = { signal, replaces: cid === old ? undefined : old, by: nameOfSender(request.raw) }
-    const pin = await withWarning((warn) => peer.pins.pin(cid, named, { ...replacing, warn }))
+    const by = nameOfSender(request.raw)
+    const pin = await updatingPin(peer, old, { signal, by }, async (replaced) => {
+      if (replaced === undefined) throw new PinNotFoundError()
+      if (cid !== old && !isOwner) refuseProtected(replaced)
+      const named =
+        cid === old ? options : { ...(await keepingName(cid, options, call)), pinUpdate: isOwner ? undefined : old }
+      const replaces = cid === old ? undefined : old
+      return await withWarning((warn) => peer.pins.pin(cid, named, { signal, replaces, by, warn }))
+    })
     return { status: 202, body: await this.#describe(pin, call) }
   }
 

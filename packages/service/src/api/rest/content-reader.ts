@@ -7,21 +7,25 @@
 import type { ServerResponse } from 'node:http'
 import { ApiError, BadRequestError, type ContentPath, formatContentPath, parseContentPath } from '@quorate/client/api'
 import { BlockLocator, noting, walk } from '@quorate/gateway'
-import { type DeniedPathsComponents, readBudget, readingAlong, refusePath } from '@quorate/http'
+import { codeOf, type DeniedPathsComponents, readBudget, readingAlong, refusePath } from '@quorate/http'
 import type { IpfsConnector } from '@quorate/ipfs'
 import {
   type Allowance,
+  givingUp,
   parseCid,
   type ReadableBlocks,
   ReadGuard,
   readableBlocks,
   withoutFetching
 } from '@quorate/ipfs/dag'
-import type { CatCall, ClusterPeer } from '@quorate/ports'
+import { type CatCall, type ClusterPeer, isLostBlock, lostBlockError } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 
+/** How often a read that waits for a block checks whether that block belongs to a lost tree. */
+const CHECK_MS = 2500
+
 export interface ContentReaderComponents extends DeniedPathsComponents {
-  readonly peer: Pick<ClusterPeer, 'blocks'>
+  readonly peer: Pick<ClusterPeer, 'blocks' | 'pins'>
   readonly connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>
 }
 
@@ -93,12 +97,23 @@ export class ContentReader {
     const guard = request.reads === 'car' ? plain : plain.along(path)
     const node = guard === plain ? connector : readingAlong(connector, path)
     const elsewhere: typeof this.elsewhere = async (cid, until) => {
-      const bytes = await this.elsewhere(cid, until)
-      if (bytes !== undefined || request.isStored !== true) return bytes
-      throw new ApiError('ipfs-timeout', `no peer has sent the block ${cid}. Its holders may be down`)
+      if (request.isStored !== true) return await this.elsewhere(cid, until)
+      const bytes = await this.elsewhere(cid, until).catch((error: unknown) => {
+        if (codeOf(error) !== 'ipfs-timeout') throw error
+      })
+      if (bytes !== undefined) return bytes
+      throw lostBlockError(cid)
+    }
+    // `cat` and `get` read a tree through the `/ipfs/` path of its root.
+    let isOfTree = request.isStored
+    const whyHopeless: Parameters<typeof givingUp>[3] = async (cid, waitedMs, call) => {
+      isOfTree ??= (await this.#parts.peer.pins.claims(path.root, call)).claims.some(({ holder }) => holder === 'tree')
+      return isOfTree && (await isLostBlock(node, cid, waitedMs, call)) ? lostBlockError(cid) : undefined
     }
     const blocksUntil = (until: AbortSignal): ReadableBlocks => {
-      const source = request.isOwner ? withoutFetching(node, elsewhere, until) : node
+      const source = request.isOwner
+        ? withoutFetching(node, elsewhere, until)
+        : givingUp(node, until, CHECK_MS, whyHopeless)
       return readableBlocks(source, until, undefined, allowance, guard)
     }
     const blocks = blocksUntil(signal)

@@ -108,7 +108,10 @@ export interface WriteOptions extends AbortOptions {
  * The options of an unpin. Below feature level 8 the cluster has no claims. The fields of `ClaimScope`, which select a
  * claim, are then ignored, and the whole pin is removed.
  */
-export type UnpinOptions = WriteOptions & RemovalOptions & Partial<ClaimScope>
+export interface UnpinOptions extends WriteOptions, RemovalOptions, Partial<ClaimScope> {
+  /** The content is retained for at least this long, even if `cluster.keep_removed` is shorter. @default 0 */
+  readonly leastKeptMs?: number
+}
 
 export interface PinsWriteOptions extends WriteOptions, Partial<ClaimScope> {
   /**
@@ -317,6 +320,11 @@ export class RaftConsensus {
     throw errorOfOwner(result) ?? new Error(`Cannot change the tree: ${result.message}`)
   }
 
+  /** Whether all servers can record the purged files of a tree, and take a tree back to an older version. */
+  hasLastVersions(): boolean {
+    return this.#knows('lastVersions')
+  }
+
   /** @throws {ApiError} `not-ready` unless all servers support trees */
   requireTrees(): void {
     if (!this.#knows('trees')) throw new FeatureOffError(TREES_ARE_OFF)
@@ -382,7 +390,7 @@ export class RaftConsensus {
    * Returns what the trash must record for a removal that is proposed at this moment: the time, the end of the
    * retention period, and who removes the pin. Returns undefined while a server does not support the trash.
    */
-  removal({ by = '' }: RemovalOptions): Removal | undefined {
+  removal({ by = '', leastKeptMs = 0 }: UnpinOptions): Removal | undefined {
     const { keepRemovedMs = 0 } = this.#init
     if (!this.hasTrash()) {
       if (keepRemovedMs > 0 && !this.#hasWarnedOfTrash)
@@ -390,7 +398,7 @@ export class RaftConsensus {
       this.#hasWarnedOfTrash = true
       return undefined
     }
-    return removalNow(by.slice(0, MAX_BY_LENGTH).toWellFormed(), Math.ceil(keepRemovedMs))
+    return removalNow(by.slice(0, MAX_BY_LENGTH).toWellFormed(), Math.ceil(Math.max(keepRemovedMs, leastKeptMs)))
   }
 
   /** Protects a pin against removal, or removes the protection. @throws {PinNotFoundError} */

@@ -53,6 +53,8 @@ export const clientMethods = {
         pin: pinRecord.optional(),
         /** The pin of the current root of the tree that has the given `lineage`. */
         latest: pinRecord.optional(),
+        /** See `KeptLookUp`. */
+        versionAtMs: count.optional(),
         kept: z.object({ untilMs: count, mode: pinMode }).optional(),
         isHidden: z.boolean().optional(),
         /**

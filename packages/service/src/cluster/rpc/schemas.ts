@@ -62,7 +62,14 @@ const pinInfoShort = z.object({
 })
 
 export const pinInfo = z
-  .object({ cid, peer: peerId, ...pinDescription.shape, ...pinInfoShort.shape, blockCount: count.optional() })
+  .object({
+    cid,
+    peer: peerId,
+    ...pinDescription.shape,
+    ...pinInfoShort.shape,
+    blockCount: count.optional(),
+    isFull: z.boolean().optional()
+  })
   .transform((info): CopyStatus => ({ ...info, ipfsPeerId: info.ipfsPeerId }))
 
 const unreadableCopy = (): PinInfoShort => ({

@@ -86,8 +86,16 @@ export interface CopiesComponents {
 }
 
 export interface WaitOptions extends AbortOptions {
-  /** If this is set, missing the minimum is a failure. It creates the error, and gets the holders that have no copy. */
-  readonly ifShort?: (copies: number, causes: readonly string[], peers: readonly PeerIdString[]) => Error
+  /**
+   * If this is set, missing the minimum is a failure. It creates the error, and gets the holders that have no copy.
+   * `isFull` says whether one of them has no room for it.
+   */
+  readonly ifShort?: (
+    copies: number,
+    causes: readonly string[],
+    peers: readonly PeerIdString[],
+    isFull: boolean
+  ) => Error
 }
 
 export class Copies {
@@ -151,11 +159,13 @@ export class Copies {
      * misses that case if `pin` is an owner's claim, because the claim does not say that the content is sharded.
      */
     let isSharded = false
+    const full = new Set<PeerIdString>()
     const asking: Omit<AwaitCopiesInit, 'holders' | 'count'> = {
       blockerTo: async (peer, signal) => (peer === this.#self ? undefined : await blockerTo?.(peer, signal)),
       onStatus: (peer, cause) => (cause === undefined ? missing.delete(peer) : missing.set(peer, cause)),
       async statusOf(peer, signal) {
         const answer = await statusOf(peer, signal)
+        if (answer.isFull === true) full.add(peer)
         // Confirm the status `sharded` against the pinset, because the peer may be out of date or lying.
         if (answer.status !== 'sharded' || (await pins.get(cid))?.type !== 'meta-pin') return answer
         isSharded = true
@@ -190,7 +200,8 @@ export class Copies {
             .filter(({ id, status }) => missing.has(id) && (status === 'failed' || status === 'left'))
             .slice(0, MAX_CAUSES)
             .map(({ id, status }) => `${nameOfPeer(id)} ${status === 'left' ? 'is stopped' : 'does not answer'}`)
-    if (copies < count && ifShort !== undefined) throw ifShort(copies, causes, [...missing.keys()])
+    if (copies < count && ifShort !== undefined)
+      throw ifShort(copies, causes, [...missing.keys()], !full.isDisjointFrom(missing))
     if (copies === 0) {
       const message = `no peer has stored ${cid} yet. It stays pinned, but add it again to be safe`
       throw new NotEnoughAllocationsError([message, ...causes].join('. '))

@@ -5,7 +5,8 @@
 
 import * as z from 'zod'
 import { stream, unary } from '../../cluster/rpc/method.ts'
-import { cid, count, nothing, peerId } from '../../cluster/rpc/schemas.ts'
+import { cid, count, encoded, nothing, peerId } from '../../cluster/rpc/schemas.ts'
+import { MAX_PURGED_BYTES } from '../../state/stored-tree.ts'
 import { MAX_CHANGE_LENGTH, verdict } from './change.ts'
 
 /** The name of an owner, or '' for the operators' tree. */
@@ -27,6 +28,11 @@ export type TemporaryClaim = z.infer<typeof claim>
 export const MAX_LOST_FILES = 4000
 const blocks = z.array(cid).max(MAX_LOST_FILES).readonly()
 
+const purged = encoded.refine(({ length }) => length >= 6 && length <= MAX_PURGED_BYTES).optional()
+const leftOut = z.object({ root: cid, outer: cid.optional(), timestampMs: count, purged })
+/** An older version of a tree, and the list of the tree's purged files. */
+export type LeftOutRequest = z.infer<typeof leftOut>
+
 export const treeMethods = {
   read: unary('Trees.read', 'member', { tree, isLinearizable: z.boolean(), after: count }, { record, index: count }),
   list: stream('Trees.list', 'member', { after: count }, record),
@@ -36,6 +42,10 @@ export const treeMethods = {
   /** Holders answer these two in `lost-files.ts`. `files` is JSON, for the reason given in `change.ts`. */
   incomplete: unary('Trees.incomplete', 'member', { root: cid, outer: cid.optional() }, { files: z.string() }),
   lacking: unary('Trees.lacking', 'member', { blocks }, { blocks }),
+  purged: unary('Trees.purged', 'member', { tree, after: count }, { purged }),
+  /** Every peer answers these two in `rollback.ts`. */
+  versions: stream('Trees.versions', 'member', nothing, { lineage: z.string().max(64), cid, timestampMs: count }),
+  leftOut: unary('Trees.leftOut', 'member', leftOut, { files: z.string() }),
   /**
    * The last row has the verdict. The rows before it are heartbeats, because a change may wait for a new holder for a
    * long time. A server that is not the leader refuses a request that `isForwarded`, and forwards any other.

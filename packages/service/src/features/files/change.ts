@@ -11,12 +11,18 @@ import type { TreeCopies, TreeVersion } from '@quorate/ports'
 import * as z from 'zod'
 import { asApiError } from '../../client-role/server-link.ts'
 import { cid, count, peerId } from '../../cluster/rpc/schemas.ts'
+import type { TreeRoots } from '../../state/stored-tree.ts'
 import { switchLimits } from '../../state/tree-ops.ts'
 
 /** Maximum length of the JSON text of one change. */
 export const MAX_CHANGE_LENGTH = 1_000_000
 
 export interface Change {
+  /**
+   * For a rollback, the roots to which the edits are applied. The change is refused unless the tree still has the root
+   * `replaces`. Requires feature level 12, because an older leader would ignore this field.
+   */
+  readonly from?: (TreeRoots & { readonly replaces: CidString }) | undefined
   readonly edits?: readonly TreeEdit[] | undefined
   /** Edits of the folder of removed files (`removed-files.ts`). They are applied before `edits`. */
   readonly removed?: readonly TreeEdit[] | undefined
@@ -83,6 +89,7 @@ const edits = z.array(
   ])
 )
 const change = z.object({
+  from: z.object({ root: cid, outer: cid.optional(), replaces: cid }).optional(),
   edits: edits.optional(),
   removed: edits.optional(),
   copies: z.object({ replicationFactorMin: z.int(), replicationFactorMax: z.int() }).optional(),

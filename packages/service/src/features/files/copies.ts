@@ -1,32 +1,52 @@
 /** Sends the blocks of a tree to its holders, and waits for their copies. Used by uploads and by the leader's queue. */
 
-import type { AbortOptions } from '@quorate/base'
-import { type CidString, defaultPinOptions, NotEnoughAllocationsError, type PeerIdString } from '@quorate/client/api'
-import type { BlockCopies } from '@quorate/ipfs'
+import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
+import { ApiError, type CidString, defaultPinOptions, type PeerIdString } from '@quorate/client/api'
+import type { BlockCopies, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
+import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { preparePin } from '../../pins/requests/pin-request.ts'
 import type { PeerParts } from '../feature.ts'
 import type { Placement } from './calls.ts'
 
-export class MissingCopiesError extends NotEnoughAllocationsError {
+const MAKE_ROOM = 'To make room, use `files rm` and `files purge`, or `pin rm`'
+
+export class MissingCopiesError extends ApiError {
   /** The holders that have no copy. */
   readonly peers: readonly PeerIdString[]
 
-  constructor(message: string, peers: readonly PeerIdString[]) {
-    super(message)
+  /** @param isFull - whether one of those holders has no room for its copy */
+  constructor(message: string, peers: readonly PeerIdString[], isFull = false) {
+    super(isFull ? 'disk-full' : 'not-enough-allocations', message)
     this.peers = peers
   }
 }
 
 /**
- * Returns the IPFS nodes to which new blocks are sent. Holders that are down are left out, so nothing waits for them.
+ * Stores new blocks of a tree on this peer, and sends them to the holders that are up. If this peer is full, only the
+ * holders get them. The blocks are protected from garbage collection until `release`.
+ *
+ * @param call - with `isRemoval`, full peers store the blocks too, because nothing else could free their space
+ * @throws {ApiError} `disk-full` if neither this peer nor any holder has room
  */
-export function copyTargets(
+export async function sendBlocks(
   { id, members, ipfsNodeOf }: Pick<PeerParts, 'id' | 'members' | 'ipfsNodeOf'>,
-  { holders, minimum }: Placement
-): BlockCopies {
+  connector: Pick<IpfsConnector, 'putBlocks'>,
+  blocks: AsyncIterable<IpfsBlock>,
+  { holders, minimum }: Placement,
+  { isRemoval = false, ...call }: AbortOptions & { readonly isRemoval?: boolean }
+): Promise<{ release(): void }> {
   const others = members.list().filter((one) => one.id !== id && one.status === 'alive' && holders.includes(one.id))
   const nodes = others.flatMap((one) => ipfsNodeOf(one.id) ?? [])
-  return { nodes, count: Math.min(nodes.length, minimum - 1) }
+  // A removal waits for every holder, because a full holder cannot fetch the blocks later.
+  const copyTo: BlockCopies = { nodes, count: isRemoval ? nodes.length : Math.min(nodes.length, minimum - 1) }
+  try {
+    return await connector.putBlocks(blocks, { ...call, copyTo, whenFull: isRemoval ? 'reserve' : 'pass-on' })
+  } catch (cause) {
+    if (errorCode(cause) !== 'no-space') throw cause
+    const more = others.length === 0 ? '' : ', and no other holder has taken the content'
+    const message = `nothing was changed, because ${nameOfPeer(id)} is full${more}: ${errorMessage(cause)}`
+    throw new ApiError('disk-full', `${message}. ${MAKE_ROOM}`, { cause })
+  }
 }
 
 /**
@@ -44,9 +64,9 @@ export async function awaitMinimum(
   const pin = { ...preparePin(cid, defaultPinOptions, undefined, factors, 0), allocations: holders }
   await copies.wait(pin, {
     ...call,
-    ifShort(count, causes, peers) {
+    ifShort(count, causes, peers, isFull) {
       const message = `nothing was changed, because the new content got only ${count} of the ${minimum} copies that it needs`
-      return new MissingCopiesError([message, ...causes].join('. '), peers)
+      return new MissingCopiesError([message, ...causes, ...(isFull ? [MAKE_ROOM] : [])].join('. '), peers, isFull)
     }
   })
 }

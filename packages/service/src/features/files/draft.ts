@@ -9,6 +9,7 @@ import { clusterClock } from '@quorate/ports'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import type { StoredTree } from '../../state/stored-tree.ts'
 import type { Change } from './change.ts'
+import { entriesOfPurge, type PurgedEntry, parseRemovedPath } from './purged-files.ts'
 import type { BatchMemory, Built, Draft } from './queue.ts'
 import { forkRemoved, pruneAfter, removedRootOf, saveVersion } from './removed-files.ts'
 import { openEditor, readBlock } from './tree-reader.ts'
@@ -20,6 +21,9 @@ export interface DraftComponents {
   readonly keepMs: number
 }
 
+/** How long a purge waits for a block that it only needs for the list of purged files. */
+const PURGE_READ_MS = 2000
+
 export async function openDraft(parts: DraftComponents, { current }: StoredTree, signal: AbortSignal): Promise<Draft> {
   const { connector, denyList, keepMs } = parts
   let mayReadDenied = true
@@ -30,6 +34,7 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
   let removed = forkRemoved(files, EMPTY_FOLDER)
   let storedRemoved: Promise<CidString> | undefined
   let freedBytes = 0
+  const purged: PurgedEntry[] = []
   const rootOf = async (editor: TreeEditor): Promise<CidString> => (await editor.linkAt('/'))!.cid
 
   /** Returns the roots from which a change starts. The outer root is not read earlier, because it may be lost. */
@@ -40,6 +45,25 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
     if (roots === undefined && !isOuterLost) storedRemoved ??= removedRootOf(files, current?.outer)
     const start = roots ?? { files: storedRoot, removed: isOuterLost ? EMPTY_FOLDER : await storedRemoved! }
     return { files: unlessLost(start.files), removed: unlessLost(start.removed) }
+  }
+
+  /** Returns the roots from which a rollback starts. */
+  async function startAt({ root, outer, replaces }: NonNullable<Change['from']>): Promise<NonNullable<typeof roots>> {
+    if (roots !== undefined || storedRoot !== replaces)
+      throw new ApiError('file-changed', 'nothing was rolled back, because the tree was changed meanwhile')
+    return { files: root, removed: await removedRootOf(files, outer) }
+  }
+
+  /** Adds the versions that a purge has deleted to the list of purged files. */
+  async function notePurged(gone: readonly RemovedEntry[]): Promise<void> {
+    const versions = []
+    for (const { path: place, cid } of gone) {
+      const { path, removedAtMs } = parseRemovedPath(place)
+      const live = await files.linkAt(path).catch(() => undefined)
+      if (Number.isSafeInteger(removedAtMs)) versions.push({ path, removedAtMs, cid, live: live?.cid })
+    }
+    const read = (cid: CidString) => readBlock(connector, cid, signal, PURGE_READ_MS)
+    for (const entry of await entriesOfPurge(read, versions, signal)) purged.push(entry)
   }
 
   function reopen(at: NonNullable<typeof roots>): void {
@@ -74,11 +98,12 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
 
     async apply(whole, batch) {
       const { change, lostRoots } = splitLostRoots(whole)
-      const before = await startOf(lostRoots)
-      const hasLost = lostRoots.length > 0
+      const before = await (change.from === undefined ? startOf(lostRoots) : startAt(change.from))
+      const hasLost = lostRoots.length > 0 || change.from !== undefined
       if (roots === undefined || hasLost) reopen(before)
       try {
         const gone = await edit(change, batch)
+        if (isPurge(change)) await notePurged(gone)
         roots = { files: await rootOf(files), removed: await rootOf(removed) }
         const bytes = gone.reduce((sum, { dagBytes }) => sum + dagBytes, 0)
         freedBytes = Math.min(freedBytes + Math.min(bytes, change.maxFreedBytes ?? bytes), Number.MAX_SAFE_INTEGER)
@@ -92,10 +117,11 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
 
     async finish(batch): Promise<Built> {
       // An edit fails if its path has other content in this attempt. The next search then finds the right path.
-      for (const lost of batch.lost) await draft.apply({ removed: [lost] }, batch).catch(() => undefined)
+      for (const lost of batch.lost)
+        await draft.apply({ removed: [lost], isRewrite: true }, batch).catch(() => undefined)
       const root = (await files.linkAt('/'))!
       if (roots?.removed === EMPTY_FOLDER)
-        return { root: root.cid, blocks: files.finish().blocks, expiresAtMs: undefined, freedBytes }
+        return { root: root.cid, blocks: files.finish().blocks, expiresAtMs: undefined, freedBytes, purged }
       const outer = files.fork(EMPTY_FOLDER)
       await outer.apply([
         { op: 'put', path: '/files', ...root },
@@ -104,11 +130,14 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
       const expiries = (await removed.namesAt('/')).map(Number).filter(Number.isSafeInteger)
       const expiresAtMs = expiries.length === 0 ? undefined : Math.min(...expiries)
       const { root: top, blocks } = outer.finish()
-      return { root: root.cid, outer: top.cid, blocks, expiresAtMs, freedBytes }
+      return { root: root.cid, outer: top.cid, blocks, expiresAtMs, freedBytes, purged }
     }
   }
   return draft
 }
+
+const isPurge = ({ edits = [], removed = [], isRewrite }: Change): boolean =>
+  isRewrite !== true && edits.length === 0 && removed.length > 0
 
 /**
  * Takes the removals of lost roots out of a change. `repair` removes a lost root like any other entry, but an editor

@@ -5,21 +5,24 @@
  * - `local-trees.ts` and `remote-trees.ts` take each change to the leader.
  * - `queue.ts` commits the changes there. `draft.ts` applies their edits, and `holders.ts` chooses the holders.
  * - `removed-files.ts` keeps deleted and overwritten files, and `upkeep.ts` deletes them when their time is up.
+ * - `rollback.ts` takes a lost tree back to an older version, without the files that `purged-files.ts` lists.
  */
 
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import type { Feature, FeatureParts, PeerParts, ServerParts } from '../feature.ts'
 import { treeMethods } from './calls.ts'
 import { broughtBy } from './change.ts'
-import { awaitMinimum, copyTargets } from './copies.ts'
+import { awaitMinimum, sendBlocks } from './copies.ts'
 import { openDraft } from './draft.ts'
 import { TreeHolders } from './holders.ts'
 import type { TreeLink } from './link.ts'
 import { LocalTrees } from './local-trees.ts'
 import { answerSearches } from './lost-files.ts'
+import { withPurged } from './purged-files.ts'
 import { TreeQueue } from './queue.ts'
 import { remoteTrees } from './remote-trees.ts'
 import { restoreTree } from './restore-tree.ts'
+import { Rollbacks } from './rollback.ts'
 import { fileRoutes } from './routes.ts'
 import { TreeFiles } from './tree-files.ts'
 import { Upkeep } from './upkeep.ts'
@@ -49,16 +52,15 @@ export const files: Feature = {
       link.onLeader()
     })
     return {
-      ...onEveryPeer(peer, link),
+      ...onEveryPeer(peer, link, () => link.answer()),
       workers: [upkeep],
-      start: () => link.answer(),
       async stop() {
         stopWatching()
         await queue.stop()
       }
     }
   },
-  onClient: (peer, client) => ({ ...onEveryPeer(peer, remoteTrees(client)), start: () => answerSearches(peer) })
+  onClient: (peer, client) => onEveryPeer(peer, remoteTrees(client), () => answerSearches(peer))
 }
 
 function createQueue(peer: PeerParts, server: ServerParts, holders: TreeHolders): TreeQueue {
@@ -72,19 +74,32 @@ function createQueue(peer: PeerParts, server: ServerParts, holders: TreeHolders)
     refuseDenied({ edits, isRewrite }) {
       if (isRewrite !== true) for (const cid of broughtBy(edits)) refuseDenied(denyList, cid)
     },
-    store: (blocks, to, call) =>
-      connector.putBlocks(ReadableStream.from(blocks), { ...call, copyTo: copyTargets(peer, to) }),
+    store: (blocks, to, call) => sendBlocks(peer, connector, ReadableStream.from(blocks), to, call),
+    async logPurged({ id: tree, revision }, entries, call) {
+      if (!server.consensus.hasLastVersions()) return
+      const purged = withPurged(await server.state.purgedFrom(tree), entries)
+      await server.consensus.logTree({ kind: 'tree-purged', tree, revision, purged }, call)
+    },
     awaitCopies: (cid, placement, call) => awaitMinimum(peer, cid, placement, call)
   })
 }
 
-function onEveryPeer(peer: PeerParts, link: TreeLink): FeatureParts {
+/** @param answer - registers the handlers of the calls that depend on the role */
+function onEveryPeer(peer: PeerParts, link: TreeLink, answer: () => void): FeatureParts {
   const parts = { ...peer, link }
+  const rollbacks = new Rollbacks(parts)
   return {
+    start() {
+      answer()
+      rollbacks.answer()
+    },
     api: {
       files: new TreeFiles(parts, ''),
       trees: {
         list: async (call = {}) => (await link.list(call)).map((tree) => ({ ...tree, outerRoot: tree.outerRoot })),
+        lost: ({ signal = new AbortController().signal } = {}) => rollbacks.lost(signal),
+        rollBack: (tree, { to, signal = new AbortController().signal }) =>
+          rollbacks.rollBack(tree, { to, signal }, (change) => new TreeFiles(parts, tree).send(change, { signal })),
         restore(saved, signal) {
           const tree = new TreeFiles(parts, saved.tree)
           const repair = () => tree.repair({ signal })

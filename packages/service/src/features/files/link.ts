@@ -15,6 +15,12 @@ export interface TreeLink {
   claim(claim: TemporaryClaim, call: AbortOptions): Promise<Placement>
   /** Ends a temporary claim, if it exists. */
   release(tree: string, cid: CidString, call: AbortOptions): Promise<void>
+  /**
+   * Returns the list of the tree's purged files (`purged-files.ts`), if it has one.
+   *
+   * @throws {ApiError} `not-ready` unless all servers keep such lists
+   */
+  purged(tree: string, call: AbortOptions): Promise<Uint8Array | undefined>
   /** Takes a change to the leader, and repeats it if the leader changes. */
   change(request: ChangeRequest, call: AbortOptions): Promise<Verdict>
 }

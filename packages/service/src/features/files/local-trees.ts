@@ -11,6 +11,7 @@ import { asApiError } from '../../client-role/server-link.ts'
 import { classifyFailure, LeaderReplacedError } from '../../cluster/consensus/failures.ts'
 import { isEverywhere, preparePin } from '../../pins/requests/pin-request.ts'
 import { ownerClaimant, UPLOAD } from '../../state/claims.ts'
+import { FeatureOffError, ROLLBACKS_ARE_OFF } from '../../state/feature-levels.ts'
 import { LINEAGE } from '../../state/marks.ts'
 import { encodePin } from '../../state/pin-codec.ts'
 import { EMPTY_ROOT, treeIn } from '../../state/stored-tree.ts'
@@ -59,6 +60,7 @@ export class LocalTrees implements TreeLink {
       withIndex({ placement: await this.claim(claim, { signal }) })
     )
     handle(methods.release, ({ tree, cid }, { signal }) => this.release(tree, cid, { signal }))
+    handle(methods.purged, async ({ tree }) => ({ purged: await this.purged(tree) }))
     rpc.handleStream(methods.change, (request, { signal }) => this.#answerChange(request, signal), 0)
   }
 
@@ -147,6 +149,11 @@ export class LocalTrees implements TreeLink {
   release(tree: string, cid: CidString, call: AbortOptions): Promise<void> {
     const claimant = tree === '' ? UPLOAD : ownerClaimant(tree, 'upload')
     return this.#parts.consensus.logUnpins([cid], { ...call, claimant, by: 'upload' })
+  }
+
+  async purged(tree: string): Promise<Uint8Array | undefined> {
+    if (!this.#parts.consensus.hasLastVersions()) throw new FeatureOffError(ROLLBACKS_ARE_OFF)
+    return await this.#parts.state.purgedFrom(tree)
   }
 
   change(request: ChangeRequest, call: AbortOptions): Promise<Verdict> {

@@ -28,7 +28,7 @@ export interface LostFile {
 
 /** A wait that is still running after this time starts the first search. The pauses then double. */
 const FIRST_SEARCH_MS = 2000
-const SEARCH_MS = 600_000
+export const SEARCH_MS = 600_000
 /** Limits the memory of a search. No edit can name a deeper path. */
 const MAX_DEPTH = 2100
 /** A link takes more bytes than this. So a chunk whose DAG exceeds its content by less has no links. */
@@ -66,11 +66,15 @@ const readLocal = (connector: IpfsConnector, cid: CidString, call: AbortOptions)
     throw error
   })
 
-/** Lists the entries of a version that are incomplete on this node. It does not read the chunks of files. */
+/**
+ * Lists the entries of a version that are incomplete on this node. It does not read the chunks of files.
+ *
+ * @param call - blocks for which `isErased` is true count as missing, even if they have not been wiped yet
+ */
 export async function listIncomplete(
   connector: IpfsConnector,
   { root, outer }: TreeRoots,
-  call: Required<AbortOptions>
+  { isErased, ...call }: Required<AbortOptions> & { readonly isErased?: (cid: Cid) => boolean }
 ): Promise<LostFile[]> {
   const found: LostFile[] = []
   const intact = new NodeSet()
@@ -90,6 +94,10 @@ export async function listIncomplete(
   ): Promise<boolean> {
     call.signal.throwIfAborted()
     if (intact.has(cid) || depth > MAX_DEPTH) return true
+    if (isErased?.(cid) === true) {
+      note(names, entry, cid)
+      return false
+    }
     const isUnread = isLeaf || cid.code !== DAG_PB
     if (isUnread && (await connector.embedded?.hasStored?.(cid, call))) return true
     const bytes = inlineBytes(cid) ?? (await readLocal(connector, cid.toString(), call))
@@ -148,7 +156,7 @@ export interface LossSearch {
   readonly current: TreeRoots
   /** The version to search. */
   readonly version: TreeRoots
-  /** Every peer that may have blocks of either version. */
+  /** Every peer that may have blocks of either version. The first full member among them searches its copy. */
   readonly holders: readonly PeerIdString[]
 }
 
@@ -162,7 +170,7 @@ export async function findLost(
   const call = { signal, timeoutMs: SEARCH_MS }
   const statusOf = copyStatusOf(current.outer ?? current.root, id, parts)
   const answers = await Promise.all(holders.map((peer) => statusOf(peer, signal)))
-  const searcher = members.list().find((one) => holders.includes(one.id) && !one.storing)?.id
+  const searcher = holders.find((peer) => members.list().some((one) => one.id === peer && !one.storing))
   if (searcher === undefined || answers.some(({ status }) => status === 'pinned')) return []
   let files: readonly LostFile[] =
     searcher === id

@@ -31,6 +31,7 @@ import { type Change, type ChangeRequest, decodeChange, refusalFor, unknownOutco
 import { MissingCopiesError } from './copies.ts'
 import type { TreeHolders } from './holders.ts'
 import { type LostFile, LostFilesError, removalsOf, unlessLost } from './lost-files.ts'
+import type { PurgedEntry } from './purged-files.ts'
 
 /** The next version of a tree while it is being built. Implemented in `draft.ts`. */
 export interface Draft {
@@ -45,6 +46,8 @@ export interface Built extends TreeRoots {
   readonly blocks: readonly IpfsBlock[]
   readonly expiresAtMs: number | undefined
   readonly freedBytes: number
+  /** What the changes have purged. */
+  readonly purged: readonly PurgedEntry[]
 }
 
 /** What the drafts of one batch share. */
@@ -63,8 +66,14 @@ export interface TreeQueueComponents {
   readonly draft: (tree: StoredTree, signal: AbortSignal) => Promise<Draft>
   /** @throws if the change brings in content that is denied */
   readonly refuseDenied: (change: Change) => void
-  /** Stores blocks and sends them to the holders. They are protected from garbage collection until `release`. */
-  readonly store: (blocks: readonly IpfsBlock[], to: Placement, call: AbortOptions) => Promise<{ release(): void }>
+  /** Stores blocks and sends them to the holders, as `sendBlocks` in `copies.ts` describes. */
+  readonly store: (
+    blocks: readonly IpfsBlock[],
+    to: Placement,
+    call: AbortOptions & { readonly isRemoval: boolean }
+  ) => Promise<{ release(): void }>
+  /** Commits additions to the list of a tree's purged files. */
+  readonly logPurged: (tree: StoredTree, purged: readonly PurgedEntry[], call: AbortOptions) => Promise<unknown>
   /** @throws {MissingCopiesError} */
   readonly awaitCopies: (cid: CidString, placement: Placement, call: AbortOptions) => Promise<void>
 }
@@ -85,6 +94,7 @@ const OF_ONE_CHANGE: ReadonlySet<string> = new Set([
   'content-denied',
   'invalid-pin',
   'too-large',
+  'disk-full',
   'not-enough-allocations'
 ])
 
@@ -129,6 +139,9 @@ const isRemoved = (file: LostFile): boolean => file.isRemoved
 
 /** Marks a failure of consensus, after which the sender repeats its change. It is no verdict. */
 class Interrupted extends Error {}
+
+const interrupt = (cause: unknown): Promise<never> =>
+  Promise.reject(isUncertain(cause) ? new Interrupted('', { cause }) : cause)
 
 export class TreeQueue {
   readonly #parts: TreeQueueComponents
@@ -230,7 +243,10 @@ export class TreeQueue {
           }
           const isShort = error instanceof MissingCopiesError
           if (isShort && retries++ < MAX_RETRIES && (await this.#hasOtherHolders(attempt, error))) continue
-          const isOfOne = isShort ? changing.some(({ change }) => change.copies) : OF_ONE_CHANGE.has(codeOf(error))
+          const isOfOne =
+            isShort && error.code !== 'disk-full'
+              ? changing.some(({ change }) => change.copies)
+              : OF_ONE_CHANGE.has(codeOf(error))
           const refused = changing.length > 0 ? changing : open()
           // Cancel first, so that a caller who gets the refusal finds no trace of its change.
           await this.#settled(id, term)
@@ -298,9 +314,11 @@ export class TreeQueue {
     const staged = { root, outer, ...copies, timestampMs: clusterClock.now(), allocations, from: placement.from }
     const isStaged = await consensus
       .logTree({ kind: 'tree-stage', tree: tree.id, revision, staged }, { signal: term })
-      .catch((cause: unknown) => Promise.reject(isUncertain(cause) ? new Interrupted('', { cause }) : cause))
+      .catch(interrupt)
     if (!isStaged) return false
-    await this.#awaitCopies(tree, version)
+    // A rollback fetches from a peer that need not be a holder, so the holders cannot tell what is lost.
+    await this.#awaitCopies(changing.some(({ change }) => change.from) ? undefined : tree.current, version)
+    if (version.purged.length > 0) await this.#parts.logPurged(tree, version.purged, { signal: term }).catch(interrupt)
     const bytes = tree.id === '' ? 0 : await holders.measure(outer ?? root, placement, { signal })
 
     // Check the rights again, now that the changes commit. Revoking a token aborts the signals of its requests.
@@ -332,7 +350,7 @@ export class TreeQueue {
   }
 
   /** @throws {MissingCopiesError} which is a `LostFilesError` if files are damaged on every holder */
-  async #awaitCopies({ current }: StoredTree, version: StoredVersion): Promise<void> {
+  async #awaitCopies(current: TreeRoots | undefined, version: StoredVersion): Promise<void> {
     const { awaitCopies } = this.#parts
     const { placement, newBlocks } = version
     const wait = async (signal: AbortSignal): Promise<void> => {
@@ -374,7 +392,8 @@ export class TreeQueue {
     const placed = changing.flatMap(({ change }) => change.placed ?? [])
     const placement = await holders.place(tree, attempt.copies, { placed, failed })
     attempt.placement = placement
-    const held = await store(blocks, placement, { signal })
+    const isRemoval = changing.every(({ change }) => change.isRewrite === true || onlyRemoves(change))
+    const held = await store(blocks, placement, { signal, isRemoval })
     const newBlocks = new Set(blocks.map(({ cid }) => cid))
     return { ...built, newBlocks, placement, signal, release: () => held.release() }
   }

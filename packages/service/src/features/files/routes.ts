@@ -161,6 +161,12 @@ export function fileRoutes(
     problems: await filesOf(call).repair({ ...call.query, signal: call.signal })
   }))
 
+  server.stream(routes.filesLost, ({ signal }) => parts.peer.trees.lost({ signal }))
+  server.object(routes.filesRollback, async ({ query: { owner = '', to }, signal }) => {
+    if (owner !== '') await parts.peer.owners.get(owner, { signal })
+    return await parts.peer.trees.rollBack(owner, { to, signal })
+  })
+
   server.stream(routes.filesRemoved, (call) => filesOf(call).removed(call.query.path, { signal: call.signal }))
   server.object(routes.filesRestore, async (call) => {
     const { path, force, ...options } = call.query

@@ -3,7 +3,7 @@
 import { ApiError, BadRequestError, type BlockFrame, type CidString, routes, syncLimits } from '@quorate/client/api'
 import { type Call, type DeniedPathsComponents, peerFor, type RouteServer } from '@quorate/http'
 import { cidText, parseCid } from '@quorate/ipfs/dag'
-import type { ClusterPeer, FilesApi, TreeUpload } from '@quorate/ports'
+import { type ClusterPeer, type FilesApi, LOST_TREE_ADVICE, type TreeUpload } from '@quorate/ports'
 import { framesRoute } from '../../api/rest/frames.ts'
 import { Difference } from '../../content/upload/difference.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
@@ -32,7 +32,10 @@ export function syncRoutes(
         if (cid !== root) refuseDenied(denyList, cid)
         for await (const { bytes } of peer.blocks.read('walk', [parseCid(cid)], signal))
           if (bytes !== undefined) return Uint8Array.from(bytes)
-        throw new ApiError('ipfs-timeout', `no peer has sent the block ${cid} of a folder above ${call.query.path}`)
+        throw new ApiError(
+          'ipfs-timeout',
+          `no peer has sent the block ${cid} of a folder above ${call.query.path}. ${LOST_TREE_ADVICE}`
+        )
       }
     })
     const path = `/${names.join('/')}`

@@ -28,6 +28,7 @@ import { broughtBy, type Change, type Changed, encodeChange, resultOf } from './
 import type { TreeLink } from './link.ts'
 import { describeLoss, findLost, type LostFile, LostFilesError, removalsOf, unlessLost } from './lost-files.ts'
 import { cleanPath, RemovedFiles, versionsOf } from './removed-files.ts'
+import { Rollbacks } from './rollback.ts'
 import { openEditor, readBlock } from './tree-reader.ts'
 import { SMALL, Upload } from './upload.ts'
 
@@ -248,6 +249,7 @@ export class TreeFiles implements FilesApi {
     if (lost.length > 0) {
       // The rest of a folder that has lost one shard can still be read, so only the user may remove it.
       if (!removeLost || lost.some(({ isPartial, isRemoved }) => isPartial && !isRemoved)) return lost.map(describeLoss)
+      await new Rollbacks(this.#parts).refuseToGiveUp({ tree: this.#tree, root: first.root }, lost, signalOf(call))
       const [edits, removed] = [false, true].map((is) => removalsOf(lost.filter(({ isRemoved }) => isRemoved === is)))
       await this.send({ edits, removed, isRewrite: true }, call)
       return lost.map((file) => `${describeLoss(file)}, so it was removed`)

@@ -5,7 +5,7 @@ import { ApiError, type CidString } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
 import { TreeEditor } from '@quorate/ipfs/edit'
-import { clusterClock } from '@quorate/ports'
+import { clusterClock, LOST_TREE_ADVICE } from '@quorate/ports'
 
 /** Some member has every block of a tree, so a read that takes this long means that its holders are down. */
 const READ_MS = 15_000
@@ -18,8 +18,7 @@ export async function readBlock(
 ): Promise<Uint8Array> {
   const stored = await connector.embedded?.readStored(parseCid(cid), { signal })
   if (stored !== undefined) return stored
-  const advice =
-    limitMs === READ_MS ? '. If all holders are up, `quorate-ctl files repair` names the damaged files' : ''
+  const advice = limitMs === READ_MS ? `. ${LOST_TREE_ADVICE}` : ''
   const late = () =>
     new ApiError('ipfs-timeout', `no peer has sent the block ${cid} within ${limitMs / 1000} seconds${advice}`)
   using deadline = new Deadline(limitMs, signal, late)
@@ -41,9 +40,15 @@ export function openEditor(
   signal: AbortSignal,
   refuse?: (cid: CidString) => void
 ): TreeEditor {
+  /** All changes of a batch share an editor, and they should not each wait for the same lost block. */
+  const failures = new Map<CidString, unknown>()
   const read = async (cid: CidString): Promise<Uint8Array> => {
     if (cid !== root) refuse?.(cid)
-    return await readBlock(connector, cid, signal)
+    if (failures.has(cid)) throw failures.get(cid)
+    return await readBlock(connector, cid, signal).catch((error: unknown) => {
+      failures.set(cid, error)
+      throw error
+    })
   }
   return new TreeEditor(root, { read, signal, now: () => clusterClock.now() })
 }

@@ -14,7 +14,7 @@ import { blockOf } from '../../content/upload/car-parts.ts'
 import type { PeerParts } from '../feature.ts'
 import type { Placement } from './calls.ts'
 import type { Change, Changed } from './change.ts'
-import { awaitMinimum, copyTargets } from './copies.ts'
+import { awaitMinimum, sendBlocks } from './copies.ts'
 import type { TreeLink } from './link.ts'
 
 /** An upload beyond either limit gets its copies before its edit is queued. */
@@ -81,8 +81,7 @@ export class Upload implements TreeUpload {
   }
 
   async #store(blocks: AsyncIterable<IpfsBlock>, { signal = this.#init.signal }: AbortOptions): Promise<void> {
-    const copyTo = copyTargets(this.#parts, this.#placement)
-    const held = await this.#parts.refusing.putBlocks(blocks, { signal, copyTo })
+    const held = await sendBlocks(this.#parts, this.#parts.refusing, blocks, this.#placement, { signal })
     if (this.#open.disposed) held.release()
     else this.#open.defer(() => held.release())
   }

@@ -28,6 +28,7 @@ import type {
 import type { WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { weakening } from '../../pins/requests/pin-request.ts'
+import { whyNotReplaced } from '../../pins/requests/why.ts'
 import { failure, isSelected, renewed } from '../../pins/trash/local-trash.ts'
 import { ownerClaimant } from '../../state/claims.ts'
 import { splitBatch } from '../../state/ops.ts'
@@ -104,10 +105,10 @@ export class LocalOwnerClaims implements OwnerClaims {
     requests: readonly OwnerRequest[],
     { warn, ...call }: WriteOptions & WarnOptions = {}
   ): Promise<readonly (OwnedPin | Error)[]> {
-    const { consensus, owners } = this.#parts
+    const { consensus, owners, state } = this.#parts
     // These requests are merged with the existing pin. Catch up first, or a pin that another peer has just acknowledged
-    // would be overwritten.
-    if (requests.some(({ stated }) => stated !== undefined)) await consensus.readBarrier(call)
+    // would be overwritten. A replacement must also see a name that has just been published.
+    if (requests.some(({ stated, replaces }) => (stated ?? replaces) !== undefined)) await consensus.readBarrier(call)
     const owner = await owners.get(name, call)
     using turn = new DisposableStack()
     let isHeavy = false
@@ -120,7 +121,9 @@ export class LocalOwnerClaims implements OwnerClaims {
     /** The pins prepared so far in this call. A later request for the same CID builds on the earlier one. */
     const asked = new Map<CidString, Pin>()
     let copiedBytes = 0
-    const prepared = requests.map((request, at): NewClaim | Error | undefined => {
+    const staying = requests.map(({ replaces }) => replaces && whyNotReplaced(state, replaces, name))
+    const prepared = requests.map((given, at): NewClaim | Error | undefined => {
+      const request = staying[at] === undefined ? given : { ...given, replaces: undefined }
       const { cid, options } = request
       if (at >= count || copiedBytes > MAX_READ_BYTES) return tooMuchToRead(cid)
       const [content, holders] = found.get(cid)!
@@ -145,11 +148,12 @@ export class LocalOwnerClaims implements OwnerClaims {
     const outcomes = prepared.map((claim) =>
       claim === undefined || claim instanceof Error ? claim : (refusals.next().value ?? claim)
     )
-    for (const claim of outcomes) {
+    for (const [at, claim] of outcomes.entries()) {
       if (claim === undefined || claim instanceof Error || claim.isUnpinned === true) continue
       const [content] = found.get(claim.pin.cid)!
-      const warning = weakening(content && ownClaim(content, ownerClaimant(name)), claim.pin)
-      if (warning !== undefined) warn?.(warning, claim.pin.cid)
+      const own = content && ownClaim(content, ownerClaimant(name))
+      const warnings = [weakening(own, claim.pin), staying[at]].filter(Boolean)
+      if (warnings.length > 0) warn?.(warnings.join('. '), claim.pin.cid)
     }
     return await Promise.all(outcomes.map((outcome, at) => this.#resultOf(name, requests[at]!.cid, outcome, found)))
   }

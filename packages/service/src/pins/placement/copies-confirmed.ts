@@ -4,20 +4,24 @@
  *
  * If the pin was moved, this copy may be the only intact copy. It is therefore kept until the new holders have their
  * copies, and one of them has verified its copy (decision 0062). If the pin was removed and `cluster.keep_removed` is
- * set, the content is retained for that period, whether or not the pin was allocated to this peer.
+ * set, the content is retained for that period, whether or not the pin was allocated to this peer. The last complete
+ * version of a tree of files is kept until this peer has a newer one (decision 0085).
  */
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, StoringCopies } from '@quorate/client/api'
 import type { KeptLookUp, Retention } from '@quorate/ports'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
+import { LINEAGE, lineageOf } from '../../state/marks.ts'
 import { onlyStores } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
+import type { LastVersions } from '../tracker/last-versions.ts'
 import { type CopyCalls, confirmMovedCopy } from './checked-copy.ts'
 import type { HandOverComponents } from './hand-over.ts'
 import { askAboutLatest } from './latest-root.ts'
 
 const ASK_TIMEOUT_MS = 5_000
+const LAST_VERSION = 'this is the last complete version of a tree on this peer, and is kept until it has a newer one'
 
 export interface CopiesConfirmedComponents {
   readonly id: PeerIdString
@@ -38,6 +42,9 @@ export interface CopiesConfirmedComponents {
    */
   readonly storingOf?: (peer: PeerIdString) => StoringCopies | undefined
   readonly statusAt: CopyCalls['statusAt']
+  readonly versions: Pick<LastVersions, 'lineagesOf' | 'advance' | 'roomFor'>
+  /** Returns the size of a pin as another holder has measured it, or undefined if none reports it. */
+  readonly sizeOf: (pin: Pin, options: AbortOptions) => Promise<number | undefined>
   /**
    * The last check before this peer's copy is removed. It runs once all holders report the pin as pinned. Returns a
    * reason to keep this peer's copy if no holder has verified the blocks of its own copy yet.
@@ -58,7 +65,7 @@ export async function reasonToKeep(
   signal: AbortSignal,
   removed?: Pin
 ): Promise<string | Retention | undefined> {
-  const { id, holdsPins, lookUp, caughtUp } = components
+  const { id, holdsPins, lookUp, caughtUp, versions } = components
   const limited = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)])
   try {
     // Wait for the pinset to catch up. After this peer has rejoined the cluster or lost its state, its pinset is
@@ -68,9 +75,20 @@ export async function reasonToKeep(
     return 'this copy is kept until a leader confirms that it is not needed'
   }
   const { pin, kept } = await lookUp(cid, { signal })
-  // An old version of a tree has no pin. If the tree has moved to other peers, this copy of its files may be the only
-  // intact one, so the rule for moved pins applies with the tree's current root.
-  if (pin === undefined && kept === undefined && removed !== undefined)
+  const lineages = await versions.lineagesOf(cid, removed, { signal })
+  for (const lineage of lineages) {
+    const reason = await askAboutLatest(
+      lookUp,
+      { cid, metadata: { [LINEAGE]: lineage } },
+      { signal },
+      async (latest) =>
+        latest.cid === cid ? undefined : await reasonToKeepVersion(components, lineage, latest, signal)
+    )
+    if (reason !== undefined) return reason
+  }
+  // Any other old version of a tree has no pin either. If the tree has moved to other peers, this copy of its files may
+  // be the only intact one, so the rule for moved pins applies with the tree's current root.
+  if (pin === undefined && kept === undefined && removed !== undefined && lineages.length === 0)
     return await askAboutLatest(lookUp, removed, { signal }, async (latest) =>
       latest.type === 'meta-pin' || (holdsPins && concerns(latest, id))
         ? undefined
@@ -85,6 +103,23 @@ export async function reasonToKeep(
   if (concerns(pin, id) && (holdsPins || pin.allocations.length > 0))
     return 'this copy is kept because the pin is allocated to this peer'
   return await reasonToAwaitHolders(components, pin, limited, signal)
+}
+
+/** Returns why this peer must keep its last complete version of a tree whose current root is `latest`. */
+async function reasonToKeepVersion(
+  components: CopiesConfirmedComponents,
+  lineage: string,
+  latest: Pin,
+  signal: AbortSignal
+): Promise<string | undefined> {
+  const { id, holdsPins, versions, sizeOf, unchecked } = components
+  const limited = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)])
+  if (!holdsPins || !concerns(latest, id)) return await reasonToAwaitHolders(components, latest, limited, signal)
+  if (await versions.advance(lineage, latest, { signal })) return undefined
+  // A peer without room for both versions gives up the older one, but only if the current one would then fit.
+  const roomBytes = await versions.roomFor(lineage, latest.cid, { signal })
+  if (roomBytes === undefined || ((await sizeOf(latest, { signal })) ?? 0) > roomBytes) return LAST_VERSION
+  return await unchecked(latest, signal)
 }
 
 /** Returns why this peer must keep its copy of a pin that has moved to other peers, or undefined if it need not. */
@@ -132,8 +167,9 @@ export async function reasonToAwaitCheck(
   const others = members.list().filter((member) => member.id !== id && concerns(pin, member.id))
   // A pin without allocations is meant for all peers, so this peer removes its copy only if it is a client that has
   // stopped holding pins. If blocks of that copy are missing, it cannot be the last intact copy, so do not wait for
-  // another peer's check.
-  if (pin.allocations.length === 0 && (await contentAt(id, [pin], { signal }))[0] === 'collected') return undefined
+  // another peer's check. That does not apply to a tree, of which this peer may have an older version.
+  const isPlain = pin.allocations.length === 0 && lineageOf(pin) === undefined
+  if (isPlain && (await contentAt(id, [pin], { signal }))[0] === 'collected') return undefined
   const holders = others
     .filter(({ storing, holdsPins }) => storing === undefined && (holdsPins || pin.allocations.length > 0))
     .map((member) => member.id)

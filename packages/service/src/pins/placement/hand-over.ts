@@ -113,12 +113,12 @@ export class HandOver {
       const lineage = lineageOf(pin)
       if (!concerns(pin, this.#peer) && !moved.has(lineage ?? pin.cid)) return
       // The drained peer may have an earlier version of a tree, even if it lacks the current root.
-      const isHeld = (cid: CidString): Promise<boolean> =>
-        statusAt(this.#peer, cid, options).then(
-          ({ status }) =>
-            lineage === undefined ? HELD.has(status) || status === 'cluster_error' : status !== 'pin_error',
+      const isHeld = async (cid: CidString): Promise<boolean> =>
+        lineage !== undefined ||
+        (await statusAt(this.#peer, cid, options).then(
+          ({ status }) => HELD.has(status) || status === 'cluster_error',
           () => true
-        )
+        ))
       onDone(await this.#confirm(pin, isHeld, options))
     })
   }

@@ -11,8 +11,10 @@ import { lineageOf } from '../../state/marks.ts'
 /** How often a question is repeated at once because the tree has changed while it was being asked. */
 const ATTEMPTS = 8
 
+type Marked = Pick<Pin, 'cid' | 'metadata'>
+
 /** Returns the pin of the current root of the tree that `pin` is marked as a version of. Undefined for other pins. */
-export async function latestRoot(lookUp: KeptLookUp, pin: Pin, call: AbortOptions): Promise<Pin | undefined> {
+export async function latestRoot(lookUp: KeptLookUp, pin: Marked, call: AbortOptions): Promise<Pin | undefined> {
   const lineage = lineageOf(pin)
   return lineage === undefined ? undefined : (await lookUp(pin.cid, { ...call, lineage })).latest
 }
@@ -25,7 +27,7 @@ export async function latestRoot(lookUp: KeptLookUp, pin: Pin, call: AbortOption
  */
 export async function askAboutLatest<T>(
   lookUp: KeptLookUp,
-  version: Pin,
+  version: Marked,
   call: AbortOptions,
   ask: (latest: Pin) => Promise<T | undefined>
 ): Promise<T | undefined> {

@@ -2,8 +2,8 @@
  * The background worker `replacements`, which runs on the leader (decision 0071).
  *
  * When a pin is replaced by another pin, its *successor*, the old pin is kept by a *superseded* claim. This worker
- * removes that claim when the successor has reached its minimum number of copies, or has itself been removed. The
- * claims are part of the replicated state, so a new leader continues the work.
+ * removes that claim when the successor has reached its minimum number of copies, or has itself been removed, but not
+ * while a name points to the old pin. The claims are part of the replicated state, so a new leader continues the work.
  */
 
 import {
@@ -22,6 +22,8 @@ import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { isOfOperators, ownerOf, successorOf } from '../../state/claims.ts'
 import { isListed } from '../../state/owned-content.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
+import { keepsAllOf } from '../../state/removed-pin.ts'
+import { nameFor } from '../../state/series.ts'
 
 /**
  * The pause between two rounds starts at `FIRST_PAUSE_MS` and doubles up to `LONGEST_PAUSE_MS`. Each new replacement
@@ -35,9 +37,14 @@ const LONGEST_PAUSE_MS = 2_000
  */
 const PAUSE_FACTOR = 5
 const CONCURRENT_CLAIMS = 16
+/**
+ * If the successor is removed before it has its copies, the old pin may be the only complete version. The trash then
+ * retains its content for at least this long.
+ */
+const CANCELLED_MS = 24 * 3_600_000
 
 export interface ReplacementsComponents {
-  readonly state: Pick<PinsetState, 'supersededPages' | 'claims'>
+  readonly state: Pick<PinsetState, 'supersededPages' | 'claims' | 'names'>
   readonly consensus: Pick<RaftConsensus, 'logUnpinUnchanged'>
   readonly follow: (listener: PinsetListener) => () => void
   readonly isLeader: () => boolean
@@ -143,7 +150,7 @@ export class Replacements extends LoopWorker {
    * @param known - the results of this round so far, keyed by the claimant, whose name contains the successor's CID
    */
   async #progressOf(first: Claim, known: Map<string, Progress>, call: AbortOptions): Promise<Progress> {
-    const { state, hasCopies } = this.#parts
+    const { hasCopies } = this.#parts
     const owner = ownerOf(first.claimant)
     const distances = new Map([[first.claimant, 0]])
     const ends: Progress[] = []
@@ -152,8 +159,8 @@ export class Replacements extends LoopWorker {
       let end = known.get(claimant)
       if (end === undefined) {
         const cid = successorOf({ claimant })!
-        const own = (await state.claims(cid))?.claims.filter((claim) => ownerOf(claim.claimant) === owner) ?? []
-        const isPinned = own.some(owner === undefined ? isOfOperators : isListed)
+        const { own, listed } = await this.#claimsOf(cid, owner)
+        const isPinned = listed.length > 0
         for (const next of isPinned ? [] : own.filter(successorOf))
           if (!distances.has(next.claimant)) distances.set(next.claimant, distance + 1)
         end = { outcome: !isPinned ? 'gone' : (await hasCopies(cid, owner, call)) ? 'complete' : 'waiting', steps: 1 }
@@ -167,12 +174,27 @@ export class Replacements extends LoopWorker {
     return progress
   }
 
+  /** Returns the claims of an owner, or of the operators, on a CID. Those in `listed` appear in its list of pins. */
+  async #claimsOf(cid: CidString, owner: string | undefined): Promise<{ own: Claim[]; listed: Claim[] }> {
+    const own = (await this.#parts.state.claims(cid))?.claims.filter((claim) => ownerOf(claim.claimant) === owner) ?? []
+    return { own, listed: own.filter(owner === undefined ? isOfOperators : isListed) }
+  }
+
   async #end({ claimant, pin, outcome }: Claim & Progress, call: AbortOptions): Promise<boolean> {
-    const { consensus, logger } = this.#parts
-    if (!(await consensus.logUnpinUnchanged(pin, { ...call, claimant, by: 'replacement' }))) return false
-    const fields = { cid: pin.cid, successor: successorOf({ claimant }), owner: ownerOf(claimant) }
+    const { state, consensus, logger } = this.#parts
+    const owner = ownerOf(claimant)
+    const isPinnedAgain = (await this.#claimsOf(pin.cid, owner)).listed.some((claim) => keepsAllOf(claim.pin, pin))
+    // The name was published after the replacement, because a replacement does not supersede a pin that has a name.
+    if (!isPinnedAgain && nameFor(state.names(), pin.cid, owner) !== undefined) return false
+    const leastKeptMs = outcome === 'gone' && !isPinnedAgain ? CANCELLED_MS : 0
+    if (!(await consensus.logUnpinUnchanged(pin, { ...call, claimant, by: 'replacement', leastKeptMs }))) return false
+    const fields = { cid: pin.cid, successor: successorOf({ claimant }), owner }
     if (outcome === 'complete') logger.debug(fields, 'released a replaced pin, because its successor has its copies')
-    else logger.warn(fields, 'released a replaced pin, because its successor was removed before it had its copies')
+    else
+      logger.warn(
+        fields,
+        'moved a replaced pin to the trash, because its successor was removed before it had its copies'
+      )
     return true
   }
 }

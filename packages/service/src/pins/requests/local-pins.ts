@@ -64,7 +64,7 @@ import {
   type ReplicationDefaults,
   weakening
 } from './pin-request.ts'
-import { replacementsIn, whyKept } from './why.ts'
+import { replacementsIn, whyKept, whyNotReplaced } from './why.ts'
 
 /** Chooses the holders of a pin that is not allocated to all peers. */
 export type AllocatePin = (request: AllocationRequest) => readonly PeerIdString[]
@@ -188,17 +188,19 @@ export class LocalPins implements Pins {
     this.#refuseErased(cid)
     // With `pinUpdate`, the pin of `cid` copies the options of another pin. Catch up with the leader first, because
     // another server may have just pinned `cid`. If this server did not see that pin, the copied options would
-    // overwrite it.
-    if (pinUpdate !== undefined) await this.refresh('default', call)
+    // overwrite it. A replacement must also see a name that has just been published.
+    if ((pinUpdate ?? replaces) !== undefined) await this.refresh('default', call)
     const existing = await state.claims(cid)
     const source = pinUpdate === undefined ? undefined : await state.listed(pinUpdate)
     const pin = this.#prepare({ cid, options }, existing, source)
-    if (replaces === undefined || replaces === cid) {
+    const old = replaces === cid ? undefined : replaces
+    const staying = old && whyNotReplaced(state, old)
+    if (old === undefined || staying !== undefined) {
       await consensus.logPin(pin, call).catch(unlessErased)
       this.#refuseErased(cid)
-    } else await this.#replace(replaces, pin, call)
-    const warning = weakening(claimOf(existing, OPERATORS), pin)
-    if (warning !== undefined) warn?.(warning, cid)
+    } else await this.#replace(old, pin, call)
+    const warnings = [weakening(claimOf(existing, OPERATORS), pin), staying].filter(Boolean)
+    if (warnings.length > 0) warn?.(warnings.join('. '), cid)
     const isShared = existing?.claims.some(({ claimant }) => claimant !== OPERATORS) === true
     return (isShared ? await state.listed(cid) : undefined) ?? pin
   }

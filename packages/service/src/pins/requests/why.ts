@@ -5,7 +5,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PinClaim, PinClaims, Replacement } from '@quorate/client/api'
-import { type Claim, clusterClock } from '@quorate/ports'
+import { type Claim, clusterClock, ownerIn } from '@quorate/ports'
 import {
   type ClaimedPin,
   idIn,
@@ -18,7 +18,7 @@ import {
 } from '../../state/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { keepsAllOf } from '../../state/removed-pin.ts'
-import { claimantOf, pointsInto, seriesWith } from '../../state/series.ts'
+import { claimantOf, nameFor, pointsInto, seriesWith } from '../../state/series.ts'
 import { claimOfRoot, type ShardClaims } from '../shards/shard-claims.ts'
 
 export interface WhyComponents {
@@ -49,6 +49,21 @@ export async function whyKept(
     claims.push({ holder: 'trash', id: entry.by, pin: { ...entry.pin, expireAtMs: entry.keptUntilMs } })
   const names = [...state.names().values()].filter(({ published }) => pointsInto(published?.value, cid))
   return { cid, claims, names: names.map(({ label }) => label).sort() }
+}
+
+/**
+ * Returns a warning if a replacement must leave the pin of `old` as it is, because a website or a follow relies on it.
+ * The state keeps an owner's versions and follows by itself, so for an owner only the names are checked.
+ */
+export function whyNotReplaced(
+  state: Pick<PinsetState, 'names' | 'series'>,
+  old: CidString,
+  owner?: string
+): string | undefined {
+  const name = nameFor(state.names(), old, owner)
+  if (name !== undefined) return `${old} stays pinned, because the name ${name} points to it`
+  const isListed = owner === undefined && seriesWith(state.series(), old).some(({ id }) => ownerIn(id) === undefined)
+  return isListed ? `${old} stays pinned, because it is a published version or the content of a follow` : undefined
 }
 
 /**

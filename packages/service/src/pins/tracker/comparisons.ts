@@ -19,6 +19,7 @@ import type { TrackerClock } from '../../node/clock.ts'
 import { cidFromBytes } from '../../state/pin-codec.ts'
 import { noteDamage } from '../../state/renewable-store.ts'
 import { isUnavailable } from './ipfs-watch.ts'
+import type { LastVersions } from './last-versions.ts'
 import type { Listings } from './listing.ts'
 import type { OperationStore } from './operation-store.ts'
 import { reconcile, type Slice } from './reconcile.ts'
@@ -48,6 +49,7 @@ export interface ComparisonsComponents {
   /** The folder in which `store` keeps its database. */
   readonly folder: string
   readonly runner: Runner
+  readonly versions: Pick<LastVersions, 'found'>
   readonly clock: TrackerClock
   readonly logger: Logger
   /** Called after a comparison has queued operations. */
@@ -206,7 +208,16 @@ export class Comparisons {
       const hasLostIndex =
         run !== this.#reconciledRun && (await connector.embedded?.hasLostIndex?.({ signal })) === true
       const { queued, lost, last } = await reconcile(
-        { peerId, pinset, listings, store, hasLostIndex, now, onUpdate: (update) => runner.changed(update) },
+        {
+          peerId,
+          pinset,
+          listings,
+          store,
+          hasLostIndex,
+          now,
+          onUpdate: (update) => runner.changed(update),
+          onVersion: (pin) => this.#components.versions.found(pin, { signal })
+        },
         signal,
         slice
       )

@@ -12,6 +12,7 @@
  *   unpinned.
  * - `/k/<cid>`: The CID is *kept*: its pin was removed, but the IPFS node retains the content until a deadline (see
  *   `kept-copies.ts`).
+ * - `/v/<lineage>`: The last complete version of a tree of files (see `last-versions.ts`).
  *
  * Writes are not synced to disk, because every start compares the pinset with the IPFS node and queues lost operations
  * again. A process crash loses nothing, because the kernel already has the written data. A system crash may lose some
@@ -26,7 +27,7 @@ import { readFile } from 'node:fs/promises'
 import { BoundedMap, Lock, orUndefined } from '@quorate/base'
 import type { PageOptions, Retention } from '@quorate/ports'
 import type { LevelDatastore } from 'datastore-level'
-import { beginBatch, makeDurable, ShortReads, scanPages } from '../../state/level-store.ts'
+import { beginBatch, makeDurable, ShortReads, scan, scanPages } from '../../state/level-store.ts'
 import { openVerifiedStore } from '../../state/level-tables.ts'
 import { cidToBytes, idOfCid } from '../../state/pin-codec.ts'
 import { LaneQueue, type LaneReader } from './lane-queue.ts'
@@ -44,6 +45,7 @@ import {
 const OPERATION_PREFIX = '/o/'
 const HELD_PREFIX = '/h/'
 const KEPT_PREFIX = '/k/'
+const VERSION_PREFIX = '/v/'
 const SCHEDULE_KEY = '/m/schedule'
 const COUNTS_KEY = '/m/counts'
 /** On Linux, this file contains a random ID that changes at every boot. */
@@ -120,6 +122,14 @@ interface Move {
    * older operations.
    */
   readonly isNew: boolean
+}
+
+/** The newest root of a lineage (`state/marks.ts`) that this peer has pinned completely. */
+export interface LastVersion {
+  readonly lineage: string
+  readonly cid: string
+  /** When the version was made, on the cluster's clock. */
+  readonly timestampMs: number
 }
 
 export interface Scheduled {
@@ -412,6 +422,18 @@ export class OperationStore {
         ...(JSON.parse(Buffer.from(value).toString()) as Retention),
         id: key.slice(KEPT_PREFIX.length)
       }))
+  }
+
+  versions(): Promise<LastVersion[]> {
+    return Array.fromAsync(scan(this.#store, VERSION_PREFIX), ([, value]) => JSON.parse(Buffer.from(value).toString()))
+  }
+
+  /** Stores or deletes the last complete version of a lineage. Call it inside `exclusive`. */
+  async writeVersion(lineage: string, version: LastVersion | undefined): Promise<void> {
+    const batch = beginBatch(this.#store)
+    if (version === undefined) batch.del(VERSION_PREFIX + lineage)
+    else batch.put(VERSION_PREFIX + lineage, Buffer.from(JSON.stringify(version)))
+    await batch.write()
   }
 
   async close(): Promise<void> {

@@ -76,6 +76,8 @@ export interface Operation {
    * queued again.
    */
   readonly isErased?: boolean
+  /** True if the last attempt has failed because the IPFS node had no room for a block. */
+  readonly isFull?: boolean
 }
 
 /**
@@ -207,13 +209,14 @@ const OPERATION_VERSION = 1
 export function encodeOperation(operation: Operation): Uint8Array {
   const writer = new ByteWriter()
   writer.u8(OPERATION_VERSION)
-  const { kind, phase, stalled, isRepair, isErased } = operation
+  const { kind, phase, stalled, isRepair, isErased, isFull } = operation
   writer.u8(
     (kind === 'unpin' ? 1 : 0) |
       (phase === 'error' ? 2 : 0) |
       (stalled ? 4 : 0) |
       (isRepair ? 8 : 0) |
-      (isErased ? 16 : 0)
+      (isErased ? 16 : 0) |
+      (isFull ? 32 : 0)
   )
   writer.varint(operation.attempts)
   writer.varint(Math.max(0, Math.floor(operation.changedAtMs)))
@@ -239,6 +242,7 @@ export function decodeOperation(bytes: Uint8Array): Operation {
     stalled: (flags & 4) !== 0,
     ...((flags & 8) !== 0 && { isRepair: true }),
     ...((flags & 16) !== 0 && { isErased: true }),
+    ...((flags & 32) !== 0 && { isFull: true }),
     attempts: reader.varint(),
     changedAtMs: reader.varint(),
     dueAtMs: reader.varint(),

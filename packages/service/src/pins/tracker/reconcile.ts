@@ -9,6 +9,7 @@
 
 import { defaultPinOptions, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { PinRecordReader } from '@quorate/ports'
+import { lineageOf } from '../../state/marks.ts'
 import { cidFromBytes, decodePin, readPinHead } from '../../state/pin-codec.ts'
 import { decideOnCompare } from './decide.ts'
 import type { IpfsPins, Listings } from './listing.ts'
@@ -28,6 +29,8 @@ export interface ReconcileComponents {
   readonly now: () => number
   /** Called for each update right after it is written, while the store is still locked. */
   readonly onUpdate: (update: Update) => void
+  /** Called for each pin with the mark of a tree that the IPFS node has completely. The store is not locked. */
+  readonly onVersion?: (pin: Pin) => Promise<void>
 }
 
 /** A part of the pins, in the order of their IDs. */
@@ -94,7 +97,8 @@ async function settle(
     return { id, cid, mode }
   })
   await ipfs.prepare?.(asked)
-  return await store.exclusive(async () => {
+  const versions: Pin[] = []
+  const queued = await store.exclusive(async () => {
     const entries = await store.entries(rows.map((row) => row.id))
     // Query the node only now, with the store locked and the entries read. Each pin then either still has its operation
     // in `entries`, or is already pinned on the node. If the node were queried earlier, a pin that completed in between
@@ -104,6 +108,7 @@ async function settle(
     for (const [position, { id, pin: listed }] of rows.entries()) {
       const before = entries[position]
       if (before === undefined) continue
+      if (listed && states[position] === 'recursive' && lineageOf(listed) !== undefined) versions.push(listed)
       const placeholder = (): Pin => placeholderPin(id)
       const decide = (pin: Pin | undefined): Entry =>
         decideOnCompare(before, pin, states[position] ?? 'unknown', peerId, now(), placeholder, components.hasLostIndex)
@@ -116,6 +121,8 @@ async function settle(
     for (const update of updates) components.onUpdate(update)
     return updates.filter(({ before, after }) => after.operation !== undefined && after.operation !== before.operation)
   })
+  for (const pin of versions) await components.onVersion?.(pin)
+  return queued
 }
 
 /** Creates a stand-in `Pin` with default options, for a CID whose real pin is unknown. */

@@ -10,6 +10,7 @@ import { clusterClock, type KeptLookUp, type Retention } from '@quorate/ports'
 import type { TrackerClock } from '../../node/clock.ts'
 import { awaitsParts, lineageOf, MIRRORED_FROM } from '../../state/marks.ts'
 import type { KuboRepair } from './kubo-repair.ts'
+import type { LastVersions } from './last-versions.ts'
 import { failedOperation, formatSeconds, type Operation, postponedOperation, type TrackerConfig } from './operation.ts'
 
 /**
@@ -70,6 +71,7 @@ export interface RunComponents {
   /** Returns the blocks that an upload has sent ahead of its pin. */
   readonly offered: (id: string) => readonly IpfsBlock[] | undefined
   readonly reasonToKeep: ReasonToKeep
+  readonly versions: Pick<LastVersions, 'whilePinning' | 'failedForSpace' | 'unpinned' | 'has'>
   readonly repairInKubo: KuboRepair
   readonly lookUp: KeptLookUp
   readonly predecessorOf?: PredecessorOf | undefined
@@ -204,8 +206,17 @@ export class Run {
     const error = this.#reason(failure)
     if (failure instanceof CopyNeededError) return postponedOperation(stored, error, this.#config, nowMs)
     const outcome = { error, stalled: wasEnded && this.blocks === 0 }
-    const failed = failedOperation(stored, outcome, this.#config, nowMs, this.#components.random())
-    const isErased = stored.kind === 'pin' && failure instanceof IpfsRequestError && failure.code === 'denied'
+    const code = stored.kind === 'pin' && failure instanceof IpfsRequestError ? failure.code : undefined
+    const { isFull: _before, ...retry } = failedOperation(
+      stored,
+      outcome,
+      this.#config,
+      nowMs,
+      this.#components.random()
+    )
+    const failed = code === 'no-space' ? { ...retry, isFull: true } : retry
+    if (code === 'no-space') this.#components.versions.failedForSpace(stored.pin)
+    const isErased = code === 'denied'
     // A pin that is marked as erased is not retried until the block is allowed again. If that may already have happened
     // during this attempt, leave the mark off, or the pin would miss its retry.
     return isErased && this.#allowedCount === this.#components.allowedCount() ? { ...failed, isErased } : failed
@@ -252,10 +263,15 @@ export class Run {
   }
 
   async #call(): Promise<void> {
-    const { connector } = this.#components
     const { pin, kind } = this.operation
     const { signal } = this.#controller
     if (kind === 'unpin') return await this.#unpin()
+    await this.#components.versions.whilePinning(pin, { signal }, () => this.#pin(pin))
+  }
+
+  async #pin(pin: Pin): Promise<void> {
+    const { connector } = this.#components
+    const { signal } = this.#controller
     if (pin.mode === 'direct' && (await this.#staysRecursive())) return
     if (this.operation.isRepair === true)
       await this.#components.repairInKubo(pin, signal, (progress) => this.#progressed(progress))
@@ -289,7 +305,9 @@ export class Run {
     )
     if (typeof reason === 'string') throw new CopyNeededError(reason)
     this.kept = reason
-    if (reason === undefined) await this.#components.connector.unpin(cid, { signal })
+    if (reason !== undefined) return
+    await this.#components.connector.unpin(cid, { signal })
+    await this.#components.versions.unpinned(cid)
   }
 
   /**
@@ -298,12 +316,14 @@ export class Run {
    * Kubo never replaces a recursive pin in this way, so the result is false for Kubo.
    */
   async #staysRecursive(): Promise<boolean> {
-    const { connector, lookUp } = this.#components
+    const { connector, lookUp, versions } = this.#components
     const { cid } = this.operation.pin
     const { signal } = this.#controller
     if (connector.embedded === undefined || (await connector.pinLsCid(cid, { signal })) !== 'recursive') return false
     const { pin, kept } = await lookUp(cid, { signal })
     this.kept = kept?.mode === 'recursive' ? kept : undefined
-    return this.kept !== undefined || pin?.mode === 'recursive'
+    if (this.kept !== undefined || pin?.mode === 'recursive') return true
+    if (versions.has(cid)) throw new CopyNeededError('this peer still needs it whole, as its last version of a tree')
+    return false
   }
 }

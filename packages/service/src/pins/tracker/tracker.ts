@@ -9,6 +9,7 @@
  * - `runner.ts` runs the operations.
  * - `comparisons.ts` finds missed changes by comparing the pinset with the IPFS node.
  * - `kept-copies.ts` unpins removed content after its retention period.
+ * - `last-versions.ts` remembers the last complete version of each tree of files.
  * - `copy-checks.ts` verifies copies on request from other peers.
  * - `status.ts` reports the statuses.
  *
@@ -52,6 +53,7 @@ import { CopyChecks } from './copy-checks.ts'
 import { concerns, covers, decideOnChange, mergeChanges, type PinChange } from './decide.ts'
 import { KeptCopies } from './kept-copies.ts'
 import { createKuboRepair } from './kubo-repair.ts'
+import { LastVersions } from './last-versions.ts'
 import { Listings } from './listing.ts'
 import { type Operation, type OperationKind, queuedOperation, type TrackerConfig } from './operation.ts'
 import { type Entry, idOf, OperationStore, type Update } from './operation-store.ts'
@@ -135,6 +137,7 @@ interface Parts {
   readonly availability: AvailabilityProbe
   readonly status: StatusReader
   readonly kept: KeptCopies
+  readonly versions: LastVersions
   readonly checks: CopyChecks
   readonly comparisons: Comparisons
 }
@@ -190,6 +193,11 @@ export class LocalPinTracker implements PinTracker {
     const now = (): number => this.#clock.now()
     const { lookUp = async (cid) => ({ pin: await pinset.get(cid), kept: undefined }) } = this.#components
     const repairInKubo = createKuboRepair(connector)
+    const write = async (updates: readonly Update[]): Promise<void> => {
+      await this.#write(store, runner, updates)
+      runner.poke()
+    }
+    const versions = new LastVersions({ store, connector, lookUp, write, clock: this.#clock }, await store.versions())
     const runner: Runner = new Runner(
       {
         store,
@@ -202,6 +210,7 @@ export class LocalPinTracker implements PinTracker {
         onFetched: (root) => checks.fetched(root),
         offered: (id) => this.#awaited.take(id),
         repairInKubo,
+        versions,
         reasonToKeep: this.#components.reasonToKeep ?? (async () => undefined),
         lookUp,
         predecessorOf: this.#components.predecessorOf,
@@ -224,14 +233,10 @@ export class LocalPinTracker implements PinTracker {
       now
     })
     const availability = new AvailabilityProbe({ store, runner, connector, clock: this.#clock })
-    const write = async (updates: readonly Update[]): Promise<void> => {
-      await this.#write(store, runner, updates)
-      runner.poke()
-    }
     const stopping = this.#stopping.signal
     const shared = { peerId, store, lookUp, write, clock: this.#clock, logger, stopping }
     const comparisons: Comparisons = new Comparisons(
-      { ...this.#components, ...shared, runner, listings: this.#listings },
+      { ...this.#components, ...shared, runner, versions, listings: this.#listings },
       this.#config.recoverIntervalMs
     )
     const kept = new KeptCopies(shared)
@@ -258,7 +263,7 @@ export class LocalPinTracker implements PinTracker {
       this.#awaited.written(updates)
       this.#tellFollowers(updates)
     }
-    this.#parts = { store, runner, availability, status, kept, checks, comparisons }
+    this.#parts = { store, runner, availability, status, kept, versions, checks, comparisons }
     runner.start()
     void kept.releaseAll()
     availability.start()
@@ -338,6 +343,11 @@ export class LocalPinTracker implements PinTracker {
     return await this.#started().checks.check(request, isStoring, options)
   }
 
+  /** The last complete version of each tree of files on this peer. */
+  get versions(): LastVersions {
+    return this.#started().versions
+  }
+
   /** Whether this peer has pinned the CID for the cluster, and has not removed it yet. */
   async holds(cid: CidString): Promise<boolean> {
     const [entry] = await this.#started().store.entries([idOf(cid)])
@@ -393,7 +403,7 @@ export class LocalPinTracker implements PinTracker {
 
   async status(cid: CidString, options: StatusOptions = {}): Promise<CopyStatus> {
     await this.#caughtUp()
-    const { status, runner } = this.#started()
+    const { status, runner, store } = this.#started()
     if (options.isAwaited !== true) return await status.one(cid, options)
     const id = idOf(cid)
     runner.prefer(id)
@@ -403,7 +413,8 @@ export class LocalPinTracker implements PinTracker {
       (copy) => toBeMade.has(copy.status),
       options
     )
-    return { ...info, blockCount: runner.attemptOf(id)?.blocks ?? 0 }
+    const isFull = info.status !== 'pinned' && (await store.get(id))?.isFull === true
+    return { ...info, blockCount: runner.attemptOf(id)?.blocks ?? 0, ...(isFull && { isFull }) }
   }
 
   offer(cid: CidString, blocks: readonly IpfsBlock[]): Promise<boolean> {

@@ -32,6 +32,7 @@ import { batchLimits } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { isPart, keepsAllOf } from '../../state/removed-pin.ts'
+import { rootsOf } from '../../state/stored-tree.ts'
 import type { AllocatePin } from '../requests/local-pins.ts'
 import { isEverywhere } from '../requests/pin-request.ts'
 import { claimOfRoot, type ShardClaims } from '../shards/shard-claims.ts'
@@ -39,7 +40,7 @@ import { listShards, type ShardList } from '../shards/shard-list.ts'
 import { type FoundContent, type KeptContent, worstContent } from './kept-content.ts'
 
 export interface LocalTrashComponents {
-  readonly state: Pick<PinsetState, 'withEntry' | 'latestRoot' | 'trashPages' | 'get' | 'claims' | 'denials'>
+  readonly state: Pick<PinsetState, 'withEntry' | 'latestRoot' | 'treeOf' | 'trashPages' | 'get' | 'claims' | 'denials'>
   readonly shards: Pick<ShardClaims, 'finish'>
   readonly consensus: Pick<RaftConsensus, 'hasTrash' | 'logPins' | 'commit'>
   readonly pins: Pick<Pins, 'refresh'>
@@ -62,8 +63,12 @@ export class LocalTrash implements Trash {
     const { pin, entry } = await this.#parts.state.withEntry(cid)
     const untilMs = entry?.keptUntilMs ?? 0
     const isKept = entry !== undefined && !clusterClock.hasPassed(untilMs) && !keepsAllOf(pin, entry.pin)
-    const latest = lineage && (await this.#parts.state.latestRoot(lineage))
-    return { pin, kept: isKept ? { untilMs, mode: entry.pin.mode } : undefined, ...(latest && { latest }) }
+    const kept = isKept ? { untilMs, mode: entry.pin.mode } : undefined
+    if (lineage === undefined) return { pin, kept }
+    const latest = await this.#parts.state.latestRoot(lineage)
+    const { current, staged } = this.#parts.state.treeOf(lineage) ?? {}
+    const versionAtMs = [current, staged].find((version) => rootsOf(version).includes(cid))?.timestampMs ?? 0
+    return { pin, kept, ...(latest && { latest }), versionAtMs }
   }
 
   async *list(selection: TrashSelection, call: PageOptions = {}): AsyncGenerator<readonly TrashEntry[]> {

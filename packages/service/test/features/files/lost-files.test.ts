@@ -33,7 +33,7 @@ class Holder {
     id: 'self',
     connector: this.connector,
     members: { list: () => [{ id: 'self' }] },
-    tracker: { status: async () => ({ status: 'pinning' }) },
+    tracker: { status: async () => ({ status: 'pinning' }), versions: { list: () => [] } },
     rpc: { call: async (_peer: string, _method: unknown) => ({ status: 'pinning', blocks: [] }) }
   } as unknown as Parameters<typeof findLost>[0]
   readonly queue = new TreeQueue({
@@ -57,6 +57,7 @@ class Holder {
     draft: (...draft) =>
       openDraft({ connector: this.connector, denyList: { get: () => DenyList.empty }, keepMs: 8e12 }, ...draft),
     refuseDenied: () => undefined,
+    logPurged: async () => undefined,
     store: async (blocks) => {
       for (const block of blocks) await this.put(block)
       return { release: () => undefined }

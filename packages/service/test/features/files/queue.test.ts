@@ -74,7 +74,7 @@ class Cluster {
   }
 
   async #apply(operation: TreeOperation): Promise<boolean> {
-    assert.ok(operation.kind !== 'tree-remove')
+    assert.ok(operation.kind === 'tree-stage' || operation.kind === 'tree-switch')
     const kind = operation.kind === 'tree-switch' ? 'switch' : operation.staged ? 'stage' : 'cancel'
     if (kind !== 'cancel') await this.#step(kind)
     const { staged, ...tree } = treeIn(this.trees, operation.tree)
@@ -110,6 +110,7 @@ class Cluster {
       refuseDenied: ({ edits = [] }) => {
         if (edits.some(({ path }) => this.denied.has(path))) throw new ApiError('content-denied', 'it is denied')
       },
+      logPurged: async () => undefined,
       store: async (blocks) => {
         await this.#step('store')
         for (const { cid, bytes } of blocks) this.blocks.set(cid, bytes)

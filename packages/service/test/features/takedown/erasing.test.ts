@@ -79,7 +79,8 @@ class Peer {
         releaseKept: async () => undefined,
         keptPins: () => ReadableStream.from([]),
         compare: () => undefined,
-        retryErased: async () => undefined
+        retryErased: async () => undefined,
+        versions: { list: () => [], has: () => false } as never
       },
       // As if a mirror claimed the site again at once.
       search: () => ReadableStream.from([{ found: [SITE], files: this.files, searched: 1, total: 1 }]),

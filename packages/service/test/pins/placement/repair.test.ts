@@ -197,6 +197,8 @@ describe('the copy of a pin that was moved away', () => {
         lookUp: async () => ({ pin, kept: undefined }),
         caughtUp,
         unchecked: async () => undefined,
+        versions: { lineagesOf: async () => [] } as never,
+        sizeOf: async () => undefined,
         ...others,
         statusAt: async (peer) => ({ status: pinnedAt.includes(peer) ? 'pinned' : 'pinning' })
       },

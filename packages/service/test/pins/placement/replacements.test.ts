@@ -4,6 +4,8 @@ import { Readable } from 'node:stream'
 import { describe, it, type TestContext } from 'node:test'
 import { defaultPinOptions } from '@quorate/client/api'
 import { finishImport } from '../../../src/agent/server/finish-import.ts'
+import type { UnpinOptions } from '../../../src/cluster/consensus/raft-consensus.ts'
+import { removalNow } from '../../../src/cluster/consensus/removal-time.ts'
 import { OwnerLog } from '../../../src/features/owners/owner-log.ts'
 import { Replacements } from '../../../src/pins/placement/replacements.ts'
 import { ownerClaimant } from '../../../src/state/claims.ts'
@@ -11,7 +13,7 @@ import { stagePins } from '../../../src/state/imported-pins.ts'
 import { decodePin } from '../../../src/state/pin-codec.ts'
 import { silent, until } from '../../cluster/consensus/fakes.ts'
 import { temporaryFolder, testCid, testPin } from '../../state/fixtures.ts'
-import { openServer } from '../single-server.ts'
+import { HOUR_MS, openServer } from '../single-server.ts'
 
 const [A, B, C] = [1, 2, 3].map(testCid) as [string, string, string]
 
@@ -62,6 +64,20 @@ describe('a replaced pin of the operators', () => {
     const { entry } = await state.withEntry(A)
     assert.deepEqual([entry!.pin.name, entry!.removedAtMs], ['site', first!.removedAtMs])
     assert.ok(entry!.keptUntilMs! > first!.keptUntilMs!)
+  })
+
+  it('stays while a name that was published after the replacement points to it', async (t) => {
+    const { pin, replace, release, complete, waiting, state } = await open(t)
+    await pin(A)
+    await replace(A, B)
+    complete.add(B)
+    const nameOf = (label: string) => () => new Map([['id', { label, published: { value: `/ipfs/${A}/docs` } }]])
+    const names = t.mock.method(state, 'names', nameOf('www') as never)
+    await release()
+    assert.deepEqual(await waiting(), [A])
+    names.mock.mockImplementation(nameOf('alice/www') as never)
+    await release()
+    assert.deepEqual(await waiting(), [])
   })
 
   it('does not return to the trash after a purge', async (t) => {
@@ -171,6 +187,20 @@ describe('a replaced pin of an owner', () => {
     assert.deepEqual([bytes(), await saved()], [615, []])
     await purge(server, B)
     assert.equal(bytes(), 600)
+  })
+
+  it('is retained for a day if its successor is removed, and counts for the quota until it is purged', async (t) => {
+    const server = await openOwner(t)
+    const { log, bytes, release, consensus, state } = server
+    const removal = consensus.removal.bind(consensus)
+    t.mock.method(consensus, 'removal', (call: UnpinOptions) => removalNow(removal(call)!.by, call.leastKeptMs ?? 0))
+    await log.claim('a', [{ pin: testPin(2), bytes: 300, replaces: A }])
+    await consensus.logUnpin(B, { claimant: ownerClaimant('a') })
+    await release()
+    assert.equal(bytes(), 600)
+    assert.ok((await state.owners.content('a', A))!.removed!.keptUntilMs! > Date.now() + 23.9 * HOUR_MS)
+    await purge(server, A)
+    assert.deepEqual([bytes(), await state.get(A)], [0, undefined])
   })
 
   it('is kept without a trash, but no more of them than one quota', async (t) => {

@@ -3,8 +3,9 @@
  * (step 2 of "The life of a pin" in `docs/design/architecture.md`).
  */
 
-import { type CidString, type GlobalPinInfo, type Pin, routes, staleHeader } from '@quorate/client/api'
+import { type CidString, type GlobalPinInfo, type Pin, type PinOptions, routes, staleHeader } from '@quorate/client/api'
 import {
+  type Call,
   type DeniedPathsComponents,
   peerFor,
   type RouteServer,
@@ -12,13 +13,15 @@ import {
   type Sender,
   withWarning
 } from '@quorate/http'
-import { type ClusterPeer, type PinsApi, reserveMemory } from '@quorate/ports'
+import { type ClusterPeer, type PinsApi, reserveMemory, updatingPin, type WarnOptions } from '@quorate/ports'
 
 /**
  * How many CIDs of one status request are queried concurrently. Concurrent calls to the IPFS node and to other peers
  * are batched into shared messages.
  */
 const CONCURRENT_CIDS = 16
+
+type Pinning = (pins: PinsApi, call: WarnOptions) => Promise<Pin>
 
 export function pinRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedPathsComponents): void {
   const pins = (sender: Sender | undefined): PinsApi => peerFor(peer, sender).pins
@@ -34,13 +37,16 @@ export function pinRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedP
     return pin
   })
 
-  server.object(routes.pin, ({ params, query, sender, signal }) =>
-    withWarning((warn) => pins(sender).pin(params.cid, query, { signal, warn }))
-  )
+  function pinning({ query, sender, signal, by }: Call<unknown, PinOptions, unknown>, pin: Pinning): Promise<Pin> {
+    const run = () => withWarning((warn) => pin(pins(sender), { signal, warn }))
+    return query.pinUpdate ? updatingPin(peerFor(peer, sender), query.pinUpdate, { signal, by }, run) : run()
+  }
+  server.object(routes.pin, (call) => pinning(call, (api, own) => api.pin(call.params.cid, call.query, own)))
   for (const route of [routes.pinIpfs, routes.pinIpns, routes.pinIpld]) {
-    server.object(route, async ({ params, query, sender, signal }) => {
+    server.object(route, async (call) => {
+      const { params, query, signal } = call
       await refuseWithTargets(rules, params.path, { signal })
-      return await withWarning((warn) => pins(sender).pinPath(params.path, query, { signal, warn }))
+      return await pinning(call, (api, own) => api.pinPath(params.path, query, own))
     })
   }
   server.object(routes.unpin, ({ params, sender, signal, by }) => pins(sender).unpin(params.cid, { signal, by }))

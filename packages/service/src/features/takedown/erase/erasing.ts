@@ -77,13 +77,13 @@ const KUBO = 'its IPFS node is Kubo, which keeps the blocks until "ipfs repo gc"
 class CannotWipeError extends Error {}
 
 export interface ErasingComponents {
-  readonly connector: Pick<IpfsConnector, 'embedded' | 'getBlock' | 'unpin' | 'pinLsCid'>
+  readonly connector: Pick<IpfsConnector, 'embedded' | 'kubo' | 'getBlock' | 'unpin' | 'pinLsCid'>
   readonly denials: Pick<Denials, 'blocks' | 'watch'>
   readonly erasures: ErasureLog
   readonly pins: Pick<Pins, 'allFollowed' | 'claims'>
   readonly trees: Pick<TreesApi, 'rewrite'>
   readonly lookUp: KeptLookUp
-  readonly tracker: Pick<LocalPinTracker, 'releaseKept' | 'keptPins' | 'compare' | 'retryErased'>
+  readonly tracker: Pick<LocalPinTracker, 'releaseKept' | 'keptPins' | 'compare' | 'retryErased' | 'versions'>
   readonly search: LocalSearch
   /**
    * Whether this peer is a storing member. Such a member cannot write to the log, so it cannot add blocks or pins to an
@@ -318,6 +318,7 @@ export class Erasing extends LoopWorker {
     const list = await BlockList.read(erasures, cid, call)
     if (list.erasedIndex === 0) throw new Error(ALLOWED)
     const files: TreeEntry[] = []
+    await this.#unpinOlderVersions(cid, signal)
     if (onlyStores() || this.#reported.has(hashOfCid(cid))) return { list, files }
     const wasComplete = list.isComplete
     if (!wasComplete) await list.extend((cids) => this.#readHere(cids, signal), signal)
@@ -351,13 +352,28 @@ export class Erasing extends LoopWorker {
     return { list, files }
   }
 
-  /** Waits until the IPFS node has dropped every pin whose last claim was removed before this call. */
+  /**
+   * Unpins the older versions of trees that contain a block. The tracker still keeps such a version, so the embedded
+   * node wipes the erased blocks and keeps the others (`deletion-gate.ts`). Kubo loses the whole version.
+   */
+  async #unpinOlderVersions(block: CidString, signal: AbortSignal): Promise<void> {
+    const { connector, tracker, lookUp } = this.#parts
+    if (!(await this.#has(parseCid(block), signal))) return
+    await using search =
+      (await connector.embedded?.openSearch?.(block)) ?? connector.kubo?.openSearch?.(block, this.#init.folder)
+    const roots = tracker.versions.list().map(({ cid }) => ({ cid, mode: 'recursive' }) as const)
+    for (const root of (await search?.among(roots, { signal })) ?? [])
+      if ((await lookUp(root, { signal })).pin === undefined) await connector.unpin(root, { signal })
+  }
+
+  /** Waits until the IPFS node has dropped every pin whose last claim was removed before this call, except the last versions of trees. */
   async #awaitTracker(signal: AbortSignal): Promise<void> {
     const { connector, pins, tracker, lookUp } = this.#parts
     const call = { signal }
     await pins.allFollowed(call)
     await tracker.releaseKept()
     const isLeft = async (cid: CidString): Promise<boolean> => {
+      if (tracker.versions.has(cid)) return false
       const { pin, kept } = await lookUp(cid, call)
       return pin === undefined && kept === undefined && (await connector.pinLsCid(cid, call)) !== undefined
     }
