@@ -2,9 +2,10 @@
 
 import assert from 'node:assert/strict'
 import * as fs from 'node:fs'
+import { createRequire, syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, it } from 'node:test'
+import { afterEach, beforeEach, describe, it, mock } from 'node:test'
 import fc from 'fast-check'
 import { remove } from '../src/content/files.ts'
 import { BadContentError, decodeNode } from '../src/content/unixfs.ts'
@@ -18,7 +19,21 @@ beforeEach(() => {
   outside = join(scratch, 'outside')
   fs.mkdirSync(outside)
 })
-afterEach(() => remove(Buffer.from(scratch)))
+afterEach(() => {
+  mock.restoreAll()
+  syncBuiltinESMExports()
+  remove(Buffer.from(scratch))
+})
+
+/** Replaces a function of `node:fs` until the test ends, to imitate another file system. */
+function imitate(name: keyof typeof fs, replacement: (...args: never[]) => unknown): void {
+  mock.method(createRequire(import.meta.url)('node:fs'), name, replacement)
+  syncBuiltinESMExports()
+}
+
+const refusing = (code: string) => (): never => {
+  throw Object.assign(new Error(code), { code })
+}
 
 async function get(root: Dag, ...flags: string[]): Promise<Run> {
   await using peer = await serve({ root })
@@ -172,6 +187,52 @@ describe('get', () => {
     failed(await get(folder([['kept', evil]]), '--force'), /is a folder/)
   })
 
+  it('keeps the permissions and the owner of what it replaces, unless the content has a mode', async () => {
+    const id = process.getuid?.() === 0 ? 1234 : undefined
+    fs.mkdirSync(join(out, 'sub'), { recursive: true, mode: 0o700 })
+    for (const name of ['own', 'sub/kept', 'single']) {
+      fs.writeFileSync(join(out, name), 'old', { mode: 0o600 })
+      if (id !== undefined) fs.chownSync(join(out, name), id, id)
+    }
+    const root = folder([
+      ['own', file('new', [], { mode: 0o640 })],
+      ['sub', folder([['kept', raw('new')]])]
+    ])
+    succeeded(await get(root, '--force'))
+    await using peer = await serve({ root: raw('new') })
+    succeeded(await run(peer, ['get', 'blog', '--force', '-o', join(out, 'single')]))
+    assert.deepEqual(['.', 'sub', 'own', 'sub/kept', 'single'].map(modeOf), [0o700, 0o700, 0o640, 0o600, 0o600])
+    for (const name of ['own', 'sub/kept', 'single']) {
+      assert.equal(text(name), 'new')
+      if (id !== undefined) assert.partialDeepStrictEqual(fs.statSync(join(out, name)), { uid: id, gid: id })
+    }
+  })
+
+  it('closes a private folder before the first file arrives in it', async () => {
+    const { renameSync } = fs
+    const modes: number[] = []
+    imitate('renameSync', (from: Buffer, to: Buffer) => {
+      modes.push(modeOf('.'))
+      renameSync(from, to)
+    })
+    succeeded(await get(folder([['a', raw('secret')]], { mode: 0o700 })))
+    assert.deepEqual(modes, [0o700])
+  })
+
+  it('works where modes cannot be set, and leaves a private file private there', async () => {
+    fs.mkdirSync(out)
+    fs.writeFileSync(join(out, 'a'), 'longer', { mode: 0o600 })
+    imitate('chmodSync', refusing('EPERM'))
+    const root = folder([
+      ['a', raw('new')],
+      ['b', file('new', [], { mode: 0o755 })]
+    ])
+    succeeded(await get(root, '--force'))
+    assert.deepEqual([text('a'), modeOf('a'), text('b')], ['new', 0o600, 'new'])
+    imitate('symlinkSync', refusing('ENOSYS'))
+    failed(await get(folder([['c', symlink('a')]])), /"c" is a symbolic link, which this file system does not allow/)
+  })
+
   it('never follows a symbolic link in the target', async () => {
     const root = folder([
       ['file', evil],
@@ -266,6 +327,31 @@ describe('an interrupted get', () => {
     assert.deepEqual(fs.readdirSync(out), ['.quorate-partial'])
     assert.equal((await attempt(root, leaves[9]))[0], leaves[3])
     assert.deepEqual(await attempt(root), [...leaves.slice(9), root.children[3]])
+    assertComplete()
+  })
+
+  const inodes: Readonly<Record<string, (call: bigint) => bigint>> = { change: (call) => call, repeat: () => 1n }
+  for (const [what, inodeOf] of Object.entries(inodes))
+    it(`keeps every file if inode numbers ${what}`, async () => {
+      await attempt(root, leaves[9])
+      fs.writeFileSync(join(out, 'z'), 'last')
+      const { lstatSync } = fs
+      let calls = 0n
+      imitate('lstatSync', (path: Buffer, options: fs.StatSyncOptions) => {
+        const stat = lstatSync(path, options)
+        return stat && Object.assign(stat, { ino: inodeOf(calls++) })
+      })
+      assert.equal((await attempt(root))[0], leaves[9])
+      assertComplete()
+      failed(await get(folder([['.quorate-partial', folder([])]])), /work folder/)
+    })
+
+  it('reuses the files of two attempts if the second one was killed while it verified the first', async () => {
+    await attempt(root, leaves[9])
+    fs.renameSync(partial('content'), partial('earlier'))
+    fs.mkdirSync(partial('content'))
+    fs.renameSync(partial('earlier/large'), partial('content/large'))
+    assert.equal((await attempt(root))[0], leaves[9])
     assertComplete()
   })
 

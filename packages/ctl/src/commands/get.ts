@@ -92,7 +92,7 @@ async function unpack(download: Download, target: Target, quiet: boolean, contex
     } finally {
       bar?.clear()
     }
-    target.finish()
+    await target.finish(signal)
     return counts
   } catch (error) {
     const isSmall = !target.isContinued && (counts?.bytes ?? 0) < WORTH_KEEPING_BYTES

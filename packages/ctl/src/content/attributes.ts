@@ -1,21 +1,57 @@
-/** Restores the mode and the modification time of an entry that `get` has written. */
+/**
+ * Sets the mode, the owner and the modification time of an entry that `get` has written. An attribute that the file
+ * system cannot store, or that this user may not change, is left as it is.
+ */
 
-import { chmodSync, lutimesSync } from 'node:fs'
+import { type BigIntStats, chmodSync, lchownSync, lstatSync, lutimesSync } from 'node:fs'
 import type { UnixfsNode } from './unixfs.ts'
 
 /** The permissions and the sticky bit. The setuid and setgid bits are never restored. */
 const RESTORED_BITS = 0o1777
 /** Times outside the range of a `Date` are not restored. */
 const MAX_SECONDS = 8.64e12
+/** File systems differ in how they refuse what they lack. EINVAL is also the answer to an ID that is not mapped. */
+const REFUSALS: ReadonlySet<unknown> = new Set(['EPERM', 'ENOSYS', 'ENOTSUP', 'EINVAL', 'EROFS'])
+
+export const isRefusal = (error: unknown): boolean => REFUSALS.has((error as NodeJS.ErrnoException).code)
+
+function ifAllowed(change: () => void): void {
+  try {
+    change()
+  } catch (error) {
+    if (!isRefusal(error)) throw error
+  }
+}
+
+export const setMode = (path: Buffer, mode: number): void => ifAllowed(() => chmodSync(path, mode))
 
 export type Attributes = Pick<UnixfsNode, 'mode' | 'mtimeSeconds'>
 
 /** Sets the mode and the modification time, where they are given. Do not pass a mode for a symbolic link. */
 export function setAttributes(path: Buffer, { mode, mtimeSeconds }: Attributes): void {
-  if (mode !== undefined) chmodSync(path, mode & RESTORED_BITS)
+  if (mode !== undefined) setMode(path, mode & RESTORED_BITS)
   if (mtimeSeconds === undefined || Math.abs(mtimeSeconds) > MAX_SECONDS) return
   // Node cuts a time off at the microsecond, so half of one is added to make up for rounding in the fraction. The time
   // is passed as text, because Node replaces a negative number with the current time.
   const time = String(Number.isInteger(mtimeSeconds) ? mtimeSeconds : mtimeSeconds + 5e-7)
-  lutimesSync(path, time, time)
+  ifAllowed(() => lutimesSync(path, time, time))
+}
+
+/**
+ * Gives a new file the owner, the group and the permissions of the file that it will replace.
+ *
+ * @param ownMode - the mode that is stored in the content, which takes precedence
+ * @returns false if the file system leaves the new file open to users for whom the old file was closed
+ */
+export function inherit(path: Buffer, old: BigIntStats, ownMode: number | undefined): boolean {
+  const [uid, gid, oldMode] = [Number(old.uid), Number(old.gid), Number(old.mode)]
+  const fresh = lstatSync(path)
+  if (fresh.gid !== gid) ifAllowed(() => lchownSync(path, -1, gid))
+  // The permissions of the old group must not pass to another group, which gets no more than everybody else.
+  const keptMode = lstatSync(path).gid === gid ? oldMode : oldMode & (0o707 | ((oldMode & 0o007) << 3))
+  const mode = ownMode ?? keptMode & 0o777
+  setAttributes(path, { mode })
+  // The owner is changed last, because afterwards this process may have no right to change the mode.
+  if (fresh.uid !== uid) ifAllowed(() => lchownSync(path, uid, -1))
+  return (lstatSync(path).mode & 0o077 & ~(mode | oldMode)) === 0
 }

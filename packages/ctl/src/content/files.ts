@@ -3,13 +3,24 @@
  * are synchronous, which for many small files is several times as fast as going through the thread pool.
  */
 
-import { type BigIntStats, chmodSync, lstatSync, opendirSync, rmdirSync, unlinkSync, writeSync } from 'node:fs'
+import {
+  type BigIntStats,
+  lstatSync,
+  opendirSync,
+  rmdirSync,
+  statfsSync,
+  symlinkSync,
+  unlinkSync,
+  writeSync
+} from 'node:fs'
 import { sep } from 'node:path'
 import { bytesOfName, nameOfBytes } from '@quorate/base/byte-names'
+import { formatBytes } from '@quorate/base/format-bytes'
 import { printable } from '../layout.ts'
+import { isRefusal, setMode } from './attributes.ts'
 import type { UnixfsNode } from './unixfs.ts'
 
-const OWNER_BITS = 0o700
+export const OWNER_BITS = 0o700
 const SEPARATOR = Buffer.from(sep)
 
 export const inside = (folder: Buffer, name: string | Buffer): Buffer =>
@@ -33,10 +44,9 @@ export function typeOf(stat: BigIntStats): UnixfsNode['type'] | undefined {
 
 /** Yields the names in a folder, without reading all of them into memory. */
 export function* namesIn(folder: Buffer): Generator<Buffer> {
-  // Latin-1 has one character for each byte, so no name is changed.
-  using entries = opendirSync(folder, { encoding: 'latin1' })
-  for (let entry = entries.readSync(); entry !== null; entry = entries.readSync())
-    yield Buffer.from(entry.name, 'latin1')
+  // Node's types lack this encoding. With any other, Node fails on a file system that lists names without their types.
+  using entries = opendirSync(folder, { encoding: 'buffer' as BufferEncoding })
+  for (let entry = entries.readSync(); entry !== null; entry = entries.readSync()) yield entry.name as unknown as Buffer
 }
 
 /**
@@ -47,8 +57,18 @@ export function* namesIn(folder: Buffer): Generator<Buffer> {
 export function unlock(folder: Buffer, stat: BigIntStats): number | undefined {
   const mode = Number(stat.mode) & 0o7777
   if ((mode & OWNER_BITS) === OWNER_BITS) return undefined
-  chmodSync(folder, mode | OWNER_BITS)
+  setMode(folder, mode | OWNER_BITS)
   return mode
+}
+
+/** Makes a change in a folder that may be read-only. */
+export function whileUnlocked(folder: Buffer, change: () => void): void {
+  const lockedMode = unlock(folder, statOf(folder)!)
+  try {
+    change()
+  } finally {
+    if (lockedMode !== undefined) setMode(folder, lockedMode)
+  }
 }
 
 /** Removes an entry with everything below it, also from read-only folders. Symbolic links are not followed. */
@@ -71,6 +91,26 @@ export function drain(folder: Buffer, take: (name: Buffer) => void): void {
     }
   }
   rmdirSync(folder)
+}
+
+/** Creates a symbolic link. @param shown - returns the name of the link for a message */
+export function createLink(to: Buffer, path: Buffer, shown: () => string): void {
+  try {
+    symlinkSync(to, path)
+  } catch (cause) {
+    if (!isRefusal(cause)) throw cause
+    throw new Error(`${shown()} is a symbolic link, which this file system does not allow`, { cause })
+  }
+}
+
+/** Throws unless the file system that holds `path` has room for this many more bytes. */
+export function requireSpace(path: Buffer, bytes: number): void {
+  const { blocks, bavail, bsize } = statfsSync(path)
+  // Some network file systems report no size at all.
+  if (blocks > 0 && bytes > bavail * bsize)
+    throw new Error(
+      `a file needs ${formatBytes(bytes)} more, but the disk has only ${formatBytes(bavail * bsize)} free`
+    )
 }
 
 export function writeAt(file: number, bytes: Uint8Array, position: number): void {

@@ -4,26 +4,19 @@
  *
  * Nothing is written outside the work folder, for two reasons. Each name is checked to be a single path segment. And
  * each entry is created exclusively, so a name that the file system takes for an earlier one fails, and cannot lead
- * through a symbolic link. An entry that an earlier attempt has left is reused only if it has the right type.
+ * through a symbolic link.
+ *
+ * Each attempt builds its tree from nothing. What earlier attempts have left is set aside in a second tree, from which
+ * the files that are still needed are taken one by one. Only that second tree is ever deleted from, so the result does
+ * not depend on inode numbers, or on how the file system spells names.
  */
 
-import {
-  chmodSync,
-  closeSync,
-  constants,
-  ftruncateSync,
-  mkdirSync,
-  openSync,
-  readSync,
-  statfsSync,
-  symlinkSync
-} from 'node:fs'
+import { closeSync, constants, ftruncateSync, mkdirSync, openSync, readSync, renameSync } from 'node:fs'
 import { errorCode, orUndefined } from '@quorate/base'
-import { formatBytes } from '@quorate/base/format-bytes'
 import type { CID } from 'multiformats/cid'
-import { type Attributes, setAttributes } from './attributes.ts'
+import { type Attributes, setAttributes, setMode } from './attributes.ts'
 import { FileWriter } from './file-writer.ts'
-import { inside, namesIn, quoted, remove, statOf, typeOf, writeAt } from './files.ts'
+import { createLink, drain, inside, quoted, remove, requireSpace, statOf, typeOf, unlock, writeAt } from './files.ts'
 import { Journal } from './journal.ts'
 import type { Target } from './target.ts'
 import { BadContentError, type UnixfsNode } from './unixfs.ts'
@@ -41,10 +34,10 @@ interface Entry extends Attributes {
   readonly type: UnixfsNode['type']
   readonly name: string | undefined
   readonly path: Buffer
-  /** Whether an earlier attempt has created this entry. */
+  /** Whether this file was taken from an earlier attempt. */
   readonly isReused: boolean
-  /** For a reused folder, the inode numbers of the entries that this attempt has put or confirmed there. */
-  readonly confirmed: Set<bigint> | undefined
+  /** For a folder, the folder with the entries that earlier attempts have left and this attempt has not taken yet. */
+  readonly earlier: Buffer | undefined
   /** For a folder, the folder of the same name in the target, if there is one. */
   readonly counterpart: Buffer | undefined
   /** The content of a small file that the writer's thread will create. */
@@ -57,6 +50,8 @@ export class Unpacker implements Visitor, AsyncDisposable {
   readonly progress: (bytes: number) => void
   readonly #target: Target
   readonly #journal: Journal
+  /** The root of what earlier attempts have left. */
+  readonly #earlier: Buffer
   /** The entries from the root to the current one. */
   readonly #entries: Entry[] = []
   /** The descriptor of the current file, and the number of its bytes that are complete. */
@@ -68,6 +63,8 @@ export class Unpacker implements Visitor, AsyncDisposable {
 
   constructor(target: Target, progress: (bytes: number) => void) {
     this.#target = target
+    this.#earlier = inside(target.workFolder, 'earlier')
+    setAside(target.unpacked, this.#earlier)
     this.#journal = new Journal(inside(target.workFolder, 'journal'))
     this.progress = progress
   }
@@ -77,8 +74,8 @@ export class Unpacker implements Visitor, AsyncDisposable {
       this.#isRecalled = true
       if (name === undefined)
         return this.#file !== undefined && readSync(this.#file, into, 0, into.length, this.#offset) === into.length
-      const path = this.#pathOf(name)
-      const file = statOf(path)?.isFile() ? orUndefined(() => openSync(path, 'r')) : undefined
+      const path = this.#earlierPathOf(name)
+      const file = path && statOf(path)?.isFile() ? orUndefined(() => openSync(path, 'r')) : undefined
       if (file === undefined) return false
       try {
         return readSync(file, into, 0, into.length, 0) === into.length
@@ -98,23 +95,24 @@ export class Unpacker implements Visitor, AsyncDisposable {
     const { type } = node
     const parent = this.#entries.at(-1)
     const path = name === undefined ? this.#target.unpacked : this.#pathOf(name)
+    const oldPath = this.#earlierPathOf(name)
     try {
       const counterpart = this.#target.check(node, parent?.counterpart, name)
-      const old = parent === undefined || parent.confirmed !== undefined ? statOf(path) : undefined
-      if (old !== undefined && parent?.confirmed?.has(old.ino)) throw duplicate(this.#shown(name))
-      const isReused = old !== undefined && type !== 'symlink' && typeOf(old) === type
-      if (isReused) chmodSync(path, this.#target.defaultMode & (type === 'file' ? 0o666 : 0o777))
-      else if (old !== undefined) remove(path, old)
+      const old = oldPath && statOf(oldPath)
+      const fits = old !== undefined && typeOf(old) === type
+      const isReused = fits && type === 'file'
+      const earlier = fits && type === 'folder' ? oldPath : undefined
+      if (isReused) this.#take(oldPath!, path, name)
+      else if (earlier !== undefined) unlock(earlier, old!)
+      else if (old !== undefined) remove(oldPath!, old)
       const deferred = type === 'file' && !node.links && this.#writer?.takes(node.data) ? node.data : undefined
       if (type === 'symlink') this.#link(node.data, path, name)
-      else if (type === 'file' && !deferred) this.#open(path, node.size - (isReused ? Number(old.size) : 0), isReused)
-      else if (type === 'folder' && !isReused) mkdirSync(path)
-      parent?.confirmed?.add(statOf(path)!.ino)
-      const confirmed = isReused && type === 'folder' ? new Set<bigint>() : undefined
+      else if (type === 'folder') mkdirSync(path)
+      else if (!deferred) this.#open(path, node.size - (isReused ? Number(old.size) : 0), isReused)
       const mode = type === 'symlink' ? undefined : node.mode
       const mtimeSeconds = node.mtimeSeconds ?? (isReused ? Date.now() / 1000 : undefined)
-      this.#entries.push({ type, name, path, isReused, confirmed, counterpart, deferred, mode, mtimeSeconds })
-      // A continued download looks at each entry as soon as it is created, so it writes all files itself.
+      this.#entries.push({ type, name, path, isReused, earlier, counterpart, deferred, mode, mtimeSeconds })
+      // The thread can only create files, so a continued download, which also reuses files, writes all of them itself.
       if (++this.counts[type] === FILES_BEFORE_THREAD && type === 'file' && !this.#target.isContinued) {
         const start = this.#target.unpacked.length + 1
         this.#writer = new FileWriter((error, failed) => explained(error, quoted(failed.subarray(start))))
@@ -134,14 +132,11 @@ export class Unpacker implements Visitor, AsyncDisposable {
 
   leave(): Promise<void> | undefined {
     const entry = this.#entries.pop()!
-    const { path, confirmed } = entry
-    if (entry.type === 'file' && entry.isReused) ftruncateSync(this.#file!, this.#offset)
+    const { path, earlier } = entry
+    if (entry.isReused) ftruncateSync(this.#file!, this.#offset)
     this.#close()
     // An earlier attempt may have downloaded another version of the folder, with other entries.
-    if (confirmed !== undefined) {
-      const strays = namesIn(path).filter((name) => !confirmed.has(statOf(inside(path, name))!.ino))
-      for (const name of strays.toArray()) remove(inside(path, name))
-    }
+    if (earlier !== undefined) remove(earlier)
     // A folder gets its time and its mode, which may be read-only, only after the thread has created its files.
     const mustWait = entry.type === 'folder' && (entry.mode ?? entry.mtimeSeconds) !== undefined
     if (this.#writer !== undefined && (entry.deferred || mustWait)) return this.#writer.add(path, entry.deferred, entry)
@@ -160,15 +155,16 @@ export class Unpacker implements Visitor, AsyncDisposable {
     this.#close()
   }
 
+  /** Moves a file of an earlier attempt into the tree of this attempt. */
+  #take(from: Buffer, to: Buffer, name: string | undefined): void {
+    // A rename would silently replace an entry of the same name.
+    if (statOf(to) !== undefined) throw duplicate(this.#shown(name))
+    setMode(from, this.#target.defaultMode & 0o666)
+    renameSync(from, to)
+  }
+
   #open(path: Buffer, missingBytes: number, isReused: boolean): void {
-    if (missingBytes >= LARGE_FILE_BYTES) {
-      const { blocks, bavail, bsize } = statfsSync(this.#target.workFolder)
-      // Some network file systems report no size at all.
-      if (blocks > 0 && missingBytes > bavail * bsize)
-        throw new Error(
-          `a file needs ${formatBytes(missingBytes)} more, but the disk has only ${formatBytes(bavail * bsize)} free`
-        )
-    }
+    if (missingBytes >= LARGE_FILE_BYTES) requireSpace(this.#target.workFolder, missingBytes)
     this.#file = openSync(path, isReused ? constants.O_RDWR | constants.O_NOFOLLOW : 'wx+')
     this.#offset = 0
   }
@@ -182,15 +178,21 @@ export class Unpacker implements Visitor, AsyncDisposable {
   #link(to: Uint8Array, path: Buffer, name: string | undefined): void {
     if (to.length === 0 || to.includes(0))
       throw new BadContentError(`the symbolic link ${this.#shown(name)} has no valid target`)
-    symlinkSync(Buffer.from(to), path)
+    createLink(Buffer.from(to), path, () => this.#shown(name))
   }
 
-  #pathOf(name: string): Buffer {
+  #earlierPathOf(name: string | undefined): Buffer | undefined {
+    if (name === undefined) return this.#earlier
+    const { earlier } = this.#entries.at(-1)!
+    return earlier && this.#pathOf(name, earlier)
+  }
+
+  #pathOf(name: string, folder: Buffer = this.#entries.at(-1)!.path): Buffer {
     if (UNSAFE_NAME.test(name))
       throw new BadContentError(
         `the folder ${this.#shown(undefined)} has an entry with the unsafe name ${quoted(name)}`
       )
-    return inside(this.#entries.at(-1)!.path, name)
+    return inside(folder, name)
   }
 
   /** Returns the path of an entry of the current folder, from the root, for a message. */
@@ -198,6 +200,26 @@ export class Unpacker implements Visitor, AsyncDisposable {
     const names = [...this.#entries.map((entry) => entry.name), name]
     return quoted(names.filter((part) => part !== undefined).join('/') || '.')
   }
+}
+
+/** Moves the tree of the last attempt to `to`. If that attempt was itself a continuation, the two trees are merged. */
+function setAside(from: Buffer, to: Buffer): void {
+  const [newer, older] = [statOf(from), statOf(to)]
+  if (newer === undefined) return
+  if (newer.isDirectory()) unlock(from, newer)
+  if (newer.isDirectory() && older?.isDirectory()) unlock(to, older)
+  else {
+    remove(to, older)
+    try {
+      renameSync(from, to)
+      return
+    } catch (error) {
+      // Overlayfs cannot rename a folder of its lower layer, such as a folder that is part of a container image.
+      if (errorCode(error) !== 'EXDEV' || !newer.isDirectory()) throw error
+      mkdirSync(to)
+    }
+  }
+  drain(from, (name) => setAside(inside(from, name), inside(to, name)))
 }
 
 const duplicate = (shown: string): BadContentError =>
