@@ -6,7 +6,7 @@
  * each entry is created exclusively, so a name that the file system takes for an earlier one fails, and cannot lead
  * through a symbolic link.
  *
- * Each attempt builds its tree from nothing. What earlier attempts have left is set aside in a second tree, from which
+ * Each attempt builds its tree from nothing. What earlier attempts have left is moved to a second tree, from which
  * the files that are still needed are taken one by one. Only that second tree is ever deleted from, so the result does
  * not depend on inode numbers, or on how the file system spells names.
  */
@@ -64,7 +64,7 @@ export class Unpacker implements Visitor, AsyncDisposable {
   constructor(target: Target, progress: (bytes: number) => void) {
     this.#target = target
     this.#earlier = inside(target.workFolder, 'earlier')
-    setAside(target.unpacked, this.#earlier)
+    mergeInto(target.unpacked, this.#earlier)
     this.#journal = new Journal(inside(target.workFolder, 'journal'))
     this.progress = progress
   }
@@ -203,7 +203,7 @@ export class Unpacker implements Visitor, AsyncDisposable {
 }
 
 /** Moves the tree of the last attempt to `to`. If that attempt was itself a continuation, the two trees are merged. */
-function setAside(from: Buffer, to: Buffer): void {
+function mergeInto(from: Buffer, to: Buffer): void {
   const [newer, older] = [statOf(from), statOf(to)]
   if (newer === undefined) return
   if (newer.isDirectory()) unlock(from, newer)
@@ -219,7 +219,7 @@ function setAside(from: Buffer, to: Buffer): void {
       mkdirSync(to)
     }
   }
-  drain(from, (name) => setAside(inside(from, name), inside(to, name)))
+  drain(from, (name) => mergeInto(inside(from, name), inside(to, name)))
 }
 
 const duplicate = (shown: string): BadContentError =>
