@@ -26,9 +26,10 @@ const SCRIPTS = [
   'cluster mirror; add item=tiny expire=soon protect; add item=a; replace from=a item=a2 partly; replace from=a2 item=a3 via=service; await-expiry; gc; supply',
   'cluster; add item=a; pin-update from=a item=a2 via=rest; pin-update from=a item=a3 via=ctl; add-slowly item=ab; replace from=ab item=a2',
   'cluster; add item=a; replace from=a item=a2; add item=a copies=1; replace from=a item=tiny; supply',
+  'cluster; add item=a; replace from=a item=a2; replace from=a item=a3; rm item=a2; rm item=a3; gc; restore item=a',
   'cluster keep-removed; add item=folder; tree-cp item=folder; tree-mv; rm item=folder; purge all; tree-write item=a; snapshot; tree-unpin; tree-unpin; tree-write offset=262140 under-gc=0; sync item=folder path=/q; tree-rm; gc; tree-restore; erase item=tiny; tree-purge; backup',
   'cluster keep-removed; owner-set quota=1400000; sync tree-of=x item=a; tree-write tree-of=x path=/q item=ab; tree-mv tree-of=x keep; tree-rm tree-of=x; owner-rm; tree-restore tree-of=x',
-  'cluster peers=3; tree-write item=a; tree-copies copies=2; tree-damage block=last; tree-write path=/q at=2; peers-rm peer=2; sync item=tiny path=/d/r; tree-copies copies=1; tree-rm path=/q; gc'
+  'cluster peers=3; tree-write item=a; tree-rollback peer=3; tree-copies copies=2; tree-damage block=last; tree-write path=/q at=2; peers-rm peer=2; sync item=tiny path=/d/r; tree-copies copies=1; tree-rm path=/q; gc'
 ]
 
 for (const script of SCRIPTS)

@@ -53,7 +53,7 @@ export class Entry {
   mayBeSwept = false
   /** The extent that the cluster had, and that somebody has needed ever since: `owed <= max(pin.extent, awaiting, kept, inherited)`. */
   owed = NOTHING
-  /** The extent that `keep_removed` keeps. */
+  /** The extent that the trash keeps. */
   kept = NOTHING
   /** The extent on the disks that a new cluster was given. */
   inherited = NOTHING
@@ -151,6 +151,12 @@ export class Entry {
   doubtSuperseded(): void {
     this.superseded &&= { ...this.superseded, isCertain: false }
     this.#limitOwed()
+  }
+
+  /** The successor was removed before it had its copies. The trash keeps the content, also without `keep_removed`. */
+  cancelSuperseded(): void {
+    if (this.isInTrash) this.kept = Math.max(this.kept, this.awaiting)
+    this.endSuperseded()
   }
 
   endSuperseded(): void {

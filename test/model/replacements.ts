@@ -72,7 +72,8 @@ export async function settleReplacements(world: World): Promise<void> {
         const why = `${awaited.item.name} ${isRemoved ? 'was removed' : 'has its copies'}`
         demand(!(await isWaiting(world, entry)), 'surplus', `${name} is still superseded, although ${why}`)
       })
-      entry.endSuperseded()
+      if (isRemoved) entry.cancelSuperseded()
+      else entry.endSuperseded()
       continue
     }
     // In this order, because the claim ends only after the new content has arrived.

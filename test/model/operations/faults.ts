@@ -38,8 +38,9 @@ export const faultOperations: Operations = {
       await stop(world, peer, args)
       if (args.lose) await removeFolder(join(peer.daemon.folder, FOLDERS[args.lose]!))
       world.hadLostIndex ||= args.lose === 'index'
+      const mayKeep = 'keep-removed' in cluster.setup || world.replaced.size > 0
       // A peer that loses its tracker does not release the content that it kept for the trash.
-      cluster.mayKeepGarbage ||= (args.lose === 'tracker' || args.lose === 'raft') && 'keep-removed' in cluster.setup
+      cluster.mayKeepGarbage ||= (args.lose === 'tracker' || args.lose === 'raft') && mayKeep
       // A client does not read the log again, so it also keeps what was removed just before it stopped, or while it was down.
       cluster.mayKeepGarbage ||= args.lose === 'tracker' && peer.isClient
       const disk = diskOf(peer, args.unmount)

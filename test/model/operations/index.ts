@@ -14,6 +14,7 @@ import { peerOperations } from './peers.ts'
 import { pinOperations } from './pins.ts'
 import { replaceOperations } from './replace.ts'
 import { restoreOperations } from './restore.ts'
+import { rollbackOperations } from './rollback.ts'
 import { takedownOperations } from './takedown.ts'
 import { treeOperations } from './trees.ts'
 import { undoOperations } from './undo.ts'
@@ -31,6 +32,7 @@ export const OPERATIONS: Operations = {
   ...ownerReplaceOperations,
   ...takedownOperations,
   ...treeOperations,
+  ...rollbackOperations,
   ...peerOperations,
   ...faultOperations,
   'await-expiry': { run: (world) => untilExpired(world) }
@@ -61,7 +63,7 @@ export const TREE_FEATURES: readonly Feature[] = [
   { operations: ['tree-rm', 'tree-restore', 'tree-restore', 'tree-purge'], options: ['item'] },
   { operations: ['backup', 'tree-rm', 'restore-backup'], options: ['item'] },
   { operations: ['add', 'erase', 'erase', 'snapshot'], options: ['item'] },
-  { operations: ['tree-copies', 'tree-damage'], options: ['checksum'] },
+  { operations: ['tree-copies', 'tree-damage', 'tree-rollback'], options: ['checksum'] },
   { operations: ['owner-set', 'tree-restore', 'tree-purge', 'tree-copies'], options: ['tree-of', 'quota', 'item'] }
 ]
 

@@ -5,7 +5,7 @@ import type { Pin } from '@quorate/client'
 import { archive } from '../../../packages/ipfs/test/blocks.ts'
 import { isObtainable, untilStored } from '../copies.ts'
 import { VERSIONS } from '../items.ts'
-import { type Claim, type Entry, NOTHING } from '../model.ts'
+import { ALL, type Claim, type Entry, NOTHING } from '../model.ts'
 import { claimOf } from '../owners.ts'
 import type { Answer } from '../peer.ts'
 import { settleReplacements, watchSuperseded } from '../replacements.ts'
@@ -15,6 +15,8 @@ import { FLAG, ITEM, lacksPeers, type Operation, type Operations, PEER, UNDER_GC
 import { upload } from './pins.ts'
 
 const isPlain = ({ claims, mayStay }: Entry): boolean => !mayStay && claims.size === +claims.has('operator')
+/** A second update can start from a pin that an earlier one has replaced. */
+const waitsWhole = ({ awaiting, owed, isInTrash }: Entry): boolean => awaiting === ALL && owed === ALL && isInTrash
 
 /** The claims of a CID, without what the cluster changes by itself. */
 async function claimsOn({ cluster }: World, { item }: Entry): Promise<{ holder: string; pin: Pin }[]> {
@@ -58,15 +60,16 @@ function swapping(endsOld: boolean, routes: Readonly<Record<string, Send>>): Ope
   async function run(world: World, args: Args): Promise<boolean> {
     const { cluster } = world
     const [named, entry] = [await world.entry(args.from), await world.entry(args.item)]
+    const isOnlyOwned = (it: Entry): boolean => it.isOwned && it.kept === NOTHING && !world.replaced.has(it)
     const canBeOld = (it: Entry): boolean =>
       it !== entry &&
       isPlain(it) &&
-      (it.claims.has('operator') || (endsOld && it.superseded === undefined && it.isOwned))
+      (it.claims.has('operator') || (endsOld && (isOnlyOwned(it) || (it === named && waitsWhole(it)))))
     // Like the number of a peer, `from` wraps around to an item that applies.
     const from = [named, ...world.entries].find(canBeOld)
     const send = routes[args.via ?? Object.keys(routes)[0]!]
     if (from === undefined || send === undefined || !isPlain(entry)) return false
-    const inherited = from.claims.get('operator')
+    const inherited = from.claims.get('operator') ?? from.superseded?.claim
     if (args.partly && entry.item.blocks.length > 1) await sendRoot(world, entry)
 
     const read = () => world.eventually(() => Promise.all([claimsOn(world, from), claimsOn(world, entry)]))
@@ -92,6 +95,7 @@ function swapping(endsOld: boolean, routes: Readonly<Record<string, Send>>): Ope
     demandNow((old === undefined) === endsOld, endsOld ? 'surplus' : 'unpinned', `${what} has left the wrong claims`)
     entry.claim('operator', checkInherited(entry, inherited, pin))
     if (endsOld) {
+      if (!from.claims.has('operator')) from.claim('operator', inherited)
       from.supersede(entry)
       world.replaced.add(from)
       cluster.mirror?.noteReplacement(from, entry)

@@ -90,14 +90,17 @@ export class Rollbacks {
     signal: AbortSignal
   ): Promise<void> {
     const versions = (await this.#versions(signal)).get(lineageFor(record.tree, false)) ?? []
-    const [older] = versions
-    // If a peer has had the current version, the files were damaged later, and their older forms are outdated.
-    if (older === undefined || versions.some(({ cid }) => cid === record.root)) return
-    if ((await this.#parts.pins.get(older.cid))?.mode === 'recursive') return
+    const older = versions.find(({ cid }) => cid !== record.root)
+    if (older === undefined || (await this.#parts.pins.get(older.cid))?.mode === 'recursive') return
     const editor = openEditor(this.#parts.connector, older.cid, signal)
     let isInOlder = false
-    for (const { path, isRemoved } of lost)
-      isInOlder ||= !isRemoved && (await editor.linkAt(path).catch(() => true)) !== undefined
+    // A file that has not changed since is lost in the older version too.
+    const differs = ({ path, cid }: LostFile): Promise<boolean> =>
+      editor.linkAt(path).then(
+        (link) => link !== undefined && link.cid !== cid,
+        () => true
+      )
+    for (const file of lost) isInOlder ||= !file.isRemoved && (await differs(file))
     if (!isInOlder) return
     throw new BadRequestError(
       `nothing was removed, because ${nameOfPeer(older.peer)} has an older version of the tree, ${older.cid}, which would be lost too. ` +
@@ -175,9 +178,9 @@ export class Rollbacks {
     signal: AbortSignal
   ): Promise<Loss | undefined> {
     const { id, members, pins } = this.#parts
-    const ofTree = versions.get(lineageFor(tree, false)) ?? []
-    const [kept] = ofTree
-    if (kept === undefined || ofTree.some(({ cid }) => cid === root)) return undefined
+    // A peer that has lost its disk still names the current version, so that does not show that the version exists.
+    const kept = versions.get(lineageFor(tree, false))?.find(({ cid }) => cid !== root)
+    if (kept === undefined) return undefined
     const pin = await pins.get(root)
     if (pin === undefined) return undefined
     const holders = holdersOf(pin, holderIds(members))

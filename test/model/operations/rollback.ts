@@ -1,0 +1,59 @@
+/** A holder misses a change of a tree, and the new version is lost. The tree must go back to what that holder has. */
+
+import { harm, readCopies } from '../copies.ts'
+import { followTree, isOwed } from '../trees.ts'
+import { demand, demandNow } from '../world.ts'
+import { faultOperations } from './faults.ts'
+import { FLAG, type Operations, PEER } from './operation.ts'
+import { treeOperations } from './trees.ts'
+
+export const rollbackOperations: Operations = {
+  'tree-rollback': {
+    usesClaims: true,
+    isSlow: true,
+    args: { peer: PEER },
+    options: { kill: FLAG, 'tree-of': ['x'] },
+    async run(world, args) {
+      const { cluster } = world
+      const { 'tree-of': owner } = args
+      const tree = world.trees.get(owner)
+      const isHealthy = cluster.isWhole && cluster.takers.length === cluster.peers.length && world.harmed.size === 0
+      if (tree?.root === undefined || tree.copies !== Infinity || !isOwed(tree) || !isHealthy) return false
+      const [older, behind] = [tree.saved(), cluster.peer(args.peer)]
+      for (const { item } of older.roots)
+        await world.eventually(async () => {
+          const { status } = (await cluster.client().status(item.cid)).peerMap[behind.daemon.id]!
+          demand(status === 'pinned', 'few-copies', `${behind.daemon.name} shows ${tree.name} as ${status}`)
+        })
+      if (!(await faultOperations.stop!.run(world, args))) return false
+      await treeOperations['tree-write']!.run(world, { path: '/lost', at: '1', ...(owner && { 'tree-of': owner }) })
+      const lost = tree.root === older.root ? [] : tree.root.item.blocks.slice(0, 1)
+      for (const peer of cluster.running)
+        for (const block of lost) {
+          await world.eventually(async () => {
+            const { copies } = await peer.daemon.client.statusCount({ local: true })
+            demand(!copies.pinning && !copies.pin_queued, 'stuck', `${peer.daemon.name} is still pinning`)
+          })
+          await harm(world, peer, [block])
+          await peer.damage(block)
+        }
+      await behind.start()
+      await world.eventually(() => cluster.pins())
+      if (lost.length === 0) return true
+
+      await world.eventually(async () => {
+        const found = (await Array.fromAsync(cluster.client().files.lost())).find((it) => it.owner === (owner ?? ''))
+        demand(found?.older.root === older.root!.item.cid, 'lost', `the version before the lost one is not named`)
+      })
+      await cluster.client().repoGc()
+      const { blocks } = older.roots.at(-1)!.item
+      const copiesOf = await readCopies(world, blocks)
+      const isKept = blocks.every((block) => copiesOf(block).includes(behind))
+      demandNow(isKept, 'lost', `${behind.daemon.name} has dropped its last complete version of ${tree.name}`)
+      await world.request(false, () => cluster.client().files.rollback({ owner, to: older.root!.item.cid }))
+      tree.contents.delete('/lost')
+      await followTree(world, tree)
+      return true
+    }
+  }
+}
