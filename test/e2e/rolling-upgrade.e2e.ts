@@ -28,7 +28,7 @@ const RELEASES: readonly Release[] = Array.from(
   new Section('docs/operate/upgrade.md', 'Releases').text.matchAll(/`([\da-f]{8})`(?: \| (\d+))?/g),
   ([, commit, level = 0]) => ({ commit: commit!, level: Number(level) })
 )
-const [LEVEL_OF_NAMES, LEVEL_OF_OWNERS] = [7, 9]
+const [LEVEL_OF_NAMES, LEVEL_OF_OWNERS, LEVEL_OF_TREES] = [7, 9, 11]
 /** It is tested with each change, and the others before each release. */
 const LAST_WITHOUT_OWNERS = RELEASES.find(({ level }) => level < LEVEL_OF_OWNERS)!
 /** Its peers cannot connect to later ones. */
@@ -105,16 +105,26 @@ async function upgrade(t: TestContext, from: Release): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'quorate-release-'))
   parts.defer(() => rm(folder, { recursive: true, force: true }))
   const release = buildRelease(folder, from.commit)
-  const env = { CLUSTER_SECRET: secret() }
+  const env = { CLUSTER_SECRET: secret(), ...(from.level >= LEVEL_OF_TREES && { CLUSTER_KEEPREMOVED: '1h' }) }
   const peers = await bootstrapCluster(3, { programs: release, env })
   parts.defer(() => cleanUp(peers))
 
   const acknowledged = new Map<string, Buffer>()
   let isLoaded = true
-  const load = peers.map(async ({ client }) => {
+  const inTree = new Map<string, Buffer>()
+  const hasTrees = from.level >= LEVEL_OF_TREES
+  async function changeTree({ client: { files }, name }: Daemon, number: number, content: Buffer): Promise<void> {
+    await files.write(`/${name}/${number}`, content, { create: true, parents: true })
+    if (number % 3 > 0) return void inTree.set(`/${name}/${number}`, content)
+    await files.rm(`/${name}/${number}`)
+    if (number % 2 > 0) await files.purge(`/${name}/${number}`)
+  }
+  const load = peers.map(async (peer) => {
+    const { client } = peer
     for (let number = 0; isLoaded; number++) {
       const content = randomBytes(number % 10 === 0 ? 600_000 : 1_000)
       try {
+        if (hasTrees) await changeTree(peer, number, Buffer.from(content).reverse())
         let added: string | undefined
         for await (const { cid } of client.add([{ path: 'file', content }])) added = cid
         if (added !== undefined) acknowledged.set(added, content)
@@ -180,6 +190,14 @@ async function upgrade(t: TestContext, from: Release): Promise<void> {
     )
   }
   for (const cid of acknowledged.keys()) await untilStatus(peers, cid, 'pinned')
+  if (hasTrees) {
+    t.diagnostic(`${inTree.size} files are in the tree`)
+    assert.ok(inTree.size > 0)
+    for (const [path, content] of inTree) acknowledged.set((await first.client.files.stat(path)).cid, content)
+    await untilStatus(peers, (await first.client.files.status()).root, 'pinned')
+    await until('no peer keeps an older version', async () => !(await first.client.statusCount()).copies.unpin_queued)
+    await collectAll(peers)
+  }
   for (const peer of peers) {
     const others = peers.filter((other) => other !== peer)
     await whileFrozen(others, async () => {
