@@ -122,6 +122,20 @@ describe('doctor', () => {
     assert.equal(findings[2]!.message, 'alpha gets no response from these routers: example.org')
   })
 
+  it('says why and for how long the removal of content waits, and ok only of a server that reports no doubt', () => {
+    const { arrivedAtMs, peer: only } = healthy.raft[0]!
+    const clocksWith = (more: Partial<RaftPeer>) =>
+      diagnose({ ...healthy, raft: [{ arrivedAtMs, peer: { ...only, clockMs: now, ...more } }] }).find(
+        ({ check }) => check === 'clocks'
+      )!
+    const jumped = clocksWith({ removalWaitMs: 90_000, trustedClockMs: now + 3 * 3_600_000 })
+    assert.equal(jumped.warning, true)
+    assert.match(jumped.message, /alpha is 3 hours behind .* waits for another 2 min/)
+    assert.match(clocksWith({ removalWaitMs: 1 }).message, /alpha has no record .* waits for another 1 min/)
+    assert.equal(clocksWith({}).unknown, true)
+    assert.deepEqual(Object.keys(clocksWith({ removalWaitMs: 0 })), ['check', 'ok', 'message', 'advice'])
+  })
+
   it('says that all is well, for each check', () => {
     const findings = diagnose(healthy)
     assert.deepEqual(

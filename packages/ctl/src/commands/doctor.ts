@@ -10,6 +10,7 @@ import type { Command } from '../command.ts'
 import { hostsOf } from '../context.ts'
 import { openApis } from '../doctor/access.ts'
 import { backups } from '../doctor/backups.ts'
+import { clocks, soundClocks } from '../doctor/clocks.ts'
 import { lackingCopies, lostTrees, nameContents, soundPins, waitingReplacements } from '../doctor/content.ts'
 import { denylists } from '../doctor/denylists.ts'
 import { type Facts, gather, nameOf } from '../doctor/facts.ts'
@@ -22,11 +23,6 @@ import { exitCodes, QuietExit } from '../io.ts'
 import { printable } from '../layout.ts'
 import { judgeHealth } from './peers-health.ts'
 
-/**
- * Maximum tolerated difference between the servers' clocks. The expiry of pins, certificates and tokens depends on
- * clocks that agree. The measured difference includes response latency, so the limit must allow for that.
- */
-const MAX_CLOCK_DIFFERENCE_MS = 5_000
 const LOW_SPACE = 0.1
 /** A pin that receives no block for this long is reported as stuck, even though its attempt has not timed out yet. */
 const STUCK_MS = 15_000
@@ -81,7 +77,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
       silent
     ),
     ...judge('versions', versions, `all peers have version ${version}`, noPeers, silent),
-    ...judge('clocks', clocks, 'the clocks of the servers agree', noCluster ?? failures.raft, unknownClocks),
+    ...judge('clocks', clocks, soundClocks(facts), noCluster ?? failures.raft, unknownClocks),
     ...judge('quorum', quorum, soundQuorum(facts), undefined),
     ...judge(
       'ipfs',
@@ -159,24 +155,6 @@ function versions({ peers }: Facts): Finding[] {
   if (found.size <= 1) return []
   const list = [...found].map(([version, names]) => `${version} (${names.join(', ')})`).join(', ')
   return [problem('versions', `the peers have different versions: ${list}`, 'upgrade the older peers, one at a time')]
-}
-
-function clocks({ raft }: Facts): Finding[] {
-  const offsets = raft.flatMap(({ peer, arrivedAtMs }) => {
-    const clockMs = olderPeers.clockOf(peer)
-    return clockMs === undefined ? [] : [{ name: peer.peername, ms: clockMs - arrivedAtMs }]
-  })
-  const sorted = offsets.toSorted((a, b) => a.ms - b.ms)
-  const [first, last] = [sorted[0], sorted.at(-1)]
-  if (first === undefined || last === undefined || last.ms - first.ms <= MAX_CLOCK_DIFFERENCE_MS) return []
-  const seconds = Math.round((last.ms - first.ms) / 1000)
-  return [
-    problem(
-      'clocks',
-      `the clock of ${last.name} is ${seconds} s ahead of the clock of ${first.name}`,
-      'synchronize both clocks with NTP, for example with systemd-timesyncd or chrony'
-    )
-  ]
 }
 
 function soundQuorum({ raft }: Facts): Finding {

@@ -80,6 +80,13 @@ export interface KuboConnectorInit {
   readonly repogcTimeoutMs?: number
   /** If true, `unpin` rejects every request. */
   readonly unpinDisable?: boolean
+  /**
+   * Confirms that a time, in milliseconds since the Unix epoch, has passed. It is asked before the temporary pin of an
+   * interrupted upload is removed.
+   *
+   * @default the system clock decides alone
+   */
+  readonly hasPassed?: (timeMs: number) => boolean
 }
 
 /**
@@ -139,6 +146,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     this.#uploads = new UploadPins({
       store: (blocks, root, signal) => this.#import(blocks, root, signal),
       unpin: (roots) => this.#unpin(roots),
+      hasPassed: init.hasPassed,
       logger: init.logger
     })
   }

@@ -39,6 +39,8 @@ export interface UploadPinsComponents {
   /** Stores the blocks, and pins `root` before a garbage collection can begin. */
   readonly store: (blocks: readonly IpfsBlock[], root: CidString, signal: AbortSignal | undefined) => Promise<void>
   readonly unpin: (roots: readonly CidString[]) => Promise<void>
+  /** See `KuboConnectorInit.hasPassed`. */
+  readonly hasPassed?: ((timeMs: number) => boolean) | undefined
   readonly logger: Logger
 }
 
@@ -129,8 +131,8 @@ export class UploadPins {
    * Whether a pin is the temporary pin of an upload that was never released, for example because this peer was killed.
    */
   isInterrupted(pin: CidString): boolean {
-    const ageMs = Date.now() - (uploadTime(pin) ?? Number.POSITIVE_INFINITY)
-    return ageMs > INTERRUPTED_UPLOAD_MS && !this.#uploadCounts.has(pin)
+    const untilMs = (uploadTime(pin) ?? Number.POSITIVE_INFINITY) + INTERRUPTED_UPLOAD_MS
+    return untilMs < Date.now() && this.#components.hasPassed?.(untilMs) !== false && !this.#uploadCounts.has(pin)
   }
 
   /**

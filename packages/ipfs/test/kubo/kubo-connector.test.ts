@@ -312,7 +312,8 @@ describe('createKuboConnector', () => {
       'pin/rm': { body: '{}' },
       'repo/gc': { body: '' }
     })
-    const connector = createKuboConnector({ nodeMultiaddress, logger: quiet })
+    let isConfirmed = true
+    const connector = createKuboConnector({ nodeMultiaddress, logger: quiet, hasPassed: () => isConfirmed })
     const removals = async () => {
       await collect(connector.pinLs())
       await collect(connector.repoGc())
@@ -320,6 +321,9 @@ describe('createKuboConnector', () => {
     }
     assert.equal(await removals(), 0)
     mock.timers.enable({ apis: ['Date'], now: Date.now() + 25 * 3_600_000 })
+    isConfirmed = false
+    assert.equal(await removals(), 0)
+    isConfirmed = true
     assert.ok((await removals()) > 0)
     await connector.stop()
   })

@@ -6,8 +6,9 @@
 import { flushCompileCache } from 'node:module'
 import type { BackgroundWorker, Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import { clusterClock } from '@quorate/ports'
+import { clusterClock, type TrustedTime } from '@quorate/ports'
 import type { JoinedServer } from '../../cluster/bootstrap/server.ts'
+import { keepTrustedTime, readTrustedTime } from '../../cluster/consensus/clock-file.ts'
 import { ClockWatch } from '../../cluster/consensus/clock-watch.ts'
 import { ownRaftState } from '../../cluster/consensus/leadership.ts'
 import { peersOf } from '../../cluster/consensus/member-names.ts'
@@ -79,12 +80,14 @@ export async function openServerParts(
   const hasLimit = joined.forming && !(await isMigrated(config.folder))
   const readyTimeoutMs = hasLimit ? config.consensus.raft.waitForLeaderTimeoutMs : undefined
   const init = { ...node, ...joined, peerstorePeers, readyTimeoutMs, signal, onEnd, connector, allocate }
+  const trusted = await readTrustedTime(config.folder, joined.bootstrap !== undefined)
   const replicated = parts.use(await openReplicatedState(init))
   const server = { ...replicated, allocate, isAlive, monitor, pausedFor: () => features.hooks.pausedFor() }
   const { raft, state, consensus, readiness } = server
   members = server.members
   parts.defer(server.pins.follow((change) => candidates.onChange(change)))
-  watchClocks(network, server, parts)
+  watchClocks(network, server, trusted, parts)
+  parts.use(keepTrustedTime(config.folder, clusterClock, trusted, logger('cluster')))
 
   const repair = createRepair(node, server)
   const leader = (): PeerIdString | undefined => consensus.leader()
@@ -183,10 +186,16 @@ export async function openServerParts(
 }
 
 /** Keeps `clusterClock` in step with the clocks of the servers. */
-function watchClocks(network: Network, { raft, consensus }: ReplicatedState, parts: AsyncDisposableStack): void {
+function watchClocks(
+  network: Network,
+  { raft, consensus }: ReplicatedState,
+  trusted: TrustedTime,
+  parts: AsyncDisposableStack
+): void {
   const watch = parts.use(
     new ClockWatch({
       clock: clusterClock,
+      trusted,
       id: network.id,
       servers: () => consensus.peers(),
       isOnlyVoter: () => peersOf(raft.status().config.voters).join() === network.id,

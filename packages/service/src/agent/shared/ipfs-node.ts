@@ -3,7 +3,7 @@
 import { errorMessage, type Logger } from '@quorate/base'
 import { type ServiceConfig, tcpAddress } from '@quorate/config'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { forwardTo } from '@quorate/ports'
+import { clusterClock, forwardTo } from '@quorate/ports'
 import { offeredForIpfs } from '../../cluster/network/ipfs-addresses.ts'
 import { SwarmPeering } from '../../cluster/swarm/swarm-peering.ts'
 import type { NameResolver } from '../../features/names/index.ts'
@@ -83,7 +83,7 @@ async function createConnector(config: ServiceConfig, logger: Logger): Promise<I
     })
   }
   const { createKuboConnector } = await import('@quorate/ipfs/kubo')
-  return createKuboConnector({ ...section, logger })
+  return createKuboConnector({ ...section, logger, hasPassed: (timeMs) => clusterClock.hasPassed(timeMs) })
 }
 
 /** An IPFS node together with the resolver for `/ipns/` names. */

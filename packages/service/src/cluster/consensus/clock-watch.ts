@@ -6,24 +6,26 @@
 
 import { type AbortOptions, errorCode, Tasks, untilBeat, Wakeup } from '@quorate/base'
 import { olderPeers, type PeerIdString, type RaftPeer } from '@quorate/client/api'
-import { type ClockReading, type ClusterClock, jumpSince } from '@quorate/ports'
+import { type ClockReading, type ClusterClock, jumpSince, type TrustedTime } from '@quorate/ports'
 
 /** Timeout for a clock request. A slower response would give too imprecise a reading. */
 const ANSWER_MS = 5_000
 const SERVER_INTERVAL_MS = 10_000
 /**
  * How often a client reads the clocks. The interval is long, because a cluster may have thousands of clients, and each
- * request makes a server ask all other servers.
+ * request makes a server ask all other servers. While a server doubts its clock, clients use the servers' interval.
  */
 const CLIENT_INTERVAL_MS = 5 * 60_000
 /** How often the watch checks whether a reading is due. The check itself sends no request. */
 const CHECK_MS = 2_000
 const CHECK_WHILE_MISSING_MS = 250
 
-type Status = Pick<RaftPeer, 'id' | 'error' | 'clockMs' | 'notes'>
+type Status = Pick<RaftPeer, 'id' | 'error' | 'clockMs' | 'notes' | 'removalWaitMs' | 'trustedClockMs'>
 
 export interface ClockWatchComponents {
   readonly clock: ClusterClock
+  /** Only on a server. A client takes over the doubt that its servers report. */
+  readonly trusted?: TrustedTime
   readonly id: PeerIdString
   /** All servers, including this peer if it is one. */
   readonly servers: () => readonly PeerIdString[]
@@ -55,7 +57,7 @@ export class ClockWatch implements AsyncDisposable {
   /** Starts the watch. It resets `clock`, whose time is then unknown until enough servers have responded. */
   constructor(components: ClockWatchComponents) {
     this.#parts = components
-    components.clock.forget()
+    components.clock.forget(components.trusted)
     this.#tasks.run(async (signal) => {
       while (!signal.aborted) {
         await this.#read(this.#others().filter(this.#isDue), signal)
@@ -81,7 +83,7 @@ export class ClockWatch implements AsyncDisposable {
 
   readonly #isDue = (server: PeerIdString): boolean => {
     const reading = this.#readings.get(server)
-    const intervalMs = 'one' in this.#parts.ask ? SERVER_INTERVAL_MS : CLIENT_INTERVAL_MS
+    const intervalMs = 'one' in this.#parts.ask || reading?.doubtMs ? SERVER_INTERVAL_MS : CLIENT_INTERVAL_MS
     return reading === undefined || jumpSince(reading) !== 0 || performance.now() - reading.elapsedMs > intervalMs
   }
 
@@ -114,12 +116,15 @@ export class ClockWatch implements AsyncDisposable {
     const [systemMs, elapsedMs] = [Date.now(), performance.now()]
     const errorMs = (elapsedMs - askedMs) / 2
     const shownMs = olderPeers.clockOf(status)
+    // A server needs only the other's clock, because two servers that have jumped alike confirm each other.
+    const sharesDoubt = 'all' in this.#parts.ask && (status.removalWaitMs ?? 0) > 0
     // If a server does not report its clock, assume that it agrees with the local system clock.
     this.#readings.set(status.id, {
       timeMs: shownMs === undefined ? systemMs : shownMs + errorMs,
       systemMs,
       elapsedMs,
-      errorMs
+      errorMs,
+      doubtMs: sharesDoubt ? (status.trustedClockMs ?? 0) - (shownMs ?? systemMs) : 0
     })
   }
 

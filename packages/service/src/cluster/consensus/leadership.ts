@@ -283,7 +283,8 @@ function describePeer(status: CoreStatus, id: PeerIdString, peername: string): R
       })
     ),
     notes: notesOf(status),
-    clockMs: Date.now()
+    clockMs: Date.now(),
+    ...clusterClock.doubt()
   }
 }
 

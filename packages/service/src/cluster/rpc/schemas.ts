@@ -190,6 +190,8 @@ export const raftPeer = z
       .max(1024),
     notes: z.array(z.string().max(1024)).max(64),
     clockMs: z.number().int().optional(),
+    removalWaitMs: count.optional(),
+    trustedClockMs: z.number().int().optional(),
     commits: z.object({ count: index, totalMs: z.number().nonnegative() }).optional()
   })
   .transform(

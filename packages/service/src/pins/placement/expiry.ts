@@ -136,7 +136,7 @@ export class Expiry extends LoopWorker {
   }
 
   #now(): number {
-    return this.#parts.now?.() ?? clusterClock.now()
+    return this.#parts.now?.() ?? clusterClock.earliest()
   }
 
   /** Notes an expiry. Without a `key` under which it can be remembered, the whole pinset is read at that time. */

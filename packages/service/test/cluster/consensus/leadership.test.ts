@@ -218,6 +218,7 @@ describe('the consensus status', () => {
         ],
         notes: ['feature level: 1; its version knows 2', 'clock'],
         clockMs: 0,
+        removalWaitMs: 0,
         commits: { count: 3, totalMs: 12 }
       }
     )

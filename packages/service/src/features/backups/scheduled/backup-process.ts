@@ -31,6 +31,11 @@ const MAX_WARNINGS = 10
  * the operator has time to notice the loss.
  */
 const BEFORE_LOSS_DAYS = 14
+/**
+ * The retention rules count days by the system clock, so nothing is pruned while that clock may be ahead by more than
+ * this.
+ */
+const MAX_CLOCK_LEAD_MS = 24 * 3_600_000
 
 const send = (message: RunMessage): void => void process.send?.(message, () => undefined)
 
@@ -197,6 +202,10 @@ const hasRules = Object.values(keep).some((count) => count > 0)
 
 async function prune(target: Target): Promise<void> {
   if (!hasRules) return
+  if (Date.now() - (request.earliestMs ?? Infinity) - performance.now() > MAX_CLOCK_LEAD_MS)
+    return warn([
+      "old backups are not removed, because this server's clock is far ahead of the time that can be trusted"
+    ])
   const { warnings } = await pruneBackups(
     target,
     {

@@ -15,6 +15,8 @@ export interface RunRequest {
   readonly api: { readonly multiaddr: string; readonly basicAuth: string }
   /** Whether this server has completed a backup in the target before. */
   readonly hasBackups: boolean
+  /** A lower bound for the cluster's time at the start of the run. @default the system clock is trusted */
+  readonly earliestMs?: number
 }
 
 export interface RunProgress {

@@ -42,7 +42,8 @@ export async function openSchedule(
           const { runInProcess } = await import('./run-in-process.ts')
           await using api = await openPrivateApi()
           const { multiaddr, basicAuth } = api
-          return await runInProcess({ section, api: { multiaddr, basicAuth }, hasBackups }, onProgress, signal)
+          const request = { section, api: { multiaddr, basicAuth }, hasBackups, earliestMs: clusterClock.earliest() }
+          return await runInProcess(request, onProgress, signal)
         }),
       logger: log
     },
