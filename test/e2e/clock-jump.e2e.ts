@@ -2,6 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { after, it } from 'node:test'
 import { absentCid, allocationsOf, rawCid, readContent } from './support/content.ts'
 import { cleanUp, type Daemon, initPeers, until } from './support/daemon.ts'
@@ -11,7 +14,11 @@ const DAY_MS = 24 * 3_600_000
 
 const peers = await initPeers(2, { env: { CLUSTER_STATESYNCINTERVAL: '200ms' } })
 const [server, client] = peers as [Daemon, Daemon]
-after(() => cleanUp(peers))
+const target = await mkdtemp(join(tmpdir(), 'quorate-clock-'))
+after(async () => {
+  await cleanUp(peers)
+  await rm(target, { recursive: true })
+})
 
 it('keeps a pin while the clock of a lone server has jumped, and lets pins expire when it is right again', async () => {
   await server.start().ready()
@@ -20,11 +27,14 @@ it('keeps a pin while the clock of a lone server has jumped, and lets pins expir
   await Array.fromAsync(server.client.add([{ path: 'file', content }], options))
   await server.stop('SIGKILL')
 
-  await server.start([], skewedClock(365 * DAY_MS)).ready()
+  await server
+    .start([], { ...skewedClock(365 * DAY_MS), CLUSTER_BACKUP_TARGET: target, CLUSTER_BACKUP_KEEPLAST: '1' })
+    .ready()
   await client.start(['--bootstrap', server.address], { CLUSTER_ROLE: 'client' }).ready()
   const { stdout } = await client.ctl('doctor')
   assert.ok((await allocationsOf(server)).has(rawCid(content)))
   assert.match(stdout, /warning +clocks +the clock of peer1 is .* ahead .* waits for another (60|59) min/)
+  await until('a backup has skipped its prune', () => server.log.includes('old backups are not removed'))
 
   process.kill(server.pid!, 'SIGALRM')
   await until(

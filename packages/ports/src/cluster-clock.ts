@@ -93,8 +93,8 @@ export class ClusterClock {
 
   /**
    * Returns the current time, for timestamps and for deadlines that do not protect content. If the time is only known
-   * to lie in a range, this is the point in that range that is closest to the system clock. After an unconfirmed jump it is
-   * the later of the two times, so that no token outlives its expiry and nothing is dated in the past.
+   * to lie in a range, this is the point in that range that is closest to the system clock. After an unconfirmed jump
+   * it is the later of the two times, so that no token outlives its expiry and nothing is dated in the past.
    */
   now(): number {
     const systemMs = Date.now()
@@ -193,7 +193,7 @@ export class ClusterClock {
   }
 }
 
-/** Whether a server's clock was beyond doubt and equal to the system clock, and the system clock has not jumped since. */
+/** Whether a server's clock was beyond doubt and equal to the system clock, which has not jumped since. */
 const agrees = (reading: ClockReading): boolean =>
   !reading.doubtMs &&
   Math.abs(reading.timeMs - reading.systemMs) <= TOLERANCE_MS + reading.errorMs &&
