@@ -89,9 +89,9 @@ const raftPeer = {
    * For how much running time the removal of content still waits, because the peer's clock has jumped and no other
    * server confirms it. 0 if it does not wait. Undefined if the peer did not respond or runs an older release.
    */
-  removalWaitMs: s.optional(s.integer),
+  removalWaitMs: s.optional(s.orUndefined(s.integer)),
   /** During that wait, the time that it would be without the jump. Undefined if the peer has no record of that time. */
-  trustedClockMs: s.optional(s.integer),
+  trustedClockMs: s.optional(s.orUndefined(s.integer)),
   /** The peer's commit statistics. Undefined if the peer did not respond or runs an older release. */
   commits: s.optional(s.orUndefined(commitsCodec))
 }
