@@ -3,11 +3,13 @@
  * its clock has jumped while it was stopped.
  */
 
+import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorMessage, type Logger, nextBeat, Tasks } from '@quorate/base'
 import { type ClusterClock, TrustedTime } from '@quorate/ports'
 import * as z from 'zod'
 import { readChecked, writeChecked } from '../../node/data-folder/group-file.ts'
+import { folderLayout } from '../../node/data-folder/paths.ts'
 
 const FILE = 'clock.json'
 /** How often the clock is checked. Each check during a wait is stored, so a crash loses only this much of the wait. */
@@ -21,13 +23,23 @@ const record = z.object({
 })
 
 /**
- * Reads the trusted time. Without a usable file, a server cannot tell whether its clock has jumped, and has none.
+ * Reads the trusted time. Without a usable file, as after an upgrade, the last write to the tracker's database shows
+ * when the server last ran. So this must be called before the tracker starts. Without that too, there is no trusted time.
  *
  * @param isNew - whether this server is forming a new cluster, which begins with the time of the system clock
  */
 export async function readTrustedTime(folder: string, isNew: boolean): Promise<TrustedTime> {
   const stored = await readChecked(join(folder, FILE), record).catch(() => undefined)
-  return new TrustedTime(stored ?? { timeMs: isNew ? Date.now() : 0 })
+  return new TrustedTime(stored ?? { timeMs: isNew ? Date.now() : await lastWriteMs(folderLayout(folder).tracker) })
+}
+
+async function lastWriteMs(folder: string): Promise<number> {
+  try {
+    const files = await Promise.all((await readdir(folder)).map((name) => stat(join(folder, name))))
+    return Math.max(0, ...files.map(({ mtimeMs }) => Math.floor(mtimeMs)))
+  } catch {
+    return 0
+  }
 }
 
 /**

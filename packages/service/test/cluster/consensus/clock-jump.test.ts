@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, utimes, writeFile } from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
 import { join } from 'node:path'
@@ -168,6 +168,20 @@ describe('clock.json', () => {
       assert.deepEqual([clock.doubt(), clock.earliest()], [{ removalWaitMs: MINUTE_MS }, 0])
       run(MINUTE_MS)
       assert.deepEqual(errorsOf(), [0, 0, 0])
+    }
+  })
+
+  it('is replaced by the time of the tracker’s files in the folder of an earlier release', async () => {
+    await mkdir(join(folder, 'tracker'))
+    await writeFile(join(folder, 'tracker/LOG'), '')
+    await utimes(join(folder, 'tracker/LOG'), new Date(Date.now()), new Date(Date.now()))
+    for (const [jumpMs, minutes] of [
+      [0, 0],
+      [YEAR_MS, 60]
+    ] as const) {
+      skewMs = jumpMs
+      start(await readTrustedTime(folder, false))
+      assert.equal(waitMinutes(), minutes)
     }
   })
 
