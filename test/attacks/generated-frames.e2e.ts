@@ -108,6 +108,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Consensus.addPeer': { peer: id },
     'Consensus.removePeer': { peer: 'generated' },
     'Consensus.transfer': { to: id },
+    'Consensus.hasImport': null,
     'Consensus.status': null,
     'Tracker.status': { cid },
     'Tracker.offer': { cid, blocks: [{ cid, bytes: Uint8Array.of(1) }] },

@@ -187,6 +187,24 @@ describe('a backup', () => {
     assert.equal(pin.name, 'restored')
   })
 
+  it('does not remove a website, or pins that are asked for again while it waits on a stopped server', async () => {
+    const [first, second] = daemons as [Daemon, Daemon]
+    const [again, named, dropped, imported] = [absentCid(), absentCid(), absentCid(), absentCid()]
+    const [old, live] = ['bafkqaalb', 'bafkqaalc']
+    for (const cid of [again, named, dropped]) await first.client.pin(cid)
+    for (const label of ['www', 'docs']) await first.client.names.create(label)
+    await first.client.names.publish('docs', `/ipfs/${named}/docs`)
+    for (const cid of [old, live]) await first.client.versions.publish('www', cid)
+    await second.stop()
+    const [file, list] = [join(folder, 'older.json'), join(folder, 'again.txt')]
+    await Promise.all([writeFile(file, pinLine(imported)), writeFile(list, `${again}\n`)])
+    assert.equal((await state(second, 'import', '--force', file)).code, 0)
+    for (const done of await Promise.all([first.ctl('pin', 'import', list), first.ctl('name', 'rollback', 'www')]))
+      assert.equal(done.code, 0, done.stderr)
+    await second.start().ready()
+    assert.deepEqual(await allocationsOf(first, 'linearizable'), new Set([again, named, old, live, imported]))
+  })
+
   it('is kept when a peer is cleaned up, which then begins alone and without pins', async () => {
     const daemon = daemons[2]!
     const refused = await state(daemon, 'cleanup', '--force')

@@ -43,6 +43,7 @@ import type { AllocatePin, LocalPins } from '../pins/requests/local-pins.ts'
 import type { ShardClaims } from '../pins/shards/shard-claims.ts'
 import type { LocalPinTracker } from '../pins/tracker/tracker.ts'
 import type { KeptContent } from '../pins/trash/kept-content.ts'
+import type { MayImport } from '../state/imported-pins.ts'
 import type { OpResult } from '../state/ops.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
 import type { StoredPublication } from '../state/stored-name.ts'
@@ -176,6 +177,7 @@ export interface ServerParts {
   readonly state: PinsetState
   readonly pins: LocalPins
   readonly shards: ShardClaims
+  readonly mayImport: MayImport
   readonly founding: FoundingIdRecorder
   /** `commonTime` returns the time on which the servers agree. Deletions at a deadline go by that time. */
   readonly servers: { commonTime(options: AbortOptions): Promise<number> }

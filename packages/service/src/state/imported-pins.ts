@@ -89,6 +89,9 @@ export async function* stagedPins(folder: string, options: AbortOptions = {}): A
 
 export const isStaged = (folder: string): Promise<boolean> => exists(folder)
 
+/** Returns false only if no server has a staged import. See `agent/server/pending-imports.ts`. */
+export type MayImport = (options: AbortOptions) => Promise<boolean>
+
 export interface ImportTarget {
   /** Lists the pinset of this peer, sorted by key. The pinset must be up to date. */
   records(options?: AbortOptions): AsyncIterable<[key: string, record: Uint8Array]>

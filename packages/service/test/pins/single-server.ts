@@ -42,7 +42,12 @@ export async function openServer(t: TestContext, level = SUPPORTED_LEVEL) {
   const log: Command[] = []
   const blocks = new Map<string, Uint8Array>()
   /** What the test may change, and the number of uploads whose blocks are not released. */
-  const world = { level, held: 0, waitForCopies: async (): Promise<Shortfall | undefined> => undefined }
+  const world = {
+    level,
+    held: 0,
+    mayImport: false,
+    waitForCopies: async (): Promise<Shortfall | undefined> => undefined
+  }
 
   const raft = new FakeRaft('a', { voters: ['a'] })
   raft.leader = 'a'
@@ -68,10 +73,11 @@ export async function openServer(t: TestContext, level = SUPPORTED_LEVEL) {
     },
     getBlock: async (cid: string) => blocks.get(cid) ?? Promise.reject(new Error(`no block ${cid}`))
   }
+  const mayImport = async (): Promise<boolean> => world.mayImport
   const shards = new ShardClaims({ state, consensus, connector })
   changes.follow((change) => shards.onChange(change))
   const pins = new LocalPins(
-    { state, consensus, shards, changes, allocate },
+    { state, consensus, shards, changes, allocate, mayImport },
     { replication: { replicationFactorMin: 1, replicationFactorMax: 1 }, readTimeoutMs: 60_000 }
   )
   const content = {
@@ -95,7 +101,7 @@ export async function openServer(t: TestContext, level = SUPPORTED_LEVEL) {
     pins,
     uploads,
     trash: new LocalTrash({ state, consensus, shards, pins, allocate, connector, content }),
-    backups: new LocalBackupState({ raft, consensus, state, pins, shards, allocate }, 'cluster'),
+    backups: new LocalBackupState({ raft, consensus, state, pins, shards, allocate, mayImport }, 'cluster'),
     list,
     pinned: async () => (await list()).map(({ cid }) => cid),
     claimants: async (cid: string) => (await pins.claims(cid)).claims.map(({ holder, id }) => `${holder} ${id}`.trim()),

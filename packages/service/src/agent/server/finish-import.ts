@@ -1,21 +1,30 @@
 /**
  * Commits the pins that `quorate-service state import` has staged in the data folder. A server does this before it logs
  * READY.
+ *
+ * An export contains neither names nor versions nor follows, so an import leaves them and their content alone.
  */
 
-import type { Logger } from '@quorate/base'
-import { ApiError } from '@quorate/client/api'
+import { type Logger, orUndefined } from '@quorate/base'
+import { ApiError, type CidString, type Pin } from '@quorate/client/api'
+import { ownerIn } from '@quorate/ports'
+import { CID } from 'multiformats/cid'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
+import type { ShardClaims } from '../../pins/shards/shard-claims.ts'
+import { type ClaimedPin, claimOf, idIn, OPERATORS, UPLOAD } from '../../state/claims.ts'
 import { commitStagedPins, type ImportTarget, isStaged } from '../../state/imported-pins.ts'
-import { decodePin } from '../../state/pin-codec.ts'
+import { cidFromBytes, decodePin } from '../../state/pin-codec.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
+import { keepsAllOf } from '../../state/removed-pin.ts'
 import { hashOfCid } from '../../state/stored-denial.ts'
+import type { StoredNames } from '../../state/stored-name.ts'
 
 export interface FinishImportInit {
   /** The folder in which `state import` staged the pins. */
   readonly folder: string
-  readonly state: Pick<PinsetState, 'recordsWithoutOwners' | 'denials'>
+  readonly state: Pick<PinsetState, 'recordsWithoutOwners' | 'denials' | 'claims' | 'names'>
   readonly consensus: Pick<RaftConsensus, 'logImport'>
+  readonly shards: Pick<ShardClaims, 'settle'>
   readonly logger: Logger
 }
 
@@ -25,26 +34,16 @@ export interface FinishImportInit {
  * @throws the signal's reason if it aborts
  */
 export async function finishImport(
-  { folder, state, consensus, logger }: FinishImportInit,
+  { folder, state, consensus, shards, logger }: FinishImportInit,
   signal: AbortSignal
 ): Promise<void> {
   if (!(await isStaged(folder))) return
   logger.info('replacing the pins of the cluster by those of `state import`')
-  let erasedCount = 0
-  const isAllowed = (record: Uint8Array): boolean => {
-    if (state.denials.all.size === 0) return true
-    const { cid } = decodePin(record).pin
-    if (!state.denials.all.get(hashOfCid(cid))?.erasedIndex) return true
-    logger.warn({ cid }, 'the import leaves out this pin, because its content was erased')
-    erasedCount++
-    return false
-  }
-  const commit: ImportTarget['commit'] = async (given) => {
-    const batch = { ...given, pins: given.pins.filter(isAllowed) }
+  async function untilDone(step: () => Promise<unknown>): Promise<void> {
     for (;;) {
       signal.throwIfAborted()
       try {
-        await consensus.logImport(batch, { signal, by: 'state import' })
+        await step()
         return
       } catch (error) {
         if (!(error instanceof ApiError && error.retryable)) throw error
@@ -52,12 +51,75 @@ export async function finishImport(
       }
     }
   }
-  const outcome = await commitStagedPins(
+
+  /** Returns false, and logs why, if the import must not remove a pin or replace it by `imported`. */
+  async function mayChange(cid: CidString, imported: Pin | undefined, labelOf: LabelOf): Promise<boolean> {
+    if (imported && state.denials.all.size > 0 && state.denials.all.get(hashOfCid(cid))?.erasedIndex) {
+      logger.warn({ cid }, 'the import leaves out this pin, because its content was erased')
+      return false
+    }
+    const present = await state.claims(cid)
+    const reason = present && (imported === undefined || weakens(imported, present)) && whyNeeded(present, labelOf(cid))
+    if (reason) logger.warn({ cid }, `the import leaves this pin as it is, because ${reason}`)
+    return !reason
+  }
+
+  const done = { pinned: 0, unpinned: 0 }
+  // Each attempt checks again, because a name may have been published while the import was waiting.
+  const commit: ImportTarget['commit'] = (given) =>
+    untilDone(async () => {
+      const labelOf = namedBy(state.names())
+      const [mayPin, mayUnpin] = await Promise.all([
+        Promise.all(given.pins.map((record) => decodePin(record).pin).map((pin) => mayChange(pin.cid, pin, labelOf))),
+        Promise.all(given.unpins.map((bytes) => mayChange(cidFromBytes(bytes), undefined, labelOf)))
+      ])
+      const pins = given.pins.filter((_record, at) => mayPin[at])
+      const unpins = given.unpins.filter((_bytes, at) => mayUnpin[at])
+      await consensus.logImport({ ...given, pins, unpins }, { signal, by: 'state import' })
+      done.pinned += pins.length
+      done.unpinned += unpins.length
+    })
+  // A shard stays only if its root has a claim on it, and roots from an earlier import or a restore may lack these.
+  await untilDone(() => shards.settle({ signal }))
+  await commitStagedPins(
     folder,
     // Pins that were replaced by a successor are left out of the comparison. If the import contains such a pin, it must
     // be pinned again although its record is unchanged.
     { records: (options) => state.recordsWithoutOwners(options, false), commit },
     { signal }
   )
-  logger.info({ ...outcome, pinned: outcome.pinned - erasedCount }, 'the pins of `state import` are in the cluster')
+  logger.info(done, 'the pins of `state import` are in the cluster')
+}
+
+/** Returns the label of a name of the operators whose value is a CID, in any version, or a path below that CID. */
+type LabelOf = (cid: CidString) => string | undefined
+
+/** Indexes the names by their content, because an import may compare a thousand names with millions of pins. */
+function namedBy(names: StoredNames): LabelOf {
+  const keyOf = (cid: string): string | undefined => orUndefined(() => CID.parse(cid).toV1().toString())
+  const labels = new Map<string | undefined, string>()
+  for (const { label, published } of names.values()) {
+    const [, namespace, root = ''] = published?.value.split('/') ?? []
+    if (ownerIn(label) === undefined && namespace !== 'ipns') labels.set(keyOf(root), label)
+  }
+  labels.delete(undefined)
+  return (cid) => (labels.size === 0 ? undefined : labels.get(keyOf(cid)))
+}
+
+/** Returns why a pin must stay, or undefined if an import may remove it. */
+function whyNeeded({ claims }: ClaimedPin, label: string | undefined): string | undefined {
+  if (label !== undefined) return `the name "${label}" points to it`
+  if (claims.some(({ claimant }) => idIn(claimant, 'series'))) return 'it is a version of a name, or followed content'
+  return claims.some(({ claimant }) => claimant === UPLOAD) ? 'it belongs to an unfinished upload' : undefined
+}
+
+/**
+ * Returns whether an imported pin would keep less content than the operators' claim that it replaces, or for a shorter
+ * time. That includes other shards, or shards instead of whole copies, because their blocks may be gone.
+ */
+function weakens(imported: Pin, present: ClaimedPin): boolean {
+  if (imported.type !== present.pin.type || imported.reference !== present.pin.reference) return true
+  const own = claimOf(present, OPERATORS)
+  if (own === undefined) return false
+  return !keepsAllOf(imported, own) || (imported.expireAtMs ?? Infinity) < (own.expireAtMs ?? Infinity)
 }

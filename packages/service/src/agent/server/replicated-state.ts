@@ -36,6 +36,7 @@ import { openPinsetState, type PinsetState } from '../../state/pinset-state.ts'
 import type { RoleEnd } from '../role.ts'
 import { stateCaughtUp } from './catch-up.ts'
 import { requireRebuildable } from './damaged-state.ts'
+import { pendingImports } from './pending-imports.ts'
 import { openRaftNode, type RaftNode, type RaftNodeInit } from './raft-node.ts'
 import { Readiness } from './readiness.ts'
 
@@ -62,7 +63,9 @@ export interface ReplicatedStateInit extends RaftNodeInit {
 
 type OfferedToFeatures = 'raft' | 'consensus' | 'state' | 'pins' | 'shards' | 'founding' | 'tokens' | 'checks'
 
-export interface ReplicatedState extends AsyncDisposable, Pick<ServerParts, OfferedToFeatures | 'isLeader'> {
+export interface ReplicatedState
+  extends AsyncDisposable,
+    Pick<ServerParts, OfferedToFeatures | 'isLeader' | 'mayImport'> {
   readonly members: RaftMembers
   readonly servers: Leadership
   readonly pinset: ReplicatedPinset
@@ -111,8 +114,9 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
   const { trust } = network
   const shards = new ShardClaims({ state, consensus, connector: init.connector })
   parts.defer(changes.follow((change) => shards.onChange(change)))
+  const mayImport = pendingImports(network, consensus, folderLayout(config.folder).imports)
   const pins = new LocalPins(
-    { consensus, state, shards, changes, allocate: init.allocate },
+    { consensus, state, shards, changes, allocate: init.allocate, mayImport },
     { replication: config.cluster, readTimeoutMs: config.consensus.raft.readTimeoutMs }
   )
   const readiness = new Readiness(
@@ -132,6 +136,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     ...common,
     checks,
     shards,
+    mayImport,
     pinset: { view: () => state.view(), reaches: (index, { signal } = {}) => reaches(raft, index, signal) },
     tokens: tokensIn(state, consensus, pins),
     founding,

@@ -215,6 +215,8 @@ export const rpcMethods = {
      * Leader only: transfers leadership to `to`, or to the voter that can take over soonest. Returns the new leader.
      */
     transfer: unary('Consensus.transfer', 'server', { to: peerId.optional() }, { leader: peerId }),
+    /** Returns whether the called server has pins of `state import` that it has not committed yet. */
+    hasImport: unary('Consensus.hasImport', 'server', nothing, z.boolean()),
     /** The consensus status of the called peer. */
     status: unary('Consensus.status', 'server', nothing, raftPeer)
   },

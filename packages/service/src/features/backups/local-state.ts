@@ -21,6 +21,7 @@ import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import type { ShardClaims } from '../../pins/shards/shard-claims.ts'
 import { type ClaimedPin, claimOf, merge, OPERATORS, withoutOwners } from '../../state/claims.ts'
 import { FEATURE_LEVELS } from '../../state/feature-levels.ts'
+import type { MayImport } from '../../state/imported-pins.ts'
 import { LINEAGE, SHARD_OF, withoutLineage } from '../../state/marks.ts'
 import type { OpResult } from '../../state/ops.ts'
 import { decodePin, encodePin } from '../../state/pin-codec.ts'
@@ -53,6 +54,7 @@ export interface LocalBackupStateComponents {
   readonly pins: Pick<Pins, 'refresh' | 'plan'>
   readonly shards: Pick<ShardClaims, 'isWhole' | 'finish'>
   readonly allocate: AllocatePin
+  readonly mayImport: MayImport
 }
 
 export class LocalBackupState implements BackupState {
@@ -91,10 +93,15 @@ export class LocalBackupState implements BackupState {
   }
 
   async pins(cids: readonly CidString[], signal: AbortSignal): Promise<readonly (Pin | undefined)[]> {
-    await this.#parts.pins.refresh('linearizable', { signal })
+    const { consensus, mayImport, pins } = this.#parts
+    const renews = cids.length > 0 && (await mayImport({ signal }))
+    await pins.refresh('linearizable', { signal })
+    const found = await this.#read(cids)
+    // A restore relies on the pins that it finds here, so a staged import must not remove them.
+    if (renews) await consensus.logPins(found.flatMap(renewedClaim), { signal })
     // A pin is reported only if a restore may skip it. That excludes content that only a version or a mirror claims,
     // which may be removed at any time. It also excludes direct pins, which keep nothing below the root.
-    return (await this.#read(cids)).map((claimed) => (lastingOf(claimed).some(isWhole) ? claimed!.pin : undefined))
+    return found.map((claimed) => (lastingOf(claimed).some(isWhole) ? claimed!.pin : undefined))
   }
 
   /**
@@ -113,6 +120,7 @@ export class LocalBackupState implements BackupState {
   async restorePins(pins: readonly Pin[], signal: AbortSignal): ReturnType<BackupState['restorePins']> {
     const { consensus, state } = this.#parts
     const cids = pins.map(({ cid }) => cid)
+    const renews = await this.#parts.mayImport({ signal })
     await this.#parts.pins.refresh('linearizable', { signal })
     const before = (await this.#read(cids)).map(withoutOwners)
     const roots = new Set(cids)
@@ -129,13 +137,13 @@ export class LocalBackupState implements BackupState {
       if (isPresent(saved, existing) || records.has(saved.cid)) continue
       const root = saved.type === 'shard-pin' ? saved.metadata[SHARD_OF] : undefined
       // A shard whose root is not restored yet gets the current time. The leader would immediately remove an old shard
-      // without a root (`pins/placement/expiry.ts`).
+      // without a root (`pins/placement/expiry.ts`). Likewise, a staged import would remove any pin with an old time.
       const lacksRoot = root !== undefined && !roots.has(root) && (await state.get(root)) === undefined
       const wanted = own === undefined || isExpired(own) ? saved : widened(own, saved)
       try {
         records.set(
           saved.cid,
-          encodePin(this.#allocated(lacksRoot ? { ...wanted, timestampMs: clusterClock.now() } : wanted))
+          encodePin(this.#allocated(lacksRoot || renews ? { ...wanted, timestampMs: clusterClock.now() } : wanted))
         )
       } catch (error) {
         refusals.set(at, asError(error))
@@ -240,6 +248,12 @@ const lastingOf = (claimed: ClaimedPin | undefined): Pin[] =>
   (claimed?.claims ?? [])
     .filter(({ claimant, pin }) => (claimant === OPERATORS || claimant.startsWith('root:')) && !isExpired(pin))
     .map(({ pin }) => pin)
+
+/** Returns the record of the operators' claim with the current time, or nothing if they have no unexpired claim. */
+function renewedClaim(claimed: ClaimedPin | undefined): Uint8Array[] {
+  const own = claimOf(claimed, OPERATORS)
+  return own === undefined || isExpired(own) ? [] : [encodePin({ ...own, timestampMs: clusterClock.now() })]
+}
 
 /**
  * Returns whether a pin keeps all of its content. That is true for recursive pins, and for the pins of sharded content

@@ -48,6 +48,7 @@ import {
   withoutOwners
 } from '../../state/claims.ts'
 import { erasedMessage } from '../../state/erase-ops.ts'
+import type { MayImport } from '../../state/imported-pins.ts'
 import { SHARD_OF, withoutMarks } from '../../state/marks.ts'
 import type { ClaimScope } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'
@@ -101,6 +102,8 @@ export interface LocalPinsComponents {
   readonly shards: Pick<ShardClaims, 'prepare' | 'finish' | 'free' | 'rootsOf'>
   readonly changes: Pick<ChangeFeed, 'follow'>
   readonly allocate: AllocatePin
+  /** @default no server has a staged import */
+  readonly mayImport?: MayImport
 }
 
 export interface LocalPinsInit {
@@ -241,7 +244,8 @@ export class LocalPins implements Pins {
     const { claimant } = scope
     // Catch up with the leader first. Otherwise a pin that another server has just acknowledged would be overwritten
     // instead of merged with the request.
-    if (requests.some(({ stated }) => stated !== undefined)) await consensus.readBarrier(call)
+    const merges = requests.some(({ stated }) => stated !== undefined)
+    const [renews] = merges ? await Promise.all([this.#parts.mayImport?.(call), consensus.readBarrier(call)]) : []
     // Start all reads at once, because the state batches the reads that are made in the same turn of the event loop.
     const cids = new Set(requests.flatMap(({ cid, options: { pinUpdate } }) => (pinUpdate ? [cid, pinUpdate] : [cid])))
     const pins = new Map(await Promise.all([...cids].map(async (cid) => [cid, await state.claims(cid)] as const)))
@@ -258,10 +262,12 @@ export class LocalPins implements Pins {
           throw new InvalidPinError(`${cid} belongs to other sharded content than ${requests[0]!.cid}`)
         const source = options.pinUpdate === undefined ? undefined : unlessHidden(pins.get(options.pinUpdate))
         const existing = pins.get(cid)
-        const pin =
+        const prepared =
           claimant === OPERATORS || !consensus.hasClaims()
             ? this.#prepare(request, existing, source)
             : this.#claimOfOther(request, existing?.pin)
+        // A request that changes no option keeps the pin's timestamp, unless a staged import would then remove the pin.
+        const pin = renews === true ? { ...prepared, timestampMs: clusterClock.now() } : prepared
         if (pin === claimOf(existing, OPERATORS)) return undefined
         onlyNew &&= existing === undefined && request.stated?.length === 0
         checkPin(pin)

@@ -121,13 +121,13 @@ describe('a replaced pin of the operators', () => {
     })
 
   it('is pinned again by the import of an earlier export', async (t) => {
-    const { pin, replace, release, list, state, consensus } = await open(t)
+    const { pin, replace, release, list, state, consensus, shards } = await open(t)
     await pin(A)
     const exported = await list()
     await replace(A, B)
     const folder = join(await temporaryFolder(t), 'import')
     await stagePins(folder, Readable.from([exported]), Date.now())
-    await finishImport({ folder, state, consensus, logger: silent }, t.signal)
+    await finishImport({ folder, state, consensus, shards, logger: silent }, t.signal)
     await release()
     assert.deepEqual(await list(), exported)
   })

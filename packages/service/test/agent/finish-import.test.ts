@@ -1,0 +1,119 @@
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { Readable } from 'node:stream'
+import { describe, it, type TestContext } from 'node:test'
+import { defaultPinOptions, type Pin } from '@quorate/client/api'
+import { CID } from 'multiformats/cid'
+import { finishImport } from '../../src/agent/server/finish-import.ts'
+import { pendingImports } from '../../src/agent/server/pending-imports.ts'
+import type { Network } from '../../src/cluster/network/network.ts'
+import { OwnerLog } from '../../src/features/owners/owner-log.ts'
+import { UPLOAD } from '../../src/state/claims.ts'
+import { SUPPORTED_LEVEL } from '../../src/state/feature-levels.ts'
+import { stagePins } from '../../src/state/imported-pins.ts'
+import { encodePin } from '../../src/state/pin-codec.ts'
+import { silent } from '../cluster/consensus/fakes.ts'
+import { a, b, c, d, openAt, PATH } from '../features/names/with-series.ts'
+import { fileOf, HOUR_MS } from '../pins/single-server.ts'
+import { temporaryFolder, testCid, testPin } from '../state/fixtures.ts'
+
+const VERSION_0 = 'QmXXX5KBywVX5WFGCg2VwWHhScNqCVceYcLhSHByDnm5S6'
+const OLD = { timestampMs: 1_000_000 }
+
+async function open(t: TestContext, level = SUPPORTED_LEVEL) {
+  const server = await openAt(level, t)
+  return {
+    ...server,
+    /** Commits an import that was staged at `atMs`, by default after everything that has happened so far. */
+    async importPins(pins: readonly Pin[], atMs = Date.now()): Promise<void> {
+      const folder = join(await temporaryFolder(t), 'import')
+      await stagePins(folder, Readable.from([pins]), atMs)
+      await finishImport({ ...server, folder, logger: silent }, t.signal)
+    }
+  }
+}
+
+describe('an import', () => {
+  for (const level of [7, SUPPORTED_LEVEL])
+    it(`keeps the versions of a name and followed content at level ${level}`, async (t) => {
+      const { publish, versions, follows, record, pins, importPins, pinned } = await open(t, level)
+      for (const cid of [a, b]) await publish(cid, 2)
+      record.root = c
+      await follows.add(PATH, defaultPinOptions)
+      await pins.pin(d, defaultPinOptions)
+      await importPins([])
+      assert.deepEqual(await pinned(), [a, b, c])
+      assert.deepEqual([(await versions.list('blog')).versions.length, follows.all().length], [2, 1])
+    })
+
+  it('keeps a pin to which a name of the operators points, by any path and CID version', async (t) => {
+    const server = await open(t)
+    const { names, pins, importPins, pinned } = server
+    await new OwnerLog(server).create('bea', { quotaBytes: 0, maxPins: 0, maxCopies: 0 }, 1)
+    await names.create('bea/site')
+    for (const cid of [VERSION_0, a]) await pins.pin(cid, defaultPinOptions)
+    await names.publish('blog', `/ipfs/${CID.parse(VERSION_0).toV1()}/public`)
+    await names.publish('bea/site', `/ipfs/${a}`)
+    await importPins([])
+    assert.deepEqual(await pinned(), [VERSION_0])
+  })
+
+  it('changes the options of a named pin only if it then keeps as much for as long', async (t) => {
+    const { names, pins, importPins, list } = await open(t)
+    const pin = await pins.pin(a, defaultPinOptions)
+    await names.publish('blog', `/ipfs/${a}`)
+    const before = await list()
+    for (const weaker of [{ mode: 'direct', maxDepth: 0 }, { expireAtMs: 1000 }] as const) {
+      await importPins([{ ...pin, ...weaker }])
+      assert.deepEqual(await list(), before)
+    }
+    await importPins([{ ...pin, name: 'imported' }])
+    assert.equal((await list())[0]?.name, 'imported')
+  })
+
+  it('keeps the shards of named content, also if an earlier import has brought them', async (t) => {
+    const source = await open(t)
+    const root = await source.addSharded(fileOf(10))
+    const { names, importPins, pinned, sweep } = await open(t)
+    await importPins(await source.list())
+    await names.publish('blog', `/ipfs/${root}`)
+    await importPins([])
+    await sweep(2 * HOUR_MS)
+    assert.deepEqual(await pinned(), await source.pinned())
+  })
+
+  it('keeps the parts of an unfinished upload', async (t) => {
+    const { pins, importPins, pinned } = await open(t)
+    await pins.pinMany([{ cid: a, options: defaultPinOptions }], { claimant: UPLOAD })
+    await importPins([])
+    assert.deepEqual(await pinned(), [a])
+  })
+
+  for (const isStaged of [true, false])
+    it(`${isStaged ? 'keeps' : 'is the only reason to renew'} the pins that are asked for again`, async (t) => {
+      const { world, consensus, pins, backups, importPins, list } = await open(t)
+      const all = [1, 2, 3, 4, 5].map((number) => testPin(number, OLD))
+      await consensus.logPins(all.slice(0, 4).map(encodePin))
+      world.mayImport = isStaged
+      await pins.pinMany([
+        { cid: testCid(1), options: defaultPinOptions, stated: [] },
+        { cid: testCid(2), options: defaultPinOptions, stated: ['name'] }
+      ])
+      await backups.pins([testCid(3)], t.signal)
+      await backups.restorePins([all[4]!], t.signal)
+      if (isStaged) await importPins([], Date.now() - 2000)
+      const found = (await list()).map((pin) => (isStaged ? { ...pin, ...OLD } : pin))
+      assert.deepEqual(new Set(found), new Set(isStaged ? all.toSpliced(3, 1) : all))
+    })
+
+  it('may be pending unless every server says that it has none', async (t) => {
+    const folder = await temporaryFolder(t)
+    const mayImport = (answering: string[], call: () => Promise<boolean>, own = join(folder, 'none')) => {
+      const rpc = { handle: () => {}, call } as unknown as Network['rpc']
+      return pendingImports({ id: 'a', rpc, answering: () => new Set(answering) }, { peers: () => ['a', 'b'] }, own)({})
+    }
+    const [no, yes, fails] = [async () => false, async () => true, () => Promise.reject(new Error('timeout'))]
+    const asked = [mayImport(['b'], yes), mayImport(['b'], fails), mayImport([], no), mayImport(['b'], no, folder)]
+    assert.deepEqual(await Promise.all([mayImport(['b'], no), ...asked]), [false, true, true, true, true])
+  })
+})
