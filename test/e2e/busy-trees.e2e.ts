@@ -92,6 +92,14 @@ describe('a tree that keeps changing', () => {
     assert.equal((await Array.fromAsync(peer.client.allocations())).length, 4)
   })
 
+  it('is not restored a second time after one of its files was erased', async () => {
+    const [peer] = peers as [Daemon]
+    const names = await namesIn(peer.client)
+    await ctl(peer, 'erase', await peer.client.files.flush(`/${names[1]}/busy`), '--yes')
+    assert.match(await ctl(peer, 'backup', 'restore', target), /^left out: \/busy \(files\): \w+ was erased$/m)
+    assert.deepEqual(await namesIn(peer.client), names)
+  })
+
   it('keeps its owner until it has no files, and is then deleted with it', async () => {
     const [peer] = peers as [Daemon]
     const refusal = async (...flags: string[]): Promise<string> => {

@@ -319,6 +319,7 @@ it('removes a file from trees and their removed files, with its snapshots, and k
   const snapshot = await one.client.files.flush()
   await one.client.pin(snapshot)
   await untilStatus(all, snapshot, 'pinned')
+  await succeed(one, 'backup', 'create', folder)
 
   const { stdout: plan } = await one.ctl('erase', cid)
   const { stdout } = await succeed(client, 'erase', cid, '--yes')
@@ -331,7 +332,20 @@ it('removes a file from trees and their removed files, with its snapshots, and k
   assert.deepEqual(Buffer.concat(await Array.fromAsync(two.client.files.read(`/${others[7]![0]}`))), good.bytes)
   const rest = await add(one.client, Object.fromEntries(others), { noPin: true })
   assert.equal(await two.client.files.flush('/dir'), rest.at(-1))
+
+  // The earlier backup has the same trees once the file is left out, and brings back a folder that is lost.
+  const restore = async () => (await succeed(client, 'backup', 'restore', folder, 'files', 'files of bea')).stdout
+  const { revision } = await two.client.files.status()
+  const restored = await restore()
+  for (const entry of ['/dir/bad (files)', '/old (files, among the removed files)', '/hers (files of bea)'])
+    assert.ok(restored.includes(`left out: ${entry}: ${cid} was erased`), restored)
+  assert.equal((await two.client.files.status()).revision, revision)
+  await two.client.files.rm('/dir', { recursive: true })
+  await two.client.files.purge('/')
   await two.client.files.mkdir('/later')
+  const [place] = /\/restored-\w+/.exec(await restore())!
+  assert.equal(await two.client.files.flush(`${place}/dir`), rest.at(-1))
+  assert.deepEqual(await having(bad.text), [])
 
   // The root of a tree is a folder like any other.
   assert.deepEqual((await erase(two, await two.client.files.flush())).outstanding, [])

@@ -16,7 +16,7 @@ import { storedLinks } from './block-index.ts'
 import { damaged, PINS_PATH, randomName, readFile, sha256 } from './layout.ts'
 
 const encoder = new TextEncoder()
-const TREE_MARK = 'quorate-tree'
+export const TREE_MARK = 'quorate-tree'
 const LINE_FEED = 0x0a
 const AVERAGE_LINES = 2048
 /** Size at which a pin file is closed even if no CID has caused a split. */

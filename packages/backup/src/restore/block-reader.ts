@@ -8,7 +8,7 @@ import type { Location } from '../format/block-graph.ts'
 import { isIntact, MAX_CAR_BYTES } from '../format/car-file.ts'
 import { damaged, readFile } from '../format/layout.ts'
 import type { Block, Target } from '../ports.ts'
-import type { StoredContent } from './stored-content.ts'
+import { IN_MEMORY, type StoredContent } from './stored-content.ts'
 
 /**
  * Number of cached CAR files: the file being read, the next file, and one file that the next batch may share with the
@@ -65,6 +65,9 @@ export class BlockReader {
     const content = this.#content
     for (let left = nodes; left.length > 0; ) {
       const byCar = Map.groupBy(left, (node) => content.locations(node)[0]?.car)
+      for (const node of byCar.get(IN_MEMORY) ?? [])
+        yield { cid: content.graph.cid(node), bytes: content.added[content.locations(node)[0]!.offset]! }
+      byCar.delete(IN_MEMORY)
       const cars = [...byCar.keys()].filter((car) => car !== undefined).sort((a, b) => this.#order(a) - this.#order(b))
       const failed: number[] = []
       for (const [at, car] of cars.entries()) {

@@ -1,6 +1,6 @@
 /**
  * Restores the list of denied content, which must happen before any content is restored. Also finds the pins that
- * contain an erased block, so that the restore can leave them out.
+ * contain an erased block, so that the restore can leave them out, or only the affected files if the pin is a tree.
  */
 
 import { cidToBytes, denialsOfLine, isDenialsLine } from '@quorate/client/api'
@@ -53,11 +53,10 @@ export async function restoreDenials(
   return { erased: [...saved, ...erased], notes }
 }
 
-/**
- * Returns a function that checks a pin for erased blocks. That function returns the CID of an erased block in the pin's
- * content, or undefined if there is none.
- */
-export function erasedFinder(content: StoredContent, erased: readonly string[]): (pin: PinRoot) => string | undefined {
+/** Returns the CID of an erased block in the content that a pin needs, or undefined if there is none. */
+export type ErasedIn = (pin: PinRoot) => string | undefined
+
+export function erasedFinder(content: StoredContent, erased: readonly string[]): ErasedIn {
   if (erased.length === 0) return () => undefined
   const { graph } = content
   const byHash = new Map(erased.map((cid) => [multihashKey(cidToBytes(cid)), cid]))

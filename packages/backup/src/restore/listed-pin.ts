@@ -8,6 +8,8 @@ import { type PinRoot, pinRoot } from '../format/pin-list.ts'
 
 export interface ListedPin extends PinRoot {
   readonly line: string
+  /** For a tree from which erased files were left out, the CID that it has in the backup. */
+  readonly savedCid?: string
   /** The owner of the pin. Undefined if the pin belongs to the operators. */
   readonly owner?: string | undefined
   /**

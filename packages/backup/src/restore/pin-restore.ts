@@ -1,14 +1,15 @@
 /** Decides for each pin of a restore whether and how it is sent to the cluster. */
 
+import { errorMessage } from '@quorate/base'
 import type { Manifest } from '../format/manifest.ts'
-import type { PinRoot } from '../format/pin-list.ts'
 import type { RestoreDestination } from '../ports.ts'
 import { Batcher } from './batch.ts'
 import { BatchSender } from './batch-sender.ts'
 import type { BlockReader } from './block-reader.ts'
+import type { ErasedIn } from './denials.ts'
 import { hasExpired, type ListedPin, withoutExpiry } from './listed-pin.ts'
 import type { PinPlan, ShardedPin } from './pin-plan.ts'
-import type { PinNote, RestoreProgress } from './report.ts'
+import type { LeftOutEntry, PinNote, RestoreProgress } from './report.ts'
 import { missingAtBackup, type StoredContent } from './stored-content.ts'
 
 /** Number of pins in each request that asks the cluster which pins it already has. */
@@ -36,6 +37,8 @@ export interface PinRestoreComponents {
 export class PinRestore implements AsyncDisposable {
   readonly sender: BatchSender
   readonly expired: PinNote[] = []
+  readonly leftOut: LeftOutEntry[] = []
+  readonly notes: string[] = []
   readonly #parts: PinRestoreComponents
   readonly #options: PinRestoreOptions
   readonly #signal: AbortSignal
@@ -65,10 +68,8 @@ export class PinRestore implements AsyncDisposable {
   /**
    * Restores all pins of the plan. The roots of sharded content are restored first, because the leader removes shards
    * that have no root.
-   *
-   * @param erasedIn - returns the CID of an erased block in a pin's content, or undefined if there is none
    */
-  async run(plan: PinPlan, erasedIn: (pin: PinRoot) => string | undefined): Promise<void> {
+  async run(plan: PinPlan, erasedIn: ErasedIn): Promise<void> {
     const { sharded, leftOut } = this.#withoutErased(plan.sharded, erasedIn)
     const isAllowed = (pin: ListedPin): boolean => {
       if (pin.part === undefined || !leftOut.has(pin.cid)) return !this.#isErased(pin, erasedIn(pin))
@@ -79,7 +80,10 @@ export class PinRestore implements AsyncDisposable {
     while (roots.length > 0) await this.#add(roots.splice(0, GROUP_PINS))
     await this.#flush()
     const isNeeded = ({ cid, part }: ListedPin): boolean => part !== undefined && plan.neededParts.has(cid)
-    for await (const group of plan.pins(GROUP_PINS, this.#signal)) {
+    for await (const listed of plan.pins(GROUP_PINS, this.#signal)) {
+      const group: ListedPin[] = []
+      for (const pin of listed)
+        group.push(...(pin.isTree && erasedIn(pin) !== undefined ? await this.#pruned(pin, erasedIn) : [pin]))
       // A shard must be kept as long as its root, so ignore the shard's own expiry time.
       await this.#add(
         group.filter(isAllowed).map((pin) => (hasExpired(pin) && isNeeded(pin) ? withoutExpiry(pin) : pin))
@@ -114,11 +118,29 @@ export class PinRestore implements AsyncDisposable {
    */
   #withoutErased(
     all: readonly ShardedPin[],
-    erasedIn: (pin: PinRoot) => string | undefined
+    erasedIn: ErasedIn
   ): { readonly sharded: readonly ShardedPin[]; readonly leftOut: ReadonlySet<string> } {
     const sharded = all.filter(({ root, parts }) => !this.#isErased(root, [root, ...parts].map(erasedIn).find(Boolean)))
     const partsOf = (roots: readonly ShardedPin[]) => new Set(roots.flatMap(({ parts }) => parts.map(({ cid }) => cid)))
     return { sharded, leftOut: partsOf(all).difference(partsOf(sharded)) }
+  }
+
+  /** Returns a tree without its erased files, or nothing if no other file remains or the tree cannot be read. */
+  async #pruned(tree: ListedPin, erasedIn: ErasedIn): Promise<ListedPin[]> {
+    // Most restores do not need the editor of folders, so it is loaded only here.
+    const { pruneTree } = await import('./pruned-tree.ts')
+    try {
+      const { pin, leftOut, hasMore } = await pruneTree({ ...this.#parts, erasedIn }, tree, this.#signal)
+      this.leftOut.push(...leftOut)
+      if (hasMore)
+        this.notes.push(`more paths were left out of the tree "${tree.name}" than the ${leftOut.length} listed`)
+      if (pin !== undefined) return [pin]
+      this.#skipped++
+    } catch (error) {
+      this.#signal.throwIfAborted()
+      this.sender.fail(tree, `cannot leave out ${erasedIn(tree)}, which was erased: ${errorMessage(error)}`)
+    }
+    return []
   }
 
   #isErased(pin: ListedPin, block: string | undefined): boolean {
@@ -141,7 +163,8 @@ export class PinRestore implements AsyncDisposable {
       const roots = content.roots(pin)
       const gap = content.gapOf(pin, roots)
       if (gap === undefined) await this.sender.send(this.#whole.add(pin, roots))
-      else if (this.#wasMissing(pin.cid, gap)) await this.sender.send(this.#incomplete.add(pin, roots), true)
+      else if (this.#wasMissing(pin.savedCid ?? pin.cid, gap))
+        await this.sender.send(this.#incomplete.add(pin, roots), true)
       else {
         content.reportMissingFile(gap)
         this.sender.fail(pin, gap.reason)

@@ -9,6 +9,17 @@ export interface FailedPin extends PinNote {
   readonly reason: string
 }
 
+/** A file or folder of a saved tree that was not restored, because it contains erased content. */
+export interface LeftOutEntry {
+  /** The name of the tree: `files`, or `files of OWNER`. */
+  readonly tree: string
+  readonly path: string
+  /** Whether the entry was among the tree's removed files. `path` is then the path from which it was removed. */
+  readonly removed: boolean
+  /** The CID of the erased block. */
+  readonly erased: string
+}
+
 /** A file in the backup folder or bucket that is damaged or missing. */
 export interface Damage {
   readonly path: string
@@ -37,6 +48,8 @@ export interface RestoreReport {
   readonly expired: readonly PinNote[]
   /** The pins that were not restored, or were restored with incomplete content. */
   readonly failed: readonly FailedPin[]
+  /** What was left out of trees. If a tree has too many such paths, a note says that its list is incomplete. */
+  readonly leftOut: readonly LeftOutEntry[]
   /** The damaged files that the restore found. Files that it did not need to read were not checked. */
   readonly damage: readonly Damage[]
   /** Notes to show to the user. */

@@ -79,12 +79,13 @@ export async function restoreBackup(
   await using restore = new PinRestore({ destination, content, reader }, backup, plan.chosenCount, options, signal)
   await restore.run(plan, erasedFinder(content, erased))
   const { counts, bytes, failed } = restore.sender
-  notes.push(...ofChoice)
+  notes.push(...ofChoice, ...restore.notes)
   for (const [note, count] of restore.sender.notes) notes.push(`${pins(count)}: ${note}`)
   notes.push(...(await restoreOwners(destination, owners.last, signal)))
   if (!extras.has('names') && !isPartial) notes.push(...namesNotRestored(backup))
   for await (const note of restoreExtras(destination, backup, extras, isPartial, signal)) notes.push(note)
-  return { backup: backup.id, ...counts, bytes, expired: restore.expired, failed, damage: damage.list(), notes }
+  const { expired, leftOut } = restore
+  return { backup: backup.id, ...counts, bytes, expired, failed, leftOut, damage: damage.list(), notes }
 }
 
 function* namesNotRestored({ extras, namesLeftOut }: Manifest): Generator<string> {

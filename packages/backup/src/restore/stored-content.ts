@@ -6,13 +6,16 @@
 import { each } from '@quorate/base'
 import { isDamage } from '../errors.ts'
 import { type BlockGraph, type Location, NONE } from '../format/block-graph.ts'
-import { decodeIndex } from '../format/block-index.ts'
+import { decodeIndex, storedLinks } from '../format/block-index.ts'
 import { INDEX_PATH, listPaths, readFile, SMALL_FILES_AT_ONCE } from '../format/layout.ts'
 import { loadGraph } from '../format/load-graph.ts'
 import type { Manifest } from '../format/manifest.ts'
 import { type PinRoot, rootCids } from '../format/pin-list.ts'
-import type { Target, TargetEntry } from '../ports.ts'
+import type { Block, Target, TargetEntry } from '../ports.ts'
 import type { DamageLog } from './damage-log.ts'
+
+/** Takes the place of a CAR file in the location of a block that is only in memory. */
+export const IN_MEMORY = -2
 
 /** The reason why the content of a pin is incomplete. */
 export interface Gap {
@@ -26,6 +29,8 @@ export class StoredContent {
   readonly graph: BlockGraph
   /** The size and modification time of each CAR file, in the order of `graph.cars`. */
   readonly files: readonly (TargetEntry | undefined)[]
+  /** The bytes of the blocks that `add` was given, each at the `offset` of its location. */
+  readonly added: Uint8Array[] = []
   readonly #target: Target
   readonly #damage: DamageLog
   /** For each CAR file, the offsets of its damaged blocks. */
@@ -69,6 +74,14 @@ export class StoredContent {
         if (!isDamage(error)) throw error
       }
     })
+  }
+
+  /** Adds a block that a restore has created, so that it is found and sent like a block of the target. */
+  add({ cid, bytes }: Block): void {
+    if (this.locations(this.graph.node(cid.bytes))[0]?.car === IN_MEMORY) return
+    const offset = this.added.push(bytes) - 1
+    this.graph.add(IN_MEMORY, { cid: cid.bytes, offset, length: bytes.length, links: storedLinks(cid, bytes) })
+    this.#findGap = undefined
   }
 
   /** Returns the graph nodes of a pin's top-level blocks. */

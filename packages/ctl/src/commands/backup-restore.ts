@@ -1,6 +1,6 @@
 /** `backup restore`: restores the pins and the content of a backup into the cluster. It never removes a pin. */
 
-import { clusterDestination, type RestoreProgress, restoreBackup } from '@quorate/backup'
+import { clusterDestination, type LeftOutEntry, type RestoreProgress, restoreBackup } from '@quorate/backup'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { layoutNamedPin, linesOf, printResult } from '../backup/output.ts'
 import { readExtras, targetFlags, targetOperand, withTarget } from '../backup/session.ts'
@@ -9,6 +9,9 @@ import { CtlError, exitCodes } from '../io.ts'
 import { counted } from '../layout.ts'
 
 const doing = 'restoring'
+
+const layoutLeftOut = ({ tree, path, removed, erased }: LeftOutEntry): string =>
+  `${path} (${tree}${removed ? ', among the removed files' : ''}): ${erased} was erased`
 
 export const command: Command = {
   examples: ['backup restore /mnt/backup'],
@@ -36,11 +39,12 @@ export const command: Command = {
       const ports = { target, destination: clusterDestination(context.client) }
       return restoreBackup(ports, { ...options, expired: ofExpired, onProgress, onWait }, context.signal)
     })
-    const { backup, restored, present, bytes, expired, failed, damage, notes } = report
+    const { backup, restored, present, bytes, expired, failed, leftOut, damage, notes } = report
     const json = { backup, restored_count: restored, present_count: present, bytes, expired, failed, damage, notes }
-    await printResult(context, json, [
+    await printResult(context, { ...json, left_out: leftOut }, [
       ...linesOf('damaged', damage, ({ reason }) => reason),
       ...linesOf('failed', failed, (pin) => `${layoutNamedPin(pin)}: ${pin.reason}`),
+      ...linesOf('left out', leftOut, layoutLeftOut),
       ...linesOf(
         ofExpired === 'skip' ? 'expired, restored only with --expired keep' : 'expired',
         expired,

@@ -5,7 +5,17 @@
  * @packageDocumentation
  */
 
-export { DAG_PB, hashFunctionOf, IDENTITY, inlineBytes, MAX_BLOCK_BYTES, matchesCid, RAW, unpackCid } from './cids.ts'
+export {
+  builtInBytes,
+  DAG_PB,
+  hashFunctionOf,
+  IDENTITY,
+  inlineBytes,
+  MAX_BLOCK_BYTES,
+  matchesCid,
+  RAW,
+  unpackCid
+} from './cids.ts'
 export { isLeafCodec, linksOf } from './links.ts'
 export { PbNode } from './pb-node.ts'
 

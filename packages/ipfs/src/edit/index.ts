@@ -1,10 +1,12 @@
 /**
- * Edits a UnixFS folder, with the same results as Kubo's mutable file system. The types of the edits are in the main
- * entry point.
+ * Edits a UnixFS folder, with the same results as Kubo's mutable file system. The types of the edits are also in
+ * the main entry point.
  *
  * @packageDocumentation
  */
 
+export { EMPTY_FOLDER, type TreeEdit, TreeEditError, type TreeLink } from './edits.ts'
+export * from './folder-links.ts'
 export { splitPath } from './paths.ts'
 export * from './shard-patcher.ts'
 export * from './tree-editor.ts'

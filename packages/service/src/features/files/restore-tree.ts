@@ -19,6 +19,8 @@ import { openEditor } from './tree-reader.ts'
 const CLAIM_MS = 24 * 60 * 60_000
 /** The number of edits in one change. Even with the longest paths, they stay below its size limit. */
 const EDITS_AT_ONCE = 64
+/** Begins the name of the folder in which a saved tree is added to a tree that has other files. */
+const RESTORED = 'restored-'
 
 interface RestoreTreeComponents extends Pick<PeerParts, 'connector' | 'copies'> {
   readonly link: TreeLink
@@ -36,7 +38,7 @@ export async function restoreTree(
   const root = isOuter ? (await openEditor(connector, cid, signal).linkAt('/files'))?.cid : cid
   if (root === undefined) throw new Error(`${cid} is not the outer root of a tree, because it has no folder "files"`)
   const present = await link.read(tree, true, { signal })
-  const files = await filesToAdd(openEditor(connector, present.root, signal), present.root, root)
+  const files = await filesToAdd(openEditor(connector, present.root, signal), present.root, root, signal)
   const removedIn = (outer: CidString | undefined) => new RemovedFiles(connector, outer, signal)
   const removed = isOuter ? await removedToAdd(removedIn(present.outerRoot), removedIn(cid)) : []
   const notes: string[] = []
@@ -70,15 +72,35 @@ export async function restoreTree(
 }
 
 /** Returns the edit that adds the saved files to the tree, or undefined if the tree has them already. */
-async function filesToAdd(editor: TreeEditor, present: CidString, cid: CidString): Promise<TreeEdit | undefined> {
+async function filesToAdd(
+  editor: TreeEditor,
+  present: CidString,
+  cid: CidString,
+  signal: AbortSignal
+): Promise<TreeEdit | undefined> {
   if (cid === present || cid === EMPTY_FOLDER) return undefined
   if (present === EMPTY_FOLDER) return { op: 'put', path: '/', cid, overwrite: 'any', ifCid: EMPTY_FOLDER }
   for (let number = 1; ; number++) {
-    const path = `/restored-${cid.slice(-8)}${number === 1 ? '' : `-${number}`}`
+    const path = `/${RESTORED}${cid.slice(-8)}${number === 1 ? '' : `-${number}`}`
     const found = await editor.linkAt(path)
-    if (found === undefined) return { op: 'put', path, cid }
-    if (found.cid === cid) return undefined
+    if (found?.cid === cid) return undefined
+    if (found === undefined) return (await hasRestored(editor, cid, signal)) ? undefined : { op: 'put', path, cid }
   }
+}
+
+/**
+ * Returns whether the folder of an earlier restore has this CID. The folder may be named after another CID, because an
+ * erasure changes both that folder and what the next restore sends.
+ */
+async function hasRestored(editor: TreeEditor, cid: CidString, signal: AbortSignal): Promise<boolean> {
+  try {
+    for (const name of await editor.namesAt('/'))
+      if (name.startsWith(RESTORED) && (await editor.linkAt(`/${name}`))?.cid === cid) return true
+  } catch {
+    // A root that is too large to list, or that has lost a shard, must not prevent the restore.
+    signal.throwIfAborted()
+  }
+  return false
 }
 
 /** Returns the edits that add those of the saved removed files that have not expired, and that the tree lacks. */

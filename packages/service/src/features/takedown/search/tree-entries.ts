@@ -3,12 +3,11 @@
  * entries instead (`erase/tree-removal.ts`). Only blocks that this peer has are read.
  */
 
-import { orUndefined } from '@quorate/base'
 import { escapeName, unescapeName } from '@quorate/base/byte-names'
 import { type CidString, maxCidLength, type TreeEntry } from '@quorate/client/api'
 import { type BlockSearch, EMPTY_FOLDER, type IpfsConnector, TreeEditError } from '@quorate/ipfs'
-import { blockKey, builtInBytes, cidText, fanoutOf, PbNode, parseCid, statOf, unpackCid } from '@quorate/ipfs/dag'
-import { TreeEditor } from '@quorate/ipfs/edit'
+import { blockKey, builtInBytes, parseCid } from '@quorate/ipfs/dag'
+import { folderLinks, TreeEditor } from '@quorate/ipfs/edit'
 import type { TreesApi } from '@quorate/ports'
 import { FeatureOffError } from '../../../state/feature-levels.ts'
 import { forkRemoved, removedRootOf } from '../../files/index.ts'
@@ -67,18 +66,13 @@ export async function* entriesContaining(init: TreeSearchInit): AsyncGenerator<T
     async function list(cid: CidString, names: readonly string[], found: Found[], level = 0): Promise<boolean> {
       if (isBlock(cid) || level > MAX_SHARD_LEVELS) return false
       if (++visits > MAX_VISITS) return true
-      const bytes = await read(cid)
-      if (orUndefined(() => statOf(parseCid(cid), bytes))?.type !== 'directory') return false
-      const node = new PbNode(bytes)
-      const links = node.links().map((link) => cidText(unpackCid(link)))
-      const containing = await among(links)
-      const fanout = fanoutOf(bytes)
-      const labelLength = fanout === undefined ? 0 : (fanout - 1).toString(16).length
-      for (const [at, link] of links.entries()) {
+      const links = folderLinks(cid, await read(cid))
+      if (links === undefined) return false
+      const containing = await among(links.map((link) => link.cid))
+      for (const { name, cid: link } of links) {
         if (!containing.has(link) || ++visits > MAX_VISITS) continue
-        const name = (node.name(at) ?? '').slice(labelLength)
-        const entry = { names: [...names, name], cid: link }
-        if (labelLength > 0 && name === '') {
+        const entry = { names: [...names, name ?? ''], cid: link }
+        if (name === undefined) {
           if (!(await list(link, names, found, level + 1))) return false
         } else if (await isNameable(entry)) found.push(entry)
         else return false
