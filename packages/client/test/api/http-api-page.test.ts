@@ -56,6 +56,7 @@ const samples: Readonly<Record<string, string>> = {
   'max-keys': '0',
   keep: '3',
   'rollBack to': '2',
+  'filesRollback to': 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
   'hash-timeout': '1h',
   path: '/ipns/example.org',
   status: 'pinned',
@@ -87,6 +88,7 @@ describe('docs/reference/http-api.md', () => {
       const isOfTree = /^\/(?:files|sync)/.test(path)
       const required = name === 'listing' ? { path: samples.path! } : isOfTree ? { ...requiredInTree } : {}
       if (name === 'filesChmod') Object.assign(required, { mode: '644' })
+      if (name === 'filesRollback') Object.assign(required, { to: 'bafkqaaa' })
       // An upload into the tree refuses the options of a pin unless it is pinned too.
       if (name === 'filesAdd') Object.assign(required, { 'no-pin': 'false' })
       const plain = query.read(new URLSearchParams(required))
