@@ -153,7 +153,7 @@ describe("the proxy's commands for files and links", () => {
     await assert.rejects(text('files/stat?arg=/ipfs/missing'), /invalid path/)
     await assert.rejects(text('files/ls?arg=/ipfs/missing'), { message: 'file does not exist' })
     await assert.rejects(text('files/ls?arg=/ipfs/b/below'), /Not a directory/)
-    await assert.rejects(text('files/ls?arg=/broken/absent/below'), { message: 'absent' })
+    await assert.rejects(text('files/ls?arg=/broken/absent/below'), /no peer has sent the block.*files repair/)
   })
 
   it("names what is missing in Kubo's words", async () => {

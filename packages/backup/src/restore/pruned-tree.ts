@@ -8,8 +8,7 @@
 
 import { unescapeName } from '@quorate/base/byte-names'
 import { cidToBytes } from '@quorate/client/api'
-import { builtInBytes } from '@quorate/ipfs/blocks'
-import { EMPTY_FOLDER, folderLinks, type TreeEdit, TreeEditError, TreeEditor, type TreeLink } from '@quorate/ipfs/edit'
+import { builtInBytes, loadEditor, type TreeEdit, type TreeLink } from '@quorate/ipfs/blocks'
 import { CID } from 'multiformats/cid'
 import { BackupError } from '../errors.ts'
 import { TREE_MARK } from '../format/pin-list.ts'
@@ -18,6 +17,8 @@ import type { ErasedIn } from './denials.ts'
 import { type ListedPin, listedPin } from './listed-pin.ts'
 import type { LeftOutEntry } from './report.ts'
 import type { StoredContent } from './stored-content.ts'
+
+const { EMPTY_FOLDER, folderLinks, TreeEditError, TreeEditor } = await loadEditor()
 
 /** The number of paths that are listed for one tree. A few folders that link to each other can form billions. */
 const MAX_LISTED = 1000
@@ -105,7 +106,7 @@ class Pruner {
     return this.#parts.erasedIn({ cid, name: '', needs: 'block' }) !== undefined
   }
 
-  open(root: string): TreeEditor {
+  open(root: string): InstanceType<typeof TreeEditor> {
     return new TreeEditor(root, { read: (cid) => this.#read(cid), signal: this.#signal, maxPathBytes: MAX_PATH_BYTES })
   }
 

@@ -5,6 +5,7 @@
  * @packageDocumentation
  */
 
+export type { TreeEdit, TreeLink } from '../edit/edits.ts'
 export {
   builtInBytes,
   DAG_PB,
@@ -21,3 +22,6 @@ export { PbNode } from './pb-node.ts'
 
 /** Loads the encoder of files and folders. Only `sync` and `publish` need it, so other commands do not wait for it. */
 export const loadEncoder = () => import('../import/encoder.ts')
+
+/** Loads the editor of folders. Only a restore that leaves out erased files needs it. */
+export const loadEditor = () => import('../edit/index.ts')

@@ -24,7 +24,7 @@ const record = z.object({
 
 /**
  * Reads the trusted time. Without a usable file, as after an upgrade, the last write to the tracker's database shows
- * when the server last ran. So this must be called before the tracker starts. Without that too, there is no trusted time.
+ * when the server last ran. So this must be called before the tracker starts. Without either, the time is 0.
  *
  * @param isNew - whether this server is forming a new cluster, which begins with the time of the system clock
  */

@@ -171,7 +171,7 @@ export class Rollbacks {
     )
   }
 
-  /** Returns undefined unless the peers that are up lack blocks of the current version, and one has an older version. */
+  /** Returns undefined unless the live peers lack blocks of the current version, and one has an older version. */
   async #lossOf(
     { tree, root }: TreeRecord,
     versions: ReadonlyMap<string, readonly KeptVersion[]>,

@@ -366,7 +366,10 @@ export class Erasing extends LoopWorker {
       if ((await lookUp(root, { signal })).pin === undefined) await connector.unpin(root, { signal })
   }
 
-  /** Waits until the IPFS node has dropped every pin whose last claim was removed before this call, except the last versions of trees. */
+  /**
+   * Waits until the IPFS node has dropped every pin whose last claim was removed before this call, except the last
+   * versions of trees.
+   */
   async #awaitTracker(signal: AbortSignal): Promise<void> {
     const { connector, pins, tracker, lookUp } = this.#parts
     const call = { signal }
