@@ -108,6 +108,8 @@ try {
   await first.start().ready()
   for (const peer of peers.slice(1)) await peer.start(['--bootstrap', first.address]).ready()
   while (kept.size < FILES) await add()
+  for (const path of ['/videos/a', '/videos/b', '/stays'])
+    await first.client.files.write(path, path === '/stays' ? path : newText(), { create: true, parents: true })
   for (const peer of peers)
     await until(`${peer.name} has the files`, async () => (await packBytes(peer)) > FILES * FILE_BYTES)
   await untilReservesAreWhole()
@@ -117,7 +119,11 @@ try {
     for (const peer of peers) {
       assert.match(await refusal(peer, 'pin', 'add', NEW_CID), /the disk is full.*new pins are refused/)
       assert.match(await refusal(peer, 'add', upload), /the disk is (nearly )?full/)
+      await assert.rejects(peer.client.files.write('/new', 'text', { create: true }), { status: 507 })
     }
+    await ctl(peers.at(-1)!, 'files', 'rm', '/videos/a')
+    await ctl(first, 'files', 'rm', '-r', '/videos')
+    await ctl(first, 'files', 'purge', '/')
     await unpinAndCollect(3)
     await restart([first])
     await restart(peers)
@@ -131,7 +137,8 @@ try {
   await until('an upload is accepted', () => add().then(() => true), 20_000)
   await restart(peers)
   for (const peer of peers) {
-    assert.equal((await ctl(peer, 'pin', 'ls')).split('\n').length, kept.size + 1)
+    assert.equal((await ctl(peer, 'pin', 'ls')).split('\n').length, kept.size + 2)
+    assert.equal(await ctl(peer, 'cat', '/stays'), '/stays')
     for (const [cid, text] of kept) assert.ok(`${await readContent(peer, cid)}` === text, `${peer.name} reads ${cid}`)
     assert.doesNotMatch(peer.log, /damaged/)
   }

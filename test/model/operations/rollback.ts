@@ -45,7 +45,7 @@ export const rollbackOperations: Operations = {
         const found = (await Array.fromAsync(cluster.client().files.lost())).find((it) => it.owner === (owner ?? ''))
         demand(found?.older.root === older.root!.item.cid, 'lost', `the version before the lost one is not named`)
       })
-      await cluster.client().repoGc()
+      await behind.daemon.client.repoGc({ local: true })
       const { blocks } = older.roots.at(-1)!.item
       const copiesOf = await readCopies(world, blocks)
       const isKept = blocks.every((block) => copiesOf(block).includes(behind))
