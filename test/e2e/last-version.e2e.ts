@@ -78,7 +78,8 @@ describe('a tree whose current version is lost', () => {
       other.ctl('doctor'),
       fetch(`http://127.0.0.1:${proxyPort}/api/v0/files/read?arg=/docs/new`, { method: 'POST' }),
       assert.rejects(read(other.client, '/docs/new'), advice),
-      assert.rejects(read(aliceAt(behind), '/docs/new'), advice)
+      assert.rejects(read(aliceAt(behind), '/docs/new'), advice),
+      assert.rejects(other.client.files.mkdir('/later'), advice)
     ])
     assert.match(await ofProxy.text(), advice)
     assert.match(
@@ -139,6 +140,12 @@ describe('a tree on full peers', () => {
     await Promise.all(peers.map((peer) => peer.start([], { CLUSTER_EMBEDDED_STORAGEMAX: '3MB' }).ready()))
     await until('a removal succeeds', () => files.rm('/videos', { recursive: true }))
     await assert.rejects(files.mkdir('/folder'), refusal)
+    await assert.rejects(
+      peers[1].client
+        .ownerCreate('bob', { maxCopies: 2 })
+        .then(() => createClient({ baseUrl: peers[1].api, owner: 'bob' }).files.mkdir('/a')),
+      { status: 507 }
+    )
     await files.purge('/')
     await files.write('/again', 'room', replace)
     await untilComplete(peers)

@@ -8,7 +8,7 @@ import { preparePin } from '../../pins/requests/pin-request.ts'
 import type { PeerParts } from '../feature.ts'
 import type { Placement } from './calls.ts'
 
-const MAKE_ROOM = 'To make room, use `files rm` and `files purge`, or `pin rm`'
+export const MAKE_ROOM = 'To make room, use `files rm` and `files purge`, or `pin rm`'
 
 export class MissingCopiesError extends ApiError {
   /** The holders that have no copy. */

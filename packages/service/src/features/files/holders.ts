@@ -1,9 +1,17 @@
 /** Chooses the replication factors and the holders of a tree's next version, and measures that version. */
 
 import { type AbortOptions, Backoff, Deadline } from '@quorate/base'
-import { type CidString, defaultPinOptions, NotEnoughAllocationsError, type PeerIdString } from '@quorate/client/api'
-import type { TreeCopies } from '@quorate/ports'
+import {
+  ApiError,
+  type CidString,
+  defaultPinOptions,
+  NotEnoughAllocationsError,
+  type PeerIdString
+} from '@quorate/client/api'
+import { LOST_TREE_ADVICE, type TreeCopies } from '@quorate/ports'
+import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
+import { NoRoomError } from '../../pins/allocation/allocate.ts'
 import { holdersIn } from '../../pins/holders.ts'
 import { isEverywhere, preparePin } from '../../pins/requests/pin-request.ts'
 import { checkFactors } from '../../state/replication-factors.ts'
@@ -11,7 +19,8 @@ import type { StoredTree } from '../../state/stored-tree.ts'
 import type { PeerParts, ServerParts } from '../feature.ts'
 import { measureDag, refuseCopies } from '../owners/index.ts'
 import type { Placement } from './calls.ts'
-import { findLost, type LossSearch, type LostFile } from './lost-files.ts'
+import { MAKE_ROOM, MissingCopiesError } from './copies.ts'
+import { describeLoss, findLost, type LossSearch, type LostFile } from './lost-files.ts'
 
 /**
  * With the replication factor -1, a change needs this many copies. A tree stays writable if one of three peers is down.
@@ -73,7 +82,7 @@ export class TreeHolders {
    * reach the minimum. Otherwise live peers take the places of those that are down.
    *
    * @returns the placement, and in `from` the allocations of the current root
-   * @throws {NotEnoughAllocationsError}
+   * @throws {NotEnoughAllocationsError} or `disk-full` if only room is lacking
    */
   async place(
     { current }: StoredTree,
@@ -91,6 +100,7 @@ export class TreeHolders {
     try {
       holders = allocate(request)
     } catch (error) {
+      if (error instanceof NoRoomError) throw new ApiError('disk-full', `${error.message} ${MAKE_ROOM}`)
       if (!(error instanceof NotEnoughAllocationsError) || existing === undefined) throw error
       // The allocator counts only the peers that it would have to add.
       throw new NotEnoughAllocationsError(
@@ -110,8 +120,24 @@ export class TreeHolders {
     }
   }
 
-  findLost(search: LossSearch, signal: AbortSignal): Promise<readonly LostFile[]> {
-    return findLost(this.#parts, search, signal)
+  /**
+   * Returns the files that all holders lack.
+   *
+   * @param arriving - blocks that are on their way to the holders, and so are not lost
+   * @throws {MissingCopiesError} if only a holder that is down may have a file. It must then not be given up
+   */
+  async findLost(
+    search: LossSearch,
+    arriving: ReadonlySet<CidString>,
+    signal: AbortSignal
+  ): Promise<readonly LostFile[]> {
+    const holders = search.holders.filter((peer) => this.#parts.isAlive(peer))
+    const found = await findLost(this.#parts, { ...search, holders }, signal)
+    const lost = found.filter(({ block }) => !arriving.has(block))
+    const down = search.holders.filter((peer) => !holders.includes(peer)).map((peer) => nameOfPeer(peer))
+    if (lost.length === 0 || down.length === 0) return lost
+    const cause = `${describeLoss(lost[0]!)}, unless it is one that is down: ${down.join(', ')}`
+    throw new MissingCopiesError(`nothing was changed, because ${cause}. ${LOST_TREE_ADVICE}`, [])
   }
 
   /** Returns the size of a version that has its copies. Storing members are not asked, because they could lie. */

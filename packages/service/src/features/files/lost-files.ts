@@ -192,6 +192,7 @@ export async function findLost(
  * Runs a wait for copies, and ends it early if it is hopeless.
  *
  * @throws {LostFilesError} if `find` returns any file before the wait has succeeded
+ * @throws {MissingCopiesError} if `find` throws one. Its other errors are ignored
  */
 export async function unlessLost<T>(
   wait: (signal: AbortSignal) => Promise<T>,
@@ -202,7 +203,9 @@ export async function unlessLost<T>(
   const signal = AbortSignal.any([outer, ended.signal])
   const search = async (): Promise<void> => {
     for (let ms = FIRST_SEARCH_MS; await pause(ms, failed.signal); ms *= 2) {
-      const files = await find(signal).catch(() => [])
+      const files = await find(signal).catch((error: unknown) =>
+        error instanceof MissingCopiesError ? Promise.reject(error) : []
+      )
       if (files.length > 0) throw new LostFilesError(files)
     }
   }

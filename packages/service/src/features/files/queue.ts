@@ -359,9 +359,7 @@ export class TreeQueue {
     }
     const find = async (signal: AbortSignal): Promise<readonly LostFile[]> => {
       const holders = [...new Set([...placement.from, ...placement.holders])]
-      const lost = (current && (await this.#parts.holders.findLost?.({ current, version, holders }, signal))) ?? []
-      // The new blocks are on their way from this server.
-      return lost.filter(({ block }) => !newBlocks.has(block))
+      return (current && (await this.#parts.holders.findLost?.({ current, version, holders }, newBlocks, signal))) ?? []
     }
     await unlessLost(wait, find, version.signal)
   }

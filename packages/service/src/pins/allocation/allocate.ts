@@ -232,5 +232,10 @@ export function allocate(input: AllocationInput): readonly PeerIdString[] {
     reasons.length === 0
       ? `Peers that can get new pins: ${input.candidates.length}.`
       : `Passed over: ${reasons.join('; ')}.`
-  throw new NotEnoughAllocationsError(`not enough peers to allocate CID. ${counts} ${passedOver}`)
+  const full = input.candidates.filter(({ peer, isFull }) => isFull && result.reasons.has(peer))
+  const Failure = result.available + full.length >= result.needed ? NoRoomError : NotEnoughAllocationsError
+  throw new Failure(`not enough peers to allocate CID. ${counts} ${passedOver}`)
 }
+
+/** There would be enough peers if the full ones had room. API callers get it as its base class. */
+export class NoRoomError extends NotEnoughAllocationsError {}

@@ -10,6 +10,7 @@ import { importWriteData } from '@quorate/ipfs/edit'
 import { clusterClock } from '@quorate/ports'
 import type { Change, ChangeRequest } from '../../../src/features/files/change.ts'
 import { openDraft } from '../../../src/features/files/draft.ts'
+import { TreeHolders } from '../../../src/features/files/holders.ts'
 import { findLost, listIncomplete } from '../../../src/features/files/lost-files.ts'
 import { TreeQueue } from '../../../src/features/files/queue.ts'
 import { RemovedFiles } from '../../../src/features/files/removed-files.ts'
@@ -31,6 +32,7 @@ class Holder {
   } as IpfsConnector
   readonly parts = {
     id: 'self',
+    isAlive: () => true,
     connector: this.connector,
     members: { list: () => [{ id: 'self' }] },
     tracker: { status: async () => ({ status: 'pinning' }), versions: { list: () => [] } },
@@ -52,7 +54,7 @@ class Holder {
       copiesOf: () => ({ replicationFactorMin: 1, replicationFactorMax: 1 }),
       place: async () => ({ holders: ['self'], minimum: 1, from: [] }),
       measure: async () => 0,
-      findLost: (search, own) => findLost(this.parts, search, own)
+      findLost: (...call) => new TreeHolders(this.parts as never).findLost(...call)
     },
     draft: (...draft) =>
       openDraft({ connector: this.connector, denyList: { get: () => DenyList.empty }, keepMs: 8e12 }, ...draft),
