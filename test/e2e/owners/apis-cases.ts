@@ -226,6 +226,8 @@ export const commandCases: Readonly<Record<string, Case | typeof REFUSED>> = {
     const { Name } = await first(rpc('name/publish', [`${shared}/a`], { key: 'www' }))
     assert.notEqual(Name, theirKey)
     assert.match(String(await rpc('cat', [`/ipns/${Name}`])), /^shared/)
+    // While the name points into `shared`, the later cases could not replace that pin.
+    await rpc('name/publish', ['bafkqaaa'], { key: 'www' })
   },
   async 'name/resolve'({ rpc, theirKey, theirs }) {
     assert.equal((await first(rpc('name/resolve', [theirKey]))).Path, `/ipfs/${theirs}`)
