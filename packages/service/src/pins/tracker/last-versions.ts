@@ -39,10 +39,16 @@ export class LastVersions {
   readonly #lineagesByCid = new Map<CidString, Set<string>>()
   /** The lineages whose newer versions have failed for lack of space, with the last result of `roomFor`. */
   readonly #full = new Map<string, { readonly bytes: number; readonly untilMs: number } | undefined>()
+  #writes = 0
 
   constructor(components: LastVersionsComponents, stored: Iterable<LastVersion>) {
     this.#parts = components
     for (const version of stored) this.#remember(version.lineage, version)
+  }
+
+  /** Whether a record is being written. */
+  get busy(): boolean {
+    return this.#writes > 0
   }
 
   list(): readonly LastVersion[] {
@@ -154,6 +160,8 @@ export class LastVersions {
     const { store, write, clock } = this.#parts
     const previous = this.#byLineage.get(lineage)
     this.#remember(lineage, version)
+    this.#writes++
+    using _write = { [Symbol.dispose]: () => void this.#writes-- }
     await store.exclusive(async () => {
       await store.writeVersion(lineage, version)
       if (previous === undefined || previous.cid === version?.cid) return

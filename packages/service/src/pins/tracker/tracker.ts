@@ -376,13 +376,13 @@ export class LocalPinTracker implements PinTracker {
 
   /** For tests. Resolves when the tracker is idle, except for work that is waiting for a timer or for the IPFS node. */
   async settled(): Promise<void> {
-    const { runner, comparisons, availability } = this.#started()
+    const { runner, comparisons, availability, versions } = this.#started()
     // Require several idle turns of the event loop in a row, because a single idle turn can occur between two steps.
     for (let quietTurns = 0; quietTurns < 3; quietTurns++) {
       this.#pause.wake()
       await new Promise((resolve) => setImmediate(resolve))
-      if (this.#draining !== undefined || comparisons.running !== undefined || runner.busy || availability.busy)
-        quietTurns = -1
+      const isBusy = runner.busy || availability.busy || versions.busy
+      if (this.#draining !== undefined || comparisons.running !== undefined || isBusy) quietTurns = -1
     }
   }
 

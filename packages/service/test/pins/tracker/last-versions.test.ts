@@ -4,7 +4,6 @@ import { describe, it, type TestContext } from 'node:test'
 import type { Pin } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import type { KeptLookUp } from '@quorate/ports'
-import { until } from '../../../../base/test/until.ts'
 import { reasonToKeep } from '../../../src/pins/placement/copies-confirmed.ts'
 import { LocalPinTracker } from '../../../src/pins/tracker/tracker.ts'
 import { LINEAGE } from '../../../src/state/marks.ts'
@@ -94,13 +93,9 @@ class Holder {
     if (old !== undefined) await this.change('unpin', old)
   }
 
-  /** Lets postponed unpins run. `settled` does not cover the writes of a running attempt, so this takes several rounds. */
   async stored(): Promise<string[]> {
-    for (const _round of [1, 2, 3]) {
-      await this.clock.advance(MINUTE)
-      await this.tracker.settled()
-      await this.tracker.holds(testCid(1))
-    }
+    await this.clock.advance(MINUTE)
+    await this.tracker.settled()
     return [...this.ipfs.pins.keys()]
   }
 }
@@ -112,7 +107,7 @@ describe('a holder of a tree', () => {
     for (const number of [3, 4]) await holder.write(number, { isFetched: false })
     assert.deepEqual(await holder.stored(), [testCid(2)])
     holder.ipfs.pending(testCid(4))!.resolve()
-    await until(() => !holder.ipfs.pins.has(testCid(2)))
+    await holder.tracker.settled()
     assert.deepEqual([...holder.ipfs.pins.keys()], [testCid(4)])
   })
 
