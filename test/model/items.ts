@@ -66,8 +66,11 @@ export interface Item {
   readonly files: ReadonlyMap<string, Buffer>
 }
 
+const known = new Map<string, Item>()
+/** The results of `variantKeys`. */
+const variants = new Map<string, string[]>()
+
 export class Items {
-  readonly #known = new Map<string, Item>()
   readonly #peer: Daemon
   readonly #proxyPort: number
 
@@ -83,17 +86,21 @@ export class Items {
   }
 
   async get(name: string): Promise<Item> {
-    if (!this.#known.has(name)) this.#known.set(name, await this.#encode(name))
-    return this.#known.get(name)!
+    if (!known.has(name)) known.set(name, await this.#encode(name))
+    return known.get(name)!
   }
 
   /** The keys of the roots that its sources get with the default settings, which an erasure covers too. */
-  async variantKeys({ sources, encoding: { wrapWithDirectory = false } }: Item): Promise<string[]> {
+  async variantKeys({ name, sources, encoding: { wrapWithDirectory = false } }: Item): Promise<string[]> {
+    const input = `${name.split(':')[0]} ${wrapWithDirectory}`
+    if (variants.has(input)) return variants.get(input)!
     const added = (encoding: Partial<AddOptions> = {}) =>
       collect(this.#peer.client.add(sources, { ...encoding, wrapWithDirectory }))
     const { v1, profile, trickle } = ENCODINGS
     const all = await Promise.all([{}, v1, profile, trickle, { ...v1, ...trickle }].map(added))
-    return all.map((outputs) => multihashOf(outputs.at(-1)!.cid!))
+    const keys = all.map((outputs) => multihashOf(outputs.at(-1)!.cid!))
+    variants.set(input, keys)
+    return keys
   }
 
   stop(): Promise<void> {
@@ -136,4 +143,18 @@ export async function stopItems(): Promise<void> {
   const items = await shared
   shared = undefined
   await items?.stop()
+}
+
+/** Returns those of the words that name an item which has not been encoded yet. */
+export function unknownItems(words: readonly string[]): string[] {
+  const inputs = [...Object.keys({ ...INPUTS, ...VERSIONS }), UNFETCHABLE]
+  return [...new Set(words)].filter((word) => inputs.includes(word.split(':')[0]!) && !known.has(word))
+}
+
+/** Encodes items, and stops the peer again. After that, `sharedItems` serves only the known items. */
+export async function learnItems(names: readonly string[]): Promise<void> {
+  shared = Items.start()
+  const items = await shared
+  for (const name of names) await items.variantKeys(await items.get(name))
+  await items.stop()
 }

@@ -40,13 +40,23 @@ async function timed<T>(what: string, work: () => Promise<T>): Promise<T> {
   return await work().finally(() => spentMs.set(what, (spentMs.get(what) ?? 0) + performance.now() - startMs))
 }
 
+/** Runs the operation of a step, with the faults that the step's options name. */
+type Around = (world: World, step: Step, run: () => Promise<boolean>) => Promise<boolean>
+
+const withoutFaults: Around = (_world, { args }, run) => {
+  if (args.amid !== undefined || args.blackout !== undefined) throw new Error('These faults need --simulate')
+  return run()
+}
+
 export class Runner {
   readonly #patienceMs: number
   readonly #trace: (line: string) => void
+  readonly #around: Around
   #cluster: Cluster | undefined
 
   /** @param patienceMs - how long the cluster may take to keep a promise */
-  constructor(patienceMs: number, trace: (line: string) => void = () => undefined) {
+  constructor(patienceMs: number, trace: (line: string) => void = () => undefined, around: Around = withoutFaults) {
+    this.#around = around
     this.#patienceMs = patienceMs
     this.#trace = trace
   }
@@ -63,7 +73,7 @@ export class Runner {
       for (const step of steps) {
         if (signal?.aborted) throw new Undecided('the time is up')
         script.push(step)
-        if (!(await timed(step.name, () => perform(world, step)))) script.pop()
+        if (!(await timed(step.name, () => perform(world, step, this.#around)))) script.pop()
         else {
           this.#trace(formatStep(step))
           await timed('(replacements)', () => settleReplacements(world))
@@ -105,19 +115,21 @@ export class Runner {
   }
 }
 
-async function perform(world: World, { name, args }: Step): Promise<boolean> {
+async function perform(world: World, step: Step, around: Around): Promise<boolean> {
+  const { name, args } = step
   const { usesClaims, isSlow, options = {}, ...operation } = OPERATIONS[name]!
   const isBesideGc = args['under-gc'] !== undefined && 'under-gc' in options
-  const run = isBesideGc ? whileCollecting(operation.run) : operation.run
+  const run = () =>
+    around(world, step, () => (isBesideGc ? whileCollecting(operation.run) : operation.run)(world, args))
   if (isSlow && !usesClaims && world.entries.every(({ owed }) => owed === NOTHING)) return false
   if (!DURING_TAKEDOWN.includes(name)) await endTakedown(world)
-  if (!usesClaims) return await run(world, args)
+  if (!usesClaims) return await run()
   const { cluster } = world
   // A step does not begin shortly before an expiry.
   while (await untilExpired(world, Date.now() + 500 + 2 * cluster.stepMs));
   const startMs = Date.now()
   const nextMs = Math.min(...world.entries.map(({ expiresAtMs }) => expiresAtMs))
-  const [result] = await Promise.allSettled([run(world, args)])
+  const [result] = await Promise.allSettled([run()])
   if (name === 'add') cluster.stepMs = Math.min(2000, (cluster.stepMs + Date.now() - startMs) / 2)
   if (result.status === 'fulfilled' && (!result.value || Date.now() < nextMs)) return result.value
   if (result.status === 'fulfilled' || Date.now() >= Math.min(nextMs, args.expire === 'soon' ? world.soonMs : Infinity))

@@ -8,8 +8,10 @@ import { buildPrograms } from '../tools/build-programs.ts'
 import { stopItems } from './items.ts'
 import { isFailure, type Result, Runner, spentMs } from './runner.ts'
 import { formatScript, parseScript } from './script.ts'
-import { runSeeds } from './seeds.ts'
+import { type AnyRunner, runSeeds } from './seeds.ts'
 import { shrink } from './shrink.ts'
+import { withFaults } from './simulated/faults.ts'
+import { SimulatedRunner } from './simulated/runner.ts'
 
 const { values } = parseArgs({
   options: {
@@ -17,6 +19,8 @@ const { values } = parseArgs({
     seed: { type: 'string', default: String(randomInt(2 ** 30)) },
     jobs: { type: 'string', default: '2' },
     cluster: { type: 'string' },
+    simulate: { type: 'boolean', default: false },
+    'no-faults': { type: 'boolean', default: false },
     script: { type: 'string' },
     'keep-going': { type: 'boolean', default: false },
     'shrink-minutes': { type: 'string', default: '5' },
@@ -30,15 +34,18 @@ function numberOf(option: 'minutes' | 'seed' | 'jobs' | 'shrink-minutes' | 'pati
   return Number(values[option])
 }
 
-const startMs = Date.now()
-const endMs = startMs + 60_000 * numberOf('minutes')
+const endMs = Date.now() + 60_000 * numberOf('minutes')
 const shrinkMs = 60_000 * numberOf('shrink-minutes')
-const say = (line: string): void => console.log(`${((Date.now() - startMs) / 1000).toFixed(1).padStart(7)} s  ${line}`)
+/** The real time, also inside a simulation. */
+const say = (line: string): void => console.log(`${process.uptime().toFixed(1).padStart(7)} s  ${line}`)
 const trace = values.script === undefined ? undefined : say
-const runners = Array.from(
-  { length: Math.max(1, numberOf('jobs')) },
-  () => new Runner(1000 * numberOf('patience'), trace)
-)
+const patienceMs = 1000 * numberOf('patience')
+// A process has only one simulation at a time.
+const runners = values.simulate
+  ? [new SimulatedRunner(patienceMs, trace)]
+  : Array.from({ length: Math.max(1, numberOf('jobs')) }, () => new Runner(patienceMs, trace))
+const adapt = values.simulate && !values['no-faults'] ? withFaults : undefined
+const scriptOption = values.simulate ? '--simulate --script' : '--script'
 const stopping = new AbortController()
 const close = async (): Promise<unknown> => await Promise.all([...runners.map((runner) => runner.close()), stopItems()])
 const setup = values.cluster === undefined ? undefined : parseScript(`cluster ${values.cluster}`)[0]!.args
@@ -46,7 +53,7 @@ const verdicts = new Map<string, number>()
 const operations = new Map<string, number>()
 const count = (counts: Map<string, number>, key: string): unknown => counts.set(key, (counts.get(key) ?? 0) + 1)
 
-async function report(title: string, result: Result, runner: Runner): Promise<void> {
+async function report(title: string, result: Result, runner: AnyRunner): Promise<void> {
   count(verdicts, result.verdict)
   for (const { name } of result.script.slice(1)) count(operations, name)
   say(`${title}: ${result.verdict} after ${result.script.length - 1} steps. ${result.message}`)
@@ -57,10 +64,10 @@ async function report(title: string, result: Result, runner: Runner): Promise<vo
     mkdirSync(values.logs, { recursive: true })
     writeFileSync(join(values.logs, `${title.replace(' ', '-')}.log`), result.logs)
   }
-  say(`  replay: --script '${formatScript(result.script)}'`)
+  say(`  replay: ${scriptOption} '${formatScript(result.script)}'`)
   if (shrinkMs === 0) return
   const { script, message } = await shrink(runner, result, Date.now() + shrinkMs)
-  say(`  shrunk: --script '${formatScript(script)}'\n${message}`)
+  say(`  shrunk: ${scriptOption} '${formatScript(script)}'\n${message}`)
 }
 
 function printCounts(what: string, counts: Map<string, number>): void {
@@ -74,8 +81,8 @@ try {
   if (values.script !== undefined)
     await report('script', await runners[0]!.run(parseScript(values.script)), runners[0]!)
   else {
-    const onResult = (seed: number, result: Result, runner: Runner) => report(`seed ${seed}`, result, runner)
-    await runSeeds({ runners, firstSeed: numberOf('seed'), setup, endMs, signal: stopping.signal, onResult })
+    const onResult = (seed: number, result: Result, runner: AnyRunner) => report(`seed ${seed}`, result, runner)
+    await runSeeds({ runners, firstSeed: numberOf('seed'), setup, adapt, endMs, signal: stopping.signal, onResult })
   }
 } finally {
   await close()

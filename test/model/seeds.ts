@@ -3,32 +3,37 @@
 import { SetupError } from '../e2e/support/setup-error.ts'
 import { draw, SEEDS_PER_SETUP } from './draw.ts'
 import type { Result, Runner } from './runner.ts'
-import type { Args } from './script.ts'
+import type { Args, Script } from './script.ts'
+
+export type AnyRunner = Pick<Runner, 'run' | 'close'>
 
 export interface SeedRun {
   /** One for each cluster. */
-  readonly runners: readonly Runner[]
+  readonly runners: readonly AnyRunner[]
   readonly firstSeed: number
   /** For all seeds, in place of the drawn one. */
   readonly setup?: Args | undefined
+  /** Changes each drawn script. */
+  readonly adapt?: ((script: Script, seed: number) => Script) | undefined
   /** No sequence but the first begins after this time. */
   readonly endMs: number
   /** Ends the running sequences as `undecided`. */
   readonly signal: AbortSignal
-  readonly onResult: (seed: number, result: Result, runner: Runner) => Promise<void> | void
+  readonly onResult: (seed: number, result: Result, runner: AnyRunner) => Promise<void> | void
 }
 
-export async function runSeeds({ runners, firstSeed, setup, endMs, signal, onResult }: SeedRun): Promise<void> {
+export async function runSeeds(run: SeedRun): Promise<void> {
+  const { runners, firstSeed, setup, adapt = (script) => script, endMs, signal, onResult } = run
   let nextSeed = firstSeed
   const goesOn = (seed: number): boolean => seed === firstSeed || (Date.now() < endMs && !signal.aborted)
-  async function work(runner: Runner): Promise<void> {
+  async function work(runner: AnyRunner): Promise<void> {
     while (goesOn(nextSeed)) {
       // The seeds with the same setup stay on one cluster.
       const first = nextSeed
       const end = SEEDS_PER_SETUP * (Math.floor(first / SEEDS_PER_SETUP) + 1)
       nextSeed = end
       for (let seed = first; seed < end && goesOn(seed); seed++) {
-        const script = draw(seed, setup)
+        const script = adapt(draw(seed, setup), seed)
         const result = await runner.run(script, signal).catch((error: unknown): Result => {
           if (!(error instanceof SetupError)) throw error
           return { verdict: 'no-cluster', message: error.message, script: script.slice(0, 1), logs: '' }

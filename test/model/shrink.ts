@@ -1,4 +1,4 @@
-/** Makes a failing script shorter, by trying it without some of its steps and options. Each try needs real daemons, so the large cuts come first. */
+/** Makes a failing script shorter, by trying it without some of its steps and options. Each try takes seconds, so the large cuts come first. */
 
 import type { Result, Runner } from './runner.ts'
 import { formatScript, type Script } from './script.ts'
@@ -6,6 +6,7 @@ import { formatScript, type Script } from './script.ts'
 /** @returns the shortest result with the same verdict that was found until `endMs` */
 export async function shrink(runner: Pick<Runner, 'run'>, failure: Result, endMs: number): Promise<Result> {
   let best = failure
+  const { seed } = failure.script[0]!.args
   const tried = new Set([formatScript(best.script)])
   async function attempt(script: Script): Promise<boolean> {
     if (tried.has(formatScript(script)) || Date.now() > endMs) return false
@@ -18,10 +19,10 @@ export async function shrink(runner: Pick<Runner, 'run'>, failure: Result, endMs
     best.script.map(({ name, args: { [key]: _, ...args } }) => ({ name, args }))
   const optionsOf = (script: Script): string[] =>
     [...new Set(script.flatMap(({ args }) => Object.keys(args)))].filter(
-      (key) => !['item', 'from', 'other'].includes(key)
+      (key) => !['item', 'from', 'other', 'seed'].includes(key)
     )
 
-  await attempt([{ name: 'cluster', args: {} }, ...best.script.slice(1)])
+  await attempt([{ name: 'cluster', args: seed === undefined ? {} : { seed } }, ...best.script.slice(1)])
   for (const name of new Set(best.script.slice(1).map((step) => step.name)))
     await attempt(best.script.filter((step) => step.name !== name))
   for (let size = Math.ceil(best.script.length / 3); size >= 1; size = Math.floor(size / 2))

@@ -71,6 +71,8 @@ export class World {
   readonly replaced = new Set<Entry>()
   /** Whether collections run beside the step, so that blocks without a claim may go at any moment. */
   isCollecting = false
+  /** Runs at the moment when a request is acknowledged, before the step continues. */
+  onAnswer: ((answer: unknown) => Promise<void>) | undefined
   /** Ends the sequence without a verdict. */
   readonly signal: AbortSignal | undefined
   readonly items: Items
@@ -158,8 +160,12 @@ export class World {
 
   /** Sends a request that changes something. @returns undefined if it was refused, which only `mayRefuse` allows */
   request<T>(mayRefuse: boolean, send: () => Promise<T>): Promise<T | undefined> {
+    const answered = async (answer: T): Promise<T> => {
+      await this.onAnswer?.(answer)
+      return answer
+    }
     return this.eventually(() =>
-      send().catch((error: unknown) => {
+      send().then(answered, (error: unknown) => {
         if (error instanceof Violation) throw new Violation(error.kind, error.message, true)
         if (!(error instanceof ApiError && REFUSALS.includes(error.code))) {
           const isExcused = !this.cluster.isWhole || (error instanceof ApiError && error.retryable)

@@ -12,6 +12,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { createClient, type QuorateClient } from '@quorate/client'
+import { isSimulating, kernel } from '../../platform/scheduler.ts'
 import { SetupError } from './setup-error.ts'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
@@ -135,7 +136,7 @@ const ports = reservedPorts()
 
 /** A free port that no other call returns, also not in a test file that runs at the same time. So it stays free while its daemon does not run. */
 export async function freePort(): Promise<number> {
-  return (await ports.next()).value
+  return isSimulating ? kernel.nextPort++ : (await ports.next()).value
 }
 
 export interface DaemonInit {

@@ -1,6 +1,6 @@
 /** Adding, pinning, protecting and removing. */
 
-import type { AddOptions, AddSource, QuorateClient } from '@quorate/client'
+import type { AddedOutput, AddOptions, AddSource, QuorateClient } from '@quorate/client'
 import { archive, collect } from '../../../packages/ipfs/test/blocks.ts'
 import { holdersToKeep, isObtainable, untilStored, watchUpload } from '../copies.ts'
 import type { Block } from '../items.ts'
@@ -23,14 +23,14 @@ export const car = ({ item }: Entry, blocks: readonly Block[]): AddSource[] => [
   { path: 'file.car', content: archive([item.cid], blocks) }
 ]
 
-export async function upload(client: QuorateClient, entry: Entry, options: Partial<AddOptions>): Promise<true> {
+export async function upload(client: QuorateClient, entry: Entry, options: Partial<AddOptions>): Promise<AddedOutput> {
   const { sources, encoding, blocks, cid } = entry.item
   const isCar = options.format === 'car'
   const added = await collect(
     isCar ? client.add(car(entry, blocks), options) : client.add(sources, { ...encoding, ...options })
   )
   demand(added.at(-1)?.cid === cid, 'wrong-cid', `${entry.item.name} was added as ${added.at(-1)?.cid}`)
-  return true
+  return added.at(-1)!
 }
 
 export const pinOperations: Operations = {

@@ -1,0 +1,111 @@
+/**
+ * Runs a test on a simulated platform, where a seed decides every delay and every random number. The test starts
+ * daemons and commands with the usual helpers, and they run the built programs inside this process.
+ * `docs/design/testing.md` describes what is simulated.
+ */
+
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import http from 'node:http'
+import { syncBuiltinESMExports } from 'node:module'
+import os from 'node:os'
+import { join } from 'node:path'
+import { replaceAsyncFiles } from './async-files.ts'
+import { replaceDisk } from './disk.ts'
+import type { Machine } from './machine.ts'
+import { replaceNetwork } from './network.ts'
+import { cacheOf, caches } from './page-cache.ts'
+import { type Loose, patch } from './patch.ts'
+import { processes, replaceProcesses } from './processes.ts'
+import { loadPrograms } from './programs.ts'
+import { replaceRandomness } from './randomness.ts'
+import { isSimulating, Kernel, kernel, setKernel, Thread } from './scheduler.ts'
+import { replaceTime } from './time.ts'
+
+export interface Simulated<T> {
+  readonly value: T
+  /** A hash of all events. Two runs of the same test, seed and build have the same trace. */
+  readonly trace: string
+  readonly taskCount: number
+  readonly elapsedMs: number
+}
+
+const CRASHES = ['uncaughtException', 'unhandledRejection'] as const
+let installed: Promise<void> | undefined
+
+async function install(): Promise<void> {
+  replaceProcesses(await loadPrograms())
+  for (const replace of [replaceTime, replaceRandomness, replaceNetwork, replaceDisk, replaceAsyncFiles]) replace()
+  patch(os, { tmpdir: () => kernel.folder })
+  syncBuiltinESMExports()
+}
+
+/**
+ * Runs `test`, and then ends all its processes and deletes all its files. Only one simulation can run at a time.
+ *
+ * @param onTask - receives a line for each event
+ */
+export async function simulate<T>(
+  seed: number,
+  test: () => Promise<T>,
+  onTask?: (line: string) => void
+): Promise<Simulated<T>> {
+  installed ??= install()
+  await installed
+  if (isSimulating) throw new Error('A simulation is running already')
+  const own = new Kernel(seed, mkdtempSync(join(os.tmpdir(), 'quorate-sim-')))
+  mkdirSync(join(own.folder, '.inodes'))
+  own.onTask = onTask
+  // An uncaught error ends only the simulated process in which it happens.
+  const listeners = CRASHES.map((name) => process.rawListeners(name))
+  for (const name of CRASHES) process.removeAllListeners(name).on(name, (error: unknown) => own.current.onError(error))
+  setKernel(own)
+  let outcome: PromiseSettledResult<T> | undefined
+  try {
+    own.current = new Thread(own.machine('test'))
+    own.current.onError = (reason) => (outcome ??= { status: 'rejected', reason })
+    own.after(0, 'start', () => void Promise.allSettled([test()]).then(([result]) => (outcome ??= result)))
+    if (!(await own.runUntil(() => outcome !== undefined)))
+      throw new Error('The test waits for something that is not simulated')
+    if (outcome!.status === 'rejected') throw outcome!.reason
+    return { value: outcome!.value, trace: own.trace, taskCount: own.taskCount, elapsedMs: own.nowMs }
+  } finally {
+    for (const thread of own.threads) thread.end()
+    let isClean = false
+    own.after(0, 'end', () => (isClean = true), null)
+    await own.runUntil(() => isClean)
+    for (const cache of caches().values()) cache.close()
+    setKernel(undefined)
+    for (const [at, name] of CRASHES.entries()) {
+      process.removeAllListeners(name)
+      for (const listener of listeners[at]!) process.on(name, listener as Loose)
+    }
+    rmSync(own.folder, { recursive: true, force: true })
+  }
+}
+
+/** Returns the machine of a daemon. Its fields inject faults. */
+export const machineOf = ({ folder }: { readonly folder: string }): Machine => kernel.machine(folder)
+
+/**
+ * Cuts the power of machines at the same moment. Their processes end without a word to anybody, and their disks lose
+ * writes that were not synced. A machine is on again when a process is started on it.
+ *
+ * @param losesAll - whether all those writes are lost. Otherwise the seed chooses some that survive
+ */
+export async function cutPower(machines: readonly Machine[], losesAll = false): Promise<void> {
+  for (const machine of machines) {
+    machine.isOn = false
+    machine.bootCount++
+  }
+  for (const child of processes().values()) if (machines.includes(child.thread.machine)) child.kill('SIGKILL')
+  // The test would otherwise send its next request over a connection that the machine has forgotten.
+  for (const socket of Object.values(http.globalAgent.freeSockets).flat()) socket?.destroy()
+  // By then, the files are closed and the parents have seen the exits.
+  await new Promise((resolve) => setTimeout(resolve, 10))
+  for (const machine of machines) cacheOf(machine).fail(losesAll)
+}
+
+/** Moves all clocks forward without running anything in between, as if all machines had been suspended. */
+export function suspendAll(ms: number): void {
+  kernel.nowMs += ms
+}

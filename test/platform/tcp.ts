@@ -1,0 +1,258 @@
+/**
+ * TCP in memory. All machines share the loopback addresses, as the daemons of an end-to-end test do, so a port names
+ * its listener. Node's real HTTP and TLS run on top of these sockets.
+ */
+
+import { channel } from 'node:diagnostics_channel'
+import type { Server } from 'node:net'
+import { Duplex } from 'node:stream'
+import type { Machine } from './machine.ts'
+import { type Loose, perSimulation, systemError } from './patch.ts'
+import { kernel, Lane, type Thread } from './scheduler.ts'
+import { Timer } from './time.ts'
+
+/** A write does not complete while the other end has this many unread bytes. */
+const WINDOW_BYTES = 512 * 1024
+/** How often a packet that cannot pass is sent again. */
+const RETRANSMIT_MS = 200
+/** Only whole multiples take time on a limited uplink, because the size of a TLS handshake differs between runs. */
+const BILLED_BYTES = 4096
+export const LOOPBACK = '127.0.0.1'
+
+export interface Listener {
+  readonly server: Server
+  readonly thread: Thread
+  readonly host: string
+  readonly port: number
+}
+
+export const ports = perSimulation(() => ({ listeners: new Map<number, Listener>(), next: 32_768 }))
+
+/** One direction of a connection. Its packets arrive in order, or wait. */
+class Wire {
+  readonly #from: Machine
+  readonly #to: Machine
+  readonly #lane = new Lane()
+  readonly #waiting: (() => void)[] = []
+  readonly #bootCount: number
+
+  constructor(from: Machine, to: Machine) {
+    this.#from = from
+    this.#to = to
+    this.#bootCount = from.bootCount
+  }
+
+  send(bytes: number, arrive: () => void): void {
+    const [from, to] = [this.#from, this.#to]
+    let delayMs = kernel.jitter(from === to ? 0.05 : from.latencyMs + to.latencyMs)
+    if (from !== to) {
+      from.busyUntilMs = Math.max(from.busyUntilMs, kernel.nowMs) + (bytes - (bytes % BILLED_BYTES)) / from.bytesPerMs
+      delayMs += from.busyUntilMs - kernel.nowMs
+    }
+    this.#lane.after(delayMs, 'packet', () => this.#waiting.push(arrive) === 1 && this.#deliver(), null)
+  }
+
+  #deliver(): void {
+    // After a power failure, the sender knows nothing of its earlier connections.
+    if (this.#from.bootCount !== this.#bootCount) return
+    if (this.#from.unreachable.has(this.#to) || !this.#to.isOn)
+      kernel.after(RETRANSMIT_MS, 'retransmit', () => this.#deliver(), null)
+    else for (const arrive of this.#waiting.splice(0)) arrive()
+  }
+}
+
+/** Emits `timeout` once a socket has transferred nothing for `ms`, or at the latest after twice that time. */
+export function watchIdleness(this: Loose, ms: number, listener?: () => void): unknown {
+  this.idleTimer?.close()
+  this.timeout = ms
+  if (listener) ms > 0 ? this.once('timeout', listener) : this.off('timeout', listener)
+  let bytes = this.bytesRead + this.bytesWritten
+  const check = (): void => {
+    const before = bytes
+    bytes = this.bytesRead + this.bytesWritten
+    if (this.destroyed) this.idleTimer.close()
+    else if (bytes === before) this.emit('timeout')
+  }
+  if (ms > 0) this.idleTimer = new Timer('interval', ms, check).unref()
+  return this
+}
+
+/** It is no `net.Socket`, because TLS would then look for a native handle. */
+export class TcpSocket extends Duplex {
+  readonly localAddress = LOOPBACK
+  readonly remoteFamily = 'IPv4'
+  remoteAddress = LOOPBACK
+  localPort = 0
+  remotePort = 0
+  bytesRead = 0
+  bytesWritten = 0
+  connecting = false
+  idleTimer: Timer | undefined
+  readonly #thread: Thread
+  readonly #events = new Lane()
+  readonly #cleanup = (): void => this.#close(false)
+  #other: TcpSocket | undefined
+  #wire: Wire | undefined
+  #isClosed = false
+  #hasSentEnd = false
+  /** The bytes that it has sent, and that the other end has not read. */
+  #unreadBytes = 0
+  /** The bytes that it has received while its buffer was full. */
+  #heldBytes = 0
+  #onRoom: (() => void) | undefined
+
+  constructor(thread: Thread, { allowHalfOpen = false, signal }: Loose) {
+    super({ allowHalfOpen, signal })
+    this.#thread = thread
+    thread.cleanups.add(this.#cleanup)
+    this.ref()
+  }
+
+  connect(port: number, host = LOOPBACK): this {
+    Object.assign(this, { connecting: true, remotePort: port, localPort: ports().next++ })
+    const fail = (code: string): void =>
+      this.#event('refused', () => this.destroy(systemError(code, 'connect', { address: host, port })))
+    const listener = ports().listeners.get(port)
+    if (!/^(?:127\.|0\.0\.0\.0$|localhost$)/.test(host)) fail('ENETUNREACH')
+    else if (listener === undefined) fail('ECONNREFUSED')
+    else {
+      const [here, there] = [this.#thread.machine, listener.thread.machine]
+      const wire = new Wire(here, there)
+      wire.send(0, () => {
+        if (this.#isClosed) return
+        if (ports().listeners.get(port) !== listener) return fail('ECONNREFUSED')
+        this.#wire = wire
+        this.#accept(listener, new Wire(there, here))
+      })
+    }
+    return this
+  }
+
+  #accept({ server, thread }: Listener, back: Wire): void {
+    const accepted = new TcpSocket(thread, { allowHalfOpen: (server as Loose).allowHalfOpen })
+    Object.assign(accepted, { localPort: this.remotePort, remotePort: this.localPort, server })
+    accepted.#wire = back
+    accepted.#other = this
+    this.#other = accepted
+    back.send(0, () =>
+      this.#event('connect', () => {
+        this.connecting = false
+        this.emit('connect')
+        this.emit('ready')
+      })
+    )
+    accepted.#event('accept', () => {
+      if (!server.listening) return void accepted.destroy()
+      if ((server as Loose).pauseOnConnect) accepted.pause()
+      server.emit('simulated-connection', accepted)
+      server.emit('connection', accepted)
+      channel('net.server.socket').publish({ socket: accepted })
+    })
+  }
+
+  #event(kind: string, run: () => unknown): void {
+    this.#events.after(0, kind, () => void (this.destroyed || run()), this.#thread)
+  }
+
+  override _read(): void {
+    const other = this.#other
+    if (other === undefined || this.#heldBytes === 0) return
+    other.#unreadBytes -= this.#heldBytes
+    this.#heldBytes = 0
+    const onRoom = other.#onRoom
+    if (onRoom === undefined || other.#unreadBytes >= WINDOW_BYTES) return
+    other.#onRoom = undefined
+    this.#wire!.send(0, () => other.#event('drain', onRoom))
+  }
+
+  override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
+    if (this.connecting) return void this.once('connect', () => this._writev(chunks, done))
+    // This makes a copy, because the product reuses and detaches the buffers that it has written.
+    const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk))
+    const other = this.#other!
+    this.bytesWritten += bytes.length
+    this.#unreadBytes += bytes.length
+    if (this.#thread.isAlive) this.#wire!.send(bytes.length, () => other.#receive(bytes))
+    if (this.#unreadBytes < WINDOW_BYTES) done()
+    else this.#onRoom = done
+  }
+
+  #receive(bytes: Buffer): void {
+    const other = this.#other!
+    if (this.#isClosed) return void new Wire(this.#thread.machine, other.#thread.machine).send(0, () => other.#reset())
+    this.#event('data', () => {
+      this.bytesRead += bytes.length
+      this.#heldBytes += bytes.length
+      if (this.push(bytes)) this._read()
+    })
+  }
+
+  #reset(): void {
+    this.#event('reset', () => this.destroy(systemError('ECONNRESET', 'read')))
+  }
+
+  override _final(done: () => void): void {
+    if (this.connecting) return void this.once('connect', () => this._final(done))
+    this.#sendEnd()
+    done()
+  }
+
+  #sendEnd(): void {
+    const other = this.#other
+    if (this.#hasSentEnd || other === undefined) return
+    this.#hasSentEnd = true
+    this.#wire!.send(0, () =>
+      other.#event('end', () => {
+        other.push(null)
+        other.read(0)
+      })
+    )
+  }
+
+  /** As in Linux, closing a socket with unread data resets the connection. */
+  #close(isReset: boolean): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#thread.cleanups.delete(this.#cleanup)
+    this.unref()
+    const other = this.#other
+    if (other !== undefined && (isReset || other.#unreadBytes > 0)) this.#wire!.send(0, () => other.#reset())
+    else this.#sendEnd()
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    this.idleTimer?.close()
+    this.connecting = false
+    this.#close(false)
+    kernel.after(0, 'close', () => done(error), this.#thread)
+  }
+
+  resetAndDestroy(): this {
+    this.#close(true)
+    return this.destroy()
+  }
+
+  destroySoon(): void {
+    if (this.writable) this.end()
+    if (this.writableFinished) this.destroy()
+    else this.once('finish', () => this.destroy())
+  }
+
+  address(): object {
+    return { address: this.localAddress, family: 'IPv4', port: this.localPort }
+  }
+
+  ref(): this {
+    if (!this.#isClosed) this.#thread.refs.add(this)
+    return this
+  }
+
+  unref(): this {
+    this.#thread.refs.delete(this)
+    return this
+  }
+
+  readonly setTimeout = watchIdleness
+  readonly setNoDelay = (): this => this
+  readonly setKeepAlive = (): this => this
+}
