@@ -132,7 +132,7 @@ export function replaceNetwork(): void {
     createConnection: connect,
     // The global agent must not hand the connection of one thread to another.
     getName(options) {
-      return `${getName.call(this, options)} ${kernel.folder} ${kernel.current.id}`
+      return `${getName.call(this, options)} ${kernel.current.id}`
     }
   })
   patch(globalThis, { fetch })

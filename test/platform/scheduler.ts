@@ -63,7 +63,10 @@ export class Thread {
     if (!kernel.threads.delete(this)) return
     this.isAlive = false
     for (const other of kernel.threads) if (other.main === this) other.end()
-    for (const cleanup of this.cleanups) kernel.after(0, 'cleanup', cleanup, null)
+    const cleanUp = async (): Promise<void> => {
+      for (const cleanup of this.cleanups) await cleanup()
+    }
+    kernel.after(0, 'cleanup', cleanUp, null)
   }
 }
 

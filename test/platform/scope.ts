@@ -1,7 +1,7 @@
 /** Builds what one simulated thread sees of its process: `process`, `console`, and the modules that differ between threads. */
 
 import { Console } from 'node:console'
-import diagnostics from 'node:diagnostics_channel'
+import diagnostics, { type ChannelListener } from 'node:diagnostics_channel'
 import { EventEmitter } from 'node:events'
 import { isBuiltin } from 'node:module'
 import os from 'node:os'
@@ -20,6 +20,8 @@ function hrtime([seconds, nanoseconds]: readonly [number, number] = [0, 0]): [nu
   const ms = kernel.readClock() - 1000 * seconds - nanoseconds / 1e6
   return [Math.floor(ms / 1000), Math.floor((ms % 1000) * 1e6)]
 }
+
+hrtime.bigint = (): bigint => BigInt(Math.floor(kernel.readClock() * 1e6))
 
 /** A library uses it to share locks between the threads of one process, which the programs do not need. */
 class BroadcastChannel extends EventTarget {
@@ -45,12 +47,14 @@ export function scopeOf(thread: Thread, programs: Programs, shared: object, work
     execArgv: [],
     stdout: output(1),
     stderr: output(2),
-    hrtime: Object.assign(hrtime, { bigint: () => BigInt(Math.floor(kernel.readClock() * 1e6)) }),
+    hrtime,
     uptime: () => performance.now() / 1000,
     cpuUsage: () => ({ user: 0, system: 0 }),
     memoryUsage: Object.assign(() => ({ rss: HEAP_BYTES, heapUsed: HEAP_BYTES }), { rss: () => HEAP_BYTES }),
     getBuiltinModule: (name: string) => load(name)
   })
+  /** By the name of the channel. They get only the messages of this thread. */
+  const listeners = new Map<string, Set<ChannelListener>>()
   const modules: Record<string, () => unknown> = {
     process: () => own,
     worker_threads: () => workerThreads,
@@ -61,16 +65,18 @@ export function scopeOf(thread: Thread, programs: Programs, shared: object, work
     module: () => ({ createRequire: () => load, enableCompileCache: nothing, flushCompileCache: nothing }),
     diagnostics_channel: () => ({
       ...diagnostics,
-      subscribe(name: string, listener: Loose) {
-        listener.ofThread ??= (message: unknown) => kernel.current === thread && listener(message, name)
-        listener.cleanup ??= () => diagnostics.unsubscribe(name, listener.ofThread)
-        thread.cleanups.add(listener.cleanup)
-        diagnostics.subscribe(name, listener.ofThread)
+      subscribe(name: string, listener: ChannelListener) {
+        if (!listeners.has(name)) {
+          const publish: ChannelListener = (...message) => {
+            if (kernel.current === thread) for (const each of listeners.get(name)!) each(...message)
+          }
+          listeners.set(name, new Set())
+          diagnostics.subscribe(name, publish)
+          thread.cleanups.add(() => diagnostics.unsubscribe(name, publish))
+        }
+        listeners.get(name)!.add(listener)
       },
-      unsubscribe(name: string, listener: Loose) {
-        thread.cleanups.delete(listener.cleanup)
-        return listener.ofThread !== undefined && diagnostics.unsubscribe(name, listener.ofThread)
-      }
+      unsubscribe: (name: string, listener: ChannelListener) => listeners.get(name)?.delete(listener)
     }),
     // The lock of a data folder is an open database, and ends with its process.
     sqlite: () => ({

@@ -5,7 +5,6 @@
  */
 
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
-import http from 'node:http'
 import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
 import { join } from 'node:path'
@@ -19,6 +18,7 @@ import { processes, replaceProcesses } from './processes.ts'
 import { loadPrograms } from './programs.ts'
 import { replaceRandomness } from './randomness.ts'
 import { isSimulating, Kernel, kernel, setKernel, Thread } from './scheduler.ts'
+import { dropSockets } from './tcp.ts'
 import { replaceTime } from './time.ts'
 
 export interface Simulated<T> {
@@ -60,18 +60,22 @@ export async function simulate<T>(
   for (const name of CRASHES) process.removeAllListeners(name).on(name, (error: unknown) => own.current.onError(error))
   setKernel(own)
   let outcome: PromiseSettledResult<T> | undefined
+  const tester = new Thread(own.machine('test'))
+  own.current = tester
   try {
-    own.current = new Thread(own.machine('test'))
-    own.current.onError = (reason) => (outcome ??= { status: 'rejected', reason })
+    tester.onError = (reason) => (outcome ??= { status: 'rejected', reason })
     own.after(0, 'start', () => void Promise.allSettled([test()]).then(([result]) => (outcome ??= result)))
     if (!(await own.runUntil(() => outcome !== undefined)))
       throw new Error('The test waits for something that is not simulated')
     if (outcome!.status === 'rejected') throw outcome!.reason
     return { value: outcome!.value, trace: own.trace, taskCount: own.taskCount, elapsedMs: own.nowMs }
   } finally {
-    for (const thread of own.threads) thread.end()
+    for (const thread of own.threads) if (thread !== tester) thread.end()
+    // The test's HTTP agents outlive the simulation, and would keep its sockets.
+    own.after(0, 'end', () => dropSockets('all'), tester)
+    own.after(1, 'end', () => tester.end(), null)
     let isClean = false
-    own.after(0, 'end', () => (isClean = true), null)
+    own.after(1000, 'end', () => (isClean = true), null)
     await own.runUntil(() => isClean)
     for (const cache of caches().values()) cache.close()
     setKernel(undefined)
@@ -99,7 +103,7 @@ export async function cutPower(machines: readonly Machine[], losesAll = false): 
   }
   for (const child of processes().values()) if (machines.includes(child.thread.machine)) child.kill('SIGKILL')
   // The test would otherwise send its next request over a connection that the machine has forgotten.
-  for (const socket of Object.values(http.globalAgent.freeSockets).flat()) socket?.destroy()
+  dropSockets('idle')
   // By then, the files are closed and the parents have seen the exits.
   await new Promise((resolve) => setTimeout(resolve, 10))
   for (const machine of machines) cacheOf(machine).fail(losesAll)

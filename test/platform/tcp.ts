@@ -28,6 +28,15 @@ export interface Listener {
 
 export const ports = perSimulation(() => ({ listeners: new Map<number, Listener>(), next: 32_768 }))
 
+const sockets = perSimulation(() => new Map<TcpSocket, Thread>())
+
+/** Destroys the sockets of the running thread. An HTTP agent then forgets them. */
+export function dropSockets(which: 'idle' | 'all'): void {
+  const { current } = kernel
+  for (const [socket, thread] of sockets())
+    if (thread === current && (which === 'all' || !current.refs.has(socket))) socket.destroy()
+}
+
 /** One direction of a connection. Its packets arrive in order, or wait. */
 class Wire {
   readonly #from: Machine
@@ -90,7 +99,13 @@ export class TcpSocket extends Duplex {
   idleTimer: Timer | undefined
   readonly #thread: Thread
   readonly #events = new Lane()
-  readonly #cleanup = (): void => this.#close(false)
+  readonly #cleanup = (): void => {
+    this.#close(false)
+    // A native HTTP parser is never collected unless it is closed, and would keep the whole dead process in memory.
+    const { parser } = this as Loose
+    parser?.remove()
+    parser?.close()
+  }
   #other: TcpSocket | undefined
   #wire: Wire | undefined
   #isClosed = false
@@ -105,6 +120,7 @@ export class TcpSocket extends Duplex {
     super({ allowHalfOpen, signal })
     this.#thread = thread
     thread.cleanups.add(this.#cleanup)
+    sockets().set(this, thread)
     this.ref()
   }
 
@@ -214,6 +230,7 @@ export class TcpSocket extends Duplex {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#thread.cleanups.delete(this.#cleanup)
+    sockets().delete(this)
     this.unref()
     const other = this.#other
     if (other !== undefined && (isReset || other.#unreadBytes > 0)) this.#wire!.send(0, () => other.#reset())

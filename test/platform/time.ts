@@ -1,5 +1,6 @@
 /** Clocks and timers in virtual time. */
 
+import { getEventListeners } from 'node:events'
 import os from 'node:os'
 import timers from 'node:timers'
 import promises from 'node:timers/promises'
@@ -83,6 +84,12 @@ function wait(kind: 'timeout' | 'immediate', delayMs: number, value: unknown, { 
   })
 }
 
+function forgetListeners(reference: WeakRef<AbortSignal>): void {
+  const signal = reference.deref()
+  for (const listener of signal ? getEventListeners(signal, 'abort') : [])
+    signal!.removeEventListener('abort', listener as EventListener)
+}
+
 export function replaceTime(): void {
   const { clearTimeout: clearReal, clearImmediate: clearRealImmediate } = timers
   const clear = (real: Call) => (timer: unknown) => (timer instanceof Timer ? timer.close() : real(timer))
@@ -100,7 +107,14 @@ export function replaceTime(): void {
     setTimeout: (ms, value, options) => wait('timeout', ms, value, options),
     setImmediate: (value, options) => wait('immediate', 0, value, options)
   })
+  const { any } = AbortSignal
   patch(AbortSignal, {
+    // Node keeps such a signal for as long as it has a listener, and with it the whole process that has ended.
+    any(signals) {
+      const signal = any.call(AbortSignal, signals)
+      kernel.current.cleanups.add(forgetListeners.bind(undefined, new WeakRef(signal)))
+      return signal
+    },
     timeout(ms) {
       const controller = new AbortController()
       const reason = () => new DOMException('The operation was aborted due to timeout', 'TimeoutError')

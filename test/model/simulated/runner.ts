@@ -24,6 +24,7 @@ export class SimulatedRunner {
     if (unknown.length > 0) await simulate(0, () => learnItems(unknown))
     const run = () => new Runner(this.#patienceMs, this.#trace, amidFaults).run(script)
     const { value, trace } = await simulate(Number(script[0]?.args.seed ?? 0), run)
+    this.#trace?.(`the trace of the simulation is ${trace}`)
     return { ...value, trace }
   }
 
