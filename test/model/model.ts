@@ -90,6 +90,11 @@ export class Entry {
     return this.superseded?.isCertain ? this.superseded.claim.extent : NOTHING
   }
 
+  /** Whether it may wait for an earlier successor too. An older version of a chain then waits for all of them. */
+  get isForked(): boolean {
+    return this.#earlier.length > 0
+  }
+
   get isOwned(): boolean {
     return this.#ofOwners.length > 0
   }

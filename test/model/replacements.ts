@@ -14,6 +14,11 @@ async function isWaiting({ cluster }: World, { item, superseded }: Entry): Promi
   return claims.some(({ holder, id }) => holder === 'superseded' && id === superseded!.successor.item.cid)
 }
 
+/** Whether a name points to it. No replacement ends such a pin. */
+export async function isNamed({ cluster, names }: World, { item }: Entry): Promise<boolean> {
+  return names.size > 0 && (await cluster.client().claims(item.cid)).names.length > 0
+}
+
 /** Call it after a replacement. The leader looks at once, so a claim that it wrongly releases is gone within this time, before a later step can hide that. */
 export async function watchSuperseded(world: World): Promise<void> {
   const waiting = world.entries.filter(({ awaiting }) => awaiting > NOTHING)
@@ -22,11 +27,12 @@ export async function watchSuperseded(world: World): Promise<void> {
   if (waiting.length > 0) await until('a superseded claim has ended', hasEnded, 300, 100).catch(() => undefined)
 }
 
-/** The version that an entry waits for. If a successor is replaced too, and is not pinned again or published, it is the newer one. */
-function awaitedBy(entry: Entry): Entry {
+/** The version that an entry waits for. If a successor is replaced too, and is not pinned again or published, it is the newer one. Undefined if there are several. */
+function awaitedBy(entry: Entry): Entry | undefined {
   const seen = new Set([entry])
   let awaited = entry.superseded!.successor
   while (awaited.superseded !== undefined && !awaited.mayBePinned && !seen.has(awaited)) {
+    if (awaited.isForked) return undefined
     seen.add(awaited)
     awaited = awaited.superseded.successor
   }
@@ -55,6 +61,11 @@ export async function settleReplacements(world: World): Promise<void> {
     entry.superseded ? [[entry, awaitedBy(entry), entry.superseded] as const] : []
   )
   for (const [entry, awaited] of waiting) {
+    if (awaited === undefined || (await isNamed(world, entry))) {
+      entry.doubtSuperseded()
+      if (!(await world.eventually(() => isWaiting(world, entry)))) entry.endSuperseded()
+      continue
+    }
     const { name } = entry.item
     const claim = awaited.claims.get('operator')
     const isRemoved = !awaited.mayBePinned && !awaited.isOwned && awaited.superseded === undefined

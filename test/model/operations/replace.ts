@@ -8,7 +8,7 @@ import { VERSIONS } from '../items.ts'
 import { ALL, type Claim, type Entry, NOTHING } from '../model.ts'
 import { claimOf } from '../owners.ts'
 import type { Answer } from '../peer.ts'
-import { settleReplacements, watchSuperseded } from '../replacements.ts'
+import { isNamed, settleReplacements, watchSuperseded } from '../replacements.ts'
 import type { Args } from '../script.ts'
 import { demandNow, Undecided, type World } from '../world.ts'
 import { FLAG, ITEM, lacksPeers, type Operation, type Operations, PEER, UNDER_GC } from './operation.ts'
@@ -69,6 +69,7 @@ function swapping(endsOld: boolean, routes: Readonly<Record<string, Send>>): Ope
     const from = [named, ...world.entries].find(canBeOld)
     const send = routes[args.via ?? Object.keys(routes)[0]!]
     if (from === undefined || send === undefined || !isPlain(entry)) return false
+    if (endsOld && (await world.eventually(() => isNamed(world, from)))) return false
     const inherited = from.claims.get('operator') ?? from.superseded?.claim
     if (args.partly && entry.item.blocks.length > 1) await sendRoot(world, entry)
 

@@ -68,7 +68,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
 const TARGETS =
   /^(?:add|add-no-pin|pin|rm|gc|replace|restore|purge|publish|owner-add|sync|tree-(?:write|cp|mv|rm|purge))$/
 /** The steps that a caller may simply repeat if it does not know their outcome. */
-const REPEATABLE = ['add', 'add-no-pin', 'pin', 'gc', 'purge']
+const REPEATABLE = ['add', 'add-no-pin', 'pin', 'gc', 'purge', 'owner-add']
 
 /** Gives some steps of a drawn script a fault, and makes `seed` the seed of its simulation. */
 export function withFaults([setup, ...steps]: Script, seed: number): Script {
