@@ -87,7 +87,7 @@ function wait(kind: 'timeout' | 'immediate', delayMs: number, value: unknown, { 
 function forgetListeners(reference: WeakRef<AbortSignal>): void {
   const signal = reference.deref()
   for (const listener of signal ? getEventListeners(signal, 'abort') : [])
-    signal!.removeEventListener('abort', listener as EventListener)
+    signal!.removeEventListener('abort', listener as Loose)
 }
 
 export function replaceTime(): void {
