@@ -86,7 +86,8 @@ export class Holding {
 
   /** Ends the pin, after the owner has got a newer version. */
   replaceBy(holding: Holding, lackedBytes: number): void {
-    const isPlain = this.removed === undefined && this.upload === undefined && holding.#successor === undefined
+    // If the owner has uploaded the new version beforehand, the cluster may never learn which blocks they share.
+    const isPlain = [this.removed, this.upload, holding.upload, holding.#successor].every((it) => it === undefined)
     this.#successor = { holding, pin: isPlain ? holding.pin : undefined, lackedBytes }
     this.release('replace')
   }
