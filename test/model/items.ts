@@ -145,7 +145,7 @@ export async function stopItems(): Promise<void> {
   await items?.stop()
 }
 
-/** Returns those of the words that name an item which has not been encoded yet. */
+/** Filters words for the names of items that have not been encoded yet. */
 export function unknownItems(words: readonly string[]): string[] {
   const inputs = [...Object.keys({ ...INPUTS, ...VERSIONS }), UNFETCHABLE]
   return [...new Set(words)].filter((word) => inputs.includes(word.split(':')[0]!) && !known.has(word))

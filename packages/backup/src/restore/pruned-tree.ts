@@ -2,7 +2,7 @@
  * Builds a saved tree of files without its erased content. This happens before anything is sent, so the cluster never
  * receives an erased block, or a block that only erased content links to.
  *
- * The rules and the editor are those of `quorate-ctl erase` ("Trees of files" in `docs/operate/take-down.md`). The
+ * It uses the same rules and editor as `quorate-ctl erase` ("Trees of files" in `docs/operate/take-down.md`). The
  * result therefore has the CID that the erasure gave the same tree in the cluster.
  */
 

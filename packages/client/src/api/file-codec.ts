@@ -88,7 +88,7 @@ export const lostTreeCodec: Codec<LostTree> = s.object('lost tree', lostTree)
 const treeRollback = {
   ...lostTree,
   ...treeVersion,
-  /** False if the request only described the rollback. Otherwise `root` and `revision` are those of the result. */
+  /** False if the request only described the rollback. If true, `root` and `revision` describe the new version. */
   isDone: s.named('done', s.boolean),
   /** The files and folders of the older version that do not come back. */
   leftOut: s.list(s.object('left-out file', { path: s.text, reason: s.oneOf(['purged', 'erased', 'damaged']) }))

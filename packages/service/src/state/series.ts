@@ -187,7 +187,7 @@ export function pointsInto(value: string | undefined, cid: CidString): boolean {
 
 /**
  * Returns the label of a name that points into the content of `cid`. Only the names of `owner` are considered, or the
- * operators' names if it is undefined, so that nobody can keep content pinned at another owner's expense.
+ * operators' names if it is undefined, so that one owner cannot keep another owner's content pinned.
  */
 export const nameFor = (names: StoredNames, cid: CidString, owner: string | undefined): string | undefined =>
   names.values().find(({ label, published }) => ownerIn(label) === owner && pointsInto(published?.value, cid))?.label
