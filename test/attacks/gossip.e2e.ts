@@ -125,19 +125,24 @@ describe('a daemon whose members are lied about', () => {
     })
     for (const forced of [false, 'left', 'pruned'] as const) {
       const before = contradictions
-      // The attacker guesses the incarnation, which is the time of the last record. Too high ones must have no effect.
-      const incarnations = [
-        2 ** 48 - 1,
-        ...Array.from({ length: Date.now() + 100 - publishedMs }, (_, i) => publishedMs + i)
-      ]
-      while (incarnations.length > 0) {
-        const accusations = incarnations.splice(-400).map((incarnation): Update => {
-          const accusation = { peerId: honestHost.id, incarnation, accusers: ['a', 'b', 'c'], closed: true, forced }
-          return { type: 'accusation', accusation, ageSeconds: 2 ** 32 - 1 }
-        })
-        await stream.send(encodeMessage(news(accusations)))
+      const hasContradicted = async (): Promise<boolean> => {
+        if (contradictions > before) return true
+        // The attacker guesses the incarnation, which is the time of the last record. Too high ones must have no effect.
+        const incarnations = [
+          2 ** 48 - 1,
+          ...Array.from({ length: Date.now() + 100 - publishedMs }, (_, i) => publishedMs + i)
+        ]
+        while (incarnations.length > 0) {
+          const accusations = incarnations.splice(-400).map((incarnation): Update => {
+            const accusation = { peerId: honestHost.id, incarnation, accusers: ['a', 'b', 'c'], closed: true, forced }
+            return { type: 'accusation', accusation, ageSeconds: 2 ** 32 - 1 }
+          })
+          await stream.send(encodeMessage(news(accusations)))
+        }
+        return false
       }
-      await until('the member has contradicted', () => contradictions > before)
+      // The daemon drops an accusation if it does not have the member's latest record yet, so the attacker repeats it.
+      await until('the member has contradicted', hasContradicted, undefined, 1000)
       await until('the daemon knows it', async () => (await listed())?.status === 'alive')
     }
     stop()

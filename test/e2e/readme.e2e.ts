@@ -123,10 +123,10 @@ describe('the commands of the README', () => {
     })
     const ended = once(child, 'exit')
     try {
-      await until('the demo suggests commands', () => {
-        assert.equal(child.exitCode, null, output)
-        return /npx ctl .*peers ls/.test(output)
-      })
+      // The demo starts eight programs from their sources, one after another. It limits each step itself, and exits if one fails.
+      const hasEnded = (): boolean => child.exitCode !== null || output.includes('Ctrl-C stops the peers')
+      await until('the demo is up or has failed', hasEnded, INSTALL_TIMEOUT_MS)
+      assert.match(output, /npx ctl .*peers ls/)
       assert.equal(output.match(/> peer\d +: PINNED/g)?.length, 3, output)
       assert.equal((await fetch(/Web page: (\S+)/.exec(output)?.[1] ?? '')).status, 200)
       assert.doesNotMatch(output, /EBADENGINE|npm warn/)

@@ -1,19 +1,17 @@
-/** Transfers of leadership with daemons and the command line, as users start them: on request, and before a clean stop. */
+/** Transfers of leadership with the command line, on request and before a clean stop. The cluster is simulated, because a busy machine would add elections of its own. */
 
 import assert from 'node:assert/strict'
-import { after, before, describe, it } from 'node:test'
-import { bootstrapCluster, cleanUp, type Daemon } from './support/daemon.ts'
+import { describe, it } from 'node:test'
+import { simulate } from '../platform/simulate.ts'
+import { bootstrapCluster, type Daemon } from './support/daemon.ts'
 import { leaderOf, statusOf } from './support/leader.ts'
 
-let daemons: readonly Daemon[] = []
+function onCluster(name: string, test: (daemons: readonly Daemon[]) => Promise<void>): void {
+  it(name, async () => void (await simulate(1, async () => test(await bootstrapCluster(3)))))
+}
 
 describe('leadership', () => {
-  before(async () => {
-    daemons = await bootstrapCluster(3)
-  })
-  after(() => cleanUp(daemons))
-
-  it('goes to the peer that is named, whichever peer is asked', async () => {
+  onCluster('goes to the peer that is named, whichever peer is asked', async (daemons) => {
     const leader = await leaderOf(daemons)
     const [target, asked] = daemons.filter((daemon) => daemon !== leader) as [Daemon, Daemon]
     for (const [peer, to] of [
@@ -30,7 +28,7 @@ describe('leadership', () => {
     }
   })
 
-  it('goes to another when none is named', async () => {
+  onCluster('goes to another when none is named', async (daemons) => {
     const leader = await leaderOf(daemons)
     const { code, stdout } = await leader.ctl('--enc', 'json', 'peers', 'transfer')
     assert.equal(code, 0)
@@ -39,7 +37,7 @@ describe('leadership', () => {
     assert.equal((await leaderOf(daemons)).id, now)
   })
 
-  it('stays where it is when the peer that is named leads already, or is a stranger', async () => {
+  onCluster('stays where it is when the peer that is named leads already, or is a stranger', async (daemons) => {
     const leader = await leaderOf(daemons)
     const follower = daemons.find((daemon) => daemon !== leader)!
     const again = await follower.ctl('peers', 'transfer', leader.id)
@@ -52,7 +50,7 @@ describe('leadership', () => {
     assert.equal(await leaderOf(daemons), leader)
   })
 
-  it('is shown with the place of every member', async () => {
+  onCluster('is shown with the place of every member', async (daemons) => {
     const leader = await leaderOf(daemons)
     const { code, stdout } = await leader.ctl('peers', 'raft')
     assert.equal(code, 0)
@@ -61,7 +59,7 @@ describe('leadership', () => {
     assert.equal(stdout.match(/ {4}- \S+ \| replicate \| /g)?.length, 2)
   })
 
-  it('is handed over by a leader that is stopped, before it goes', async () => {
+  onCluster('is handed over by a leader that is stopped, before it goes', async (daemons) => {
     const leader = await leaderOf(daemons)
     const rest = daemons.filter((daemon) => daemon !== leader)
     const { term } = (await statusOf(leader)).find(({ id }) => id === leader.id)!

@@ -64,10 +64,12 @@ describe('a connection that carries no data any more', () => {
     const { near, far, path, old } = pair
     await far.libp2p.handle('/test/1', (stream) => void stream.send(Uint8Array.of(1)))
     await once(await old.newStream('/test/1'), 'message')
-    const pings = context.mock.method(near.libp2p.services.ping, 'ping')
-    const looks = context.mock.method(near.libp2p, 'getConnections')
+    // The DHT pings new peers too, so the checks get a host of their own to count theirs.
+    const pings = context.mock.fn(async () => 0)
+    const looks = context.mock.fn(() => near.libp2p.getConnections())
+    const host = { getConnections: looks, services: { ping: { ping: pings } } } as unknown as typeof near.libp2p
     {
-      using _checks = disposable(new StaleConnections(near.libp2p, { ...times, quietMs: 600_000 }))
+      using _checks = disposable(new StaleConnections(host, { ...times, quietMs: 600_000 }))
       await until(() => looks.mock.callCount() > 6)
     }
     assert.equal(pings.mock.callCount(), 0)
