@@ -285,6 +285,12 @@ describe('doctor', () => {
         /alpha: garbage collection cannot run: unknown origin/,
         /ipfs gc/
       ],
+      [
+        'disk',
+        { workers: [{ ...worker('collection', ''), lastError: { message: 'a block is missing', atMs: 1 } }] },
+        /alpha: garbage collection cannot run: a block is missing/,
+        /ipfs gc/
+      ],
       ['disk', { workers: [worker('disk /a', 'it does not answer')] }, /alpha: disk \/a: it does not answer/, /Mount/],
       ['disk', { alerts: [{ ...alert, name: 'collection', value: 'refused' }] }, /beta: refused/, /ipfs gc/],
       [

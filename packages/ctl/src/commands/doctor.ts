@@ -242,8 +242,9 @@ function failedDisks(facts: Facts): Finding[] {
   const { agent, alerts, workers } = facts
   const remedy = 'Mount the disk, or remove it from ipfs_connector.embedded.disks and run quorate-ctl reload'
   const collect = 'fix the cause that the message describes, then run on that peer: quorate-ctl ipfs gc --local'
-  const own = (workers ?? []).flatMap(({ name, state, detail }) => {
+  const own = (workers ?? []).flatMap(({ name, state, detail: given, lastError }) => {
     if (state !== 'failing') return []
+    const detail = given || lastError?.message
     if (name === 'collection')
       return problem('disk', `${agent.name}: garbage collection cannot run: ${detail}`, collect)
     return name.startsWith('disk ') ? problem('disk', `${agent.name}: ${name}: ${detail}`, remedy) : []
