@@ -107,6 +107,14 @@ export function beginBatch({ db }: LevelDatastore): LevelBatch {
   return { put: add, del: add, write: () => writeSafely(db, bytes, write, { waits: true }) }
 }
 
+/**
+ * Syncs the database's current log file. It is much cheaper than `makeDurable`, but does not cover writes in an older
+ * log file that LevelDB is still turning into a table. No other write to the database may be in progress.
+ */
+export function syncLog({ db }: LevelDatastore): Promise<void> {
+  return writeSafely(db, 0, () => db.batch([{ type: 'del', key: '/~' }], { sync: true }))
+}
+
 /** Reads the value of a key. Returns undefined if the key does not exist. */
 export async function readKey(
   store: LevelDatastore,

@@ -14,9 +14,10 @@
  *   `kept-copies.ts`).
  * - `/v/<lineage>`: The last complete version of a tree of files (see `last-versions.ts`).
  *
- * Writes are not synced to disk, because every start compares the pinset with the IPFS node and queues lost operations
+ * Writes do not wait for a sync, because every start compares the pinset with the IPFS node and queues lost operations
  * again. A process crash loses nothing, because the kernel already has the written data. A system crash may lose some
- * writes, so the schedule is rebuilt after one.
+ * writes, so the schedule is rebuilt after one. Only a lost `/h/` key cannot be rebuilt: if its pin has gone meanwhile,
+ * the copy would stay forever. A new one is therefore synced in the background, while the node is pinning the CID.
  *
  * Completed operations are deleted from the start of a lane, but LevelDB keeps deleted keys for a while. A read that
  * began at the start of the lane would have to skip all of them, so `lane-queue.ts` continues where its last read
@@ -27,7 +28,7 @@ import { readFile } from 'node:fs/promises'
 import { BoundedMap, Lock, orUndefined } from '@quorate/base'
 import type { PageOptions, Retention } from '@quorate/ports'
 import type { LevelDatastore } from 'datastore-level'
-import { beginBatch, makeDurable, ShortReads, scan, scanPages } from '../../state/level-store.ts'
+import { beginBatch, makeDurable, ShortReads, scan, scanPages, syncLog } from '../../state/level-store.ts'
 import { openVerifiedStore } from '../../state/level-tables.ts'
 import { cidToBytes, idOfCid } from '../../state/pin-codec.ts'
 import { LaneQueue, type LaneReader } from './lane-queue.ts'
@@ -153,6 +154,7 @@ export class OperationStore {
    */
   onFailing: (error?: unknown) => void = () => undefined
   #isFailing = false
+  #isSyncQueued = false
   readonly #store: LevelDatastore
   readonly #reads: ShortReads
   readonly #config: TrackerConfig
@@ -309,7 +311,18 @@ export class OperationStore {
       this.#queues.get(lane)?.changed(key, stored)
       if (isNew && !background.has(stored!.id)) this.#remember(lane, stored!.id)
     }
+    if (updates.some(({ before, after }) => after.held && !before.held)) this.#syncSoon()
     this.onWritten(updates)
+  }
+
+  #syncSoon(): void {
+    if (this.#isSyncQueued) return
+    this.#isSyncQueued = true
+    // If the disk fails or is full, the next write reports it.
+    this.exclusive(() => {
+      this.#isSyncQueued = false
+      return syncLog(this.#store)
+    }).catch(() => undefined)
   }
 
   /**
