@@ -2,7 +2,7 @@
 
 import { createClient, type Pin, type QuorateClient, type TrackerStatus } from '@quorate/client'
 import { collect } from '../../packages/ipfs/test/blocks.ts'
-import { secret } from '../e2e/support/daemon.ts'
+import { secret, until } from '../e2e/support/daemon.ts'
 import { SetupError } from '../e2e/support/setup-error.ts'
 import { Mirror } from './mirror.ts'
 import { Peer, QUICK_SETTINGS } from './peer.ts'
@@ -14,6 +14,7 @@ import type { Args } from './script.ts'
  * - `client`: one of the peers is a client.
  * - `fixed`: the servers have a fixed list of peers.
  * - `clock`: the clock of the last peer is wrong. That peer is a client, or one of three servers, so that the cluster's clock is right.
+ * - `storing`: a further member only stores, and its copies do not count.
  * - `mirror`: a second datacenter mirrors this one.
  */
 export const LAYOUTS: readonly string[] = [
@@ -21,7 +22,8 @@ export const LAYOUTS: readonly string[] = [
   ['mirror', 'peers=3 clock=fast keep-removed', 'peers=2 fixed mirror', 'peers=2'],
   ['mirror', 'peers=3 clock=fast keep-removed', 'fixed mirror', 'peers=3 client fixed'],
   ['mirror', 'peers=3 clock=fast keep-removed', 'peers=2 client mirror', 'peers=3 clock=slow keep-removed'],
-  ['mirror', 'peers=3 clock=fast keep-removed', 'peers=3', 'peers=2 client clock=slow keep-removed']
+  ['mirror', 'peers=3 clock=fast keep-removed', 'peers=3', 'peers=2 client clock=slow keep-removed'],
+  ['peers=3', 'peers=2 storing', 'peers=3 keep-removed', 'storing']
 ]
   .flat()
   // A sequence on one server costs a third of the processor time, and shows most faults of claims, the trash and the gate.
@@ -60,6 +62,8 @@ export class Cluster {
   generation = 0
   /** The second datacenter. */
   mirror: Mirror | undefined
+  /** It is not among `peers`, because nothing that the model demands may depend on it. */
+  storing: Peer | undefined
   readonly #all: Peer[] = []
   #joins = 0
   readonly #secret = secret()
@@ -77,6 +81,18 @@ export class Cluster {
         this.join(undefined, at === this.missingPeers - 1 && this.#lacksClient)
       )
       await allEnded(joins)
+      if (this.setup.storing && this.storing === undefined) {
+        const peer = await this.#init([], 'storing', 'storing')
+        await this.#admit(peer, '--store-only')
+        await peer.start('--bootstrap', this.servers[0]!.daemon.address)
+        this.storing = peer
+      }
+      // A peer that has just joined refuses pins until it has the metrics of the others.
+      for (const { daemon } of this.servers)
+        await until('all metrics have arrived', async () => {
+          const known = (await daemon.client.metrics('freespace')).map(({ peer }) => peer)
+          return this.peers.every((peer) => known.includes(peer.daemon.id))
+        })
     } catch (error) {
       throw new SetupError(error)
     }
@@ -84,11 +100,24 @@ export class Cluster {
 
   /** Starts a new peer. If there is no member, it forms a new cluster. */
   async join(disks?: readonly string[], isClient = false, name?: string): Promise<void> {
-    if (this.peers.length === 0) this.generation++
-    const peer = await this.#init(disks, isClient, name)
+    if (this.peers.length === 0) await this.#beginGeneration()
+    const peer = await this.#init(disks, isClient ? 'client' : 'server', name)
+    if (this.storing !== undefined) await this.#admit(peer)
     const servers = this.running.filter((other) => !other.isClient)
     await peer.start(...servers.slice(0, 1).flatMap(({ daemon }) => ['--bootstrap', daemon.address]))
     this.#enter(peer)
+  }
+
+  async #beginGeneration(): Promise<void> {
+    this.generation++
+    await this.storing?.daemon.stop('SIGKILL')
+    this.storing = undefined
+  }
+
+  /** With a storing member, the secret is not enough to join. */
+  async #admit({ daemon }: Peer, ...flags: string[]): Promise<void> {
+    const invite = () => this.running[0]!.daemon.ctl('peers', 'invite', '--peer', daemon.id, ...flags)
+    await until(`${daemon.name} is admitted`, async () => (await invite()).code === 0)
   }
 
   /** Replaces all servers by empty machines, as `docs/operate/after-total-loss.md` describes. The caller takes care of the clients. */
@@ -104,13 +133,13 @@ export class Cluster {
   async #foundByList(servers: Peer[] = []): Promise<void> {
     const count = Number(this.setup.peers ?? 1) - Number(this.#lacksClient)
     if (servers.length === 0) servers.push(...(await Promise.all(Array.from({ length: count }, () => this.#init()))))
-    this.generation++
+    await this.#beginGeneration()
     for (const peer of servers) await peer.listPeers(servers)
     await allEnded(servers.map((peer) => peer.start()))
     for (const peer of servers) this.#enter(peer)
   }
 
-  async #init(disks?: readonly string[], isClient = false, name?: string): Promise<Peer> {
+  async #init(disks?: readonly string[], role = 'server', name?: string): Promise<Peer> {
     const { setup } = this
     const number = ++this.#joins
     const settings = {
@@ -118,10 +147,10 @@ export class Cluster {
       CLUSTER_SECRET: this.#secret,
       CLUSTER_KEEPREMOVED: setup['keep-removed'] ? '1h' : '0s',
       CLUSTER_REPINGRACEPERIOD: setup['quick-repin'] ? '1s' : '5m',
-      ...(isClient ? { CLUSTER_ROLE: 'client' } : await this.mirror?.settingsOfSource())
+      ...(role === 'server' ? await this.mirror?.settingsOfSource() : { CLUSTER_ROLE: role })
     }
     const peer = await Peer.init(name ?? `peer${number}`, settings, disks ?? Number(setup.disks ?? 0))
-    if (setup.clock && (setup.client ? isClient : number % 3 === 0))
+    if (setup.clock && (setup.client ? role === 'client' : number % 3 === 0))
       peer.skewMs = setup.clock === 'slow' ? -SKEW_MS : SKEW_MS
     this.#all.push(peer)
     return peer
@@ -134,6 +163,11 @@ export class Cluster {
 
   get #lacksClient(): boolean {
     return this.setup.client !== undefined && this.servers.length === this.peers.length
+  }
+
+  /** The peers, and the storing member. */
+  get members(): Peer[] {
+    return [...this.peers, ...(this.storing ? [this.storing] : [])]
   }
 
   get servers(): Peer[] {
@@ -157,6 +191,10 @@ export class Cluster {
   async forget(peer: Peer): Promise<void> {
     this.peers.splice(this.peers.indexOf(peer), 1)
     await peer.daemon.stop('SIGKILL')
+  }
+
+  get hasLostMachine(): boolean {
+    return this.#all.length > this.members.length
   }
 
   get missingPeers(): number {

@@ -3,6 +3,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { ShownPin } from './cluster.ts'
 import type { Block } from './items.ts'
+import { noteLastVersions } from './last-versions.ts'
 import { ALL, type Entry, ROOT } from './model.ts'
 import type { Peer } from './peer.ts'
 import { demand, demandNow, Violation, type World } from './world.ts'
@@ -131,6 +132,7 @@ export async function harm(world: World, peer: Peer, lost: readonly Block[]): Pr
     }
     if (!entry.blocks(entry.owed).every(isSafe) && !(await hasSupersededCopy(world, entry))) entry.destroy()
   }
+  noteLastVersions(world, peer)
 }
 
 /** A superseded claim has no status, so this reads the copies of its unharmed holders. */

@@ -32,14 +32,18 @@ export function draw(seed: number, setup = drawSetup(seed)): Script {
   const chosen = [BASICS, ...new Set(strides.map((it) => features[Math.floor(features.length * ((seed * it) % 1))]!))]
   if (seed % SEEDS_PER_SETUP === SEEDS_PER_SETUP - 1) chosen.push(TREES, random.pick(TREE_FEATURES))
   const hasVersions = chosen.some((feature) => feature.hasVersions)
-  const items = hasVersions ? random.pick([['a'], ['a', 'ab'], ['a', 'folder']]) : drawItems(random)
+  const lists =
+    chosen.find(({ items }) => items)?.items ?? (hasVersions ? [['a'], ['a', 'ab'], ['a', 'folder']] : undefined)
+  const items = lists ? random.pick(lists) : drawItems(random)
   const versions = hasVersions ? Object.keys(VERSIONS) : []
+  // Each step reads the blocks of its item, which takes seconds for a large one.
+  const stepCount = chosen.some(({ items }) => items) ? STEPS / 3 : STEPS
   const names = ['add', ...chosen.flatMap(({ operations = [] }) => operations).filter(() => random.next() < 0.85)]
   const rates = new Map(
     chosen.flatMap(({ options = [] }) => options).map((key) => [key, random.pick([0.5, 0.8, 1, 1])])
   )
 
-  const slowSteps = (STEPS * names.filter((name) => OPERATIONS[name]!.isSlow).length) / names.length
+  const slowSteps = (stepCount * names.filter((name) => OPERATIONS[name]!.isSlow).length) / names.length
 
   const steps: Step[] = []
 
@@ -52,7 +56,7 @@ export function draw(seed: number, setup = drawSetup(seed)): Script {
     return values.filter((value) => Number.parseInt(value, 10) <= Number(setup.peers ?? 1))
   }
 
-  for (let count = 0; count < STEPS; count++) {
+  for (let count = 0; count < stepCount; count++) {
     const name = random.pick(names)
     const { args = {}, options = {}, isSlow } = OPERATIONS[name]!
     if (isSlow && random.next() > SLOW_STEPS / slowSteps) continue
@@ -72,7 +76,7 @@ function drawSetup(seed: number): Args {
 }
 
 function drawItems(random: Random): string[] {
-  const other = `:${random.pick(Object.keys(ENCODINGS))}`
+  const other = `:${random.pick(Object.keys(ENCODINGS).filter((name) => name !== 'fine'))}`
   const encodings = random.pick([[''], [''], [other], ['', other]])
   const inputs = random.next() < 0.5 ? ['a', 'ab'] : random.shuffled(Object.keys(INPUTS)).slice(0, 1 + random.below(3))
   return inputs.flatMap((input) => encodings.map((encoding) => input + encoding)).slice(0, 3)

@@ -33,6 +33,15 @@ export const VERSIONS: Readonly<Record<string, Readonly<Record<string, Buffer>>>
   a3: { a3: ab.subarray(0, a.length + 10) }
 }
 
+/** A folder with so many long names that it is sharded, and with enough blocks for a table of counts. */
+const wide = (name: string): Record<string, Buffer> =>
+  Object.fromEntries(
+    Array.from({ length: 960 }, (_, at) => [`${name}/${'n'.repeat(245)}${at}`, bytesOf(at ? `${at % 320}` : name, 20)])
+  )
+
+/** Two versions of that folder, which differ in one file. Only one feature has them. */
+const WIDE: typeof INPUTS = { wide: wide('wide'), wide2: wide('wide2') }
+
 /** An item that sequences pin, and never add. */
 export const UNFETCHABLE = 'unfetchable'
 
@@ -41,6 +50,8 @@ export const ENCODINGS: Readonly<Record<string, Partial<AddOptions>>> = {
   v1pb: { cidVersion: 1, rawLeaves: false },
   raw: { rawLeaves: true },
   small: { chunker: 'size-131072' },
+  /** Enough blocks for a table of counts. Only one feature has it. */
+  fine: { chunker: 'size-2048' },
   rabin: { chunker: 'rabin' },
   trickle: { layout: 'trickle' },
   sha512: { cidVersion: 1, hash: 'sha2-512' },
@@ -64,6 +75,12 @@ export interface Item {
   readonly blocks: readonly Block[]
   /** The content of each file, by its path below `/ipfs/`. */
   readonly files: ReadonlyMap<string, Buffer>
+}
+
+/** Returns all values, or eight of them if there are many. A large item would otherwise take seconds in each check. */
+export function sampleOf<T>(values: Iterable<T>): T[] {
+  const all = [...values]
+  return all.length <= 32 ? all : all.filter((_, at) => at % Math.ceil(all.length / 8) === 0)
 }
 
 const known = new Map<string, Item>()
@@ -110,7 +127,8 @@ export class Items {
   async #encode(name: string): Promise<Item> {
     const [input = '', encodingName] = name.split(':')
     const encoding = encodingName === undefined ? {} : ENCODINGS[encodingName]
-    const contents = input === UNFETCHABLE ? { [input]: bytesOf(input, 60) } : (INPUTS[input] ?? VERSIONS[input])
+    const contents =
+      input === UNFETCHABLE ? { [input]: bytesOf(input, 60) } : (INPUTS[input] ?? VERSIONS[input] ?? WIDE[input])
     if (contents === undefined || encoding === undefined) throw new Error(`There is no item "${name}"`)
     const sources = Object.entries(contents).map(([path, content]) => ({ path, content }))
     await this.#peer.ready()
@@ -147,7 +165,7 @@ export async function stopItems(): Promise<void> {
 
 /** Filters words for the names of items that have not been encoded yet. */
 export function unknownItems(words: readonly string[]): string[] {
-  const inputs = [...Object.keys({ ...INPUTS, ...VERSIONS }), UNFETCHABLE]
+  const inputs = [...Object.keys({ ...INPUTS, ...VERSIONS, ...WIDE }), UNFETCHABLE]
   return [...new Set(words)].filter((word) => inputs.includes(word.split(':')[0]!) && !known.has(word))
 }
 

@@ -4,7 +4,8 @@ import { collect } from '../../packages/ipfs/test/blocks.ts'
 import { readContent } from '../e2e/support/content.ts'
 import { holdersOf, type Pinset, pinnedAt, pinsOf, readCopies, readPinset } from './copies.ts'
 import { untilExpired } from './expiry.ts'
-import type { Block } from './items.ts'
+import { type Block, sampleOf } from './items.ts'
+import { checkLastVersions } from './last-versions.ts'
 import { emptyMirror, judgeMirror } from './mirroring.ts'
 import { ALL, type Entry, NOTHING } from './model.ts'
 import { checkOwners, checkOwnersStatus, removeOwners } from './owners.ts'
@@ -39,6 +40,7 @@ export async function judge(world: World): Promise<void> {
     const copiesOf = await readCopies(world, world.blocks)
     for (const entry of world.entries) checkContent(world, entry, copiesOf)
     for (const entry of world.entries) checkKeepers(world, entry, copiesOf)
+    await checkLastVersions(world)
     const pinset = await readPinset(world)
     await checkReports(world, pinset, copiesOf)
     for (const entry of world.entries) checkPin(world, entry, pinset, copiesOf)
@@ -49,7 +51,7 @@ export async function judge(world: World): Promise<void> {
     await checkOwnersStatus(world)
     await checkTrees(world)
     for (const { item } of world.entries.filter(({ owed, pin }) => owed === ALL && pin.extent === ALL))
-      for (const [path, content] of item.files)
+      for (const [path, content] of sampleOf(item.files))
         demand((await readContent(cluster.peers.at(-1)!.daemon, path)).equals(content), 'wrong-bytes', path)
   })
   // Each peer has read all its blocks.
@@ -64,7 +66,7 @@ export async function looksLost(world: World): Promise<boolean> {
   const pinset = await world.eventually(() => readPinset(world))
   const found = new Set<string>()
   for (const entry of entries)
-    for (const block of entry.blocks(entry.owed)) {
+    for (const block of sampleOf(entry.blocks(entry.owed))) {
       const isDue = entry.expiresAtMs <= Date.now()
       if (entry.pin.extent >= entry.owed && !isDue && pinsOf(pinset, entry, block).length === 0) return true
       const holders = holdersOf(pinset, entry, block)
@@ -200,6 +202,8 @@ export async function judgeRemoval(world: World): Promise<void> {
     const errors = Object.values((await client.repoGc()).peerMap).map(({ error }) => error)
     const copiesOf = await readCopies(world, world.blocks)
     const keepers = new Set(world.blocks.flatMap((block) => copiesOf(block).map(({ daemon }) => daemon.name)))
+    for (const { cid } of cluster.storing ? sampleOf(world.blocks) : [])
+      if (await cluster.storing!.read(cid)) keepers.add('the storing member')
     demand(keepers.size === 0, 'garbage', `after all removals, ${[...keepers]} keep blocks. ${errors.join(' ')}`)
   })
   await emptyMirror(world)

@@ -190,6 +190,8 @@ export async function emptyMirror(world: World): Promise<void> {
       demand(mayStay, 'mirror-surplus', `after all removals, the mirror keeps ${entry?.item.name}`)
       await client.unpin(cid)
     }
+    // A comparison takes a removal beside a new pin for a replacement. If that pin goes too, the trash keeps the older one.
+    await collect(client.purgePins({ all: true }))
     await client.repoGc()
     for (const { cid } of world.blocks)
       demand((await mirror.peer.read(cid)) === undefined, 'garbage', `after all removals, the mirror keeps ${cid}`)

@@ -32,6 +32,7 @@ export class Peer {
   skewMs = 0
   missingDisk: string | undefined
   isDrained = false
+  startCount = 0
   /** Whether its disks have belonged to another node. */
   hasGivenDisks = false
 
@@ -67,6 +68,7 @@ export class Peer {
 
   /** Resolves when it serves. */
   async start(...words: string[]): Promise<void> {
+    this.startCount++
     await this.daemon.start(words, this.skewMs === 0 ? {} : skewedClock(this.skewMs)).ready()
   }
 

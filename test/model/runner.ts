@@ -14,6 +14,7 @@ import { NOTHING } from './model.ts'
 import { OPERATIONS } from './operations/index.ts'
 import { whileCollecting } from './operations/overlaps.ts'
 import { judgeBackups } from './operations/restore.ts'
+import { whileFull } from './operations/space.ts'
 import { removeFolder } from './peer.ts'
 import { settleReplacements } from './replacements.ts'
 import { formatStep, type Script, type Step } from './script.ts'
@@ -40,23 +41,30 @@ async function timed<T>(what: string, work: () => Promise<T>): Promise<T> {
   return await work().finally(() => spentMs.set(what, (spentMs.get(what) ?? 0) + performance.now() - startMs))
 }
 
-/** Runs the operation of a step, with the faults that the step's options name. */
-type Around = (world: World, step: Step, run: () => Promise<boolean>) => Promise<boolean>
+/** What the simulated platform adds to a sequence. */
+interface Platform {
+  /** Runs the operation of a step, with the faults that the step's options name. */
+  around(world: World, step: Step, run: () => Promise<boolean>): Promise<boolean>
+  /** Runs when the last step has been judged. */
+  afterwards?(world: World): Promise<void>
+}
 
-const withoutFaults: Around = (_world, { args }, run) => {
-  if (args.amid !== undefined || args.blackout !== undefined) throw new Error('These faults need --simulate')
-  return run()
+const REAL: Platform = {
+  around(_world, { args }, run) {
+    if (args.amid !== undefined || args.blackout !== undefined) throw new Error('These faults need --simulate')
+    return run()
+  }
 }
 
 export class Runner {
   readonly #patienceMs: number
   readonly #trace: (line: string) => void
-  readonly #around: Around
+  readonly #platform: Platform
   #cluster: Cluster | undefined
 
   /** @param patienceMs - how long the cluster may take to keep a promise */
-  constructor(patienceMs: number, trace: (line: string) => void = () => undefined, around: Around = withoutFaults) {
-    this.#around = around
+  constructor(patienceMs: number, trace: (line: string) => void = () => undefined, platform: Platform = REAL) {
+    this.#platform = platform
     this.#patienceMs = patienceMs
     this.#trace = trace
   }
@@ -73,7 +81,7 @@ export class Runner {
       for (const step of steps) {
         if (signal?.aborted) throw new Undecided('the time is up')
         script.push(step)
-        if (!(await timed(step.name, () => perform(world, step, this.#around)))) script.pop()
+        if (!(await timed(step.name, () => perform(world, step, this.#platform)))) script.pop()
         else {
           this.#trace(formatStep(step))
           await timed('(replacements)', () => settleReplacements(world))
@@ -82,6 +90,7 @@ export class Runner {
         }
       }
       await timed('(judge)', () => judge(world))
+      await timed('(health)', async () => this.#platform.afterwards?.(world))
       await timed('(removal)', () => judgeRemoval(world))
       await timed('(backups)', () => judgeBackups(world))
       cluster.isUsedUp ||= cluster.mayKeepGarbage || cluster.missingPeers < 0
@@ -115,12 +124,13 @@ export class Runner {
   }
 }
 
-async function perform(world: World, step: Step, around: Around): Promise<boolean> {
+async function perform(world: World, step: Step, platform: Platform): Promise<boolean> {
   const { name, args } = step
   const { usesClaims, isSlow, options = {}, ...operation } = OPERATIONS[name]!
   const isBesideGc = args['under-gc'] !== undefined && 'under-gc' in options
-  const run = () =>
-    around(world, step, () => (isBesideGc ? whileCollecting(operation.run) : operation.run)(world, args))
+  const once = () =>
+    platform.around(world, step, () => (isBesideGc ? whileCollecting(operation.run) : operation.run)(world, args))
+  const run = args.full !== undefined && 'full' in options ? () => whileFull(world, name, args, once) : once
   if (isSlow && !usesClaims && world.entries.every(({ owed }) => owed === NOTHING)) return false
   if (!DURING_TAKEDOWN.includes(name)) await endTakedown(world)
   if (!usesClaims) return await run()

@@ -4,6 +4,7 @@
  */
 
 import type { Entry } from './model.ts'
+import type { Peer } from './peer.ts'
 
 /** The files at one path of a tree, by the rest of their paths. A single file has the key ''. */
 export type Content = ReadonlyMap<string, Buffer>
@@ -29,6 +30,10 @@ export class Tree {
   outer: Entry | undefined
   /** The files that were last found below the outermost root, by their paths in it. */
   stored: ReadonlyMap<string, StoredFile> = new Map()
+  /** The outermost root that each peer had pinned when it was last stopped. */
+  readonly held = new Map<Peer, { readonly root: Entry; readonly startCount: number }>()
+  /** Those of them whose peers were still down when the current version was destroyed. */
+  readonly lastVersions = new Map<Peer, Entry>()
   readonly #keepsRemoved: boolean
 
   constructor(owner: string | undefined, keepsRemoved: boolean) {
@@ -88,6 +93,8 @@ export class Tree {
 
   /** Drops the files that have one of these blocks, or are in a folder that is one of them. */
   erase(keys: ReadonlySet<string>): void {
+    this.held.clear()
+    this.lastVersions.clear()
     const isHit = (file: StoredFile | undefined): boolean => file?.keys.isDisjointFrom(keys) === false
     const prefix = this.outer === undefined ? '' : '/files'
     for (const [path, content] of this.contents) {

@@ -4,7 +4,7 @@ import type { QuorateClient } from '@quorate/client'
 import { multihashOf } from '../../packages/ipfs/test/blocks.ts'
 import { decodePlain } from '../../packages/ipfs/test/plain-unixfs.ts'
 import { EMPTY_FOLDER } from './cluster.ts'
-import type { Block } from './items.ts'
+import { type Block, sampleOf } from './items.ts'
 import { ALL, type Entry, ONE_COPY } from './model.ts'
 import type { StoredFile, Tree } from './tree.ts'
 import { demand, demandNow, Undecided, type World } from './world.ts'
@@ -51,10 +51,13 @@ async function readDag(world: World, root: string, copies: number) {
     }
     if (!blocks.has(key)) blocks.set(key, { cid, key, bytes: known.get(key) ?? (await read(cid, key)) })
     keys.add(key)
-    const { isFolder, data, links } = decodePlain({ cid, bytes: blocks.get(key)!.bytes })
+    const { isFolder, isShard, data, links } = decodePlain({ cid, bytes: blocks.get(key)!.bytes })
     const parts = [data]
+    // In a sharded folder, two digits precede each name. A link that has only those leads to a further shard.
+    const below = ({ name }: { name: string }): string =>
+      isShard && name.length === 2 ? '' : `/${name.slice(isShard ? 2 : 0)}`
     for (const link of links)
-      if (isFolder) await visit(link.cid, `${path}/${link.name}`, new Set(keys))
+      if (isFolder) await visit(link.cid, path + below(link), new Set(keys))
       else parts.push(await visit(link.cid, undefined, keys))
     const bytes = Buffer.concat(parts)
     if (isFolder) folders.add(path!)
@@ -112,6 +115,7 @@ export async function followTree(world: World, tree: Tree): Promise<void> {
     entry.store(ALL)
   }
   for (const entry of old) if (!tree.roots.includes(entry)) entry.claimForTree(tree, undefined)
+  tree.lastVersions.clear()
 }
 
 /** Call it after a backup with these trees was restored. */
@@ -139,7 +143,7 @@ export async function checkTrees(world: World): Promise<void> {
       const message = `${tree.name} has the root ${root}, which was not acknowledged`
       demandNow(root === (tree.root?.item.cid ?? EMPTY_FOLDER), 'tree-differs', message)
       if (!isOwed(tree)) continue
-      for (const [path, bytes] of tree.files) {
+      for (const [path, bytes] of sampleOf(tree.files)) {
         const found = Buffer.concat(await Array.fromAsync(files.read(path)))
         demand(found.equals(bytes), 'wrong-bytes', `${path} of ${tree.name}`)
       }

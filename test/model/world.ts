@@ -29,6 +29,7 @@ export class Undecided extends Error {}
 
 /** The errors after which nothing has changed. */
 const REFUSALS = ['bad-request', 'invalid-pin', 'pin-protected', 'pin-not-found', 'not-enough-allocations']
+const NO_ROOM = ['disk-full', 'not-enough-allocations']
 
 export class World {
   readonly cluster: Cluster
@@ -71,8 +72,11 @@ export class World {
   readonly replaced = new Set<Entry>()
   /** Whether collections run beside the step, so that blocks without a claim may go at any moment. */
   isCollecting = false
+  /** Whether a request may be refused for lack of room. */
+  mayLackRoom = false
   /** Runs at the moment when a request is acknowledged, before the step continues. */
   onAnswer: ((answer: unknown) => Promise<void>) | undefined
+  onRefusal: (() => void) | undefined
   /** Ends the sequence without a verdict. */
   readonly signal: AbortSignal | undefined
   readonly items: Items
@@ -166,7 +170,10 @@ export class World {
     }
     return this.eventually(() =>
       send().then(answered, (error: unknown) => {
+        this.onRefusal?.()
         if (error instanceof Violation) throw new Violation(error.kind, error.message, true)
+        if (this.mayLackRoom && error instanceof ApiError && NO_ROOM.includes(error.code))
+          throw new Violation('no-room', String(error), true)
         if (!(error instanceof ApiError && REFUSALS.includes(error.code))) {
           const isExcused = !this.cluster.isWhole || (error instanceof ApiError && error.retryable)
           throw isExcused ? new Undecided(String(error)) : new Violation('error', String(error), true)

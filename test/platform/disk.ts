@@ -83,7 +83,7 @@ function noteChange(fd: number, file: OpenFile, start: number, end: number, newS
       if (kept < old.length) real.writeSync(own, old, kept, old.length - kept, start + kept)
       real.ftruncateSync(own, kept > 0 ? Math.max(size, start + kept) : size)
     })
-  cacheOf().add(file.ino, { undo, forget })
+  cacheOf().add(file.ino, { start, undo, forget })
 }
 
 /** Runs a change of names. `from` is the name that it moves, and `to` is the name that it creates, replaces or deletes. */

@@ -111,7 +111,17 @@ export function replaceNetwork(): void {
   const { connect: connectTls } = tls
   const { getName } = http.Agent.prototype
   patch(net, { connect, createConnection: connect })
-  patch(net.Socket.prototype, { setTimeout: watchIdleness })
+  const { _writeGeneric: write } = net.Socket.prototype as Loose
+  patch(net.Socket.prototype, {
+    setTimeout: watchIdleness,
+    // A TLS write completes even if its process has ended, but that process must not hear of it.
+    _writeGeneric(isVector, data, encoding, done) {
+      const [below, thread] = [this._handle?._parentWrap?.stream, kernel.current]
+      if (!(below instanceof TcpSocket)) return write.call(this, isVector, data, encoding, done)
+      below.hasTls = true
+      return write.call(this, isVector, data, encoding, (error: unknown) => thread.isAlive && done(error))
+    }
+  })
   patch(net.Server.prototype, {
     listen,
     close(callback) {

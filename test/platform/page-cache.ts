@@ -17,6 +17,8 @@ const WRITE_BACK_MS = 30_000
 export interface Change {
   /** For a change of names, the folders whose sync makes it durable. */
   readonly folders?: readonly string[]
+  /** For a change of a file, its first byte. */
+  readonly start?: number
   /** @param share - how much of a torn write survives, from 0 to 1 */
   undo(share: number): void
   /** Called when it is durable or undone. */
@@ -41,6 +43,12 @@ export class PageCache {
   syncFile(file: number | string): void {
     for (const change of this.#files.get(file) ?? []) change.forget?.()
     this.#files.delete(file)
+  }
+
+  /** Returns `Infinity` if the whole file is durable. */
+  firstUnsyncedByte(inode: number): number {
+    this.#writeBack()
+    return (this.#files.get(inode) ?? []).reduce((least, { start = 0 }) => Math.min(least, start), Infinity)
   }
 
   syncFolder(folder: string): void {

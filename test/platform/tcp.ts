@@ -96,6 +96,7 @@ export class TcpSocket extends Duplex {
   bytesRead = 0
   bytesWritten = 0
   connecting = false
+  hasTls = false
   idleTimer: Timer | undefined
   readonly #thread: Thread
   readonly #events = new Lane()
@@ -105,6 +106,8 @@ export class TcpSocket extends Duplex {
     const { parser } = this as Loose
     parser?.remove()
     parser?.close()
+    // The same holds for a TLS write that never completes.
+    if (this.hasTls) this.#onRoom?.()
   }
   #other: TcpSocket | undefined
   #wire: Wire | undefined
@@ -115,6 +118,7 @@ export class TcpSocket extends Duplex {
   /** The bytes that it has received while its buffer was full. */
   #heldBytes = 0
   #onRoom: (() => void) | undefined
+  #isDraining = false
 
   constructor(thread: Thread, { allowHalfOpen = false, signal }: Loose) {
     super({ allowHalfOpen, signal })
@@ -176,9 +180,15 @@ export class TcpSocket extends Duplex {
     other.#unreadBytes -= this.#heldBytes
     this.#heldBytes = 0
     const onRoom = other.#onRoom
-    if (onRoom === undefined || other.#unreadBytes >= WINDOW_BYTES) return
-    other.#onRoom = undefined
-    this.#wire!.send(0, () => other.#event('drain', onRoom))
+    if (onRoom === undefined || other.#isDraining || other.#unreadBytes >= WINDOW_BYTES) return
+    other.#isDraining = true
+    this.#wire!.send(0, () =>
+      other.#event('drain', () => {
+        other.#onRoom = undefined
+        other.#isDraining = false
+        onRoom()
+      })
+    )
   }
 
   override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
@@ -189,7 +199,7 @@ export class TcpSocket extends Duplex {
     this.bytesWritten += bytes.length
     this.#unreadBytes += bytes.length
     if (this.#thread.isAlive) this.#wire!.send(bytes.length, () => other.#receive(bytes))
-    if (this.#unreadBytes < WINDOW_BYTES) done()
+    if (this.#unreadBytes < WINDOW_BYTES || (this.hasTls && !this.#thread.isAlive)) done()
     else this.#onRoom = done
   }
 

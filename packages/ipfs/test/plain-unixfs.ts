@@ -8,17 +8,23 @@ import { block } from './blocks.ts'
 
 export interface PlainNode {
   readonly isFolder: boolean
+  readonly isShard: boolean
   /** The part of a file's content that is in this block. */
   readonly data: Uint8Array
   readonly links: readonly { readonly name: string; readonly cid: string }[]
 }
 
 export function decodePlain({ cid, bytes }: IpfsBlock): PlainNode {
-  if (CID.parse(cid).code === 0x55) return { isFolder: false, data: bytes, links: [] }
+  if (CID.parse(cid).code === 0x55) return { isFolder: false, isShard: false, data: bytes, links: [] }
   const { Data, Links } = decode(bytes)
   const unixfs = UnixFS.unmarshal(Data!)
   const links = Links.map(({ Name = '', Hash }) => ({ name: Name, cid: Hash.toString() }))
-  return { isFolder: unixfs.isDirectory(), data: unixfs.data ?? new Uint8Array(0), links }
+  return {
+    isFolder: unixfs.isDirectory(),
+    isShard: unixfs.type === 'hamt-sharded-directory',
+    data: unixfs.data ?? new Uint8Array(0),
+    links
+  }
 }
 
 /** A block with the total size of the DAG below it. */

@@ -8,9 +8,9 @@ import type { Patch } from './patches.ts'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 
-/** Replaces the programs of the previous call. @returns their folder */
-export function buildWith(patch: Patch): string {
-  const folder = join(root, 'node_modules/.cache/quorate-planted')
+/** Replaces the programs of the previous call with the same `name`. @returns their folder */
+export function buildWith(patch: Patch, name = 'planted'): string {
+  const folder = join(root, `node_modules/.cache/quorate-${name}`)
   const preload = new URL('./planting-build.ts', import.meta.url).href
   const build = join(root, 'packages/quorate/build.ts')
   const words = ['--conditions=quorate-source', '--import', preload, build, join(folder, 'dist')]

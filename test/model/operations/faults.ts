@@ -3,6 +3,7 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { harm } from '../copies.ts'
+import { noteHeldVersions } from '../last-versions.ts'
 import { type Peer, removeFolder } from '../peer.ts'
 import type { Args } from '../script.ts'
 import type { World } from '../world.ts'
@@ -60,8 +61,23 @@ export const faultOperations: Operations = {
       if (!peer.isRunning || !(peer.isClient || canSpareServer)) return false
       // Of one right and one wrong clock, neither is that of the majority.
       if (cluster.hasSkewedServer && peer.skewMs === 0) return false
+      await noteHeldVersions(world, peer)
       await stop(world, peer, args)
       await world.eventually(() => world.cluster.pins())
+      return true
+    }
+  },
+
+  /** With `lose`, the storing member comes back without any content. Nothing that is owed may depend on it. */
+  'restart-storing': {
+    isSlow: true,
+    options: { kill: FLAG, lose: ['ipfs'] },
+    async run(world, args) {
+      const { storing } = world.cluster
+      if (storing === undefined) return false
+      await stop(world, storing, args)
+      if (args.lose) await removeFolder(join(storing.daemon.folder, 'ipfs'))
+      await start(world, storing)
       return true
     }
   },

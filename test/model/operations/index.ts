@@ -6,6 +6,7 @@ import { backupOperations } from './backups.ts'
 import { datacenterOperations } from './datacenters.ts'
 import { faultOperations } from './faults.ts'
 import { nameOperations } from './names.ts'
+import { offlineOperations } from './offline.ts'
 import type { Operations } from './operation.ts'
 import { overlapOperations } from './overlaps.ts'
 import { ownerReplaceOperations } from './owner-replace.ts'
@@ -35,6 +36,7 @@ export const OPERATIONS: Operations = {
   ...rollbackOperations,
   ...peerOperations,
   ...faultOperations,
+  ...offlineOperations,
   'await-expiry': { run: (world) => untilExpired(world) }
 }
 
@@ -45,6 +47,8 @@ export interface Feature {
   readonly options?: readonly string[]
   /** Whether its sequences also have the later versions of the item `a`. */
   readonly hasVersions?: boolean
+  /** The items of its sequences, in place of the usual ones. One list is drawn. */
+  readonly items?: readonly (readonly string[])[]
   /** How often a cluster with this setup gets the feature, relative to the others. @default 1 */
   readonly weight?: (setup: Args) => number
 }
@@ -64,6 +68,8 @@ export const TREE_FEATURES: readonly Feature[] = [
   { operations: ['backup', 'tree-rm', 'restore-backup'], options: ['item'] },
   { operations: ['add', 'erase', 'erase', 'snapshot'], options: ['item'] },
   { operations: ['tree-copies', 'tree-damage', 'tree-rollback'], options: ['checksum'] },
+  { operations: ['tree-rm', 'tree-purge'], options: ['full', 'item'] },
+  { operations: ['tree-copies', 'tree-rollback', 'tree-rollback'], options: ['tree-of'] },
   { operations: ['owner-set', 'tree-restore', 'tree-purge', 'tree-copies'], options: ['tree-of', 'quota', 'item'] }
 ]
 
@@ -215,5 +221,30 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   },
   damage: { operations: ['damage', 'damage', 'pin', 'pin'], options: ['on'], weight: ({ peers }) => (peers ? 8 : 1) },
   losses: { operations: ['replace-disk', 'lose-folder', 'check-reports'] },
+  fullStores: { operations: ['rm', 'purge'], options: ['full'], weight: ({ disks }) => (disks ? 3 : 0) },
+  imports: {
+    operations: ['state-import', 'state-import', 'publish', 'restore'],
+    options: ['kill'],
+    weight: ({ peers, mirror, clock }) => (mirror || clock ? 0 : peers === '3' ? 30 : 5)
+  },
+  recoveries: {
+    operations: ['recover', 'rm', 'restore'],
+    options: ['lose'],
+    weight: ({ peers, mirror, clock, storing }) => (mirror || clock || storing ? 0 : peers ? 10 : 2)
+  },
+  storing: {
+    operations: ['restart-storing', 'pin', 'drain', 'undrain'],
+    options: ['lose', 'on'],
+    weight: ({ storing }) => (storing ? 40 : 0)
+  },
+  largeDags: {
+    operations: ['replace', 'pin-update', 'rm', 'tree-cp', 'tree-write'],
+    options: ['offset'],
+    items: [
+      ['a:fine', 'ab:fine'],
+      ['wide', 'wide2']
+    ],
+    weight: () => 2
+  },
   takedowns: { operations: ['deny', 'erase', 'erase', 'stop'], options: ['interrupt', 'again'], weight: () => 5 }
 }

@@ -27,6 +27,8 @@ export const FLAG = ['yes']
 
 /** Collections run beside the step. The number is the head start of the first one in milliseconds, and `long` makes that one take long. */
 export const UNDER_GC = { 'under-gc': ['0', '10', 'long', 'long'] }
+/** The content store of this peer has no room during the step. */
+export const FULL = { full: ['all', 'all', '1', '1', '2'] }
 export const COPIES = { copies: ['1', '1', '1', '2', '2', '1-2', '2-3'], on: PEER }
 export const PIN_OPTIONS = {
   ...COPIES,

@@ -40,7 +40,11 @@ export function whileCollecting(run: Operation['run']): Operation['run'] {
     }
     world.isCollecting = true
     const collecting = cluster.peers.map(async ({ daemon }) => {
-      while (world.isCollecting) await daemon.client.repoGc({ local: true }).catch(() => delay(50))
+      for (let round = 0; world.isCollecting; round++) {
+        await daemon.client.repoGc({ local: true }).catch(() => delay(50))
+        // A step that takes this long is waiting for a timer, and each round costs a simulation real time.
+        if (round > 30) await delay(100)
+      }
     })
     try {
       await delay(isLong ? 5 : Number(args['under-gc']))

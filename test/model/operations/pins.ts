@@ -9,6 +9,7 @@ import { demand } from '../world.ts'
 import {
   COPIES,
   FLAG,
+  FULL,
   ITEM,
   lacksPeers,
   type Operations,
@@ -37,7 +38,7 @@ export const pinOperations: Operations = {
   add: {
     usesClaims: true,
     args: { item: ITEM, at: PEER },
-    options: { ...PIN_OPTIONS, shard: FLAG, car: FLAG, local: FLAG, 'if-new': FLAG, ...UNDER_GC },
+    options: { ...PIN_OPTIONS, shard: FLAG, car: FLAG, local: FLAG, 'if-new': FLAG, ...UNDER_GC, ...FULL },
     async run(world, args) {
       const entry = await world.entry(args.item)
       // Adding again repairs content and replaces options, which would hide many faults if it were frequent.
@@ -165,6 +166,7 @@ export const pinOperations: Operations = {
   rm: {
     usesClaims: true,
     args: { item: ITEM, at: PEER },
+    options: FULL,
     async run(world, args) {
       const entry = await world.entry(args.item)
       if (entry.claims.size === 0) {

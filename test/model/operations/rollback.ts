@@ -1,8 +1,9 @@
 /** A holder misses a change of a tree, and the new version is lost. The tree must go back to what that holder has. */
 
-import { harm, readCopies } from '../copies.ts'
-import { followTree, isOwed } from '../trees.ts'
-import { demand, demandNow } from '../world.ts'
+import { harm } from '../copies.ts'
+import { checkLastVersions } from '../last-versions.ts'
+import { followTree, isOwed, minimumOf } from '../trees.ts'
+import { demand } from '../world.ts'
 import { faultOperations } from './faults.ts'
 import { FLAG, type Operations, PEER } from './operation.ts'
 import { treeOperations } from './trees.ts'
@@ -18,13 +19,19 @@ export const rollbackOperations: Operations = {
       const { 'tree-of': owner } = args
       const tree = world.trees.get(owner)
       const isHealthy = cluster.isWhole && cluster.takers.length === cluster.peers.length && world.harmed.size === 0
-      if (tree?.root === undefined || tree.copies !== Infinity || !isOwed(tree) || !isHealthy) return false
+      if (tree?.root === undefined || !isOwed(tree) || !isHealthy) return false
       const [older, behind] = [tree.saved(), cluster.peer(args.peer)]
-      for (const { item } of older.roots)
-        await world.eventually(async () => {
-          const { status } = (await cluster.client().status(item.cid)).peerMap[behind.daemon.id]!
-          demand(status === 'pinned', 'few-copies', `${behind.daemon.name} shows ${tree.name} as ${status}`)
-        })
+      const outermost = older.roots.at(-1)!.item.cid
+      const isHolder = await world.eventually(async () => {
+        const { status } = (await cluster.client().status(outermost)).peerMap[behind.daemon.id]!
+        demand(
+          /^(?:pinned|remote)$/.test(status),
+          'few-copies',
+          `${behind.daemon.name} shows ${tree.name} as ${status}`
+        )
+        return status === 'pinned'
+      })
+      if (!isHolder || minimumOf(world, tree.copies) >= cluster.peers.length) return false
       if (!(await faultOperations.stop!.run(world, args))) return false
       await treeOperations['tree-write']!.run(world, { path: '/lost', at: '1', ...(owner && { 'tree-of': owner }) })
       const lost = tree.root === older.root ? [] : tree.root.item.blocks.slice(0, 1)
@@ -40,16 +47,14 @@ export const rollbackOperations: Operations = {
       await behind.start()
       await world.eventually(() => cluster.pins())
       if (lost.length === 0) return true
+      await faultOperations.restart!.run(world, { peer: args.peer })
+      await behind.daemon.client.repoGc({ local: true })
+      await checkLastVersions(world)
 
       await world.eventually(async () => {
         const found = (await Array.fromAsync(cluster.client().files.lost())).find((it) => it.owner === (owner ?? ''))
         demand(found?.older.root === older.root!.item.cid, 'lost', `the version before the lost one is not named`)
       })
-      await behind.daemon.client.repoGc({ local: true })
-      const { blocks } = older.roots.at(-1)!.item
-      const copiesOf = await readCopies(world, blocks)
-      const isKept = blocks.every((block) => copiesOf(block).includes(behind))
-      demandNow(isKept, 'lost', `${behind.daemon.name} has dropped its last complete version of ${tree.name}`)
       await world.request(false, () => cluster.client().files.rollback({ owner, to: older.root!.item.cid }))
       tree.contents.delete('/lost')
       await followTree(world, tree)

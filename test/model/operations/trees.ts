@@ -14,7 +14,7 @@ import type { Content, Tree } from '../tree.ts'
 import { canChange, clientFor, followTree, minimumOf } from '../trees.ts'
 import { demandNow, type World } from '../world.ts'
 import { faultOperations } from './faults.ts'
-import { COPIES, FLAG, ITEM, type Operation, type Operations, PEER, UNDER_GC } from './operation.ts'
+import { COPIES, FLAG, FULL, ITEM, type Operation, type Operations, PEER, UNDER_GC } from './operation.ts'
 import { setLimits } from './owners.ts'
 import { pinOperations } from './pins.ts'
 
@@ -106,7 +106,7 @@ function onRoot(which: 'root' | 'snapshot', operation: Operation, more: Partial<
 export const treeOperations: Operations = {
   /** Writes a few new bytes, or the first file of an item. With `offset`, the rest of an existing file stays. */
   'tree-write': ofTree(
-    { args: { path: PATH }, options: { item: ITEM, offset: ['0', '3', '262140', 'end'] } },
+    { args: { path: PATH }, options: { item: ITEM, offset: ['0', '3', '262140', 'end'], ...FULL } },
     async (world, tree, { path = '/p', item, offset }) => {
       const old = tree.contents.get(path)
       if (old !== undefined && !old.has('')) return undefined
@@ -135,7 +135,7 @@ export const treeOperations: Operations = {
   }),
 
   /** With `keep`, it copies within the tree, so that two paths share their blocks. */
-  'tree-mv': ofTree({ args: { path: PATH }, options: { keep: FLAG } }, (_world, tree, { path, keep }) => {
+  'tree-mv': ofTree({ args: { path: PATH }, options: { keep: FLAG, ...FULL } }, (_world, tree, { path, keep }) => {
     const from = existing(tree.contents, path)
     const to = ['/q', '/p'].find((other) => !tree.contents.has(other))
     if (from === undefined || to === undefined) return undefined
@@ -149,7 +149,7 @@ export const treeOperations: Operations = {
     }
   }),
 
-  'tree-rm': ofTree({ args: { path: PATH } }, (_world, tree, args) => {
+  'tree-rm': ofTree({ args: { path: PATH }, options: FULL }, (_world, tree, args) => {
     const path = existing(tree.contents, args.path)
     if (path === undefined) return undefined
     return {
@@ -174,7 +174,7 @@ export const treeOperations: Operations = {
     }
   }),
 
-  'tree-purge': ofTree({}, (_world, tree) =>
+  'tree-purge': ofTree({ options: FULL }, (_world, tree) =>
     tree.outer === undefined
       ? undefined
       : { bytes: undefined, send: (files) => files.purge('/'), apply: () => tree.removed.clear() }

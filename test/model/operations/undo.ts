@@ -6,7 +6,7 @@ import { isObtainable, untilStored } from '../copies.ts'
 import { ALL, type Entry, ROOT } from '../model.ts'
 import { allowShardsToStay } from '../owners.ts'
 import { demand, demandNow, type World } from '../world.ts'
-import { FLAG, ITEM, lacksPeers, type Operations, PEER, UNDER_GC } from './operation.ts'
+import { FLAG, FULL, ITEM, lacksPeers, type Operations, PEER, UNDER_GC } from './operation.ts'
 
 function checkEntry({ item, kept, isInTrash }: Entry, { mode }: Pin): void {
   demandNow(
@@ -59,7 +59,7 @@ export const undoOperations: Operations = {
   purge: {
     usesClaims: true,
     args: { item: ITEM, at: PEER },
-    options: { all: FLAG },
+    options: { all: FLAG, ...FULL },
     async run(world, args) {
       const entries = args.all ? world.entries : [await world.entry(args.item)]
       const selection = args.all ? { all: true } : { cids: entries.map(({ item }) => item.cid) }

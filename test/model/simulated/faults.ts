@@ -6,13 +6,13 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import type { AddedOutput } from '@quorate/client'
 import { Random } from '../../nemesis/random.ts'
 import type { Machine } from '../../platform/machine.ts'
 import { cutPower, machineOf } from '../../platform/simulate.ts'
 import type { Peer } from '../peer.ts'
 import type { Args, Script, Step } from '../script.ts'
-import { demandNow, Undecided, Violation, type World } from '../world.ts'
+import { Undecided, Violation, type World } from '../world.ts'
+import { type Acknowledgement, acknowledgement, claimsOf } from './acknowledgements.ts'
 
 /** Begins a fault. @returns the function that ends it */
 type Fault = (peer: Peer, others: readonly Machine[]) => Promise<() => unknown> | (() => unknown)
@@ -76,7 +76,9 @@ export function withFaults([setup, ...steps]: Script, seed: number): Script {
   // As with the features, each sequence has only a few kinds, so that each of them comes several times.
   const kinds = random.shuffled(Object.keys(FAULTS)).slice(0, random.below(4))
   const faultOf = ({ name, args }: Step): Args => {
-    if (!TARGETS.test(name) || args['under-gc'] !== undefined || args.expire === 'soon') return {}
+    if (!TARGETS.test(name) || args['under-gc'] !== undefined || args.expire === 'soon' || args.full) return {}
+    // A lone server has no other clock that could outvote its own.
+    if (name === 'gc' && random.next() < 0.1) return { amid: 'clock-jump', for: '3000' }
     if (random.next() < 0.06) return { blackout: 'yes' }
     if (kinds.length === 0 || random.next() > 0.2) return {}
     const [after, length] = [random.logUniform(1, 40), random.logUniform(50, 5000)].map((ms) => ms.toFixed())
@@ -91,50 +93,47 @@ export function withFaults([setup, ...steps]: Script, seed: number): Script {
 /** Starts the peers that a fault has ended, as their service managers would. */
 async function recover(world: World): Promise<void> {
   const { cluster } = world
-  await Promise.all(cluster.peers.filter(({ isRunning }) => !isRunning).map((peer) => peer.start()))
+  await Promise.all(cluster.members.filter(({ isRunning }) => !isRunning).map((peer) => peer.start()))
   await world.eventually(() => cluster.pins())
 }
 
-/** Cuts all power, and checks the disks for the copies that an upload's answer has claimed. */
-async function blackout(world: World, { name, args }: Step, answer: unknown): Promise<void> {
-  const { peers } = world.cluster
-  await cutPower(
-    peers.map(({ daemon }) => machineOf(daemon)),
-    true
-  )
-  const isUpload = name === 'add' && !args.local && world.harmed.size === 0
-  const entry = isUpload ? await world.entry(args.item) : undefined
-  // Without `copies`, a new pin is for all peers. A pin that exists keeps its own minimum.
-  const usual = entry?.mayBePinned || entry?.isOwned ? 1 : Math.floor(peers.length / 2) + 1
-  const copies = (answer as AddedOutput)?.shortfall?.copies ?? (args.copies ? Number.parseInt(args.copies, 10) : usual)
-  const item = entry?.item
-  for (const block of item?.blocks ?? []) {
-    const { length } = (await Promise.all(peers.map((peer) => peer.placesOf(block)))).filter((it) => it.length > 0)
-    const message = `the upload of ${item!.name} has claimed ${copies} copies, but ${length} of its block ${block.cid} have survived`
-    demandNow(length >= copies, 'false-acknowledgement', message)
+/** Runs a step with the faults that its options name, and checks the copies that its answer claims. */
+export async function amidFaults(world: World, step: Step, run: () => Promise<boolean>): Promise<boolean> {
+  const { cluster } = world
+  const { amid, blackout } = step.args
+  if (amid !== undefined && FAULTS[amid] === undefined) throw new Error(`There is no fault "${amid}"`)
+  if (!cluster.isWhole || world.takedown !== undefined) return await run()
+  const check = await claimsOf(world, step)
+  let last: Acknowledgement | undefined
+  world.onAnswer = async (answer) => {
+    if (check !== undefined) last = acknowledgement(world, answer)
+    if (!blackout) return
+    world.hadFault = true
+    await cutPower(
+      cluster.members.map(({ daemon }) => machineOf(daemon)),
+      true
+    )
+    await recover(world)
   }
-  await recover(world)
+  world.onRefusal = () => (last = undefined)
+  try {
+    const hasApplied = await withFault(world, step, run)
+    if (last !== undefined && hasApplied) check!(last)
+    return hasApplied
+  } finally {
+    world.onAnswer = world.onRefusal = undefined
+  }
 }
 
-/** Runs a step with the faults that its options name. */
-export async function amidFaults(world: World, { name, args }: Step, run: () => Promise<boolean>): Promise<boolean> {
+async function withFault(world: World, { name, args }: Step, run: () => Promise<boolean>): Promise<boolean> {
   const { cluster } = world
-  if (args.amid !== undefined && FAULTS[args.amid] === undefined) throw new Error(`There is no fault "${args.amid}"`)
-  if (!cluster.isWhole || world.takedown !== undefined) return await run()
-  if (args.blackout) {
-    world.onAnswer = (answer) => {
-      world.onAnswer = undefined
-      world.hadFault = true
-      return blackout(world, { name, args }, answer)
-    }
-    return await run().finally(() => (world.onAnswer = undefined))
-  }
-  // The model expects the cluster's clock to be right, which needs three servers with two right clocks.
-  const isClockSafe = cluster.servers.length === 3 && !cluster.hasSkewedServer
-  if (args.amid === undefined || (args.amid === 'clock-jump' && !isClockSafe)) return await run()
+  // The model expects deadlines to be set by the right time. That needs two right clocks among three servers, or a step that sets none.
+  const isClockSafe = name === 'gc' ? cluster.servers.length !== 2 : cluster.servers.length === 3
+  if (args.amid === undefined || (args.amid === 'clock-jump' && (!isClockSafe || cluster.hasSkewedServer)))
+    return await run()
 
   const victim = cluster.peer(args.victim)
-  const others = cluster.peers.filter((peer) => peer !== victim).map(({ daemon }) => machineOf(daemon))
+  const others = cluster.members.filter((peer) => peer !== victim).map(({ daemon }) => machineOf(daemon))
   world.hadFault = true
   const [outcome, fault] = await Promise.allSettled([
     run(),

@@ -5,6 +5,9 @@ import { INPUTS, learnItems, UNFETCHABLE, unknownItems, VERSIONS } from '../item
 import { type Result, Runner } from '../runner.ts'
 import type { Script } from '../script.ts'
 import { amidFaults } from './faults.ts'
+import { checkHealth } from './health.ts'
+
+const PLATFORM = { around: amidFaults, afterwards: checkHealth }
 
 export class SimulatedRunner {
   readonly #patienceMs: number
@@ -22,7 +25,7 @@ export class SimulatedRunner {
     const words = script.flatMap(({ args }) => Object.values(args).map(String))
     const unknown = unknownItems([...Object.keys({ ...INPUTS, ...VERSIONS }), UNFETCHABLE, ...words])
     if (unknown.length > 0) await simulate(0, () => learnItems(unknown))
-    const run = () => new Runner(this.#patienceMs, this.#trace, amidFaults).run(script)
+    const run = () => new Runner(this.#patienceMs, this.#trace, PLATFORM).run(script)
     const { value, trace } = await simulate(Number(script[0]?.args.seed ?? 0), run)
     this.#trace?.(`the trace of the simulation is ${trace}`)
     return { ...value, trace }

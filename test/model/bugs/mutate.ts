@@ -1,0 +1,77 @@
+/** The command that measures the simulated model test with random mutations. `docs/design/testing.md` describes it. */
+
+import { execFile } from 'node:child_process'
+import { randomInt } from 'node:crypto'
+import { fileURLToPath } from 'node:url'
+import { parseArgs } from 'node:util'
+import { buildPrograms } from '../../tools/build-programs.ts'
+import { drawMutations, type Mutation } from './mutations.ts'
+import { buildWith } from './plant.ts'
+
+const { values } = parseArgs({
+  options: {
+    seed: { type: 'string', default: String(randomInt(2 ** 30)) },
+    count: { type: 'string', default: '40' },
+    skip: { type: 'string', default: '0' },
+    minutes: { type: 'string', default: '3' },
+    jobs: { type: 'string', default: '2' }
+  }
+})
+for (const [option, value] of Object.entries(values))
+  if (!/^\d+(\.\d+)?$/.test(value)) throw new Error(`--${option} must be a number, not "${value}"`)
+
+const SEARCH = fileURLToPath(new URL('../search.ts', import.meta.url))
+/** Shorter than usual, because a wait in vain is the most expensive way to fail. */
+const PATIENCE = '30'
+
+/** Each search has a process of its own, because a process can simulate only one build. @returns its output */
+function search(programs: string, limitMs: number, ...words: string[]): Promise<string> {
+  const all = [...process.execArgv, SEARCH, '--simulate', '--shrink-minutes', '0', '--patience', PATIENCE, ...words]
+  const env = { ...process.env, QUORATE_TEST_PROGRAMS: programs }
+  return new Promise((resolve) =>
+    execFile(process.execPath, all, { env, timeout: Math.ceil(limitMs), killSignal: 'SIGKILL' }, (_error, stdout) =>
+      resolve(stdout)
+    )
+  )
+}
+
+/** A failure counts only if its script passes without the mutation. Otherwise the search goes on for the rest of its time. */
+async function measure(programs: string, soundPrograms: string): Promise<string | undefined> {
+  const limitMs = 60_000 * Number(values.minutes)
+  for (let usedMs = 0; usedMs < limitMs; ) {
+    const startMs = Date.now()
+    const output = await search(programs, limitMs - usedMs)
+    usedMs += Date.now() - startMs
+    const [, verdict, script] = /.*seed \d+: (\S+) after .* replay: --simulate --script '([^']+)'/s.exec(output) ?? []
+    if (script === undefined) continue
+    const control = await search(soundPrograms, 0, '--script', script)
+    if (/script: (?:passed|undecided)/.test(control))
+      return `${verdict} after ${Math.round(usedMs / 1000)} s: ${script}`
+    console.log(`This script also fails without a mutation:\n${control.slice(control.indexOf('script: '))}`)
+    process.exitCode = 1
+  }
+  return undefined
+}
+
+const lastLine = (text: string): string => text.split('\n').at(-1)!.trim()
+
+buildPrograms()
+const waiting = [...drawMutations(Number(values.seed)).entries()].slice(Number(values.skip), Number(values.count))
+const total = waiting.length
+let foundCount = 0
+console.log(`The mutations have the seed ${values.seed}.`)
+
+async function work(job: number): Promise<void> {
+  for (let next: [number, Mutation] | undefined = waiting.shift(); next !== undefined; next = waiting.shift()) {
+    const [at, mutation] = next
+    const { file, line, text, replacement } = mutation
+    const finding = await measure(buildWith(mutation, `mutated-${job}`), process.env.QUORATE_TEST_PROGRAMS!)
+    if (finding !== undefined) foundCount++
+    console.log(
+      `${at + 1}. ${file}:${line}\n- ${lastLine(text)}\n+ ${lastLine(replacement)}\n${finding ?? 'not found'}\n`
+    )
+  }
+}
+
+await Promise.all(Array.from({ length: Number(values.jobs) }, (_, job) => work(job)))
+console.log(`${foundCount} of ${total} are found.`)

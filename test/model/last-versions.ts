@@ -1,0 +1,43 @@
+/** A holder that has missed the changes of a tree keeps its version for as long as nobody has a newer one. */
+
+import { readCopies } from './copies.ts'
+import type { Entry } from './model.ts'
+import type { Peer } from './peer.ts'
+import { isOwed } from './trees.ts'
+import { demand, type World } from './world.ts'
+
+/** Call it before a peer is stopped. */
+export async function noteHeldVersions(world: World, peer: Peer): Promise<void> {
+  if (world.trees.size === 0 || !peer.isRunning) return
+  const pins = await world.eventually(() => world.cluster.pins())
+  for (const tree of world.trees.values()) {
+    const root = tree.roots.at(-1)
+    const isPinned = pins.find(({ cid }) => cid === root?.item.cid)?.statuses.get(peer) === 'pinned'
+    if (isPinned && !world.harmed.has(peer) && !peer.missingDisk)
+      tree.held.set(peer, { root: root!, startCount: peer.startCount })
+  }
+}
+
+/** Call it when a peer is about to lose blocks, and the model knows what it still owes. */
+export function noteLastVersions({ trees, cluster }: World, harmed: Peer): void {
+  for (const tree of trees.values()) {
+    tree.held.delete(harmed)
+    tree.lastVersions.delete(harmed)
+    for (const [peer, { root, startCount }] of isOwed(tree) ? [] : tree.held)
+      if (cluster.peers.includes(peer) && !peer.isRunning && peer.startCount === startCount)
+        tree.lastVersions.set(peer, root)
+  }
+}
+
+/** Call it after a collection. It does not matter whether the model still owes the current version. */
+export async function checkLastVersions(world: World): Promise<void> {
+  for (const tree of world.trees.values())
+    for (const [peer, older] of tree.lastVersions) {
+      const current = tree.roots.at(-1)
+      if (!world.cluster.running.includes(peer) || current === undefined) continue
+      const copiesOf = await readCopies(world, [...older.item.blocks, ...current.item.blocks])
+      const isWhole = ({ item }: Entry, at: Peer): boolean => item.blocks.every((it) => copiesOf(it).includes(at))
+      const exists = world.cluster.running.some((at) => isWhole(current, at) || isWhole(older, at))
+      demand(exists, 'lost-version', `${peer.daemon.name} has dropped the last complete version of ${tree.name}`)
+    }
+}

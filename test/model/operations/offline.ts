@@ -1,0 +1,104 @@
+/** The commands that change a stopped server: `state import` and `recover`. */
+
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { run } from '../../e2e/support/daemon.ts'
+import { ONE_COPY } from '../model.ts'
+import { type Peer, removeFolder } from '../peer.ts'
+import { isNamed } from '../replacements.ts'
+import { demandNow, type World } from '../world.ts'
+import { faultOperations } from './faults.ts'
+import { FLAG, ITEM, type Operations, PEER } from './operation.ts'
+import { pinOperations } from './pins.ts'
+
+async function service({ daemon }: Peer, ...words: string[]): Promise<string> {
+  const { code, stdout, stderr } = await run(daemon.programs.service, ['--config', daemon.folder, ...words])
+  demandNow(code === 0, 'error', `${words[0]} ends with ${code}: ${stdout}${stderr}`)
+  return stdout
+}
+
+/** Chooses the server as `docs/operate/lost-majority.md` does. */
+async function withLongestLog(servers: readonly Peer[]): Promise<Peer> {
+  const ends = []
+  for (const peer of servers) {
+    const [, term, entry] = /term (\d+), entry (\d+)/.exec(await service(peer, 'recover', '--dry-run'))!
+    ends.push({ peer, term: Number(term), entry: Number(entry) })
+  }
+  return ends.sort((one, other) => other.term - one.term || other.entry - one.entry)[0]!.peer
+}
+
+const isQuiet = ({ cluster, entries }: World): boolean =>
+  cluster.isWhole &&
+  cluster.mirror === undefined &&
+  !cluster.hasSkewedServer &&
+  entries.every(({ expiresAtMs }) => expiresAtMs > Date.now() + 600_000)
+
+export const offlineOperations: Operations = {
+  /**
+   * Imports an export that is older than the pin of an item: it lacks that pin, and has the item `tiny`. With three
+   * servers, the operation `meanwhile` runs on the others while the import waits.
+   */
+  'state-import': {
+    usesClaims: true,
+    isSlow: true,
+    args: { item: ITEM, peer: PEER, meanwhile: ['nothing', 'pin-import', 'pin-import', 'pin', 'add'] },
+    options: { kill: FLAG },
+    async run(world, args) {
+      const { cluster } = world
+      const peer = cluster.peer(args.peer, cluster.servers)
+      const [entry, older] = [await world.entry(args.item), await world.entry('tiny')]
+      const pins = await world.eventually(() => cluster.pins())
+      const isPlain = pins.every(({ type }) => type === 'pin') && world.entries.every((it) => !it.superseded)
+      if (!isQuiet(world) || !isPlain || entry === older || entry.claims.size === 0) return false
+      const file = join(world.folder, 'pins.json')
+      await service(peer, 'state', 'export', '--without-owners', '-f', file)
+      const lines = (await readFile(file, 'utf8')).split('\n').filter((it) => it && !it.includes(entry.item.cid))
+      const isNew = !lines.some((line) => line.includes(older.item.cid))
+      if (isNew) lines.push(JSON.stringify({ cid: older.item.cid }))
+      await writeFile(file, lines.map((line) => `${line}\n`).join(''))
+      const claim = entry.claims.get('operator')
+      const isSpared = entry.pin.isProtected || entry.claims.size > Number(!!claim) || (await isNamed(world, entry))
+
+      const goesOn = await faultOperations.stop!.run(world, { ...args, peer: String(cluster.peers.indexOf(peer) + 1) })
+      if (!goesOn) await peer.daemon.stop(args.kill ? 'SIGKILL' : 'SIGTERM')
+      world.hadFault = true
+      await service(peer, 'state', 'import', '--force', file)
+      if (goesOn) await pinOperations[args.meanwhile ?? '']?.run(world, { item: args.item })
+      await peer.start()
+      await world.eventually(() => cluster.pins())
+
+      // The format has no claims, so the operators may get one on anything in the file. Nor does it have the pins of owners.
+      for (const each of world.entries)
+        each.mayStay ||= each.isOwned || each.claims.size > Number(each.claims.has('operator'))
+      if (isNew && !older.mayBePinned && !older.isOwned) older.claim('operator', { ...ONE_COPY, copies: Infinity })
+      else if (isNew && !older.pin.isProtected) {
+        older.mayStay = true
+        older.release('operator')
+      }
+      if (!isSpared && entry.claims.get('operator') === claim) entry.release('operator')
+      return true
+    }
+  },
+
+  /** All peers are killed, and a new cluster is made from one server. With `lose`, the other servers have lost their consensus data. */
+  recover: {
+    isSlow: true,
+    options: { lose: ['raft'] },
+    async run(world, args) {
+      const { cluster } = world
+      if (!isQuiet(world) || cluster.storing !== undefined) return false
+      await world.eventually(() => cluster.pins())
+      world.hadFault = true
+      await Promise.all(cluster.peers.map(({ daemon }) => daemon.stop('SIGKILL')))
+      const chosen = await withLongestLog(cluster.servers)
+      for (const { daemon } of cluster.servers.filter((peer) => args.lose && peer !== chosen))
+        for (const folder of ['raft', 'state']) await removeFolder(join(daemon.folder, folder))
+      await service(chosen, 'recover', '--yes', '--peers', cluster.servers.map(({ daemon }) => daemon.id).join(','))
+      await chosen.start()
+      for (const peer of cluster.peers) if (peer !== chosen) await peer.start('--bootstrap', chosen.daemon.address)
+      await world.eventually(() => cluster.pins())
+      cluster.isUsedUp = true
+      return true
+    }
+  }
+}

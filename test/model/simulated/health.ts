@@ -1,0 +1,25 @@
+/** Once the faults have ended, the cluster must become healthy without any command that `doctor` does not advise. */
+
+import { demand, type World } from '../world.ts'
+
+/** Waits until `doctor` finds no problem on any peer, for at most the patience of the sequence. */
+export async function checkHealth(world: World): Promise<void> {
+  const { cluster, entries } = world
+  const lacksPeers = entries.some(({ pin }) => pin.copies !== Infinity && pin.copies > cluster.peers.length)
+  // A sequence may leave these problems for good: a wrong clock, disks of unknown origin, a lost server that the mirror remembers, or pins that cannot get their copies.
+  const lasting = [
+    ...(cluster.hasLostMachine ? ['wan'] : []),
+    ...(cluster.setup.clock ? ['clocks'] : []),
+    ...(!world.isComplete || lacksPeers || world.mayHaveLeftovers ? ['pins', 'files', 'disk'] : []),
+    ...(cluster.peers.some(({ hasGivenDisks }) => hasGivenDisks) ? ['disk'] : [])
+  ]
+  await world.eventually(async () => {
+    for (const { daemon } of cluster.peers) {
+      const { stdout, stderr } = await daemon.ctl('doctor')
+      demand(/^ok /m.test(stdout), 'unhealthy', `doctor fails at ${daemon.name}: ${stdout}${stderr}`)
+      const problems = [...stdout.matchAll(/^PROBLEM +(\S+).*\n.*/gm)].filter(([, it]) => !lasting.includes(it!))
+      if (problems.some(([text]) => text.endsWith('quorate-ctl ipfs gc --local'))) await cluster.client().repoGc()
+      demand(problems.length === 0, 'unhealthy', `at ${daemon.name}: ${problems.map(([text]) => text).join('\n')}`)
+    }
+  })
+}
