@@ -18,7 +18,7 @@ import { processes, replaceProcesses } from './processes.ts'
 import { loadPrograms } from './programs.ts'
 import { replaceRandomness } from './randomness.ts'
 import { isSimulating, Kernel, kernel, setKernel, Thread } from './scheduler.ts'
-import { dropSockets } from './tcp.ts'
+import { dropSockets, resetConnections } from './tcp.ts'
 import { replaceTime } from './time.ts'
 
 export interface Simulated<T> {
@@ -72,7 +72,7 @@ export async function simulate<T>(
   } finally {
     for (const thread of own.threads) if (thread !== tester) thread.end()
     // The test's HTTP agents outlive the simulation, and would keep its sockets.
-    own.after(0, 'end', () => dropSockets('all'), tester)
+    own.after(0, 'end', () => dropSockets(), tester)
     own.after(1, 'end', () => tester.end(), null)
     let isClean = false
     own.after(1000, 'end', () => (isClean = true), null)
@@ -102,8 +102,8 @@ export async function cutPower(machines: readonly Machine[], losesAll = false): 
     machine.bootCount++
   }
   for (const child of processes().values()) if (machines.includes(child.thread.machine)) child.kill('SIGKILL')
-  // The test would otherwise send its next request over a connection that the machine has forgotten.
-  dropSockets('idle')
+  // The test and its commands would otherwise wait on connections that the machines have forgotten.
+  resetConnections(machines)
   // By then, the files are closed and the parents have seen the exits.
   await new Promise((resolve) => setTimeout(resolve, 10))
   for (const machine of machines) cacheOf(machine).fail(losesAll)

@@ -31,10 +31,14 @@ export const ports = perSimulation(() => ({ listeners: new Map<number, Listener>
 const sockets = perSimulation(() => new Map<TcpSocket, Thread>())
 
 /** Destroys the sockets of the running thread. An HTTP agent then forgets them. */
-export function dropSockets(which: 'idle' | 'all'): void {
-  const { current } = kernel
-  for (const [socket, thread] of sockets())
-    if (thread === current && (which === 'all' || !current.refs.has(socket))) socket.destroy()
+export function dropSockets(): void {
+  for (const [socket, thread] of sockets()) if (thread === kernel.current) socket.destroy()
+}
+
+/** Resets the connections from the running thread's machine to other machines, as a keep-alive would after a while. */
+export function resetConnections(to: readonly Machine[]): void {
+  for (const [socket, { machine }] of sockets())
+    if (machine === kernel.current.machine && to.includes(socket.remoteMachine!)) socket.receiveReset()
 }
 
 /** One direction of a connection. Its packets arrive in order, or wait. */
@@ -205,7 +209,8 @@ export class TcpSocket extends Duplex {
 
   #receive(bytes: Buffer): void {
     const other = this.#other!
-    if (this.#isClosed) return void new Wire(this.#thread.machine, other.#thread.machine).send(0, () => other.#reset())
+    if (this.#isClosed)
+      return void new Wire(this.#thread.machine, other.#thread.machine).send(0, () => other.receiveReset())
     this.#event('data', () => {
       this.bytesRead += bytes.length
       this.#heldBytes += bytes.length
@@ -213,7 +218,11 @@ export class TcpSocket extends Duplex {
     })
   }
 
-  #reset(): void {
+  get remoteMachine(): Machine | undefined {
+    return this.#other && this.#other.#thread.machine
+  }
+
+  receiveReset(): void {
     this.#event('reset', () => this.destroy(systemError('ECONNRESET', 'read')))
   }
 
@@ -243,7 +252,7 @@ export class TcpSocket extends Duplex {
     sockets().delete(this)
     this.unref()
     const other = this.#other
-    if (other !== undefined && (isReset || other.#unreadBytes > 0)) this.#wire!.send(0, () => other.#reset())
+    if (other !== undefined && (isReset || other.#unreadBytes > 0)) this.#wire!.send(0, () => other.receiveReset())
     else this.#sendEnd()
   }
 

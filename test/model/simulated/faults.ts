@@ -135,16 +135,17 @@ async function withFault(world: World, { name, args }: Step, run: () => Promise<
   const victim = cluster.peer(args.victim)
   const others = cluster.members.filter((peer) => peer !== victim).map(({ daemon }) => machineOf(daemon))
   world.hadFault = true
-  const [outcome, fault] = await Promise.allSettled([
-    run(),
-    (async () => {
-      await delay(Number(args.after ?? 1))
-      const end = await FAULTS[args.amid!]!(victim, others)
-      await delay(Number(args.for ?? 1000))
-      end()
-      await recover(world)
-    })()
-  ])
+  const ended = (async () => {
+    await delay(Number(args.after ?? 1))
+    const end = await FAULTS[args.amid!]!(victim, others)
+    await delay(Number(args.for ?? 1000))
+    end()
+    await recover(world)
+  })()
+  // The checks that follow an answer need all peers.
+  const { onAnswer } = world
+  world.onAnswer = (answer) => onAnswer!(answer).then(() => ended)
+  const [outcome, fault] = await Promise.allSettled([run(), ended])
   if (fault.status === 'rejected') throw new Violation('no-recovery', String(fault.reason), true)
   if (outcome.status === 'fulfilled') return outcome.value
   const { reason } = outcome

@@ -6,8 +6,10 @@ import { demand, type World } from '../world.ts'
 export async function checkHealth(world: World): Promise<void> {
   const { cluster, entries } = world
   const lacksPeers = entries.some(({ pin }) => pin.copies !== Infinity && pin.copies > cluster.peers.length)
-  // A sequence may leave these problems for good: a wrong clock, disks of unknown origin, a lost server that the mirror remembers, or pins that cannot get their copies.
+  // A sequence may leave these problems for good: a name whose pin it has removed, a lost server that the mirror
+  // remembers, a wrong clock, pins that cannot get their copies, and disks of unknown origin.
   const lasting = [
+    ...(world.names.size > 0 ? ['names'] : []),
     ...(cluster.hasLostMachine ? ['wan'] : []),
     ...(cluster.setup.clock ? ['clocks'] : []),
     ...(!world.isComplete || lacksPeers || world.mayHaveLeftovers ? ['pins', 'files', 'disk'] : []),
