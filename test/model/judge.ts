@@ -204,7 +204,14 @@ export async function judgeRemoval(world: World): Promise<void> {
     const keepers = new Set(world.blocks.flatMap((block) => copiesOf(block).map(({ daemon }) => daemon.name)))
     for (const { cid } of cluster.storing ? sampleOf(world.blocks) : [])
       if (await cluster.storing!.read(cid)) keepers.add('the storing member')
-    demand(keepers.size === 0, 'garbage', `after all removals, ${[...keepers]} keep blocks. ${errors.join(' ')}`)
+    if (keepers.size === 0) return
+    const kept = world.entries.flatMap(({ item: { name, blocks } }) => {
+      const { length } = blocks.filter((block) => copiesOf(block).length > 0)
+      return length > 0 ? `${length} of ${blocks.length} blocks of ${name}` : []
+    })
+    const { copies } = await client.statusCount()
+    const message = `after all removals, ${[...keepers]} keep ${kept.join(', ')}. ${errors.join(' ')} ${JSON.stringify(copies)}`
+    throw new Violation('garbage', message)
   })
   await emptyMirror(world)
 }

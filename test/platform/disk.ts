@@ -6,6 +6,7 @@
 import fs from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import type { Machine } from './machine.ts'
 import { cacheOf } from './page-cache.ts'
 import { type Call, type Loose, patch, perSimulation, systemError } from './patch.ts'
 import { EPOCH_MS, kernel } from './scheduler.ts'
@@ -28,6 +29,8 @@ const disk = perSimulation(() => ({
   files: new Map<number, OpenFile>(),
   /** The time of the last write, by inode. */
   times: new Map<number, number>(),
+  /** The machine whose space each inode uses. */
+  owners: new Map<number, Machine>(),
   /** A second name for each inode that a power failure may have to change or to bring back, with the number of its users. */
   links: new Map<number, { readonly path: string; users: number }>()
 }))
@@ -53,6 +56,12 @@ export function mayWrite(syscall: string, grownBytes = 0): void {
   machine.freeBytes = Math.min(machine.totalBytes, machine.freeBytes - grownBytes)
 }
 
+/** Gives space back to the machine of a file, also if the test or a power failure has freed it. */
+function release(ino: number | undefined, bytes: number): void {
+  const machine = disk().owners.get(ino!)
+  if (machine !== undefined) machine.freeBytes = Math.max(0, Math.min(machine.totalBytes, machine.freeBytes + bytes))
+}
+
 /** Keeps an inode reachable, whatever happens to its names. */
 function hold(ino: number, source: Loose): { path: string; forget: () => void } {
   const { links } = disk()
@@ -67,6 +76,7 @@ function noteChange(fd: number, file: OpenFile, start: number, end: number, newS
   const { size } = real.fstatSync(fd)
   mayWrite('write', (newSize ?? Math.max(size, end)) - size)
   disk().times.set(file.ino, wallClockMs())
+  if (size === 0) disk().owners.set(file.ino, kernel.current.machine)
   if (file.flags & O_DSYNC && newSize === undefined) return
   const { path, forget } = hold(file.ino, attempt(() => real.readlinkSync(`/proc/self/fd/${fd}`)) ?? file.path)
   const old = Buffer.alloc(Math.max(0, Math.min(size, end) - start))
@@ -81,7 +91,11 @@ function noteChange(fd: number, file: OpenFile, start: number, end: number, newS
     use((own) => {
       const kept = newSize === undefined ? Math.floor((share * (end - start)) / 512) * 512 : 0
       if (kept < old.length) real.writeSync(own, old, kept, old.length - kept, start + kept)
-      real.ftruncateSync(own, kept > 0 ? Math.max(size, start + kept) : size)
+      const left = kept > 0 ? Math.max(size, start + kept) : size
+      // A deleted file has only the name in `.inodes`, and uses no space.
+      const now = real.fstatSync(own)
+      real.ftruncateSync(own, left)
+      if (now.nlink > 1) release(file.ino, now.size - left)
     })
   cacheOf().add(file.ino, { start, undo, forget })
 }
@@ -98,10 +112,12 @@ function changeName<T>(syscall: string, change: () => T, to: Loose, from?: Loose
     kept?.forget()
     throw error
   }
-  const { machine } = kernel.current
-  if (old?.isFile()) machine.freeBytes = Math.min(machine.totalBytes, machine.freeBytes + old.size)
+  if (old?.isFile()) release(old.ino, old.size)
   const undo = (): void =>
     attempt(() => {
+      const made = from === undefined ? statOf(to) : undefined
+      if (made?.isFile()) release(made.ino, made.size)
+      if (kept !== undefined) release(old!.ino, -real.statSync(kept.path).size)
       if (from === undefined) real.rmSync(to, { recursive: true, force: true })
       else real.renameSync(to, from)
       if (kept !== undefined) real.linkSync(kept.path, to)

@@ -219,7 +219,7 @@ export class TcpSocket extends Duplex {
   }
 
   get remoteMachine(): Machine | undefined {
-    return this.#other && this.#other.#thread.machine
+    return this.#other === undefined ? undefined : this.#other.#thread.machine
   }
 
   receiveReset(): void {
