@@ -315,13 +315,18 @@ export class OperationStore {
     this.onWritten(updates)
   }
 
+  /** Makes the earlier writes durable. Call it inside `exclusive`. */
+  sync(): Promise<void> {
+    return syncLog(this.#store)
+  }
+
   #syncSoon(): void {
     if (this.#isSyncQueued) return
     this.#isSyncQueued = true
     // If the disk fails or is full, the next write reports it.
     this.exclusive(() => {
       this.#isSyncQueued = false
-      return syncLog(this.#store)
+      return this.sync()
     }).catch(() => undefined)
   }
 

@@ -121,6 +121,8 @@ async function keep(parts: OwnCopiesComponents, root: PinRoot, signal: AbortSign
       // deadline that has already passed, so that `kept-copies.ts` ends the retention soon.
       const now = await lookUp(cid, { signal }).catch(() => ({ kept }))
       await write([{ id, before: entry!, after: entry!, kept: now.kept ?? { mode, untilMs: 0 } }])
+      // This record is the only trace of why the node has the pin. Without it, the content would stay forever.
+      await store.sync()
     })
     return last?.unreadBlocks === 0
   }
