@@ -21,9 +21,14 @@ export function clientRole(node: OpenNode, bootstrap: ClientBootstrap): Role {
   let saving = Promise.resolve()
   let isRebuilt = false
   const onServers = (known: readonly ServerAddresses[]): void => {
-    const addresses = known.map(({ id, addresses }) => ({ id, addresses: [...addresses] }))
+    // A new server is listed before it has published its addresses. The client may need it after a power failure.
+    const withAddresses = async ({ id, addresses }: ServerAddresses) => ({
+      id,
+      addresses: [...(addresses.length > 0 ? addresses : await node.network.addressBook.addressesOf(id))]
+    })
     saving = saving
-      .then(() => writeClientFile(folder, { clusterId, removed: false, servers: addresses }))
+      .then(() => Promise.all(known.map(withAddresses)))
+      .then((servers) => writeClientFile(folder, { clusterId, removed: false, servers }))
       .catch((error: unknown) => log.error({ error: errorMessage(error) }, 'cannot store the addresses of the servers'))
   }
   return {
