@@ -6,7 +6,7 @@ import type { Block } from './items.ts'
 import { noteLastVersions } from './last-versions.ts'
 import { ALL, type Entry, ROOT } from './model.ts'
 import type { Peer } from './peer.ts'
-import { demand, demandNow, Violation, type World } from './world.ts'
+import { demandNow, Violation, type World } from './world.ts'
 
 /** The pinset, and the blocks of the model that each pin keeps by itself. */
 export type Pinset = readonly (ShownPin & { readonly blocks: readonly Block[] })[]
@@ -70,13 +70,17 @@ export async function isObtainable(world: World, entry: Entry, extent: number): 
 /** Like `pin add --wait`: the content is owed from the moment when a holder has it. */
 export async function untilStored(world: World, entry: Entry): Promise<void> {
   const { extent } = entry.pin
-  if (entry.owed >= extent) return
+  // The status is that of the widest claim, which may be a superseded one whose content never came.
+  if (entry.owed >= extent || (entry.superseded?.claim.extent ?? 0) > extent) return
   await world.eventually(async () => {
     const pinset = await readPinset(world)
     const copiesOf = await readCopies(world, entry.blocks(extent))
     const isHeld = (block: Block): boolean =>
       holdersOf(pinset, entry, block).some((peer) => copiesOf(block).includes(peer))
-    demand(entry.blocks(extent).every(isHeld), 'not-fetched', `no peer pins ${entry.item.name}, although it was there`)
+    if (entry.blocks(extent).every(isHeld)) return
+    const copies = Object.values((await world.cluster.client().status(entry.item.cid)).peerMap)
+    const statuses = copies.map(({ peername, status, error }) => `${peername}: ${status} ${error}`).join('; ')
+    throw new Violation('not-fetched', `no peer pins ${entry.item.name}, although it was there. ${statuses}`)
   })
   entry.store(extent)
 }

@@ -74,9 +74,8 @@ export class World {
   isCollecting = false
   /** Whether a request may be refused for lack of room. */
   mayLackRoom = false
-  /** Runs at the moment when a request is acknowledged, before the step continues. */
-  onAnswer: ((answer: unknown) => Promise<void>) | undefined
-  onRefusal: (() => void) | undefined
+  /** Sends each request that changes something, if the step has faults or checks of its own. */
+  deliver: (<T>(send: () => Promise<T>) => Promise<T>) | undefined
   /** Ends the sequence without a verdict. */
   readonly signal: AbortSignal | undefined
   readonly items: Items
@@ -164,16 +163,14 @@ export class World {
 
   /** Sends a request that changes something. @returns undefined if it was refused, which only `mayRefuse` allows */
   request<T>(mayRefuse: boolean, send: () => Promise<T>): Promise<T | undefined> {
-    const answered = async (answer: T): Promise<T> => {
-      await this.onAnswer?.(answer)
-      return answer
-    }
     return this.eventually(() =>
-      send().then(answered, (error: unknown) => {
-        this.onRefusal?.()
+      (this.deliver?.(send) ?? send()).catch((error: unknown) => {
         if (error instanceof Violation) throw new Violation(error.kind, error.message, true)
         if (this.mayLackRoom && error instanceof ApiError && NO_ROOM.includes(error.code))
           throw new Violation('no-room', String(error), true)
+        // A peer notices only after a moment that its disk has room again.
+        if (this.hadFault && error instanceof ApiError && error.code === 'disk-full')
+          throw new Violation('refused', String(error))
         if (!(error instanceof ApiError && REFUSALS.includes(error.code))) {
           const isExcused = !this.cluster.isWhole || (error instanceof ApiError && error.retryable)
           throw isExcused ? new Undecided(String(error)) : new Violation('error', String(error), true)

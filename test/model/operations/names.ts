@@ -12,7 +12,7 @@ import { upload } from './pins.ts'
 /** The leader looks a followed name up at most so often. */
 const LOOKUP_MS = 5000
 
-async function pathOf(world: World, label: string): Promise<string> {
+export async function pathOf(world: World, label: string): Promise<string> {
   if (!world.names.has(label)) {
     const name = await world.request(false, () => world.cluster.client().names.create(label))
     world.names.set(label, `/ipns/${name?.id}`)

@@ -97,6 +97,7 @@ export const offlineOperations: Operations = {
       await chosen.start()
       for (const peer of cluster.peers) if (peer !== chosen) await peer.start('--bootstrap', chosen.daemon.address)
       await world.eventually(() => cluster.pins())
+      cluster.generation++
       cluster.isUsedUp = true
       return true
     }

@@ -6,9 +6,12 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
+import { ApiError } from '@quorate/client'
 import { Random } from '../../nemesis/random.ts'
 import type { Machine } from '../../platform/machine.ts'
 import { cutPower, machineOf } from '../../platform/simulate.ts'
+import { pathOf } from '../operations/names.ts'
+import { setLimits } from '../operations/owners.ts'
 import type { Peer } from '../peer.ts'
 import type { Args, Script, Step } from '../script.ts'
 import { Undecided, Violation, type World } from '../world.ts'
@@ -68,7 +71,9 @@ const FAULTS: Readonly<Record<string, Fault>> = {
 const TARGETS =
   /^(?:add|add-no-pin|pin|rm|gc|replace|restore|purge|publish|owner-add|sync|tree-(?:write|cp|mv|rm|purge))$/
 /** The steps that a caller may simply repeat if it does not know their outcome. */
-const REPEATABLE = ['add', 'add-no-pin', 'pin', 'gc', 'purge', 'owner-add']
+const REPEATABLE = ['add', 'add-no-pin', 'pin', 'gc', 'purge', 'owner-add', 'publish']
+/** The steps whose request is refused if it has succeeded before. */
+const REFUSED_IF_DONE = ['rm', 'tree-cp', 'tree-mv', 'tree-rm']
 
 /** Gives some steps of a drawn script a fault, and makes `seed` the seed of its simulation. */
 export function withFaults([setup, ...steps]: Script, seed: number): Script {
@@ -97,60 +102,89 @@ async function recover(world: World): Promise<void> {
   await world.eventually(() => cluster.pins())
 }
 
-/** Runs a step with the faults that its options name, and checks the copies that its answer claims. */
-export async function amidFaults(world: World, step: Step, run: () => Promise<boolean>): Promise<boolean> {
-  const { cluster } = world
-  const { amid, blackout } = step.args
-  if (amid !== undefined && FAULTS[amid] === undefined) throw new Error(`There is no fault "${amid}"`)
-  if (!cluster.isWhole || world.takedown !== undefined) return await run()
-  const check = await claimsOf(world, step)
-  let last: Acknowledgement | undefined
-  world.onAnswer = async (answer) => {
-    if (check !== undefined) last = acknowledgement(world, answer)
-    if (!blackout) return
-    world.hadFault = true
-    await cutPower(
-      cluster.members.map(({ daemon }) => machineOf(daemon)),
-      true
-    )
-    await recover(world)
-  }
-  world.onRefusal = () => (last = undefined)
-  try {
-    const hasApplied = await withFault(world, step, run)
-    if (last !== undefined && hasApplied) check!(last)
-    return hasApplied
-  } finally {
-    world.onAnswer = world.onRefusal = undefined
-  }
-}
-
-async function withFault(world: World, { name, args }: Step, run: () => Promise<boolean>): Promise<boolean> {
+/** Begins the fault that a step names. @returns when it has ended and all peers run, or undefined if there is none */
+function beginFault(world: World, { name, args }: Step): Promise<void> | undefined {
   const { cluster } = world
   // The model expects deadlines to be set by the right time. That needs two right clocks among three servers, or a step that sets none.
   const isClockSafe = name === 'gc' ? cluster.servers.length !== 2 : cluster.servers.length === 3
   if (args.amid === undefined || (args.amid === 'clock-jump' && (!isClockSafe || cluster.hasSkewedServer)))
-    return await run()
-
+    return undefined
   const victim = cluster.peer(args.victim)
   const others = cluster.members.filter((peer) => peer !== victim).map(({ daemon }) => machineOf(daemon))
   world.hadFault = true
-  const ended = (async () => {
-    await delay(Number(args.after ?? 1))
-    const end = await FAULTS[args.amid!]!(victim, others)
-    await delay(Number(args.for ?? 1000))
-    end()
-    await recover(world)
-  })()
-  // The checks that follow an answer need all peers.
-  const { onAnswer } = world
-  world.onAnswer = (answer) => onAnswer!(answer).then(() => ended)
+  return delay(Number(args.after ?? 1))
+    .then(async () => {
+      const end = await FAULTS[args.amid!]!(victim, others)
+      await delay(Number(args.for ?? 1000))
+      end()
+      await recover(world)
+    })
+    .catch((error: unknown) => {
+      throw new Violation('no-recovery', String(error), true)
+    })
+}
+
+const isRefusal = (error: unknown): boolean =>
+  error instanceof Violation || (error instanceof ApiError && error.status >= 400 && error.status < 500)
+
+/** Sends a request again if a fault has left its outcome open, as a careful caller would. */
+async function despiteFault<T>(world: World, step: Step, ended: Promise<void>, send: () => Promise<T>): Promise<T> {
+  try {
+    return await send()
+  } catch (error) {
+    if (isRefusal(error) || (world.mayLackRoom && error instanceof ApiError)) throw error
+    await ended
+    if (step.name === 'restore') throw new Violation('error', String(error), true)
+    world.mayHaveLeftovers ||= step.args.shard !== undefined
+    for (const endMs = performance.now() + world.patienceMs; ; await delay(500))
+      try {
+        return await send()
+      } catch (again) {
+        // The checks that follow the step show whether the first request has really succeeded.
+        if (isRefusal(again) && REFUSED_IF_DONE.includes(step.name)) return true as T
+        if (isRefusal(again)) throw again
+        if (performance.now() > endMs) throw new Violation('no-recovery', String(again), true)
+      }
+  }
+}
+
+/** Runs a step with the faults that its options name, and checks the copies that its answer claims. */
+export async function amidFaults(world: World, step: Step, run: () => Promise<boolean>): Promise<boolean> {
+  const { cluster } = world
+  const { name, args } = step
+  if (args.amid !== undefined && FAULTS[args.amid] === undefined) throw new Error(`There is no fault "${args.amid}"`)
+  if (!cluster.isWhole || world.takedown !== undefined) return await run()
+  // The fault is meant for the step's own request, which comes after the creation of its owner or name.
+  const owner = args['tree-of'] ?? (name === 'owner-add' ? (args.owner ?? 'x') : undefined)
+  if (args.amid && owner !== undefined && !world.owners.has(owner)) await setLimits(world, { owner })
+  if (args.amid && name === 'publish') await pathOf(world, 'site')
+  const check = await claimsOf(world, step)
+  const ended = beginFault(world, step)
+  let last: Acknowledgement | undefined
+  world.deliver = async (send) => {
+    last = undefined
+    const answer = await (ended === undefined ? send() : despiteFault(world, step, ended, send))
+    if (check !== undefined) last = acknowledgement(world, answer)
+    if (args.blackout) {
+      world.hadFault = true
+      const machines = cluster.members.map(({ daemon }) => machineOf(daemon))
+      await cutPower(machines, true)
+      await recover(world)
+    }
+    // The checks that follow an answer need all peers.
+    await ended
+    return answer
+  }
   const [outcome, fault] = await Promise.allSettled([run(), ended])
-  if (fault.status === 'rejected') throw new Violation('no-recovery', String(fault.reason), true)
-  if (outcome.status === 'fulfilled') return outcome.value
+  world.deliver = undefined
+  if (fault.status === 'rejected') throw fault.reason
+  if (outcome.status === 'fulfilled') {
+    if (last !== undefined && outcome.value) check!(last)
+    return outcome.value
+  }
   const { reason } = outcome
-  if (reason instanceof Violation && !['error', 'refused'].includes(reason.kind)) throw reason
+  if (ended === undefined || (reason instanceof Violation && !['error', 'refused'].includes(reason.kind))) throw reason
+  // The fault has hit a read that prepares the request, or the request cannot be sent twice.
   if (!REPEATABLE.includes(name)) throw new Undecided(`${name} has failed amid the fault: ${reason}`)
-  world.mayHaveLeftovers ||= args.shard !== undefined
   return await run()
 }
