@@ -4,20 +4,11 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { inlineCid } from '../e2e/support/content.ts'
 import { bootstrapCluster, type Daemon, until } from '../e2e/support/daemon.ts'
-import { parseScript } from '../model/script.ts'
-import { SimulatedRunner } from '../model/simulated/runner.ts'
 import { machineOf, simulate, suspendAll } from './simulate.ts'
 
-it('repeats a sequence of the model test exactly, and takes another course with another seed', async () => {
-  const runner = new SimulatedRunner(60_000)
-  const steps =
-    'add item=a blackout; tree-write item=ab amid=mute victim=2 for=300; add item=tiny amid=slow-disk; rm item=a'
-  const traces = []
-  for (const seed of [1, 2, 1]) {
-    const { verdict, message, logs, trace } = await runner.run(parseScript(`cluster peers=2 seed=${seed}; ${steps}`))
-    assert.equal(verdict, 'passed', `${message}\n${logs}`)
-    traces.push(trace)
-  }
+it('takes another course with another seed', async () => {
+  const start = async (seed: number) => (await simulate(seed, () => bootstrapCluster(1))).trace
+  const traces = [await start(1), await start(2), await start(1)]
   assert.equal(traces[2], traces[0])
   assert.notEqual(traces[1], traces[0])
 })

@@ -20,7 +20,10 @@ export async function checkHealth(world: World): Promise<void> {
       const { stdout, stderr } = await daemon.ctl('doctor')
       demand(/^ok /m.test(stdout), 'unhealthy', `doctor fails at ${daemon.name}: ${stdout}${stderr}`)
       const problems = [...stdout.matchAll(/^PROBLEM +(\S+).*\n.*/gm)].filter(([, it]) => !lasting.includes(it!))
-      if (problems.some(([text]) => text.endsWith('quorate-ctl ipfs gc --local'))) await cluster.client().repoGc()
+      for (const [text] of problems) {
+        const advice = /quorate-ctl (ipfs gc|force-leave --prune \S+)(?: --local)?$/.exec(text)?.[1]
+        if (advice !== undefined) await daemon.ctl(...advice.split(' '))
+      }
       demand(problems.length === 0, 'unhealthy', `at ${daemon.name}: ${problems.map(([text]) => text).join('\n')}`)
     }
   })

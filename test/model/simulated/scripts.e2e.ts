@@ -1,0 +1,48 @@
+/** The model test on simulated clusters: exact replay, and the sequences that need the simulation's faults or checks. */
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { draw } from '../draw.ts'
+import { isFailure } from '../runner.ts'
+import { formatScript, parseScript } from '../script.ts'
+import { withFaults } from './faults.ts'
+import { SimulatedRunner } from './runner.ts'
+
+const runner = new SimulatedRunner(60_000)
+
+for (const [seed, cluster] of [
+  [179, 'cluster disks=2'],
+  [379, 'cluster peers=2 client'],
+  [647, 'cluster peers=3 keep-removed']
+] as const)
+  it(`repeats the sequence of seed ${seed} exactly`, async () => {
+    const script = withFaults(draw(seed, parseScript(cluster)[0]!.args), seed).slice(0, 10)
+    const [first, second] = [await runner.run(script), await runner.run(script)]
+    assert.match(formatScript(first.script), / (?:amid|blackout)/, 'choose a seed that draws a fault')
+    assert.ok(!isFailure(first), `${first.verdict}: ${first.message}\n${first.logs}`)
+    assert.equal(second.trace, first.trace)
+  })
+
+const SCRIPTS: Readonly<Record<string, string>> = {
+  'unpins a copy whose pin has moved and gone around a power failure':
+    'cluster peers=2 client disks=2 quick-repin seed=3022; move-stalled item=a; rm item=a at=2 blackout',
+  'releases retained content that it took over just before a power failure':
+    'cluster keep-removed; add item=ab copies=1; rm item=ab; join; peers-rm peer=1; purge item=tiny blackout',
+  'finds its server after a power failure right after the join':
+    'cluster peers=2 client mirror disks=2 keep-removed seed=218205304; add item=ab at=1 copies=1 blackout',
+  'keeps what is asked for while an import waits, and everything in a recovery':
+    'cluster peers=3; add item=a; publish item=ab; state-import item=a meanwhile=pin-import; state-import item=ab peer=2; recover lose=raft',
+  'changes a tree while one store is full, and removes while all are':
+    'cluster peers=3 disks=2 keep-removed; tree-write item=a full=1; add item=tiny full=all; tree-rm full=all; rm item=tiny full=all; tree-purge full=all',
+  'never depends on a storing member':
+    'cluster peers=2 storing; add item=a copies=1-2; drain peer=1; restart-storing lose=ipfs; tree-write',
+  'keeps pins and the trash while the clock of a lone server jumps':
+    'cluster keep-removed; add item=a expire=late; add item=tiny; rm item=tiny; gc amid=clock-jump for=3000'
+}
+
+for (const [name, script] of Object.entries(SCRIPTS))
+  it(name, async () => {
+    const { verdict, message, logs, script: applied } = await runner.run(parseScript(script))
+    assert.equal(verdict, 'passed', `${message}\n${logs}`)
+    assert.deepEqual(applied, parseScript(script))
+  })
