@@ -35,7 +35,7 @@ const SCRIPTS: Readonly<Record<string, string>> = {
   'changes a tree while one store is full, and removes while all are':
     'cluster peers=3 disks=2 keep-removed; tree-write item=a full=1; add item=tiny full=all; tree-rm full=all; rm item=tiny full=all; tree-purge full=all',
   'never depends on a storing member':
-    'cluster peers=2 storing; add item=a copies=1-2; drain peer=1; restart-storing lose=ipfs; tree-write',
+    'cluster peers=2 storing; add item=a copies=1-2; tree-write; drain peer=1; restart-storing lose=ipfs',
   'keeps pins and the trash while the clock of a lone server jumps':
     'cluster keep-removed; add item=a expire=late; add item=tiny; rm item=tiny; gc amid=clock-jump for=3000'
 }
