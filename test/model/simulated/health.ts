@@ -6,7 +6,7 @@ import { demand, type World } from '../world.ts'
 export async function checkHealth(world: World): Promise<void> {
   const { cluster, entries } = world
   const lacksPeers = entries.some(({ pin }) => pin.copies !== Infinity && pin.copies > cluster.peers.length)
-  // A sequence may leave these problems for good: a name whose pin it has removed, a lost server that the mirror
+  // A sequence may leave these problems permanently: a name whose pin it has removed, a lost server that the mirror
   // remembers, a wrong clock, pins that cannot get their copies, and disks of unknown origin.
   const lasting = [
     ...(world.names.size > 0 ? ['names'] : []),
