@@ -29,15 +29,20 @@ export function noteLastVersions({ trees, cluster }: World, harmed: Peer): void 
   }
 }
 
-/** Call it after a collection. It does not matter whether the model still owes the current version. */
-export async function checkLastVersions(world: World): Promise<void> {
+/**
+ * It does not matter whether the model still owes the current version.
+ *
+ * @param collected - the peers that have just collected garbage. An older version on any other peer may be mere garbage
+ */
+export async function checkLastVersions(world: World, collected = world.cluster.running): Promise<void> {
   for (const tree of world.trees.values())
     for (const [peer, older] of tree.lastVersions) {
       const current = tree.roots.at(-1)
       if (!world.cluster.running.includes(peer) || current === undefined) continue
       const copiesOf = await readCopies(world, [...older.item.blocks, ...current.item.blocks])
       const isWhole = ({ item }: Entry, at: Peer): boolean => item.blocks.every((it) => copiesOf(it).includes(at))
-      const exists = world.cluster.running.some((at) => isWhole(current, at) || isWhole(older, at))
+      const exists =
+        world.cluster.running.some((at) => isWhole(current, at)) || collected.some((at) => isWhole(older, at))
       demand(exists, 'lost-version', `${peer.daemon.name} has dropped the last complete version of ${tree.name}`)
     }
 }

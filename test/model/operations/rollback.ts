@@ -49,7 +49,7 @@ export const rollbackOperations: Operations = {
       if (lost.length === 0) return true
       await faultOperations.restart!.run(world, { peer: args.peer })
       await behind.daemon.client.repoGc({ local: true })
-      await checkLastVersions(world)
+      await checkLastVersions(world, [behind])
 
       await world.eventually(async () => {
         const found = (await Array.fromAsync(cluster.client().files.lost())).find((it) => it.owner === (owner ?? ''))
