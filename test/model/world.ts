@@ -28,7 +28,7 @@ export class Violation extends Error {
 export class Undecided extends Error {}
 
 /** The errors after which nothing has changed. */
-const REFUSALS = ['bad-request', 'invalid-pin', 'pin-protected', 'pin-not-found', 'not-enough-allocations']
+export const REFUSALS = ['bad-request', 'invalid-pin', 'pin-protected', 'pin-not-found', 'not-enough-allocations']
 const NO_ROOM = ['disk-full', 'not-enough-allocations']
 
 export class World {

@@ -14,7 +14,7 @@ import { pathOf } from '../operations/names.ts'
 import { setLimits } from '../operations/owners.ts'
 import type { Peer } from '../peer.ts'
 import type { Args, Script, Step } from '../script.ts'
-import { Undecided, Violation, type World } from '../world.ts'
+import { REFUSALS, Undecided, Violation, type World } from '../world.ts'
 import { type Acknowledgement, acknowledgement, claimsOf } from './acknowledgements.ts'
 
 /** Begins a fault. @returns the function that ends it */
@@ -125,7 +125,8 @@ function beginFault(world: World, { name, args }: Step): Promise<void> | undefin
 }
 
 const isRefusal = (error: unknown): boolean =>
-  error instanceof Violation || (error instanceof ApiError && error.status >= 400 && error.status < 500)
+  error instanceof Violation ||
+  (error instanceof ApiError && (REFUSALS.includes(error.code) || (error.status >= 400 && error.status < 500)))
 
 /** Sends a request again if a fault has left its outcome open, as a careful caller would. */
 async function despiteFault<T>(world: World, step: Step, ended: Promise<void>, send: () => Promise<T>): Promise<T> {
