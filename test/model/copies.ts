@@ -124,7 +124,7 @@ export async function holdersToKeep(world: World, entry: Entry): Promise<Peer[]>
 export async function harm(world: World, peer: Peer, lost: readonly Block[]): Promise<void> {
   const pinset = await world.eventually(() => readPinset(world))
   const keys = new Set(lost.map(({ key }) => key))
-  world.hadFault = true
+  world.hadFault = world.hadLoss = true
   world.harmed.set(peer, keys.union(world.harmed.get(peer) ?? new Set()))
   for (const entry of world.entries) {
     if (!entry.item.blocks.some(({ key }) => keys.has(key))) continue

@@ -64,8 +64,8 @@ export class World {
   mayHaveLeftovers = false
   /** Whether a peer has been stopped, or has lost something. */
   hadFault = false
-  /** Whether a node has lost its index. It then deletes nothing while a pin, or one that the trash keeps, lacks blocks with links. */
-  hadLostIndex = false
+  /** Whether a node has lost its index or blocks. It may then delete nothing while a pin, or one that the trash keeps, lacks blocks with links. */
+  hadLoss = false
   /** A rebuild takes long, so a sequence has only one. */
   hadRebuild = false
   /** The entries that a newer version has replaced. */

@@ -38,7 +38,7 @@ export const faultOperations: Operations = {
       if (args.lose === 'raft' && (peer.isClient || others.length < 2)) return false
       await stop(world, peer, args)
       if (args.lose) await removeFolder(join(peer.daemon.folder, FOLDERS[args.lose]!))
-      world.hadLostIndex ||= args.lose === 'index'
+      world.hadLoss ||= args.lose === 'index'
       const mayKeep = 'keep-removed' in cluster.setup || world.replaced.size > 0
       // A peer that loses its tracker does not release the content that it kept for the trash.
       cluster.mayKeepGarbage ||= (args.lose === 'tracker' || args.lose === 'raft') && mayKeep

@@ -77,7 +77,7 @@ export const takedownOperations: Operations = {
       const isProtected = hit.some(({ pin }) => pin.isProtected)
       if (name === UNFETCHABLE || isInDoubt || cluster.peers.some(({ hasGivenDisks }) => hasGivenDisks)) return false
       const lacksContent = !world.isComplete || world.entries.some(({ kept, owed }) => kept > owed)
-      if (world.hadLostIndex && lacksContent) return false
+      if (world.hadLoss && lacksContent) return false
       if (isProtected && (!cluster.isWhole || world.hadFault)) return false
       const trees = [...world.trees.values()].filter(({ roots }) => roots.some((it) => hit.includes(it)))
       if (!trees.every((tree) => canChange(world, tree))) return false
