@@ -98,6 +98,8 @@ export const offlineOperations: Operations = {
       for (const peer of cluster.peers) if (peer !== chosen) await peer.start('--bootstrap', chosen.daemon.address)
       await world.eventually(() => cluster.pins())
       cluster.generation++
+      // A peer that joins another cluster never unpins what that cluster does not know of, because it may be the last copy.
+      cluster.mayKeepGarbage ||= cluster.peers.length > 1
       cluster.isUsedUp = true
       return true
     }
