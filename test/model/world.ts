@@ -64,7 +64,7 @@ export class World {
   mayHaveLeftovers = false
   /** Whether a peer has been stopped, or has lost something. */
   hadFault = false
-  /** Whether a node has lost its index or blocks. It may then delete nothing while a pin, or one that the trash keeps, lacks blocks with links. */
+  /** Whether a node has lost its index or blocks. */
   hadLoss = false
   /** A rebuild takes long, so a sequence has only one. */
   hadRebuild = false
@@ -102,6 +102,12 @@ export class World {
     return this.entries.every(
       ({ owed, pin, mayStay, superseded }) => owed >= (mayStay || superseded ? ALL : pin.extent)
     )
+  }
+
+  /** Whether a peer may refuse to delete anything, because it cannot know which blocks a pin or the trash needs. */
+  get mayRefuseToDelete(): boolean {
+    const lacksContent = !this.isComplete || this.entries.some(({ kept, owed }) => kept > owed)
+    return (this.hadLoss && lacksContent) || this.cluster.peers.some(({ hasGivenDisks }) => hasGivenDisks)
   }
 
   async entry(name = 'a'): Promise<Entry> {

@@ -72,12 +72,10 @@ export const takedownOperations: Operations = {
       const expected = new Set([root.key, ...(error === undefined ? await world.items.variantKeys(entry.item) : [])])
       demand(isDeepStrictEqual(keys, expected), 'not-erased', `${name} has the variants ${variants}`)
       const hit = world.entries.filter(({ item }) => item.blocks.some(({ key }) => keys.has(key)))
-      // The manual does not say whether a search finds a pin that lacks content. A peer with disks of unknown origin deletes nothing.
+      // The manual does not say whether a search finds a pin that lacks content.
       const isInDoubt = hit.some((it) => isNeeded(it) && it.owed < ALL && !keys.has(it.item.blocks[0]!.key))
       const isProtected = hit.some(({ pin }) => pin.isProtected)
-      if (name === UNFETCHABLE || isInDoubt || cluster.peers.some(({ hasGivenDisks }) => hasGivenDisks)) return false
-      const lacksContent = !world.isComplete || world.entries.some(({ kept, owed }) => kept > owed)
-      if (world.hadLoss && lacksContent) return false
+      if (name === UNFETCHABLE || isInDoubt || world.mayRefuseToDelete) return false
       if (isProtected && (!cluster.isWhole || world.hadFault)) return false
       const trees = [...world.trees.values()].filter(({ roots }) => roots.some((it) => hit.includes(it)))
       if (!trees.every((tree) => canChange(world, tree))) return false

@@ -7,13 +7,13 @@ export async function checkHealth(world: World): Promise<void> {
   const { cluster, entries } = world
   const lacksPeers = entries.some(({ pin }) => pin.copies !== Infinity && pin.copies > cluster.peers.length)
   // A sequence may leave these problems permanently: a name whose pin it has removed, a lost server that the mirror
-  // remembers, a wrong clock, pins that cannot get their copies, and disks of unknown origin.
+  // remembers, a wrong clock, pins that cannot get their copies, and a collection that is refused for safety.
   const lasting = [
     ...(world.names.size > 0 ? ['names'] : []),
     ...(cluster.hasLostMachine ? ['wan'] : []),
     ...(cluster.setup.clock ? ['clocks'] : []),
     ...(!world.isComplete || lacksPeers || world.mayHaveLeftovers ? ['pins', 'files', 'disk'] : []),
-    ...(cluster.peers.some(({ hasGivenDisks }) => hasGivenDisks) ? ['disk'] : [])
+    ...(world.mayRefuseToDelete ? ['disk'] : [])
   ]
   await world.eventually(async () => {
     for (const { daemon } of cluster.peers) {
