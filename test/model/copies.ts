@@ -70,7 +70,7 @@ export async function isObtainable(world: World, entry: Entry, extent: number): 
 /** Like `pin add --wait`: the content is owed from the moment when a holder has it. */
 export async function untilStored(world: World, entry: Entry): Promise<void> {
   const { extent } = entry.pin
-  // The status is that of the widest claim, which may be a superseded one whose content never came.
+  // A superseded recursive claim makes the whole pin recursive. If its content never arrived, no peer shows a later direct pin as pinned.
   if (entry.owed >= extent || (entry.superseded?.claim.extent ?? 0) > extent) return
   await world.eventually(async () => {
     const pinset = await readPinset(world)

@@ -1,4 +1,4 @@
-/** A holder that has missed the changes of a tree keeps its version for as long as nobody has a newer one. */
+/** Checks that a peer which was down while a tree changed keeps its older version of that tree, unless some peer has the current version. */
 
 import { readCopies } from './copies.ts'
 import type { Entry } from './model.ts'

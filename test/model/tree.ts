@@ -32,7 +32,7 @@ export class Tree {
   stored: ReadonlyMap<string, StoredFile> = new Map()
   /** The outermost root that each peer had pinned when it was last stopped. */
   readonly held = new Map<Peer, { readonly root: Entry; readonly startCount: number }>()
-  /** Those of them whose peers were still down when the current version was destroyed. */
+  /** The roots from `held` that must survive, because their peers were still down when a fault destroyed the current version. */
   readonly lastVersions = new Map<Peer, Entry>()
   readonly #keepsRemoved: boolean
 

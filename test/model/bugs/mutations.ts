@@ -1,4 +1,4 @@
-/** Draws small changes at random from the code that decides what is kept, acknowledged or deleted. Nobody chooses them, unlike those in `patches.ts`. */
+/** Generates random one-line mutations of the code that decides what is kept, acknowledged or deleted. The bugs in `patches.ts` are written by hand instead. */
 
 import { readFileSync } from 'node:fs'
 import { Random } from '../../nemesis/random.ts'
