@@ -21,7 +21,8 @@ export function clientRole(node: OpenNode, bootstrap: ClientBootstrap): Role {
   let saving = Promise.resolve()
   let isRebuilt = false
   const onServers = (known: readonly ServerAddresses[]): void => {
-    // A new server is listed before it has published its addresses. The client may need it after a power failure.
+    // A new server is listed before it has published its addresses. Save the addresses that this client has used for
+    // it, so that the client can reach it after a restart.
     const withAddresses = async ({ id, addresses }: ServerAddresses) => ({
       id,
       addresses: [...(addresses.length > 0 ? addresses : await node.network.addressBook.addressesOf(id))]

@@ -16,8 +16,9 @@
  *
  * Writes do not wait for a sync, because every start compares the pinset with the IPFS node and queues lost operations
  * again. A process crash loses nothing, because the kernel already has the written data. A system crash may lose some
- * writes, so the schedule is rebuilt after one. Only a lost `/h/` key cannot be rebuilt: if its pin has gone meanwhile,
- * the copy would stay forever. A new one is therefore synced in the background, while the node is pinning the CID.
+ * writes, so the schedule is rebuilt after one. A lost `/h/` key cannot be rebuilt if its pin was removed meanwhile,
+ * and the copy would then stay forever. Each new `/h/` key is therefore synced in the background, while the node pins
+ * the CID. `own-copies.ts` syncs the `/k/` keys that it writes for the same reason.
  *
  * Completed operations are deleted from the start of a lane, but LevelDB keeps deleted keys for a while. A read that
  * began at the start of the lane would have to skip all of them, so `lane-queue.ts` continues where its last read
