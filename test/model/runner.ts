@@ -25,7 +25,7 @@ export interface Result {
   /** `passed`, `undecided`, or the kind of the violation. */
   readonly verdict: string
   readonly message: string
-  /** The steps that have applied. */
+  /** The steps that have applied. After a simulated failure, also those that were skipped, because a replay needs their timing. */
   readonly script: Script
   /** Of the daemons, unless it has passed. */
   readonly logs: string
@@ -76,11 +76,12 @@ export class Runner {
     const items = await sharedItems()
     const cluster = await timed('(start)', () => this.#clusterFor(setup))
     const world = new World(cluster, items, this.#patienceMs, await mkdtemp(join(tmpdir(), 'quorate-model-')), signal)
-    const script = [setup]
+    const [script, tried] = [[setup], [setup]]
     try {
       for (const step of steps) {
         if (signal?.aborted) throw new Undecided('the time is up')
         script.push(step)
+        tried.push(step)
         if (!(await timed(step.name, () => perform(world, step, this.#platform)))) script.pop()
         else {
           this.#trace(formatStep(step))
@@ -99,7 +100,8 @@ export class Runner {
       cluster.isUsedUp = true
       const other = error instanceof Undecided ? 'undecided' : error instanceof SetupError ? 'no-cluster' : 'error'
       const verdict = error instanceof Violation ? error.kind : other
-      return { verdict, message: error instanceof Error ? error.message : String(error), script, logs: cluster.logs }
+      const message = error instanceof Error ? error.message : String(error)
+      return { verdict, message, script: this.#platform === REAL ? script : tried, logs: cluster.logs }
     } finally {
       await removeFolder(world.folder)
     }
