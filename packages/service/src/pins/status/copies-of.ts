@@ -7,7 +7,7 @@ import type { AbortOptions } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
 import type { CidString } from '@quorate/client/api'
 import type { Members, Pins, PinsApi } from '@quorate/ports'
-import { leastCopies } from '../holders.ts'
+import { holderIds, holdersOf, leastCopies } from '../holders.ts'
 import { type ChainComponents, chainOf } from './shard-chain.ts'
 
 export interface CopyCounters {
@@ -25,8 +25,13 @@ export async function copiesOf(counters: CopyCounters, cid: CidString, call: Abo
   const { shards, gap } = pin.type === 'meta-pin' ? await chainOf(pin, counters, call) : { shards: [pin] }
   if (gap !== undefined) return { type: 'failed', reason: gap.reason }
   const { judgeProgress } = await import('@quorate/client')
+  const available = holderIds(members)
   for (const held of shards) {
     const limit = leastCopies(held, members)
+    // When a claim asks for more copies of sharded content, the shards get their further holders only a moment later.
+    const { length } = holdersOf(held, available)
+    if (pin.type === 'meta-pin' && length < Math.min(limit, available.length))
+      return { type: 'failed', reason: `the shard ${held.cid} is allocated to ${length} of ${limit} peers` }
     const verdict = judgeProgress(await status(held.cid, { local: false }, call), { status: 'pinned', limit })
     if (verdict.type !== 'reached') return verdict
   }
