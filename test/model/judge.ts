@@ -196,8 +196,7 @@ export async function judgeRemoval(world: World): Promise<void> {
       `after all removals, these stay: ${pins.map(({ type, name }) => `${type} "${name}"`)}`
     )
     await collect(client.purgePins({ all: true }))
-    for (const { daemon } of cluster.peers.filter(({ hasGivenDisks }) => hasGivenDisks))
-      await daemon.ctl('ipfs', 'gc', '--local', '--collect-unknown')
+    for (const { daemon } of world.withUnknownBlocks) await daemon.ctl('ipfs', 'gc', '--local', '--collect-unknown')
     if (cluster.mayKeepGarbage) return
     const errors = Object.values((await client.repoGc()).peerMap).map(({ error }) => error)
     const copiesOf = await readCopies(world, world.blocks)

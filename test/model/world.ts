@@ -107,7 +107,14 @@ export class World {
   /** Whether a peer may refuse to delete anything, because it cannot know which blocks a pin or the trash needs. */
   get mayRefuseToDelete(): boolean {
     const lacksContent = !this.isComplete || this.entries.some(({ kept, owed }) => kept > owed)
-    return (this.hadLoss && lacksContent) || this.cluster.peers.some(({ hasGivenDisks }) => hasGivenDisks)
+    return (this.hadLoss && lacksContent) || this.withUnknownBlocks.length > 0
+  }
+
+  /** The peers that may need `--collect-unknown`: they have used disks, or have lost their index and served several clusters. */
+  get withUnknownBlocks(): Peer[] {
+    return this.cluster.peers.filter(
+      ({ hasGivenDisks }) => hasGivenDisks || (this.hadLoss && this.cluster.generation > 1)
+    )
   }
 
   async entry(name = 'a'): Promise<Entry> {
