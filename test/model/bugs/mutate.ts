@@ -1,4 +1,4 @@
-/** The command that measures the simulated model test with random mutations. `docs/design/testing.md` describes it. */
+/** The command that measures the simulated model test, or other tests, with random mutations. `docs/design/testing.md` describes it. */
 
 import { execFile } from 'node:child_process'
 import { randomInt } from 'node:crypto'
@@ -8,7 +8,8 @@ import { buildPrograms } from '../../tools/build-programs.ts'
 import { drawMutations, type Mutation } from './mutations.ts'
 import { buildWith } from './plant.ts'
 
-const { values } = parseArgs({
+const { values, positionals: testFiles } = parseArgs({
+  allowPositionals: true,
   options: {
     seed: { type: 'string', default: String(randomInt(2 ** 30)) },
     count: { type: 'string', default: '40' },
@@ -21,6 +22,7 @@ for (const [option, value] of Object.entries(values))
   if (!/^\d+(\.\d+)?$/.test(value)) throw new Error(`--${option} must be a number, not "${value}"`)
 
 const SEARCH = fileURLToPath(new URL('../search.ts', import.meta.url))
+const RUN_TESTS = fileURLToPath(new URL('../../tools/run-tests.ts', import.meta.url))
 /** Shorter than usual, because a wait in vain is the most expensive way to fail. */
 const PATIENCE = '30'
 
@@ -53,6 +55,23 @@ async function measure(programs: string, soundPrograms: string): Promise<string 
   return undefined
 }
 
+/** Runs `testFiles` instead of the model. @returns their failures */
+function test(mutation: Mutation, programs: string): Promise<string | undefined> {
+  const env = { ...process.env, QUORATE_TEST_PROGRAMS: programs, QUORATE_PLANTED_BUG: JSON.stringify(mutation) }
+  return new Promise((resolve, reject) =>
+    execFile(
+      process.execPath,
+      [...process.execArgv, RUN_TESTS, ...testFiles],
+      { env, maxBuffer: Infinity },
+      (error, stdout) => {
+        if (error === null) return resolve(undefined)
+        const failures = stdout.split('── failed\n')[1]?.match(/^(?:packages|test)\/.*/gm)
+        return failures ? resolve(failures.join('\n')) : reject(error)
+      }
+    )
+  )
+}
+
 const lastLine = (text: string): string => text.split('\n').at(-1)!.trim()
 
 buildPrograms()
@@ -65,7 +84,10 @@ async function work(job: number): Promise<void> {
   for (let next: [number, Mutation] | undefined = waiting.shift(); next !== undefined; next = waiting.shift()) {
     const [at, mutation] = next
     const { file, line, text, replacement } = mutation
-    const finding = await measure(buildWith(mutation, `mutated-${job}`), process.env.QUORATE_TEST_PROGRAMS!)
+    const programs = buildWith(mutation, `mutated-${job}`)
+    const finding = await (testFiles.length > 0
+      ? test(mutation, programs)
+      : measure(programs, process.env.QUORATE_TEST_PROGRAMS!))
     if (finding !== undefined) foundCount++
     console.log(
       `${at + 1}. ${file}:${line}\n- ${lastLine(text)}\n+ ${lastLine(replacement)}\n${finding ?? 'not found'}\n`
