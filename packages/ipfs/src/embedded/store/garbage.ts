@@ -357,5 +357,6 @@ function withAdvice(cause: unknown, { cid }: StoredPin): never {
   if (!(cause instanceof IpfsRequestError)) throw cause
   const advice =
     cause.code === 'no-space' ? `Free some space, or unpin ${cid}` : `Add the content of ${cid} again, or unpin it`
-  throw new IpfsRequestError(`${cause.message}. Nothing was deleted. ${advice}`, cause.code, { cause })
+  const ofTrash = 'If it is in the trash, purge it with `quorate-ctl pin purge`'
+  throw new IpfsRequestError(`${cause.message}. Nothing was deleted. ${advice}. ${ofTrash}`, cause.code, { cause })
 }

@@ -69,6 +69,9 @@ describe('an alert', () => {
     assert.deepEqual(await after('failing'), ['collection b'])
     assert.match(alerts.list()[0]!.value, /unknown origin/)
     assert.deepEqual(await after('idle'), [])
+    Object.assign(row, { detail: '', lastError: { message: 'a block is missing', atMs: 1 } })
+    assert.deepEqual(await after('failing'), ['collection b'])
+    assert.match(alerts.list()[0]!.value, /a block is missing/)
   })
 
   it('is not raised for a short outage', () => {

@@ -24,8 +24,8 @@ export function createCollectionInformer({ embedded }: IpfsConnector, ttlMs: num
         ({ name, state }) => name === 'collection' && state === 'failing'
       )
       hasFailed ||= failing !== undefined
-      const value = failing?.detail.slice(0, MAX_REASON_LENGTH).toWellFormed() ?? ''
-      return hasFailed ? [measured(COLLECTION_METRIC, value)] : []
+      const reason = failing?.detail || failing?.lastError?.message || ''
+      return hasFailed ? [measured(COLLECTION_METRIC, reason.slice(0, MAX_REASON_LENGTH).toWellFormed())] : []
     }
   }
 }
