@@ -14,7 +14,7 @@ import { pathOf } from '../operations/names.ts'
 import { setLimits } from '../operations/owners.ts'
 import type { Peer } from '../peer.ts'
 import type { Args, Script, Step } from '../script.ts'
-import { REFUSALS, Undecided, Violation, type World } from '../world.ts'
+import { demandNow, REFUSALS, Undecided, Violation, type World } from '../world.ts'
 import { type Acknowledgement, acknowledgement, claimsOf } from './acknowledgements.ts'
 
 /** Begins a fault. @returns the function that ends it */
@@ -98,8 +98,12 @@ export function withFaults([setup, ...steps]: Script, seed: number): Script {
 /** Starts the peers that a fault has ended, as their service managers would. */
 async function recover(world: World): Promise<void> {
   const { cluster } = world
-  await Promise.all(cluster.members.filter(({ isRunning }) => !isRunning).map((peer) => peer.start()))
-  await world.eventually(() => cluster.pins())
+  // A peer whose disk has failed may still be stopping. Each start must succeed at the first attempt.
+  await world.eventually(async () => {
+    const starts = cluster.members.filter(({ isRunning }) => !isRunning).map((peer) => peer.start())
+    await Promise.all(starts).catch((error: unknown) => demandNow(false, 'no-recovery', String(error)))
+    await cluster.pins()
+  })
 }
 
 /** Begins the fault that a step names. @returns when it has ended and all peers run, or undefined if there is none */
