@@ -95,13 +95,23 @@ export function withFaults([setup, ...steps]: Script, seed: number): Script {
   ]
 }
 
-/** Starts the peers that a fault has ended, as their service managers would. */
-async function recover(world: World): Promise<void> {
+/** A CID that no item has. */
+const UNUSED = 'bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e'
+
+/**
+ * Starts the peers that a fault has ended, as their service managers would.
+ *
+ * @param writes - whether to test with a write. A server whose log has failed in the background stops only at the next one
+ */
+async function recover(world: World, writes = false): Promise<void> {
   const { cluster } = world
-  // A peer whose disk has failed may still be stopping. Each start must succeed at the first attempt.
   await world.eventually(async () => {
     const starts = cluster.members.filter(({ isRunning }) => !isRunning).map((peer) => peer.start())
     await Promise.all(starts).catch((error: unknown) => demandNow(false, 'no-recovery', String(error)))
+    if (writes) {
+      await cluster.client().denials.add(UNUSED, 'a test of the logs')
+      await cluster.client().denials.remove(UNUSED)
+    }
     await cluster.pins()
   })
 }
@@ -121,7 +131,7 @@ function beginFault(world: World, { name, args }: Step): Promise<void> | undefin
       const end = await FAULTS[args.amid!]!(victim, others)
       await delay(Number(args.for ?? 1000))
       end()
-      await recover(world)
+      await recover(world, ['failing-disk', 'full-disk'].includes(args.amid!))
     })
     .catch((error: unknown) => {
       throw new Violation('no-recovery', String(error), true)
