@@ -82,7 +82,16 @@ try {
     await report('script', await runners[0]!.run(parseScript(values.script)), runners[0]!)
   else {
     const onResult = (seed: number, result: Result, runner: AnyRunner) => report(`seed ${seed}`, result, runner)
-    await runSeeds({ runners, firstSeed: numberOf('seed'), setup, adapt, endMs, signal: stopping.signal, onResult })
+    await runSeeds({
+      runners,
+      firstSeed: numberOf('seed'),
+      setup,
+      adapt,
+      isVaried: values.simulate,
+      endMs,
+      signal: stopping.signal,
+      onResult
+    })
   }
 } finally {
   await close()

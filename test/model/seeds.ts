@@ -15,6 +15,8 @@ export interface SeedRun {
   readonly setup?: Args | undefined
   /** Changes each drawn script. */
   readonly adapt?: ((script: Script, seed: number) => Script) | undefined
+  /** Whether each seed gets another setup than the one before. That costs nothing where no cluster is shared. */
+  readonly isVaried?: boolean
   /** No sequence but the first begins after this time. */
   readonly endMs: number
   /** Ends the running sequences as `undecided`. */
@@ -30,8 +32,8 @@ export async function runSeeds(run: SeedRun): Promise<void> {
     while (goesOn(nextSeed)) {
       // The seeds with the same setup stay on one cluster.
       const first = nextSeed
-      const end = SEEDS_PER_SETUP * (Math.floor(first / SEEDS_PER_SETUP) + 1)
-      nextSeed = end
+      const end = run.isVaried ? first + 1 : SEEDS_PER_SETUP * (Math.floor(first / SEEDS_PER_SETUP) + 1)
+      nextSeed = run.isVaried ? end + SEEDS_PER_SETUP : end
       for (let seed = first; seed < end && goesOn(seed); seed++) {
         const script = adapt(draw(seed, setup), seed)
         const result = await runner.run(script, signal).catch((error: unknown): Result => {
