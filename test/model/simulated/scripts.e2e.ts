@@ -36,6 +36,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster peers=3 disks=2 keep-removed; tree-write item=a full=1; add item=tiny full=all; tree-rm full=all; rm item=tiny full=all; tree-purge full=all',
   'publishes sharded content only when its shards have the further copies':
     'cluster peers=3; add item=folder copies=1 shard; gc; publish item=folder copies=2 by-cid',
+  'keeps a direct pin when sharded content is restored whose shards are gone':
+    'cluster; add item=a shard; rm item=a; pin item=a direct; gc; restore item=a',
   'never depends on a storing member':
     'cluster peers=2 storing; add item=a copies=1-2; tree-write; drain peer=1; restart-storing lose=ipfs',
   'keeps pins and the trash while the clock of a lone server jumps':

@@ -223,6 +223,10 @@ export class LocalTrash implements Trash {
       return failure(root, `cannot read the list of its shards: ${errorMessage(error)}`)
     }
     const shards = list.shards.map((shard) => claimOfRoot(root, shard))
+    // A sharded root holds no block itself. If it takes the place of a direct pin, its shards must keep that block.
+    const present = await this.#parts.state.get(root.cid)
+    if (present?.type === 'pin' && present.mode === 'direct' && !(await isIntact(list, find)))
+      return failure(root, 'some of its shards were not found, and restoring it would end its direct pin. Add it again')
     const asRoot = { ...call, claimant: rootClaimant(root.cid) }
     let content: TrashOutcome['content'] = list.fault === undefined ? 'present' : 'collected'
     for (let at = 0; at < shards.length; at += batchLimits.changes) {
@@ -264,6 +268,13 @@ export function renewed(removed: Pin): Pin {
 }
 
 type Find = (pins: readonly Pin[]) => Promise<readonly FoundContent[]>
+
+async function isIntact({ shards, fault }: ShardList, find: Find): Promise<boolean> {
+  for (let at = 0; at < shards.length; at += batchLimits.changes)
+    if ((await find(shards.slice(at, at + batchLimits.changes))).some(({ content }) => content !== 'present'))
+      return false
+  return fault === undefined
+}
 
 /** Builds the result for a pin that could not be restored. */
 export const failure = ({ cid, name }: Pick<Pin, 'cid' | 'name'>, error: string): TrashOutcome => ({
