@@ -31,9 +31,6 @@ export async function openState(t: TestContext, changes?: ChangeFeed): Promise<P
   return state
 }
 
-const allocate: AllocatePin = ({ pin, existing, userAllocations }) =>
-  [...new Set([...userAllocations, ...(existing?.allocations ?? []), ...PEERS])].slice(0, pin.replicationFactorMax)
-
 export type SingleServer = Awaited<ReturnType<typeof openServer>>
 
 export async function openServer(t: TestContext, level = SUPPORTED_LEVEL) {
@@ -46,7 +43,15 @@ export async function openServer(t: TestContext, level = SUPPORTED_LEVEL) {
     level,
     held: 0,
     mayImport: false,
+    hasRoom: true,
     waitForCopies: async (): Promise<Shortfall | undefined> => undefined
+  }
+  const allocate: AllocatePin = ({ pin, existing, userAllocations }) => {
+    if (!world.hasRoom) throw new Error('no peer has room')
+    return [...new Set([...userAllocations, ...(existing?.allocations ?? []), ...PEERS])].slice(
+      0,
+      pin.replicationFactorMax
+    )
   }
 
   const raft = new FakeRaft('a', { voters: ['a'] })

@@ -10,6 +10,7 @@ import { encodeOperation, type Operation } from '../../src/state/ops.ts'
 import { cidToBytes } from '../../src/state/pin-codec.ts'
 import { openPinsetState, type PinsetState } from '../../src/state/pinset-state.ts'
 import { decodeOperation } from '../../src/state/read-op.ts'
+import { silent, until } from '../cluster/consensus/fakes.ts'
 
 const DAY_MS = 86_400_000
 const cids = [
@@ -131,24 +132,25 @@ describe('the trash', () => {
     const state = await open(t)
     await apply(state, ...cids.map((each) => pin({ cid: each })))
     await apply(state, unpin(DAY_MS), unpin(DAY_MS, 9 * DAY_MS, cids[1]), unpin(DAY_MS + 1, undefined, cids[2]))
-    const purged = Promise.withResolvers<void>()
     const commit = async (operation: Operation) => {
       const [result] = await apply(state, operation)
-      purged.resolve()
       return { index: state.appliedIndex(), result: result! }
     }
-    const logger = { warn: purged.reject } as never
     const consensus = { hasTrash: () => true, commit }
-    const worker = new OldEntries(
-      { state, consensus, isLeader: () => true, commonTime: async () => 8 * DAY_MS, logger },
-      1
-    )
-    // The timer of the worker does not keep the process alive.
-    const alive = setInterval(() => undefined, 1000)
+    let laterMs = 0
+    const now = performance.now.bind(performance)
+    t.mock.method(performance, 'now', () => now() + laterMs)
+    const commonTime = async () => 8 * DAY_MS + laterMs
+    const worker = new OldEntries({ state, consensus, isLeader: () => true, commonTime, logger: silent }, 1)
+    const kept = async () => (await entriesOf(state)).map((entry) => entry.pin.cid).sort()
     worker.start()
-    await purged.promise.finally(() => clearInterval(alive))
-    await worker.stop()
-    assert.deepEqual((await entriesOf(state)).map((entry) => entry.pin.cid).sort(), cids.slice(1))
+    await using _stop = { [Symbol.asyncDispose]: () => worker.stop() }
+    await until(() => worker.status().detail === '1 purged')
+    assert.deepEqual(await kept(), cids.slice(1))
+    // The next sweep does not wait for the entry that ends last.
+    laterMs = DAY_MS / 12
+    await until(() => worker.status().progress?.done === 2 && worker.status().state === 'idle')
+    assert.deepEqual(await kept(), [cids[1]])
   })
 
   it('refuses a removal that is cut off, or that contains another', () => {

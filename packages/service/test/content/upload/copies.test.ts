@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { TrackerStatus } from '@quorate/client/api'
 import type { CopyStatus } from '@quorate/ports'
-import { awaitCopies, Copies, type CopiesComponents } from '../../../src/content/upload/copies.ts'
+import { awaitCopies, Copies, type CopiesComponents, worse } from '../../../src/content/upload/copies.ts'
 import { silent } from '../../cluster/consensus/fakes.ts'
 import { testPin } from '../../state/fixtures.ts'
 
@@ -123,8 +123,9 @@ describe('waiting for copies', () => {
   })
 
   it('does not wait for a peer that never starts to pin', async (context) => {
-    const { done, pass, copies } = start(context, { a: 'pinned', b: 'pin_queued', c: 'away' })
+    const { done, pass, causes, copies } = start(context, { a: 'pinned', b: 'pin_queued', c: 'away' })
     await pass(9000)
+    assert.equal(causes.b, 'the pin waits in its queue')
     assert.equal(copies(), undefined)
     await pass(8000)
     await done
@@ -156,4 +157,13 @@ describe('waiting for copies', () => {
     call.abort(new Error('the client has left'))
     await assert.rejects(done, { message: 'the client has left' })
   })
+})
+
+it('reports the fewest copies among the pins of an upload', () => {
+  const [one, two] = [1, 2].map((copies) => ({ copies, wanted: 3, causes: [] }))
+  for (const reports of [
+    [one, undefined, two],
+    [undefined, two, one]
+  ])
+    assert.equal(reports.reduce(worse), one)
 })

@@ -3,11 +3,15 @@
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
+import { code as DAG_PB, encode } from '@ipld/dag-pb'
 import { untilAborted } from '@quorate/base'
 import { EMPTY_FOLDER, type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { DenyList, PbNode, unpackCid } from '@quorate/ipfs/dag'
 import { importWriteData } from '@quorate/ipfs/edit'
 import { clusterClock } from '@quorate/ports'
+import { CID } from 'multiformats/cid'
+import { block as blockOf, randomBlock } from '../../../../ipfs/test/blocks.ts'
+import { MAX_LOST_FILES } from '../../../src/features/files/calls.ts'
 import type { Change, ChangeRequest } from '../../../src/features/files/change.ts'
 import { openDraft } from '../../../src/features/files/draft.ts'
 import { TreeHolders } from '../../../src/features/files/holders.ts'
@@ -15,6 +19,7 @@ import { findLost, listIncomplete } from '../../../src/features/files/lost-files
 import { TreeQueue } from '../../../src/features/files/queue.ts'
 import { RemovedFiles } from '../../../src/features/files/removed-files.ts'
 import { restoreTree } from '../../../src/features/files/restore-tree.ts'
+import { Rollbacks } from '../../../src/features/files/rollback.ts'
 import { TreeFiles, type TreeFilesComponents } from '../../../src/features/files/tree-files.ts'
 import { openEditor } from '../../../src/features/files/tree-reader.ts'
 import { type StoredTree, treeIn } from '../../../src/state/stored-tree.ts'
@@ -216,6 +221,27 @@ it('repairs a tree that is present but has lost blocks when its backup is restor
   holder.offered.set(block, bytes)
   assert.deepEqual(await holder.restore(current!.root), { outcome: 'present', note: '' })
   assert.deepEqual([holder.blocks.has(block), holder.tree.revision], [true, revision])
+})
+
+it('says where the saved tree is if the present one is not empty', async (context) => {
+  const holder = holderFor(context)
+  await holder.write('/saved', 1)
+  const saved = holder.tree.current!.root
+  await holder.write('/later', 2)
+  const [, path] = /is not empty, so the saved one is in (\S+)/.exec((await holder.restore(saved)).note) ?? []
+  assert.equal(await holder.cidAt(path!), saved)
+})
+
+it('offers no version for a rollback whose damaged files cannot all be listed', async (context) => {
+  const holder = holderFor(context)
+  const { cid } = randomBlock()
+  const Links = Array.from({ length: MAX_LOST_FILES + 1 }, (_, at) => ({ Name: `${1e4 + at}`, Hash: CID.parse(cid) }))
+  const folder = blockOf(encode({ Data: Uint8Array.of(8, 1), Links }), DAG_PB)
+  await holder.put(folder)
+  let leftOut: (request: object, call: object) => Promise<unknown>
+  const rpc = { handleStream: () => undefined, handle: (_method, handler) => (leftOut = handler) }
+  new Rollbacks({ ...holder.fileParts, rpc } as never).answer()
+  await assert.rejects(leftOut!({ root: folder.cid, timestampMs: 1 }, { signal }), /more than 4000 damaged files/)
 })
 
 it('removes lost files and lost removed files only on request, and keeps all others', async (context) => {

@@ -6,6 +6,7 @@ import { defaultPinOptions, type PinOptions } from '@quorate/client/api'
 import { emptySeries } from '../../../src/features/names/versions/series-writer.ts'
 import { encodeOperation } from '../../../src/state/ops.ts'
 import { decodeOperation } from '../../../src/state/read-op.ts'
+import { until } from '../../cluster/consensus/fakes.ts'
 import { fileOf, HOUR_MS, openState } from '../../pins/single-server.ts'
 import { a, b, c, d, openAt, PATH } from './with-series.ts'
 
@@ -218,4 +219,19 @@ describe('a follow that is ended', () => {
     await follows.promote(PATH, b, {})
     assert.deepEqual(await pinned(), [a, b])
   })
+})
+
+it('names the newest version as the successor of an unpinned one, so that a mirror can wait for it', async (t) => {
+  const { publish, changes } = await openAt(8, t)
+  const unpinned: unknown[] = []
+  changes.follow((change) => void (change.type === 'unpin' && unpinned.push([change.cid, change.successor])))
+  for (const cid of [a, b]) await publish(cid)
+  await until(() => unpinned.length > 0)
+  assert.deepEqual(unpinned, [[a, b]])
+})
+
+it('answers a repeated pin of the operators with the copies that a version demands', async (t) => {
+  const { pins, versions } = await openAt(8, t)
+  await versions.stage('blog', a, { ...defaultPinOptions, replicationFactorMin: 3, replicationFactorMax: 3 })
+  for (const _time of [1, 2]) assert.equal((await pins.pin(a, defaultPinOptions)).replicationFactorMin, 3)
 })

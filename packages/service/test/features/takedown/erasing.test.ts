@@ -32,6 +32,8 @@ class Peer {
   refusal: Error | undefined
   busyCount = 0
   wipeCount = 0
+  retryCount = 0
+  onChange: (() => void) | undefined
 
   readonly wipe: EmbeddedFeatures['wipe'] = async (pages) => {
     this.wipeCount++
@@ -51,7 +53,13 @@ class Peer {
         unpin: async (key) => void this.pinned.delete(key),
         pinLsCid: async () => undefined
       },
-      denials: { blocks: () => this.blocks, watch: () => () => undefined },
+      denials: {
+        blocks: () => this.blocks,
+        watch: (listener) => {
+          this.onChange = listener
+          return () => undefined
+        }
+      },
       erasures: {
         begin: () => assert.fail('not used'),
         addBlocks: async (_cid, blocks) => void this.listed.push(...blocks),
@@ -79,7 +87,7 @@ class Peer {
         releaseKept: async () => undefined,
         keptPins: () => ReadableStream.from([]),
         compare: () => undefined,
-        retryErased: async () => undefined,
+        retryErased: async () => void this.retryCount++,
         versions: { list: () => [], has: () => false } as never
       },
       // As if a mirror claimed the site again at once.
@@ -152,4 +160,15 @@ it('keeps the root of a tree pinned until it has removed the block from that tre
   peer.refusal = undefined
   while ((await peer.outcome(worker)) !== 'erased') await setImmediate()
   assert.deepEqual([peer.files, peer.stored.size], [[], 0])
+})
+
+it('retries failed pins when one of several erased blocks is allowed again', async (t) => {
+  const peer = new Peer()
+  peer.blocks.push({ cid: testCid(2), erasedIndex: 6 })
+  await peer.outcome(peer.start(t, await temporaryFolder(t)))
+  const { retryCount } = peer
+  peer.blocks = peer.blocks.slice(0, 1)
+  peer.onChange!()
+  await setImmediate()
+  assert.equal(peer.retryCount, retryCount + 1)
 })

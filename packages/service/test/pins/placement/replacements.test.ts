@@ -66,6 +66,19 @@ describe('a replaced pin of the operators', () => {
     assert.ok(entry!.keptUntilMs! > first!.keptUntilMs!)
   })
 
+  it('is released only by the leader', async (t) => {
+    const { pin, replace, waiting, state, consensus } = await open(t)
+    await pin(A)
+    await replace(A, B)
+    const isLeader = t.mock.fn(() => false)
+    const parts = { state, consensus, follow: () => () => undefined, hasCopies: async () => true, logger: silent }
+    const worker = new Replacements({ ...parts, isLeader })
+    worker.start()
+    await until(() => isLeader.mock.callCount() > 0)
+    await worker.stop()
+    assert.deepEqual(await waiting(), [A])
+  })
+
   it('stays while a name that was published after the replacement points to it', async (t) => {
     const { pin, replace, release, complete, waiting, state } = await open(t)
     await pin(A)

@@ -164,6 +164,31 @@ describe('the shards of a root', () => {
     await assertOnly(server, [old, ...oldShards])
   })
 
+  it('must all be restored before the root leaves the trash', async (t) => {
+    const server = await openServer(t)
+    const root = await server.addSharded(fileOf(10))
+    await server.pins.unpin(root)
+    server.world.hasRoom = false
+    const [outcome] = (await Array.fromAsync(server.trash.restore({ cids: [root] }))).flat()
+    assert.match(outcome!.error, /cannot restore its shard \w+: no peer has room/)
+    await assertOnly(server, [])
+    server.world.hasRoom = true
+    await restore(server, root)
+  })
+
+  it('wait for their root if an old backup restores them first', async (t) => {
+    const source = await openServer(t)
+    const root = await source.addSharded(fileOf(10))
+    const saved = (await source.list()).map((pin) => ({ ...pin, timestampMs: 1000 }))
+    const server = await openServer(t)
+    await server.backups.restorePins(
+      saved.filter(({ cid }) => cid !== root),
+      t.signal
+    )
+    await server.sweep(0)
+    await assertOnly(server, await shardsOf(source, root))
+  })
+
   it('are those of a backup if its own are lost', async (t) => {
     const source = await openServer(t)
     const root = await source.addSharded(fileOf(10))

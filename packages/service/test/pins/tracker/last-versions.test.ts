@@ -177,6 +177,16 @@ describe('a holder of a tree', () => {
     assert.deepEqual(await holder.stored(), [])
   })
 
+  it('measures its room again later', async (t) => {
+    const holder = await Holder.start(t)
+    await holder.write(2, { isFetched: false })
+    Object.assign(holder, { isVerified: true, currentBytes: 111 })
+    holder.ipfs.pending(testCid(2))!.reject(new IpfsRequestError('full', 'no-space'))
+    assert.deepEqual(await holder.stored(), [testCid(1)])
+    holder.ipfs.repoStat = async () => ({ repoSizeBytes: 989, storageMaxBytes: 1000 })
+    assert.deepEqual(await holder.stored(), [])
+  })
+
   it('drops it when the tree has moved away and is verified there, or is gone', async (t) => {
     const moved = await Holder.start(t)
     await moved.write(2, { allocations: ['other'] })
