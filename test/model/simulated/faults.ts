@@ -156,7 +156,8 @@ async function despiteFault<T>(world: World, step: Step, ended: Promise<void>, s
         return await send()
       } catch (again) {
         // The checks that follow the step show whether the first request has really succeeded.
-        if (isRefusal(again) && REFUSED_IF_DONE.includes(step.name)) return true as T
+        const isProtected = again instanceof ApiError && again.code === 'pin-protected'
+        if (isRefusal(again) && !isProtected && REFUSED_IF_DONE.includes(step.name)) return true as T
         if (isRefusal(again)) throw again
         if (performance.now() > endMs) throw new Violation('no-recovery', String(again), true)
       }
