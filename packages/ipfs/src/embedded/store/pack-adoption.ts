@@ -3,10 +3,11 @@
  * otherwise scans the pack. Called by `store-check.ts`.
  */
 
+import { isDiskFull, syncFile } from '@quorate/base/disk'
 import type { CID } from 'multiformats/cid'
 import { type Change, packChange, placeChange } from './block-index.ts'
 import type { BlockStore } from './block-store.ts'
-import { isReadFailure } from './disk-faults.ts'
+import { isReadFailure, isReadOnly } from './disk-faults.ts'
 import { leafChange } from './leaf-notes.ts'
 import type { Turn } from './pace.ts'
 import { isSamePlace, type Place } from './pack-format.ts'
@@ -63,6 +64,11 @@ export async function adoptPack(
   const io = store.packs.ioOf(pack)
   let file: number | undefined
   try {
+    // A killed process may have written these blocks without syncing them. Once they are indexed, an upload of the same
+    // blocks is acknowledged without a write.
+    await io
+      .run(() => syncFile(store.packs.path(pack)))
+      .catch((error: unknown) => isReadOnly(error) || Promise.reject(error))
     if (table?.end === end) {
       for (const { key, place, leaf } of table.list) {
         if (place.offset >= start && !isKnown(key, place) && add(key, place) && leaf !== undefined)
@@ -87,7 +93,7 @@ export async function adoptPack(
     }
     changes.push(packChange(pack, end))
   } catch (error) {
-    if (!isReadFailure(error) && !isMissing(error)) throw error
+    if (!isReadFailure(error) && !isMissing(error) && !isDiskFull(error)) throw error
     // The unread part of the pack may contain needed blocks, so protect the pack from compaction. The next start tries
     // again.
     store.keepPack(pack)
