@@ -2,12 +2,13 @@
 
 import dgram from 'node:dgram'
 import dns from 'node:dns'
+import { EventEmitter } from 'node:events'
 import http from 'node:http'
 import net from 'node:net'
 import os from 'node:os'
 import { Readable } from 'node:stream'
 import tls from 'node:tls'
-import { type Loose, patch, systemError } from './patch.ts'
+import { type Loose, patch, perSimulation, systemError } from './patch.ts'
 import { kernel } from './scheduler.ts'
 import { type Listener, LOOPBACK, ports, TcpSocket, watchIdleness } from './tcp.ts'
 
@@ -60,15 +61,29 @@ function listen(this: Loose, ...args: Loose[]): unknown {
   this.on('simulated-connection', (socket: TcpSocket) => {
     listener.sockets.add(socket.once('close', () => listener.sockets.delete(socket) && closeIfDone(this)))
   })
-  kernel.after(0, 'listen', () => {
-    this.emit('listening')
-    // An HTTP server checks its timeouts for whole requests by the real clock.
-    const interval = Object.getOwnPropertySymbols(this).find((it) =>
-      /connectionsCheckingInterval$/i.test(it.description!)
-    )
-    if (interval !== undefined) clearInterval(this[interval])
-  })
+  kernel.after(0, 'listen', () => this.emit('listening'))
   return this
+}
+
+/** An HTTP server checks its timeouts for whole requests by the real clock, even if it has no port. That timer would outlive the simulation. */
+function emit(this: Loose, name: string, ...args: unknown[]): boolean {
+  const isHeard = EventEmitter.prototype.emit.call(this, name, ...args)
+  if (name !== 'listening') return isHeard
+  for (const key of Object.getOwnPropertySymbols(this))
+    if (/connectionsCheckingInterval$/i.test(key.description!)) clearInterval(this[key])
+  return isHeard
+}
+
+const parsers = perSimulation(() => new Set<Loose>())
+
+/** Call it last. Node keeps the parser of each HTTP connection that was never closed, and with it the whole simulation. */
+export function closeParsers(): void {
+  for (const parser of parsers()) {
+    if (parser.socket == null) continue
+    parser.remove()
+    parser.close()
+  }
+  parsers().clear()
 }
 
 function closeIfDone(server: net.Server): void {
@@ -124,6 +139,7 @@ export function replaceNetwork(): void {
   })
   patch(net.Server.prototype, {
     listen,
+    emit,
     close(callback) {
       if (callback) this.once('close', callback)
       if (this.listening) servers.get(this)?.free()
@@ -143,6 +159,14 @@ export function replaceNetwork(): void {
     // The global agent must not hand the connection of one thread to another.
     getName(options) {
       return `${getName.call(this, options)} ${kernel.current.id}`
+    }
+  })
+  const { prototype: parser } = (process.getBuiltinModule('_http_common') as Loose).HTTPParser
+  const { initialize } = parser
+  patch(parser, {
+    initialize(...args) {
+      parsers().add(this)
+      return initialize.apply(this, args)
     }
   })
   patch(globalThis, { fetch })

@@ -11,7 +11,7 @@ import { join } from 'node:path'
 import { replaceAsyncFiles } from './async-files.ts'
 import { replaceDisk } from './disk.ts'
 import type { Machine } from './machine.ts'
-import { replaceNetwork } from './network.ts'
+import { closeParsers, replaceNetwork } from './network.ts'
 import { cacheOf, caches } from './page-cache.ts'
 import { type Loose, patch } from './patch.ts'
 import { processes, replaceProcesses } from './processes.ts'
@@ -78,6 +78,7 @@ export async function simulate<T>(
     own.after(1000, 'end', () => (isClean = true), null)
     await own.runUntil(() => isClean)
     for (const cache of caches().values()) cache.close()
+    closeParsers()
     setKernel(undefined)
     for (const [at, name] of CRASHES.entries()) {
       process.removeAllListeners(name)
