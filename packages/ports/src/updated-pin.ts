@@ -26,8 +26,17 @@ export async function updatingPin<T>(
       (error: unknown) => (errorCode(error) === 'pin-not-found' ? undefined : Promise.reject(error))
     )
   const listed = await find()
-  if (listed !== undefined || !(await pins.claims(old, call)).claims.some(({ holder }) => KEEPERS.has(holder)))
-    return await update(listed)
+  const holders = await pins.claims(old, call).then(
+    ({ claims }) => claims.map(({ holder }) => holder),
+    // A client cannot read claims from a server of an earlier release.
+    (error: unknown): Promise<string[]> | string[] => (listed === undefined ? Promise.reject(error) : [])
+  )
+  // A pin that the operators have replaced is still listed if an owner has the same content.
+  const isOnlyKept =
+    listed === undefined
+      ? holders.some((holder) => KEEPERS.has(holder))
+      : holders.includes('superseded') && holders.every((holder) => holder === 'owner' || KEEPERS.has(holder))
+  if (!isOnlyKept) return await update(listed)
   const [restored] = (await Array.fromAsync(trash.restore({ cids: [old] }, call))).flat()
   try {
     return await update(await find())

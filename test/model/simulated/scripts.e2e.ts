@@ -38,6 +38,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster peers=3; add item=folder copies=1 shard; gc; publish item=folder copies=2 by-cid',
   'keeps a direct pin when sharded content is restored whose shards are gone':
     'cluster; add item=a shard; rm item=a; pin item=a direct; gc; restore item=a',
+  'takes a second update from a replaced pin whose content an owner has too':
+    'cluster; add item=a; owner-add owner=y item=a; replace from=a item=a2; replace from=a item=a3 via=service',
   'never depends on a storing member':
     'cluster peers=2 storing; add item=a copies=1-2; tree-write; drain peer=1; restart-storing lose=ipfs',
   'keeps pins and the trash while the clock of a lone server jumps':
