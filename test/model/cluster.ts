@@ -1,5 +1,7 @@
 /** The daemons that a sequence runs on, and what they say about their pins. */
 
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { createClient, type Pin, type QuorateClient, type TrackerStatus } from '@quorate/client'
 import { collect } from '../../packages/ipfs/test/blocks.ts'
 import { secret, until } from '../e2e/support/daemon.ts'
@@ -106,6 +108,12 @@ export class Cluster {
     const servers = this.running.filter((other) => !other.isClient)
     await peer.start(...servers.slice(0, 1).flatMap(({ daemon }) => ['--bootstrap', daemon.address]))
     this.#enter(peer)
+    // A storing member has no gossip. It would be cut off if its servers were removed before it has heard of the new one.
+    const file = this.storing?.isRunning && !isClient ? join(this.storing.daemon.folder, 'client.json') : undefined
+    if (file !== undefined)
+      await until('the storing member knows the server', async () =>
+        (await readFile(file, 'utf8')).includes(peer.daemon.address)
+      )
   }
 
   async #beginGeneration(): Promise<void> {
