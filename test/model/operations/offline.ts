@@ -52,8 +52,10 @@ export const offlineOperations: Operations = {
       if (!isQuiet(world) || !isPlain || entry === older || entry.claims.size === 0) return false
       const file = join(world.folder, 'pins.json')
       await service(peer, 'state', 'export', '--without-owners', '-f', file)
-      const lines = (await readFile(file, 'utf8')).split('\n').filter((it) => it && !it.includes(entry.item.cid))
-      const isNew = !lines.some((line) => line.includes(older.item.cid))
+      const lines = (await readFile(file, 'utf8'))
+        .split('\n')
+        .filter((it) => it && JSON.parse(it).cid !== entry.item.cid)
+      const isNew = !lines.some((line) => JSON.parse(line).cid === older.item.cid)
       if (isNew) lines.push(JSON.stringify({ cid: older.item.cid }))
       await writeFile(file, lines.map((line) => `${line}\n`).join(''))
       const claim = entry.claims.get('operator')
