@@ -103,6 +103,12 @@ async function restore(world: World, chosen: Backup | undefined, args: Args): Pr
   world.mayHaveLeftovers ||= report.failed.length > 0
 
   const pins = await world.cluster.pins()
+  // If the root was pinned already, the operators keep their claims on the restored shards for up to an hour after it.
+  if (pins.some(({ cid, type }) => type === 'meta-pin' && !fresh.some(({ item }) => item.cid === cid)))
+    for (const { cid } of pins.filter(({ type }) => type === 'shard-pin')) {
+      const { claims } = await world.cluster.client().claims(cid)
+      world.mayHaveLeftovers ||= claims.some(({ holder }) => holder === 'operators')
+    }
   await restoreOwners(world, backup.owners, code === 0)
   const isFailed = ({ item }: Entry): boolean => code === DAMAGED || report.failed.some(({ cid }) => cid === item.cid)
   if (backup.trees.some(({ roots }) => roots.some(isFailed))) throw new Undecided(`a tree may be incomplete: ${said}`)
