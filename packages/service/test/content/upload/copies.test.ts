@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import type { TrackerStatus } from '@quorate/client/api'
+import type { Shortfall, TrackerStatus } from '@quorate/client/api'
 import type { CopyStatus } from '@quorate/ports'
 import { awaitCopies, Copies, type CopiesComponents, worse } from '../../../src/content/upload/copies.ts'
 import { silent } from '../../cluster/consensus/fakes.ts'
@@ -160,7 +160,7 @@ describe('waiting for copies', () => {
 })
 
 it('reports the fewest copies among the pins of an upload', () => {
-  const [one, two] = [1, 2].map((copies) => ({ copies, wanted: 3, causes: [] }))
+  const [one, two] = [1, 2].map((copies): Shortfall => ({ copies, wanted: 3, causes: [] }))
   for (const reports of [
     [one, undefined, two],
     [undefined, two, one]

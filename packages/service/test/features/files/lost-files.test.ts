@@ -239,7 +239,10 @@ it('offers no version for a rollback whose damaged files cannot all be listed', 
   const folder = blockOf(encode({ Data: Uint8Array.of(8, 1), Links }), DAG_PB)
   await holder.put(folder)
   let leftOut: (request: object, call: object) => Promise<unknown>
-  const rpc = { handleStream: () => undefined, handle: (_method, handler) => (leftOut = handler) }
+  const rpc = {
+    handleStream: () => undefined,
+    handle: (_method: unknown, handler: typeof leftOut) => (leftOut = handler)
+  }
   new Rollbacks({ ...holder.fileParts, rpc } as never).answer()
   await assert.rejects(leftOut!({ root: folder.cid, timestampMs: 1 }, { signal }), /more than 4000 damaged files/)
 })

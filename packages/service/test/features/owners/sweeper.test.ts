@@ -19,7 +19,7 @@ it("deletes the old roots of an owner's tree except for the newest hundred, and 
     log: { canSweep: () => true },
     members: { list: () => [{ id: 'a', status: 'alive' }] },
     pins: {
-      follow(listener) {
+      follow(listener: (change: object) => void) {
         for (let number = 0; number < UNRECORDED_VERSIONS; number++) {
           listener(unpin(number, `files:${'a'.repeat(24)}`))
           listener(unpin(UNRECORDED_VERSIONS + number, 'files'))
@@ -27,11 +27,11 @@ it("deletes the old roots of an owner's tree except for the newest hundred, and 
         return () => undefined
       }
     },
-    async discardAt(_peer, { roots }) {
+    async discardAt(_peer: string, { roots }: { roots: { cid: string }[] }) {
       discarded.push(...roots.map(({ cid }) => cid))
       return { remaining: [], canDelete: true }
     }
-  } as SweeperComponents)
+  } as unknown as SweeperComponents)
   sweeper.start()
   t.after(() => sweeper.stop())
   await until(() => discarded.length > 0)

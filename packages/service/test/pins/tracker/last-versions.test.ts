@@ -183,7 +183,7 @@ describe('a holder of a tree', () => {
     Object.assign(holder, { isVerified: true, currentBytes: 111 })
     holder.ipfs.pending(testCid(2))!.reject(new IpfsRequestError('full', 'no-space'))
     assert.deepEqual(await holder.stored(), [testCid(1)])
-    holder.ipfs.repoStat = async () => ({ repoSizeBytes: 989, storageMaxBytes: 1000 })
+    Object.assign(holder.ipfs, { repoStat: async () => ({ repoSizeBytes: 989, storageMaxBytes: 1000 }) })
     assert.deepEqual(await holder.stored(), [])
   })
 
