@@ -16,6 +16,7 @@ import { judge, judgeRemoval } from '../judge.ts'
 import { ALL, type Entry, merge, ONE_COPY } from '../model.ts'
 import { restoreOwners } from '../owners.ts'
 import type { Args } from '../script.ts'
+import { Tree } from '../tree.ts'
 import { canChange, restoreTrees } from '../trees.ts'
 import { demand, Undecided, type World } from '../world.ts'
 import { AGE, backupOf } from './backups.ts'
@@ -143,7 +144,7 @@ export const restoreOperations: Operations = {
       const { cluster, backups } = world
       if (backups.length === 0 || !cluster.isWhole || cluster.takers.length === 0) return false
       const trees = backups.flatMap((backup) => backup.trees)
-      if (!trees.every(({ owner }) => canChange(world, world.tree(owner)))) return false
+      if (!trees.every(({ owner }) => canChange(world, world.trees.get(owner) ?? new Tree(owner, false)))) return false
       await restore(world, args.age === undefined ? undefined : backupOf(world, args.age), args)
       return true
     }
