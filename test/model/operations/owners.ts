@@ -90,7 +90,7 @@ async function ask(
   const lacksPeers = !cluster.isWhole || (args.copies ? claim.copies : 1) > cluster.takers.length
   const isAccepted = await world.request(isInvalid || lacksPeers, () =>
     send({ ...options, name: owner }).then(
-      () => true,
+      (answer) => answer ?? true,
       (error: unknown) => {
         if (!(error instanceof ApiError && error.code === 'over-quota')) throw error
         demand(may, 'refused', `${entry.item.name} fits: ${error.message}`)
@@ -98,7 +98,7 @@ async function ask(
       }
     )
   )
-  if (isAccepted !== true) return false
+  if (!isAccepted) return false
   if (must || isInvalid) throw new Violation('over-limit', `${owner} has got ${entry.item.name}`, true)
   entry.claimFor(owner, use, claim)
   return true

@@ -145,7 +145,7 @@ export class Copies {
   async wait(pin: Pin, { ifShort, ...call }: WaitOptions): Promise<Shortfall | undefined> {
     const { members, pins, blockerTo, logger } = this.#components
     const { cid } = pin
-    if (pin.type === 'meta-pin') return await this.#waitForShards(cid, call)
+    if (pin.type === 'meta-pin') return await this.#waitForShards(pin, call)
     const sinceMs = performance.now()
     const count = leastCopies(pin, members)
     const storing = new Map(members.list().map((member) => [member.id, member.storing]))
@@ -176,7 +176,7 @@ export class Copies {
     const confirmed = await this.offers.confirmed(cid, holders, count)
     for (const peer of confirmed ?? []) missing.delete(peer)
     let copies = confirmed?.length ?? (await awaitCopies({ ...asking, holders, count }))
-    if (isSharded) return await this.#waitForShards(cid, call)
+    if (isSharded) return await this.#waitForShards(pin, call)
     // A storing member could report a copy that it does not have. So if any holder is an ordinary member, at least one
     // such holder must confirm its copy too.
     const isOnlyClaimed = copies > 0 && fullMembers.length > 0 && fullMembers.every((peer) => missing.has(peer))
@@ -212,9 +212,23 @@ export class Copies {
     return { copies, wanted: Math.max(count, holders.length), causes, ...(copies < count && { minimum: count }) }
   }
 
-  async #waitForShards(root: CidString, call: AbortOptions): Promise<Shortfall | undefined> {
+  async #waitForShards(
+    { cid, replicationFactorMin: minimum }: Pin,
+    call: AbortOptions
+  ): Promise<Shortfall | undefined> {
     let shortfall: Shortfall | undefined
-    for await (const shard of this.#withShards([root])) shortfall = worse(shortfall, await this.wait(shard, call))
+    for await (const shard of this.#withShards([cid])) {
+      shortfall = worse(shortfall, await this.wait(shard, call))
+      // The shards get the factors of a new claim only a moment after their root.
+      const copies = leastCopies(shard, this.#components.members)
+      if (copies < minimum && !isEverywhere(shard))
+        shortfall = worse(shortfall, {
+          copies,
+          wanted: minimum,
+          minimum,
+          causes: ['its shards get further copies later']
+        })
+    }
     return shortfall
   }
 
