@@ -163,13 +163,15 @@ async function checkReports(world: World, pinset: Pinset, copiesOf: Copies): Pro
   }
 }
 
-function checkSurplus({ entries, mayHaveLeftovers }: World, pinset: Pinset): void {
+function checkSurplus({ entries, mayHaveLeftovers, hadFault }: World, pinset: Pinset): void {
   const hasShardedRoot = pinset.some(({ type }) => type === 'meta-pin')
   for (const { cid, type, name } of pinset) {
     const entry = entries.find(({ item }) => item.cid === cid)
+    // A peer that is killed during a write to a tree leaves the claim of that upload until it expires.
+    const isInterrupted = hadFault && name === 'upload'
     const isAllowed = entry
       ? entry.mayBePinned || entry.isOwned
-      : mayHaveLeftovers || (type === 'shard-pin' && hasShardedRoot)
+      : mayHaveLeftovers || isInterrupted || (type === 'shard-pin' && hasShardedRoot)
     demand(isAllowed, 'surplus', `nobody needs the ${type} ${entry?.item.name ?? `${cid} "${name}"`}`)
   }
 }
