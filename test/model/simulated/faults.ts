@@ -7,6 +7,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { ApiError } from '@quorate/client'
+import { absentCid } from '../../e2e/support/content.ts'
 import { Random } from '../../nemesis/random.ts'
 import type { Machine } from '../../platform/machine.ts'
 import { cutPower, machineOf } from '../../platform/simulate.ts'
@@ -14,7 +15,7 @@ import { pathOf } from '../operations/names.ts'
 import { setLimits } from '../operations/owners.ts'
 import type { Peer } from '../peer.ts'
 import type { Args, Script, Step } from '../script.ts'
-import { demandNow, REFUSALS, Undecided, Violation, type World } from '../world.ts'
+import { demand, demandNow, REFUSALS, Undecided, Violation, type World } from '../world.ts'
 import { type Acknowledgement, acknowledgement, claimsOf } from './acknowledgements.ts'
 
 /** Begins a fault. @returns the function that ends it */
@@ -95,9 +96,6 @@ export function withFaults([setup, ...steps]: Script, seed: number): Script {
   ]
 }
 
-/** A CID that no item has. */
-const UNUSED = 'bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e'
-
 /**
  * Starts the peers that a fault has ended, as their service managers would.
  *
@@ -109,8 +107,14 @@ async function recover(world: World, writes = false): Promise<void> {
     const starts = cluster.members.filter(({ isRunning }) => !isRunning).map((peer) => peer.start())
     await Promise.all(starts).catch((error: unknown) => demandNow(false, 'no-recovery', String(error)))
     if (writes) {
-      await cluster.client().denials.add(UNUSED, 'a test of the logs')
-      await cluster.client().denials.remove(UNUSED)
+      const cid = absentCid()
+      await cluster.client().denials.add(cid, 'a test of the logs')
+      await cluster.client().denials.remove(cid)
+      // An error of the disk may have ended a peer's IPFS node, which then needs a moment to start again.
+      for (const peer of cluster.running) {
+        const status = await peer.statusOf(absentCid())
+        demand(status === 412, 'no-recovery', `the gateway of ${peer.daemon.name} answers ${status}`)
+      }
     }
     await cluster.pins()
   })
