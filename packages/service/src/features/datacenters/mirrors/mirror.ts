@@ -224,6 +224,8 @@ export class Mirror {
     const ending = new AbortController()
     const either = AbortSignal.any([signal, ending.signal])
     const reading = this.#read(either).finally(() => ending.abort())
+    // The stream may fail while the loop below waits for a commit. A rejection without a handler would end the process.
+    reading.catch(() => undefined)
     const retrying = setInterval(() => this.#retryRefused(), REFUSED_PAUSE_MS)
     try {
       while (!either.aborted && !this.#mustCompare && !this.#mustIdentify) {

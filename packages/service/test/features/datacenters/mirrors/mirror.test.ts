@@ -38,8 +38,8 @@ class Datacenter {
   readonly refuses = new Set<string>()
   #streams = new Set<AbortController>()
 
-  /** Called before a mirror writes. */
-  beforeWrite = (): void => undefined
+  /** Called before a mirror writes. New pins wait for its result. */
+  beforeWrite = (): unknown => undefined
 
   set(pin: Pin): void {
     const before = this.pins.get(pin.cid)
@@ -140,7 +140,7 @@ class Datacenter {
       get: async (cid) => this.pins.get(cid),
       list: () => sorted(this.pins),
       pinMany: async (requests) => {
-        this.beforeWrite()
+        await this.beforeWrite()
         return requests.map(({ cid, options }) => {
           if (this.refuses.has(cid)) return new Error('no room')
           try {
@@ -255,6 +255,19 @@ describe('a running mirror', () => {
     theirs.isCut = false
     await until(() => copies(ours).join() === testCid(2))
     assert.equal(theirs.listings, 1)
+  })
+
+  it('survives an interruption while it commits a copy', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    const mirror = start(t, theirs, ours)
+    await until(() => theirs.followed !== undefined)
+    ours.beforeWrite = async () => {
+      theirs.cut()
+      await until(() => theirs.followed!.aborted)
+    }
+    theirs.set(testPin(1))
+    await until(() => mirror.status().error === 'the link is cut')
+    assert.deepEqual(copies(ours), [testCid(1)])
   })
 
   it('compares everything if it has missed changes', async (t) => {
