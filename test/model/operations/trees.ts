@@ -214,6 +214,7 @@ export const treeOperations: Operations = {
         const env = { XDG_CACHE_HOME: join(world.folder, 'cache') }
         const { code, stdout, stderr } = await run(daemon.programs.ctl, ['--host', host, ...words], { env })
         const said = stdout + stderr
+        if (code !== 0 && said.includes('Code: 507')) throw new ApiError('disk-full', said)
         if (code !== 0) throw said.includes('quota') ? overQuota() : new Error(`sync ends with ${code}: ${said}`)
       }
       return { bytes: sizeOf(content), send, apply: () => tree.put(path, content) }
