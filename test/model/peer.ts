@@ -133,14 +133,9 @@ export class Peer {
 
   /** Whether the gateway refuses a block as denied. */
   async refuses(cid: string): Promise<boolean> {
-    return (await this.statusOf(cid)) === 410
-  }
-
-  /** The gateway's status for a block. It is 412 if this peer's store works and lacks the block. */
-  async statusOf(cid: string): Promise<number> {
     const headers = { 'cache-control': 'only-if-cached' }
     const url = `http://127.0.0.1:${this.#ports.gateway}/ipfs/${cid}?format=raw`
-    return (await fetch(url, { method: 'HEAD', headers, signal: AbortSignal.timeout(60_000) })).status
+    return (await fetch(url, { method: 'HEAD', headers, signal: AbortSignal.timeout(60_000) })).status === 410
   }
 
   /** Sends Kubo's `block/rm`. @returns the answer, which may be a refusal */

@@ -111,9 +111,9 @@ async function recover(world: World, writes = false): Promise<void> {
       await cluster.client().denials.add(cid, 'a test of the logs')
       await cluster.client().denials.remove(cid)
       // An error of the disk may have ended a peer's IPFS node, which then needs a moment to start again.
-      for (const peer of cluster.running) {
-        const status = await peer.statusOf(absentCid())
-        demand(status === 412, 'no-recovery', `the gateway of ${peer.daemon.name} answers ${status}`)
+      for (const { daemon } of cluster.running) {
+        const { error } = (await daemon.client.id()).ipfs
+        demand(error === '', 'no-recovery', `the IPFS node of ${daemon.name} does not answer: ${error}`)
       }
     }
     await cluster.pins()
