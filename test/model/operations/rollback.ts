@@ -38,8 +38,11 @@ export const rollbackOperations: Operations = {
       for (const peer of cluster.running)
         for (const block of lost) {
           await world.eventually(async () => {
-            const { copies } = await peer.daemon.client.statusCount({ local: true })
-            demand(!copies.pinning && !copies.pin_queued, 'stuck', `${peer.daemon.name} is still pinning`)
+            // Other pins may wait for content that no peer has.
+            for (const { item } of tree.roots) {
+              const { status } = (await peer.daemon.client.status(item.cid)).peerMap[peer.daemon.id]!
+              demand(!/^(?:pinning|pin_queued)$/.test(status), 'stuck', `${peer.daemon.name} is still pinning`)
+            }
           })
           await harm(world, peer, [block])
           await peer.damage(block)
