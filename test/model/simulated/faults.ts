@@ -68,6 +68,9 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   }
 }
 
+/** A peer reads the free space of its disks at this interval, and refuses content until then. */
+const SPACE_CHECK_MS = 2000
+
 /** The steps that get faults. The others stop or replace peers themselves, or depend on their own timing. */
 const TARGETS =
   /^(?:add|add-no-pin|pin|rm|gc|replace|restore|purge|publish|owner-add|sync|tree-(?:write|cp|mv|rm|purge))$/
@@ -135,6 +138,7 @@ function beginFault(world: World, { name, args }: Step): Promise<void> | undefin
       const end = await FAULTS[args.amid!]!(victim, others)
       await delay(Number(args.for ?? 1000))
       end()
+      if (args.amid === 'full-disk') await delay(SPACE_CHECK_MS)
       await recover(world, ['failing-disk', 'full-disk'].includes(args.amid!))
     })
     .catch((error: unknown) => {
