@@ -188,6 +188,8 @@ export class World {
           const isExcused = !this.cluster.isWhole || (error instanceof ApiError && error.retryable)
           throw isExcused ? new Undecided(String(error)) : new Violation('error', String(error), true)
         }
+        // An upload without any copy has the code of a refusal, but its pin stays. Its copies may still arrive.
+        if (!this.cluster.isWhole && error.message.includes('It stays pinned')) throw new Undecided(String(error))
         if (mayRefuse) return undefined
         // The leader learns only after a moment that a peer is back.
         throw new Violation('refused', String(error), !error.retryable)
