@@ -5,6 +5,8 @@ export class Machine {
   skewMs = 0
   /** The mean time for which a packet from or to this machine travels, in addition to the other machine's time. */
   latencyMs = 0.1
+  /** A constant time that is added to `latencyMs`, like that of a full queue in its router. */
+  delayMs = 0
   /** The rate of its uplink, which all its connections share. */
   bytesPerMs = Infinity
   /** The machines that its packets do not reach. They are delivered when the machine is removed from this set. */

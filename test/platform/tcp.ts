@@ -60,7 +60,7 @@ class Wire {
     let delayMs = kernel.jitter(from === to ? 0.05 : from.latencyMs + to.latencyMs)
     if (from !== to) {
       from.busyUntilMs = Math.max(from.busyUntilMs, kernel.nowMs) + (bytes - (bytes % BILLED_BYTES)) / from.bytesPerMs
-      delayMs += from.busyUntilMs - kernel.nowMs
+      delayMs += from.busyUntilMs - kernel.nowMs + from.delayMs + to.delayMs
     }
     this.#lane.after(delayMs, 'packet', () => this.#waiting.push(arrive) === 1 && this.#deliver(), null)
   }

@@ -10,7 +10,8 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 export type Libp2pHost = Pick<
   Libp2p,
   'peerId' | 'dialProtocol' | 'handle' | 'unhandle' | 'addEventListener' | 'removeEventListener'
->
+> &
+  Partial<Pick<Libp2p, 'getConnections'>>
 
 /** A logger for messages to the operator. */
 export interface WireLogger {

@@ -132,7 +132,7 @@ export class Detector {
     }
     if (link.up && nowMs - link.pingedMs >= pingRetryMs) this.#links.ping(link)
     const factor = (1 + HEALTH_STEP * this.#badness) * (link.up || link.lost ? 1 : CONNECT_FACTOR) * link.timeoutFactor
-    const silentMs = nowMs - link.silentSinceMs
+    const silentMs = nowMs - link.silentSinceMs - 2 * link.roundTripMs
     if (silentMs >= directTimeoutMs * factor && link.asked === undefined) this.#askOthers(link)
     if (silentMs < probeTimeoutMs * factor) return
     if (link.asked !== undefined && link.asked.size > 0) this.worsen()

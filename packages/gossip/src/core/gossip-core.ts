@@ -267,7 +267,9 @@ export class GossipCore {
       return
     }
     const { nowMs } = this.#step
-    if (nowMs - suspect.sinceMs < suspicionTimeoutMs(entry.accusation, this.#live - 1, this.#options)) {
+    // The accusation must reach the member, and its refutation must come back.
+    const slackMs = 2 * (this.#links.get(peerId)?.roundTripMs ?? 0)
+    if (nowMs - suspect.sinceMs - slackMs < suspicionTimeoutMs(entry.accusation, this.#live - 1, this.#options)) {
       if (nowMs - suspect.toldMs < RETELL_MS) return
       suspect.toldMs = nowMs
       this.#links.spread(peerId, 'accusation', undefined)
@@ -424,7 +426,7 @@ export class GossipCore {
     this.#detector.onHeard(link)
     const { body } = message
     if (body.type === 'ping') this.#links.send(link, { type: 'ack', sequence: body.sequence })
-    else if (body.type === 'ack') link.acknowledged = Math.max(link.acknowledged, body.sequence)
+    else if (body.type === 'ack') this.#links.onAcknowledged(link, body.sequence)
     this.#detector.onMessage(link, message)
     this.#comparison.onMessage(link, message)
     this.#comparison.onHash(link, message.tableHash)

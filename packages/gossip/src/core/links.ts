@@ -26,6 +26,9 @@ const MAX_BURST = 64
 /** Estimated size of an encoded accusation. */
 const ACCUSATION_BYTES = 300
 
+/** A longer delay is an outage, and not a property of the link. */
+const LONGEST_ROUND_TRIP_MS = 5000
+
 /** What a linked peer needs to be told about a member. With `record`, any accusation against the member is sent too. */
 type Lacks = 'record' | 'accusation'
 
@@ -55,6 +58,11 @@ export interface Link {
    * managed to connect, so that such accusations become less frequent.
    */
   timeoutFactor: number
+  /** The ping whose acknowledgement is being timed. */
+  timed: { readonly sequence: number; readonly atMs: number } | undefined
+  /** The shorter of the last two round trips, so that a single pause does not count. All timeouts of the link allow for it. */
+  roundTripMs: number
+  lastRoundTripMs: number
   readonly news: Map<string, Lacks>
   newsSentMs: number
   /** The highest sequence number of a ping that the peer has acknowledged. */
@@ -108,6 +116,9 @@ export class Links {
         asked: undefined,
         isIndirect: false,
         timeoutFactor: 1,
+        timed: undefined,
+        roundTripMs: 0,
+        lastRoundTripMs: 0,
         news: new Map(),
         newsSentMs: Number.NEGATIVE_INFINITY,
         acknowledged: 0,
@@ -146,6 +157,20 @@ export class Links {
     link.pingedMs = nowMs
     link.silentSinceMs ??= nowMs
     this.send(link, { type: 'ping', sequence: ++this.#sequence })
+    if (link.up) link.timed ??= { sequence: this.#sequence, atMs: nowMs }
+  }
+
+  onAcknowledged(link: Link, sequence: number): void {
+    link.acknowledged = Math.max(link.acknowledged, sequence)
+    if (link.timed === undefined || sequence < link.timed.sequence) return
+    const sampleMs = Math.min(this.#step.nowMs - link.timed.atMs, LONGEST_ROUND_TRIP_MS)
+    if (sequence === link.timed.sequence) {
+      link.roundTripMs = Math.min(sampleMs, link.lastRoundTripMs)
+      link.lastRoundTripMs = sampleMs
+    }
+    link.timed = undefined
+    // A long sample is checked at once, before the peer is accused for it again.
+    if (sampleMs > link.roundTripMs + this.#options.directTimeoutMs) this.ping(link)
   }
 
   /** The sequence number of the most recent ping. */

@@ -17,7 +17,7 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { boundedYamux, fastNoise, tls } from '@quorate/wire'
-import { DialOrder, offered } from '@quorate/wire/hosts'
+import { DialOrder, finishSlowHandshakes, INBOUND_HANDSHAKE_MS, offered } from '@quorate/wire/hosts'
 import { announceListenAddresses } from '@quorate/wire/library-patches'
 import type { Libp2pOptions } from 'libp2p'
 import type { SharedPort } from './direct/shared-port.ts'
@@ -77,7 +77,7 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
   const isPublic = init.network === 'public'
   const basic = { announceListenAddresses, identify: identify(), ping: ping() }
   const { guard, limits, certificate } = init
-  const plain = init.port?.watch(tcp()) ?? tcp()
+  const plain = finishSlowHandshakes(init.port?.watch(tcp()) ?? tcp(), init.isSource)
   const dialOrder = new DialOrder(init.isSource)
   const self = peerIdFromPrivateKey(init.privateKey)
   const withOuter = (addresses: Multiaddr[]): Multiaddr[] => {
@@ -107,6 +107,7 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
     streamMuxers: [boundedYamux(yamux())],
     connectionManager: {
       addressSorter: dialOrder.compare,
+      inboundUpgradeTimeout: INBOUND_HANDSHAKE_MS,
       maxConnections: OUT_OF_REACH,
       maxParallelDials: OUT_OF_REACH,
       maxDialQueueLength: OUT_OF_REACH,

@@ -11,6 +11,7 @@ import { becomeLeader } from './leading.ts'
 import { isVoter, membersOf } from './members.ts'
 import type { PreVoteRequest, PreVoteResponse, VoteRequest, VoteResponse } from './messages.ts'
 import { STREAM_LOSS_RETRIES, STREAM_LOSS_WAIT_MS } from './options.ts'
+import { noteVote, noteVoteAnswered, noteVoteSent, silenceMs } from './pace.ts'
 import { tallyVotes } from './quorum.ts'
 import { becomeFollower } from './roles.ts'
 import type { CoreState } from './state.ts'
@@ -64,6 +65,7 @@ function startPreVote(s: CoreState): void {
 /** Begins a term as a candidate. The requests are sent, and the node's own vote counts, once term and vote are durable. */
 function startElection(s: CoreState, transfer: boolean): void {
   s.setHardState(s.term + 1, s.id)
+  noteVote(s)
   s.role = 'candidate'
   s.leader = undefined
   waitForVotes(s)
@@ -93,6 +95,7 @@ function electors(s: CoreState): NodeId[] {
 
 /** Counts this candidate's vote for itself once it is on disk. Called whenever data became durable. */
 export function countOwnVote(s: CoreState): void {
+  noteVoteSent(s)
   if (s.role !== 'candidate' || s.votes.has(s.id) || !s.ownVoteDurable) return
   s.votes.set(s.id, true)
   countVotes(s)
@@ -112,7 +115,7 @@ function countVotes(s: CoreState): void {
 export function isSticky(s: CoreState, candidate: NodeId): boolean {
   if (s.leading !== undefined) return true
   if (s.leader === undefined || s.leader === candidate) return false
-  return s.nowMs - s.leaderContactMs < s.options.electionTimeoutMs
+  return s.nowMs - s.leaderContactMs < silenceMs(s)
 }
 
 /** Answers a pre-vote. Changes neither state nor timer. A refusal contains this node's term, so that a sender that is behind learns it. */
@@ -137,7 +140,10 @@ export function onVoteRequest(s: CoreState, from: NodeId, message: VoteRequest):
   const free = s.votedFor === from || (s.votedFor === undefined && s.leader === undefined)
   const granted = free && s.log.isUpToDate(message.lastIndex, message.lastTerm)
   if (granted) {
-    if (s.votedFor === undefined) s.setHardState(s.term, from)
+    if (s.votedFor === undefined) {
+      s.setHardState(s.term, from)
+      noteVote(s)
+    }
     s.earlyCampaigns = 0
     s.resetElectionDeadline()
   }
@@ -145,6 +151,7 @@ export function onVoteRequest(s: CoreState, from: NodeId, message: VoteRequest):
 }
 
 export function onVoteResponse(s: CoreState, from: NodeId, message: VoteResponse): void {
+  noteVoteAnswered(s)
   if (s.role !== 'candidate') return
   s.votes.set(from, message.granted)
   countVotes(s)

@@ -9,6 +9,7 @@
  * tick, and `transfer.ts` asks for the best successor. hashicorp/raft #503, #612, #614 and #666 show what happens without these rules.
  */
 
+import { timeoutMs } from './pace.ts'
 import type { Progress } from './progress.ts'
 import { hasCommittedInTerm } from './reads.ts'
 import type { CoreState, Leading } from './state.ts'
@@ -24,7 +25,7 @@ const HEALTH_RANK: Readonly<Record<Health, number>> = { unfit: 0, degraded: 1, g
 const UNFIT_STAY_TIMEOUTS = 2
 
 /** After this many undisturbed election timeouts, a leader hands over to a voter of higher priority. */
-const SETTLED_TIMEOUTS = 10
+export const SETTLED_TIMEOUTS = 10
 
 /**
  * The wait after an attempt, in election timeouts on top of the above. Proposals are refused during an attempt, and it may fail. The wait doubles
@@ -49,7 +50,7 @@ export function onHealth(s: CoreState, health: Health): void {
  * lately, and has everything that is committed. The others say whether it should.
  */
 function merits(s: CoreState, peer: Progress): readonly number[] {
-  const heard = peer.contactAtMs >= s.nowMs - s.options.electionTimeoutMs
+  const heard = peer.contactAtMs >= s.nowMs - timeoutMs(s)
   const complete = peer.matchIndex >= s.log.commitIndex
   return [Number(heard), Number(complete), HEALTH_RANK[peer.health], peer.priority, peer.matchIndex]
 }
@@ -87,7 +88,7 @@ export function bestSuccessor(
  */
 export function betterLeader(s: CoreState, leading: Leading): Progress | undefined {
   if (s.transfer !== undefined || !hasCommittedInTerm(s, leading)) return undefined
-  const { electionTimeoutMs, priority } = s.options
+  const [{ priority }, electionTimeoutMs] = [s.options, timeoutMs(s)]
   const unfit = s.health === 'unfit'
   const settledMs = s.nowMs - (unfit ? Math.max(leading.settledFromMs, s.healthSinceMs) : leading.settledFromMs)
   if (settledMs < (unfit ? UNFIT_STAY_TIMEOUTS : SETTLED_TIMEOUTS) * electionTimeoutMs) return undefined

@@ -7,9 +7,10 @@ import { betterLeader, noteHandOver } from './fitness.ts'
 import { settleLevel } from './levels.ts'
 import { forgetRemovedPeers, leaveIfRemoved, settleMembership, trackPeers } from './membership.ts'
 import type { AppendEntriesResponse } from './messages.ts'
+import { noteLeader, silenceMs, timeoutMs } from './pace.ts'
 import type { Progress } from './progress.ts'
 import { quorumReached } from './quorum.ts'
-import { adoptFollowerReads, hasCommittedInTerm, releaseReads } from './reads.ts'
+import { adoptFollowerReads, beginProbe, hasCommittedInTerm, releaseReads } from './reads.ts'
 import { appendOwn, flushPeers, sendDueHeartbeats } from './replication.ts'
 import { becomeFollower } from './roles.ts'
 import { tickSnapshots } from './snapshots.ts'
@@ -33,6 +34,7 @@ export function becomeLeader(s: CoreState): void {
   s.role = 'leader'
   s.leader = s.id
   s.earlyCampaigns = 0
+  noteLeader(s)
   s.votes.clear()
   const leading: Leading = {
     peers: new Map(),
@@ -153,9 +155,9 @@ function noteOwnDisk({ log, nowMs }: CoreState, leading: Leading): void {
  * all disks hang, for example because they share a machine, no other node would lead better. If this is the only voter, no other node can lead.
  */
 function diskStepDownReason(s: CoreState, { diskBehind }: Leading): string | undefined {
-  const { electionTimeoutMs } = s.options
-  if (diskBehind === undefined || s.nowMs - diskBehind.sinceMs <= electionTimeoutMs) return undefined
-  return `the others have held entry ${diskBehind.index} for longer than ${electionTimeoutMs} ms, and the disk here does not`
+  const limitMs = Math.max(timeoutMs(s), silenceMs(s))
+  if (diskBehind === undefined || s.nowMs - diskBehind.sinceMs <= limitMs) return undefined
+  return `the others have held entry ${diskBehind.index} for longer than ${Math.round(limitMs)} ms, and the disk here does not`
 }
 
 /** Ends each step of a leader: commits, does what follows from a commit, and sends messages. */
@@ -195,10 +197,11 @@ export function tickLeader(s: CoreState, leading: Leading, stalledMs: number): v
   }
   tickSnapshots(s, leading)
   forgetRemovedPeers(s, leading)
+  beginProbe(s, leading)
   sendDueHeartbeats(s, leading)
 }
 
-/** Whether a quorum answered within an election timeout. A leader without a quorum steps down (check-quorum). */
+/** Whether a quorum has answered lately. A leader without a quorum steps down (check-quorum). */
 function hearsQuorum(s: CoreState, leading: Leading): boolean {
   const heardMs = quorumReached(s.log.config.config, (id) => {
     if (id === s.id) return s.nowMs
@@ -206,5 +209,5 @@ function hearsQuorum(s: CoreState, leading: Leading): boolean {
     return peer === undefined ? leading.quorumFloorMs : Math.max(peer.contactAtMs, peer.knownSinceMs)
   })
   if (heardMs > leading.quorumFloorMs) leading.toleratedPauses = 0
-  return s.nowMs - Math.max(heardMs, leading.quorumFloorMs) <= s.options.electionTimeoutMs
+  return s.nowMs - Math.max(heardMs, leading.quorumFloorMs) <= silenceMs(s)
 }

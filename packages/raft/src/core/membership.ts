@@ -7,6 +7,7 @@
 
 import { encodeConfig, isJoint, isVoter, leaveJoint, membersOf, planChange } from './members.ts'
 import { REMOVAL_NOTICE_TIMEOUTS } from './options.ts'
+import { timeoutMs } from './pace.ts'
 import { Progress } from './progress.ts'
 import { hasCommittedInTerm } from './reads.ts'
 import { appendOwn } from './replication.ts'
@@ -97,7 +98,7 @@ export function settleMembership(s: CoreState, leading: Leading): void {
   }
   for (const peer of leading.peers.values()) {
     if (peer.removalNoticeUntilMs === Number.POSITIVE_INFINITY) {
-      peer.removalNoticeUntilMs = s.nowMs + REMOVAL_NOTICE_TIMEOUTS * s.options.electionTimeoutMs
+      peer.removalNoticeUntilMs = s.nowMs + REMOVAL_NOTICE_TIMEOUTS * timeoutMs(s)
     }
   }
 }

@@ -11,6 +11,7 @@ const MIB = 1024 * 1024
 /** The defaults that {@link CoreOptions} documents. */
 export const defaultCoreOptions: CoreOptions = {
   electionTimeoutMs: 450,
+  longestTimeoutMs: 30_000,
   heartbeatMs: 75,
   maxEntryBytes: MIB,
   maxAppendBytes: MIB,
@@ -52,15 +53,16 @@ export const SNAPSHOT_LOG_FACTOR = 4
 /** After the removal of a peer is committed, the leader tells the peer so for this many election timeouts. */
 export const REMOVAL_NOTICE_TIMEOUTS = 2
 
-/** Reads on a follower that no leader confirmed are refused after this many election timeouts. */
+/** A follower that hears no leader refuses its reads after this many election timeouts. */
 export const READ_TIMEOUTS = 2
 
 /** @throws {RangeError} when an option breaks a rule. The message names the option, its value and the rule. */
 export function checkCoreOptions(options: CoreOptions): void {
   const { priority, ...others } = options
   for (const [name, value] of Object.entries(others) as [keyof CoreOptions, number][]) {
+    if (value === undefined && (name === 'longestTimeoutMs' || name === 'leaderSilenceMs')) continue
     const smallest = name === 'trailingEntries' ? 0 : 1
-    const whole = name === 'electionTimeoutMs' || name === 'heartbeatMs' || Number.isSafeInteger(value)
+    const whole = name.endsWith('Ms') || Number.isSafeInteger(value)
     if (!whole || !(value >= smallest) || value === Number.POSITIVE_INFINITY) {
       throw new RangeError(
         `${name} is ${value}, but must be a number of at least ${smallest}, and whole unless it is a time`

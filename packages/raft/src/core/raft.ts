@@ -9,6 +9,7 @@
  * | `replication.ts`, `progress.ts` | which messages are sent to which peer |
  * | `membership.ts`, `members.ts` | changes of the configuration |
  * | `transfer.ts`, `fitness.ts` | transfers of leadership, and to which node |
+ * | `pace.ts` | timeouts that fit the disks and links |
  * | `stalls.ts` | pauses of this node's process |
  * | `reads.ts` | linearizable reads |
  * | `levels.ts`, `announcements.ts` | feature levels |
@@ -46,7 +47,8 @@ import { configFault, EMPTY_CONFIG, sameConfig } from './members.ts'
 import { changeMembers } from './membership.ts'
 import type { Message } from './messages.ts'
 import { checkCoreOptions } from './options.ts'
-import { askLeader, onReadIndexRequest, onReadIndexResponse, read, tickFollowerReads } from './reads.ts'
+import { silenceMs, timeoutMs } from './pace.ts'
+import { askLeader, endProbe, onReadIndexRequest, onReadIndexResponse, read, tickFollowerReads } from './reads.ts'
 import { becomeFollower } from './roles.ts'
 import {
   onCompactable,
@@ -220,6 +222,7 @@ class Core implements RaftCore {
       priority: s.options.priority,
       level: s.log.levels.at(s.log.commitIndex),
       supportedLevel: s.supportedLevel,
+      timeouts: { electionMs: timeoutMs(s), silenceMs: silenceMs(s) },
       peers: peerStatuses(s, nowMs)
     }
   }
@@ -323,6 +326,7 @@ function tick(s: CoreState): void {
   const gapMs = s.lastTickMs === undefined ? 0 : s.nowMs - s.lastTickMs
   const stalled = gapMs > s.options.electionTimeoutMs / 2
   s.lastTickMs = s.nowMs
+  if (stalled) s.pace.pausedUntilMs = s.nowMs
   if (s.leading !== undefined) {
     tickLeader(s, s.leading, stalled ? gapMs : 0)
     return
@@ -459,6 +463,7 @@ function peerAnswered(
   if (peer === undefined) return
   peer.contactAtMs = s.nowMs
   peer.readPosition = Math.max(peer.readPosition, message.readPosition)
+  endProbe(s, s.leading!, peer)
   if (message.type === 'append-entries-response') onAppendEntriesResponse(s, peer, message)
   else onInstallSnapshotResponse(s, peer, message)
 }
@@ -493,4 +498,6 @@ function peerUp(s: CoreState, id: NodeId): void {
 function peerDown(s: CoreState, id: NodeId): void {
   s.leading?.peers.get(id)?.streamChanged()
   if (s.role === 'follower' && s.leader === id) onLeaderStreamLost(s)
+  // The candidate for which this node has voted may be gone.
+  if (s.votedFor === id) s.pace.holdUntilMs = Number.NEGATIVE_INFINITY
 }

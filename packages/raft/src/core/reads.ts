@@ -11,6 +11,8 @@
 
 import type { ReadIndexRequest, ReadIndexResponse } from './messages.ts'
 import { MAX_WAITING_READS, READ_TIMEOUTS } from './options.ts'
+import { adapts, measureHeartbeats, silenceMs, timeoutMs } from './pace.ts'
+import type { Progress } from './progress.ts'
 import { quorumReached } from './quorum.ts'
 import type { CoreState, LeaderRead, Leading } from './state.ts'
 import type { NodeId } from './types.ts'
@@ -22,12 +24,12 @@ export function read(s: CoreState, ticket: number): void {
     else addLeaderRead(s, s.leading, ticket, undefined, 0)
     return
   }
-  const { waiting, asked } = s.followerReads
-  if (waiting.length + (asked?.reads.length ?? 0) >= MAX_WAITING_READS) {
+  const { waiting, lastId } = s.followerReads
+  if (waiting.length >= MAX_WAITING_READS) {
     s.refuse(ticket, 'busy', tooMany())
     return
   }
-  waiting.push({ ticket, atMs: s.nowMs })
+  waiting.push({ ticket, atMs: s.nowMs, id: lastId + 1 })
   askLeader(s)
 }
 
@@ -113,57 +115,60 @@ export function dropLeaderReads(s: CoreState, leading: Leading): void {
   leading.reads = []
 }
 
+/** Measures the round trip to a quorum with a read position that belongs to no read. Called by each tick of a leader. */
+export function beginProbe(s: CoreState, leading: Leading): void {
+  if (adapts(s.options) && !s.isOnlyVoter) s.pace.probe ??= { position: ++leading.readPosition, atMs: s.nowMs }
+}
+
+export function endProbe(s: CoreState, leading: Leading, answering: Progress): void {
+  const { probe } = s.pace
+  if (probe === undefined || answering.readPosition < probe.position) return
+  if (confirmedPosition(s, leading) < probe.position) return
+  measureHeartbeats(s, probe.atMs)
+  s.pace.probe = undefined
+}
+
 /** This node became leader, so it handles its own waiting reads itself. */
 export function adoptFollowerReads(s: CoreState, leading: Leading): void {
-  const { waiting, asked } = s.followerReads
-  const reads = asked === undefined ? waiting : [...asked.reads, ...waiting]
-  s.followerReads.waiting = []
-  s.followerReads.asked = undefined
-  for (const { ticket } of reads) addLeaderRead(s, leading, ticket, undefined, 0)
+  for (const { ticket } of s.followerReads.waiting.splice(0)) addLeaderRead(s, leading, ticket, undefined, 0)
 }
 
 /** Asks the leader about all waiting reads, unless a request is under way. Reads that arrive after a request wait for the next one. */
 export function askLeader(s: CoreState): void {
-  const reads = s.followerReads
-  if (reads.asked !== undefined || reads.waiting.length === 0 || s.leader === undefined) return
-  reads.asked = { id: ++reads.lastId, reads: reads.waiting, sentAtMs: s.nowMs }
-  reads.waiting = []
-  s.send(s.leader, { type: 'read-index-request', term: s.term, id: reads.asked.id })
+  const { waiting, lastId } = s.followerReads
+  if (waiting.length > 0 && waiting[0]!.id > lastId) sendRequest(s)
 }
 
-/** Handles the leader's answer. An index for the current request is valid however late it comes, because it was noted after the request was sent. */
-export function onReadIndexResponse(s: CoreState, message: ReadIndexResponse): void {
-  const { asked } = s.followerReads
+/** Sends a request for all waiting reads. It has a new number if a read has arrived since the last one. */
+function sendRequest(s: CoreState): void {
+  const reads = s.followerReads
+  if (s.leader === undefined) return
+  reads.lastId = reads.waiting.at(-1)!.id
+  reads.sentAtMs = s.nowMs
+  s.send(s.leader, { type: 'read-index-request', term: s.term, id: reads.lastId })
+}
+
+/** Handles the leader's answer. However late it comes, its index is valid for the reads that arrived before its request was first sent. */
+export function onReadIndexResponse(s: CoreState, { id, index }: ReadIndexResponse): void {
+  const reads = s.followerReads
   // If there is no index, the next tick repeats the request. Repeating it at once could loop at the speed of the network.
-  if (asked === undefined || message.index === undefined) return
-  if (message.id !== asked.id) return
-  s.followerReads.asked = undefined
-  for (const { ticket } of asked.reads) s.out.push({ type: 'read-ready', ticket, index: message.index })
+  if (index === undefined || id > reads.lastId) return
+  const count = reads.waiting.findLastIndex((waiting) => waiting.id <= id) + 1
+  for (const { ticket } of reads.waiting.splice(0, count)) s.out.push({ type: 'read-ready', ticket, index })
   askLeader(s)
 }
 
-/** Repeats a request that was not answered, and refuses reads that were not confirmed in time. */
+/**
+ * Repeats a request that was not answered, and refuses reads that were not confirmed in time. While the leader is heard, its answer may only be
+ * late, so the reads wait as long as the longest timeout.
+ */
 export function tickFollowerReads(s: CoreState): void {
-  const reads = s.followerReads
-  const oldest = s.nowMs - READ_TIMEOUTS * s.options.electionTimeoutMs
-  if (reads.asked?.reads.every((waiting) => waiting.atMs < oldest)) {
-    for (const { ticket } of reads.asked.reads) refuseUnconfirmed(s, ticket)
-    reads.asked = undefined
-  }
-  while (reads.waiting.length > 0 && reads.waiting[0]!.atMs < oldest)
-    refuseUnconfirmed(s, reads.waiting.shift()!.ticket)
-  if (reads.asked !== undefined && s.leader !== undefined && s.nowMs - reads.asked.sentAtMs >= s.options.heartbeatMs) {
-    reads.asked.sentAtMs = s.nowMs
-    s.send(s.leader, { type: 'read-index-request', term: s.term, id: reads.asked.id })
-  }
-  askLeader(s)
-}
-
-function refuseUnconfirmed(s: CoreState, ticket: number): void {
-  const waited = READ_TIMEOUTS * s.options.electionTimeoutMs
-  s.refuse(
-    ticket,
-    'leadership-lost',
-    `no leader confirmed the read within ${waited} ms; the last known leader is ${s.leader ?? 'none'}`
-  )
+  const { waiting, sentAtMs } = s.followerReads
+  if (waiting.length === 0) return
+  const isHeard = s.leader !== undefined && s.nowMs - s.leaderContactMs < silenceMs(s)
+  const limitMs = Math.max(READ_TIMEOUTS * timeoutMs(s), (isHeard && s.options.longestTimeoutMs) || 0)
+  const detail = `no leader confirmed the read within ${Math.round(limitMs)} ms; the last known leader is ${s.leader ?? 'none'}`
+  const count = waiting.findLastIndex(({ atMs }) => atMs < s.nowMs - limitMs) + 1
+  for (const { ticket } of waiting.splice(0, count)) s.refuse(ticket, 'leadership-lost', detail)
+  if (waiting.length > 0 && s.nowMs - sentAtMs >= s.options.heartbeatMs) sendRequest(s)
 }

@@ -1,5 +1,6 @@
 /** How a node becomes a follower, from every role and for every reason. `election.ts` and `becomeLeader` in `leading.ts` handle the other transitions. */
 
+import { measureHeartbeats, noteLeader, silenceMs } from './pace.ts'
 import { dropLeaderReads } from './reads.ts'
 import type { CoreState } from './state.ts'
 import type { NodeId, Term } from './types.ts'
@@ -14,6 +15,7 @@ export function becomeFollower(s: CoreState, term: Term, leader: NodeId | undefi
   const wasLeading = s.leading
   if (term > s.term) s.setHardState(term, undefined)
   s.role = 'follower'
+  if (leader !== undefined) s.leaderContactMs = s.nowMs
   s.leader = leader
   s.votes.clear()
   if (wasLeading !== undefined) {
@@ -27,6 +29,9 @@ export function becomeFollower(s: CoreState, term: Term, leader: NodeId | undefi
 /** A message of this term's leader arrived: restarts the election timer. */
 export function heardLeader(s: CoreState, leader: NodeId): void {
   if (s.role !== 'follower' || s.leader !== leader) becomeFollower(s, s.term, leader)
+  // A gap counts only if it was shorter than the timeout, so a partition does not slow down the next election.
+  else if (s.nowMs - s.leaderContactMs < silenceMs(s)) measureHeartbeats(s, s.leaderContactMs)
+  noteLeader(s)
   s.leaderContactMs = s.nowMs
   s.earlyCampaigns = 0
   s.resetElectionDeadline()

@@ -11,6 +11,7 @@ import { invariant } from './invariants.ts'
 import { configFault } from './members.ts'
 import type { InstallSnapshotRequest, InstallSnapshotResponse } from './messages.ts'
 import { PEER_FORGOTTEN_TIMEOUTS, SNAPSHOT_LOG_FACTOR } from './options.ts'
+import { timeoutMs } from './pace.ts'
 import type { Progress } from './progress.ts'
 import { heardLeader } from './roles.ts'
 import type { CoreState, Leading } from './state.ts'
@@ -21,7 +22,7 @@ const MAX_SNAPSHOT_DOUBLINGS = 6
 
 /** Asks for a snapshot for a peer whose next entry is no longer in the log. Only if the peer answers, and not in a loop. */
 export function startSnapshot(s: CoreState, peer: Progress): void {
-  const answers = s.nowMs - peer.contactAtMs < s.options.electionTimeoutMs
+  const answers = s.nowMs - peer.contactAtMs < timeoutMs(s)
   if (!answers || s.nowMs < peer.snapshotNotBeforeMs) return
   peer.becomeSnapshot(s.nowMs)
   s.out.push({ type: 'need-snapshot', to: peer.id })
@@ -66,7 +67,7 @@ export function onInstallSnapshotResponse(s: CoreState, peer: Progress, message:
 
 /** Gives up on silent transfers, so that they do not prevent compaction forever. */
 export function tickSnapshots(s: CoreState, leading: Leading): void {
-  const oldest = s.nowMs - PEER_FORGOTTEN_TIMEOUTS * s.options.electionTimeoutMs
+  const oldest = s.nowMs - PEER_FORGOTTEN_TIMEOUTS * timeoutMs(s)
   for (const peer of leading.peers.values()) {
     if (peer.state === 'snapshot' && peer.snapshotAtMs < oldest) retrySnapshotLater(s, peer)
   }
@@ -159,7 +160,7 @@ export function onCompactable(s: CoreState, index: Index): void {
   let forSnapshots = limit
   for (const peer of s.leading?.peers.values() ?? []) {
     const silentMs = s.nowMs - Math.max(peer.contactAtMs, peer.knownSinceMs)
-    const forgotten = silentMs > PEER_FORGOTTEN_TIMEOUTS * s.options.electionTimeoutMs
+    const forgotten = silentMs > PEER_FORGOTTEN_TIMEOUTS * timeoutMs(s)
     if (forgotten || peer.removalNoticeUntilMs !== undefined) continue
     if (peer.state !== 'snapshot') forPeers = Math.min(forPeers, peer.matchIndex)
     // A snapshot that is not made yet may be as old as the base.

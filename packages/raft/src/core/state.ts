@@ -12,6 +12,7 @@ import { invariant } from './invariants.ts'
 import type { Log } from './log.ts'
 import { isOnlyVoter } from './members.ts'
 import type { Message } from './messages.ts'
+import { measure, newPace, silenceMs, timeoutMs } from './pace.ts'
 import { Prng } from './prng.ts'
 import type { Progress } from './progress.ts'
 import type {
@@ -94,13 +95,11 @@ export interface Leading {
 
 /** Reads of this node while another leads. */
 export interface FollowerReads {
-  /** Reads that arrived after the last request to the leader. */
-  waiting: { readonly ticket: number; readonly atMs: number }[]
-  /** The request under way, and the reads that wait for its answer. */
-  asked:
-    | { readonly id: number; readonly reads: { readonly ticket: number; readonly atMs: number }[]; sentAtMs: number }
-    | undefined
+  /** Oldest first. `id` is the number of the first request that was sent after the read arrived; it is `lastId + 1` until then. */
+  waiting: { readonly ticket: number; readonly atMs: number; readonly id: number }[]
+  /** The number of the last request to the leader, and when it was sent. */
   lastId: number
+  sentAtMs: number
 }
 
 /** A transfer of leadership under way. It is kept after this node stopped leading, until the new leader is known. */
@@ -143,6 +142,7 @@ export class CoreState {
   earlyCampaigns = 0
   /** The end of the wait after the last pause. Milliseconds. */
   stallWaitEndMs = Number.NEGATIVE_INFINITY
+  readonly pace = newPace()
   /** Votes or pre-votes of the current election. */
   readonly votes = new Map<NodeId, boolean>()
   /** Set exactly while `role` is `leader`. */
@@ -181,7 +181,7 @@ export class CoreState {
     this.options = init.options
     this.checksum = init.checksum
     this.prng = new Prng(init.seed)
-    this.followerReads = { waiting: [], asked: undefined, lastId: (init.seed >>> 1) * QUESTIONS_PER_START }
+    this.followerReads = { waiting: [], sentAtMs: 0, lastId: (init.seed >>> 1) * QUESTIONS_PER_START }
     this.supportedLevel = init.supportedLevel ?? SUPPORTED_LEVEL
     this.log = log
     this.term = init.hardState.term
@@ -202,6 +202,10 @@ export class CoreState {
     this.#hardStateChanged = true
   }
 
+  get isHardStateDurable(): boolean {
+    return this.#durableTerm === this.term && this.#durableVote === this.votedFor
+  }
+
   /** Whether this node's vote for itself in this term is on disk. Only then does it count. */
   get ownVoteDurable(): boolean {
     return this.#durableTerm === this.term && this.#durableVote === this.id
@@ -212,8 +216,7 @@ export class CoreState {
    * once, otherwise together with the persist effect that makes them durable. No other code decides when a message may be sent.
    */
   send(to: NodeId, message: Message, throughIndex: Index = 0): void {
-    const remembered = this.#durableTerm === this.term && this.#durableVote === this.votedFor
-    if (remembered && throughIndex <= this.log.durableIndex) {
+    if (this.isHardStateDurable && throughIndex <= this.log.durableIndex) {
       this.out.push({ type: 'send', to, message })
     } else {
       this.#release.push({ to, message })
@@ -281,6 +284,7 @@ export class CoreState {
         this.#durableVote = persist.hardState.votedFor
       }
     }
+    if (done > 0) measure(this, 'write', this.#pending[0]!.atMs)
     this.#pending.splice(0, done)
   }
 
@@ -308,7 +312,7 @@ export class CoreState {
   /** Whether the disk hangs: a write has taken longer than an election timeout. */
   get diskStalled(): boolean {
     const oldest = this.#pending[0]
-    return oldest !== undefined && this.nowMs - oldest.atMs > this.options.electionTimeoutMs
+    return oldest !== undefined && this.nowMs - oldest.atMs > timeoutMs(this)
   }
 
   /** Whether this node is the only voter, so that it need not wait for others and cannot hand over. */
@@ -325,13 +329,14 @@ export class CoreState {
   /** When this node campaigns if it does not hear a leader before. Milliseconds. */
   get campaignMs(): number {
     if (this.electionDeadlineMs === undefined) return Number.POSITIVE_INFINITY
-    return Math.max(this.electionDeadlineMs + this.campaignDelayMs, this.stallWaitEndMs)
+    return Math.max(this.electionDeadlineMs + this.campaignDelayMs, this.stallWaitEndMs, this.pace.holdUntilMs)
   }
 
   /** Draws the end of an election timeout that begins now (paper §5.2). Milliseconds. */
   drawWaitEndMs(): number {
-    const timeout = this.options.electionTimeoutMs
-    return this.nowMs + this.prng.between(timeout, timeout + timeout * jitterShare(this.options))
+    const timeout = timeoutMs(this)
+    const least = this.leader === undefined ? timeout : silenceMs(this)
+    return this.nowMs + this.prng.between(least, least + timeout * jitterShare(this.options))
   }
 
   /** Restarts the election timeout (paper §5.2). The only voter does not wait, unless it still has a leader that may be adding other voters. */

@@ -7,6 +7,7 @@
  */
 
 import { bestSuccessor, isClearlyWell } from './fitness.ts'
+import { timeoutMs } from './pace.ts'
 import { becomeFollower } from './roles.ts'
 import type { CoreState, Leading } from './state.ts'
 import type { NodeId } from './types.ts'
@@ -49,7 +50,7 @@ export function beginTransfer(s: CoreState, ticket: number, to: NodeId | undefin
  */
 export function handOver(s: CoreState, to: NodeId, ticket: number | undefined, named: boolean): void {
   const timeouts = ticket === undefined ? OWN_ACCORD_TIMEOUTS : 1
-  s.transfer = { ticket, to, named, deadlineMs: s.nowMs + timeouts * s.options.electionTimeoutMs, sent: false }
+  s.transfer = { ticket, to, named, deadlineMs: s.nowMs + timeouts * timeoutMs(s), sent: false }
 }
 
 /** Tells the successor to campaign once it has all entries, because then it can win. Called at the end of each step of a leader. */
@@ -85,7 +86,7 @@ export function settleTransfer(s: CoreState): void {
     s.refuse(
       transfer.ticket,
       'transfer-failed',
-      `${transfer.to} did not take over within ${s.options.electionTimeoutMs} ms`
+      `${transfer.to} did not take over within ${Math.round(timeoutMs(s))} ms`
     )
   }
 }

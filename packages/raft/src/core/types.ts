@@ -178,8 +178,20 @@ export type Effect =
 
 /** Limits and times of a node. Times in milliseconds. */
 export interface CoreOptions {
-  /** The election timeout, drawn at random from [electionTimeoutMs, 2 × electionTimeoutMs). @default 450 */
+  /** The shortest election timeout. A node waits at random between its current timeout and twice as long. @default 450 */
   readonly electionTimeoutMs: number
+  /**
+   * The timeouts grow up to this value if disks or links are slow, and after failed elections. If it is undefined, they are fixed.
+   *
+   * @default 30000
+   */
+  readonly longestTimeoutMs?: number | undefined
+  /**
+   * A leader is replaced, or steps down, only after a silence of at least this length. That does not apply if the stream to the leader broke.
+   *
+   * @default electionTimeoutMs
+   */
+  readonly leaderSilenceMs?: number | undefined
   /** How often an idle leader sends heartbeats. Must be below electionTimeoutMs / 3. @default 75 */
   readonly heartbeatMs: number
   /** Largest payload of one entry. @default 1 MiB */
@@ -273,6 +285,8 @@ export interface CoreStatus {
   /** The committed feature level of the group, and the highest that this node's version knows. */
   readonly level: number
   readonly supportedLevel: number
+  /** The current election timeout, and how long a leader may be silent. Milliseconds. */
+  readonly timeouts?: { readonly electionMs: number; readonly silenceMs: number }
   /** Only on a leader. */
   readonly peers: readonly PeerStatus[]
 }

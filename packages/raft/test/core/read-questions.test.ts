@@ -1,4 +1,4 @@
-/** Read index requests and their answers when the follower restarts in between. */
+/** Read index requests and their answers when they are late, or the follower restarts in between. */
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
@@ -7,8 +7,15 @@ import { defaultCoreOptions } from '../../src/core/options.ts'
 import { createRaftCore } from '../../src/core/raft.ts'
 import type { Effect, Input } from '../../src/core/types.ts'
 
+const at = { prevIndex: 0, prevTerm: 0, prevChain: 0, commitIndex: 0, readPosition: 0 }
+const heartbeat: Input = {
+  type: 'receive',
+  from: 'a',
+  message: { type: 'append-entries-request', term: 1, entries: [], ...at }
+}
+
 /** A follower of `a` in term 1 that has just requested a read index. Returns the number of its request, and its inputs. */
-function followerThatAsks(seed: number): { id: number; step: (input: Input) => Effect[] } {
+function followerThatAsks(seed: number): { id: number; step: (input: Input, nowMs?: number) => Effect[] } {
   const core = createRaftCore({
     id: 'b',
     options: defaultCoreOptions,
@@ -19,17 +26,12 @@ function followerThatAsks(seed: number): { id: number; step: (input: Input) => E
     entries: [],
     appliedIndex: 0
   })
-  const step = (input: Input): Effect[] => {
+  const step = (input: Input, nowMs = 1): Effect[] => {
     const out: Effect[] = []
-    core.step(input, 1, out)
+    core.step(input, nowMs, out)
     return out
   }
-  const at = { prevIndex: 0, prevTerm: 0, prevChain: 0, commitIndex: 0, readPosition: 0 }
-  step({
-    type: 'receive',
-    from: 'a',
-    message: { type: 'append-entries-request', term: 1, entries: [], ...at }
-  })
+  step(heartbeat)
   const asked = step({ type: 'read', ticket: 1 }).find(
     (effect) => effect.type === 'send' && effect.message.type === 'read-index-request'
   )
@@ -47,4 +49,21 @@ it('does not use the answer to a request of an earlier start', () => {
   })
   assert.deepEqual(now.step(answer(before.id)), [])
   assert.deepEqual(now.step(answer(now.id)), [{ type: 'read-ready', ticket: 1, index: 7 }])
+})
+
+it('uses a late answer, but only for the reads that began before its request', () => {
+  const { id, step } = followerThatAsks(1)
+  const answer = (to: number): Input => ({
+    type: 'receive',
+    from: 'a',
+    message: { type: 'read-index-response', term: 1, id: to, index: 7 }
+  })
+  for (let nowMs = 75; nowMs <= 6000; nowMs += 75) {
+    step(heartbeat, nowMs)
+    if (nowMs === 3000) step({ type: 'read', ticket: 2 }, nowMs)
+    assert.ok(step({ type: 'tick' }, nowMs).every(({ type }) => type === 'send'))
+  }
+  assert.deepEqual(step(answer(id), 6000), [{ type: 'read-ready', ticket: 1, index: 7 }])
+  assert.deepEqual(step(answer(id), 6000), [])
+  assert.deepEqual(step(answer(id + 1), 6000), [{ type: 'read-ready', ticket: 2, index: 7 }])
 })

@@ -4,7 +4,7 @@
  * violation named `liveness`.
  */
 
-import { LONGEST_RETRY_TIMEOUTS } from '../../../raft/src/core/fitness.ts'
+import { LONGEST_RETRY_TIMEOUTS, SETTLED_TIMEOUTS } from '../../../raft/src/core/fitness.ts'
 import { membersOf } from '../../../raft/src/core/members.ts'
 import type { CoreStatus, Index, Term } from '../../../raft/src/core/types.ts'
 import { Violation } from '../violation.ts'
@@ -54,10 +54,11 @@ export class LivenessPhase {
 
   begin(): void {
     const { world, network, profile, around, nemesis, workload } = this.#c
+    const { delayUs = 0, writeUs = 0 } = profile.slowness ?? {}
     const calm: SwarmProfile = {
       ...profile,
-      network: { ...profile.network, minDelayUs: 200, meanDelayUs: 500, drop: 0, duplicate: 0, replay: 0 },
-      disk: { minWriteUs: 50, meanWriteUs: 200, stall: 0, stallUs: 1, failure: 0, slowestFactor: 1 },
+      network: { ...profile.network, minDelayUs: 200 + delayUs, meanDelayUs: 500, drop: 0, duplicate: 0, replay: 0 },
+      disk: { minWriteUs: 50 + writeUs, meanWriteUs: 200, stall: 0, stallUs: 1, failure: 0, slowestFactor: 1 },
       node: { ...profile.node, meanApplyUs: 50, meanSnapshotUs: 500, meanTransferUs: 1000, transferFailure: 0 }
     }
     around.profile = calm
@@ -120,11 +121,14 @@ export class LivenessPhase {
    */
   #patienceUs(retryTimeouts: number): number {
     const { slackUs = 0 } = this.#c
-    const { core, disk, network } = this.#c.profile
+    const { core, disk, network, slowness } = this.#c.profile
     const slowestUs = disk.slowestFactor > 1 ? SLOWEST_WRITE_US : 0
     return (
       slackUs +
       (PATIENCE_TIMEOUTS + retryTimeouts) * core.electionTimeoutMs * 1000 +
+      // Timeouts that have adapted to the faults fade within a minute. Lasting slowness must be overcome in two.
+      (core.longestTimeoutMs === undefined ? 0 : slowness === undefined ? 60_000_000 : 120_000_000) +
+      (slowness === undefined || retryTimeouts === 0 ? 0 : SETTLED_TIMEOUTS * core.longestTimeoutMs! * 1000) +
       disk.stallUs +
       slowestUs +
       network.replayDelayUs

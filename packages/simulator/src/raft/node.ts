@@ -208,6 +208,7 @@ export class SimNode implements SimActor, SteppedNode {
       const { conduct } = this.#around.panel
       const { nowMs } = this
       conduct?.ticks(this.view, nowMs)
+      if (this.#around.profile.core.longestTimeoutMs !== undefined) conduct?.adapts(this.view, this.status()?.timeouts)
       this.step(tickInput)
       if (this.core !== undefined) conduct?.ticked(this.view, nowMs, this.#known)
     }

@@ -89,6 +89,8 @@ export interface SwarmProfile {
   readonly workload: WorkloadProfile
   readonly traits: NodeTraitsProfile
   readonly overload: OverloadProfile
+  /** The least delay of each message and each write. Unlike a fault, it does not end. */
+  readonly slowness?: { readonly delayUs: number; readonly writeUs: number }
   /** The number of processes that can be added to the first voters. */
   readonly spares: number
 }
@@ -153,7 +155,9 @@ export const FAULT_FAMILIES = [
   'brokenState',
   'insistence',
   'astray',
-  'overload'
+  'overload',
+  'adaptive',
+  'slowWorld'
 ] as const
 export type FaultFamily = (typeof FAULT_FAMILIES)[number]
 
@@ -193,11 +197,14 @@ export function drawProfile(prng: Prng, without: readonly FaultFamily[] = [], pa
 function drawWorld(prng: Prng, without: readonly FaultFamily[]): SwarmProfile {
   const switches = drawSwitches(prng.fork('families'), without)
   const core = drawCore(prng.fork('core'), switches)
+  const [network, disk] = [drawNetwork(prng.fork('network'), switches), drawDisk(prng.fork('disk'), switches)]
+  const slowness = switches.slowWorld ? drawSlowness(prng.fork('slowness')) : undefined
   return {
     calm: switches.calm,
     core,
-    network: drawNetwork(prng.fork('network'), switches),
-    disk: drawDisk(prng.fork('disk'), switches),
+    network: { ...network, minDelayUs: network.minDelayUs + (slowness?.delayUs ?? 0) },
+    disk: { ...disk, minWriteUs: disk.minWriteUs + (slowness?.writeUs ?? 0) },
+    ...(slowness && { slowness }),
     node: drawNode(prng.fork('node'), switches),
     nemesis: drawNemesis(prng.fork('nemesis'), switches),
     workload: drawWorkload(prng.fork('workload'), switches),
@@ -209,6 +216,15 @@ function drawWorld(prng: Prng, without: readonly FaultFamily[]): SwarmProfile {
   }
 }
 
+/** Round trips of up to 3 s, syncs of up to 1 s, or both. A write may be a vote, which is synced twice. */
+function drawSlowness(prng: Prng): NonNullable<SwarmProfile['slowness']> {
+  const kind = prng.pick(['link', 'disk', 'both'])
+  return {
+    delayUs: kind === 'disk' ? 0 : prng.between(100 * MS, 1500 * MS),
+    writeUs: kind === 'link' ? 0 : prng.between(200 * MS, 2 * S)
+  }
+}
+
 /** Families that may be enabled in a world whose only fault is an overloaded machine. */
 const HARMLESS: ReadonlySet<FaultFamily> = new Set([
   'stream',
@@ -217,7 +233,8 @@ const HARMLESS: ReadonlySet<FaultFamily> = new Set([
   'priorities',
   'sessions',
   'digests',
-  'overload'
+  'overload',
+  'adaptive'
 ])
 
 /** Decides which families of faults are enabled. */
@@ -261,11 +278,15 @@ function drawSwitches(prng: Prng, without: readonly FaultFamily[]) {
     brokenState: prng.fork('broken state').below(2) === 0 && !calm,
     insistence: prng.fork('insistence').below(3) === 0 && !calm,
     astray: prng.fork('astray').below(2) === 0 && !calm,
-    overload: slow.below(4) === 0 && !calm
+    overload: slow.below(4) === 0 && !calm,
+    adaptive: prng.fork('adaptive').below(2) === 0,
+    slowWorld: prng.fork('slow world').below(4) === 0 && !calm
   }
   const merelySlow = drawn.overload && slow.below(2) === 0
   if (merelySlow) for (const family of FAULT_FAMILIES) drawn[family] &&= HARMLESS.has(family)
+  drawn.slowWorld &&= !drawn.hasty
   for (const family of without) drawn[family] = false
+  drawn.slowWorld &&= drawn.adaptive
   return { ...drawn, merelySlow }
 }
 
@@ -280,6 +301,8 @@ function drawCore(prng: Prng, on: Switches): CoreOptions {
   return {
     ...ordinary,
     electionTimeoutMs,
+    longestTimeoutMs: on.adaptive ? 30_000 : undefined,
+    leaderSilenceMs: on.adaptive ? prng.fork('silence').pick([1, 7]) * electionTimeoutMs : undefined,
     heartbeatMs: electionTimeoutMs / 6,
     maxAppendBytes: on.tinyAppends ? prng.pick([1, 64, 200, 1000]) : ordinary.maxAppendBytes,
     maxInflightMessages: on.tinyPipeline ? prng.between(1, 3) : ordinary.maxInflightMessages,

@@ -124,7 +124,7 @@ export interface NodesInit {
   readonly changes: boolean
 }
 
-const OPTIONS: CoreOptions = { ...defaultCoreOptions, maxAppendBytes: 1 }
+const OPTIONS: CoreOptions = { ...defaultCoreOptions, longestTimeoutMs: undefined, maxAppendBytes: 1 }
 const TIMEOUT_MS = OPTIONS.electionTimeoutMs
 
 /** The most ticks until a node requests votes. They are a third of an election timeout apart, so that the core does not see a pause. */

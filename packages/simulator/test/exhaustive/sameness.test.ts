@@ -44,6 +44,7 @@ const NODE: Fields = {
     'nowMs',
     'options',
     'out',
+    'pace',
     'peerLevels',
     'prng',
     'stallWaitEndMs',

@@ -52,6 +52,12 @@ export interface PeerLinkInit {
   readonly onFailed: (error: Error) => void
 }
 
+/**
+ * After a failure, an attempt gets this many times its timeout if the peer is connected. Its link may then be slow, and
+ * opening the stream takes two round trips.
+ */
+const SLOW_FACTOR = 4
+
 export class PeerLink {
   readonly #init: PeerLinkInit
   readonly #stopped = new AbortController()
@@ -136,7 +142,9 @@ export class PeerLink {
    * hello is accepted.
    */
   async #connectAndHold(): Promise<void> {
-    const { host, peer, protocol, maxFrameBytes, maxQueuedBytes, dialTimeoutMs } = this.#init
+    const { host, peer, protocol, maxFrameBytes, maxQueuedBytes } = this.#init
+    const isConnected = host.getConnections?.().some(({ remotePeer }) => remotePeer.toString() === peer) === true
+    const dialTimeoutMs = this.#init.dialTimeoutMs * (this.#failures > 0 && isConnected ? SLOW_FACTOR : 1)
     const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(dialTimeoutMs)])
     const stream = await host.dialProtocol(peerAddress(peer), protocol, { signal, maxOutboundStreams: 8 })
     const over = Promise.withResolvers<void>()

@@ -55,6 +55,8 @@ export class RpcClient {
   readonly #limits: RpcLimits
   readonly #framed: FramedStream
   readonly #pending = new Map<number, Pending>()
+  /** The number of pings in `#pending`. They do not count towards `maxCalls`. */
+  #pingCount = 0
   #nextId = 1
   #lastUsedMs = performance.now()
 
@@ -92,6 +94,21 @@ export class RpcClient {
   }
 
   /**
+   * Calls a method that does not exist, which every release refuses at once.
+   *
+   * @returns whether the peer has answered
+   */
+  async ping(): Promise<boolean> {
+    this.#pingCount++
+    const error = await new Promise((onEnd) => this.begin('', new Uint8Array(0), { onItem: () => {}, onEnd })).then(
+      (refusal) => refusal,
+      () => undefined
+    )
+    this.#pingCount--
+    return error instanceof RpcRefusedError
+  }
+
+  /**
    * Sends a request.
    *
    * @returns the ID of the call, for `grant` and `cancel`
@@ -106,7 +123,9 @@ export class RpcClient {
       throw new RpcRefusedError('too-large', this.peer, message)
     }
     const id = this.#nextId
-    const fits = this.#pending.size < maxCalls && this.#framed.send([requestHead(id, windowBytes, method), ...parts])
+    const fits =
+      this.#pending.size - this.#pingCount < maxCalls &&
+      this.#framed.send([requestHead(id, windowBytes, method), ...parts])
     if (!fits) {
       const message = `Cannot call ${method} at peer ${this.peer}: ${this.#pending.size} calls and ${this.#framed.queuedBytes} bytes are already waiting`
       throw new RpcRefusedError('busy', this.peer, message)

@@ -13,6 +13,7 @@ import { RpcTimeoutError, RpcUnreachableError } from '../errors.ts'
 import { type Libp2pHost, peerAddress, peerOfAddress } from '../host.ts'
 import type { Frame } from '../streams/framed-stream.ts'
 import { ItemQueue } from './item-queue.ts'
+import { RoundTrips } from './round-trips.ts'
 import { RpcClient } from './rpc-client.ts'
 import { itemCost } from './rpc-frames.ts'
 import type { RpcHandler, RpcLimits } from './rpc-handler.ts'
@@ -37,7 +38,7 @@ export interface RpcCallOptions {
   readonly signal?: AbortSignal
   /**
    * For `call`, the time limit of the whole call. For `stream`, the time limit for opening the stream, and then for
-   * each item.
+   * each item. On a slow link, the endpoint adds a few round trips.
    *
    * @default 10000
    */
@@ -67,6 +68,10 @@ export interface RpcEndpoint {
    * same errors as `call`.
    */
   stream(peer: string, method: string, request: Frame, options?: RpcCallOptions): AsyncGenerator<Uint8Array, void>
+  /** Resolves when the peer has received everything that this endpoint has sent to it, or cannot be reached. Never rejects. */
+  ping(peer: string): Promise<void>
+  /** The round trip to a peer, as measured during recent calls. 0 if it is unknown. */
+  roundTripMs(peer: string): number
   /** Aborts all calls in progress, and stops accepting new calls. */
   stop(): Promise<void>
 }
@@ -113,6 +118,7 @@ class Endpoint implements RpcEndpoint {
   readonly #servers = new Set<RpcServer>()
   /** Number of incoming calls in progress for each peer. A peer without such calls has no entry. */
   readonly #serving = new Map<string, number>()
+  readonly #roundTrips = new RoundTrips()
   readonly #stopped = new AbortController()
   #sweep: NodeJS.Timeout | undefined
   #started = false
@@ -144,8 +150,21 @@ class Endpoint implements RpcEndpoint {
     this.#handlers.set(method, handler)
   }
 
+  async ping(peer: string): Promise<void> {
+    const client = await this.#client(peer, 'ping', this.#timeoutMs(peer, {}), undefined).catch(() => undefined)
+    await client?.ping()
+  }
+
+  roundTripMs(peer: string): number {
+    return this.#roundTrips.msOf(peer)
+  }
+
+  #timeoutMs(peer: string, { timeoutMs = DEFAULT_TIMEOUT_MS }: RpcCallOptions): number {
+    return Math.round(timeoutMs + this.#roundTrips.slackMs(peer))
+  }
+
   async call(peer: string, method: string, request: Frame, options: RpcCallOptions = {}): Promise<Uint8Array> {
-    const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
+    const timeoutMs = this.#timeoutMs(peer, options)
     const deadlineMs = performance.now() + timeoutMs
     const client = await this.#client(peer, method, timeoutMs, options.signal)
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
@@ -189,7 +208,7 @@ class Endpoint implements RpcEndpoint {
     request: Uint8Array,
     options: RpcCallOptions = {}
   ): AsyncGenerator<Uint8Array, void> {
-    const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
+    const timeoutMs = this.#timeoutMs(peer, options)
     const client = await this.#client(peer, method, timeoutMs, options.signal)
     const items = new ItemQueue()
     const id = client.begin(method, request, { onItem: (item) => items.push(item), onEnd: (error) => items.end(error) })
@@ -226,7 +245,10 @@ class Endpoint implements RpcEndpoint {
       const opening = this.#clients.get(peer) ?? this.#open(peer, address)
       // Other calls share this dial, so this call's timeout stops only the wait, not the dial.
       const client = await raceAbort(opening, signal, timeoutMs, () => new RpcTimeoutError(peer, method, timeoutMs))
-      if (!client.closed) return client
+      if (!client.closed) {
+        this.#roundTrips.update(peer, () => client.ping())
+        return client
+      }
       this.#forget(peer, opening)
     }
     const message = `The stream to peer ${peer} was closed before ${method} was called`

@@ -81,7 +81,8 @@ export class Stage {
   #ticket = 0
 
   constructor(options: Partial<CoreOptions> = {}, mutations: ReadonlySet<CoreBug> = new Set()) {
-    this.options = { ...defaultCoreOptions, trailingEntries: 0, ...options }
+    // Transcripts state exact times, so the timeouts adapt only on request.
+    this.options = { ...defaultCoreOptions, trailingEntries: 0, longestTimeoutMs: undefined, ...options }
     this.#mutations = mutations
   }
 

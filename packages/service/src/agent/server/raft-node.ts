@@ -45,6 +45,12 @@ const withoutKeys = (files: FlightRecords): FlightRecords => ({
   save: (parts) => files.save(Iterator.from(parts).map(blankKeys))
 })
 
+/**
+ * A leader whose connections are open is replaced only after this much silence. A busy machine or a lost packet can
+ * silence it for a second or two, and an election would not help then.
+ */
+const LEADER_SILENCE_MS = 3000
+
 export interface RaftNodeInit extends Pick<JoinedServer, 'group' | 'nodeStart' | 'bootstrap' | 'knownPeers'> {
   readonly config: ServiceConfig
   readonly network: Network
@@ -131,7 +137,7 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
       supportedLevel: SUPPORTED_LEVEL,
       knownPeers: [...init.knownPeers, ...init.peerstorePeers],
       ...(joined === undefined ? {} : { joined: { index: joined.index, members: joined.peers } }),
-      options: raftTiming(config.consensus.raft),
+      options: { ...raftTiming(config.consensus.raft), leaderSilenceMs: LEADER_SILENCE_MS },
       seed: Number.parseInt(network.sessions.session.slice(-8), 16),
       ...(init.bootstrap === undefined ? {} : { bootstrap: init.bootstrap })
     }

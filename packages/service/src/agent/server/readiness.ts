@@ -16,6 +16,7 @@ import { nameOfPeer } from '../../cluster/peer-names.ts'
 import type { OpResult } from '../../state/ops.ts'
 
 const CHECK_TIMEOUT_MS = 1_000
+const LONGEST_CHECK_MS = 16_000
 /**
  * Pause after a failed check. On a stopped Raft node each check fails immediately, so checks without a pause would
  * block the event loop.
@@ -107,9 +108,9 @@ export class Readiness {
     const { raft, logger } = this.#parts
     const startedMs = performance.now()
     let reportedMs = startedMs
-    for (;;) {
+    for (let checkMs = CHECK_TIMEOUT_MS; ; ) {
       options.signal?.throwIfAborted()
-      const timeout = AbortSignal.timeout(CHECK_TIMEOUT_MS)
+      const timeout = AbortSignal.timeout(checkMs)
       const signal = options.signal === undefined ? timeout : AbortSignal.any([timeout, options.signal])
       try {
         await raft.readBarrier({ signal })
@@ -122,11 +123,16 @@ export class Readiness {
         if (!(await pause(PAUSE_MS, options.signal))) options.signal?.throwIfAborted()
       }
       const now = performance.now()
-      const { leader, config } = raft.status()
+      const { leader, config, timeouts } = raft.status()
+      // With a leader, the check may only have been slow.
+      checkMs = leader === undefined ? CHECK_TIMEOUT_MS : Math.min(2 * checkMs, LONGEST_CHECK_MS)
       if (now - startedMs >= STALE_AFTER_MS && leader === undefined && config.voters.includes(this.#init.name))
         this.#answersStale = this.#init.hasState === true
       if (this.refusal() === undefined) this.#answers.resolve()
-      if (this.#init.timeoutMs !== undefined && now - startedMs > this.#init.timeoutMs) {
+      if (
+        this.#init.timeoutMs !== undefined &&
+        now - startedMs > this.#init.timeoutMs + 2 * (timeouts?.electionMs ?? 0)
+      ) {
         throw new StartError(
           `no leader within ${Math.round(this.#init.timeoutMs / 1000)} s (raft.wait_for_leader_timeout): ${this.#waitingFor()} ` +
             'No data was lost. Start the other peers, then start this one again.'

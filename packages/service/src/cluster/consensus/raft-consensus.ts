@@ -76,6 +76,8 @@ const RETRY_FIRST_MS = 10
 const RETRY_LONGEST_MS = 250
 /** After a command with many pins, the next command waits at most this long for the further pins of those callers. */
 const CALLERS_RETURN_MS = 5
+/** The configured limits already allow for this much time in elections and round trips. */
+const FAST_CONSENSUS_MS = 2000
 
 export interface RaftConsensusComponents {
   readonly raft: Raft<OpResult>
@@ -669,6 +671,14 @@ export class RaftConsensus {
     }
   }
 
+  /** The time that waits for consensus get in addition to their configured limits. It is 0 unless disks or links are slow. */
+  slackMs(): number {
+    const { raft, rpc } = this.#components
+    const { timeouts, leader } = raft.status()
+    const roundTripMs = leader === undefined ? 0 : rpc.roundTripMs(peerOf(leader))
+    return Math.round(Math.max(0, 2 * (timeouts?.electionMs ?? 0) + 8 * roundTripMs - FAST_CONSENSUS_MS))
+  }
+
   /**
    * Runs `action` with the ID of the current leader. If there is no leader, or the leader changes or does not respond,
    * it retries until the deadline.
@@ -680,7 +690,8 @@ export class RaftConsensus {
     options: AbortOptions,
     action: (leader: PeerIdString, signal: AbortSignal) => Promise<T>
   ): Promise<T> {
-    using deadline = new Deadline(this.#init.waitForLeaderTimeoutMs, options.signal)
+    const limitMs = this.#init.waitForLeaderTimeoutMs + this.slackMs()
+    using deadline = new Deadline(limitMs, options.signal)
     const { signal } = deadline
     let unknown = false
     let cause: unknown
@@ -703,7 +714,7 @@ export class RaftConsensus {
     }
     if (options.signal?.aborted === true) throw options.signal.reason
     throw new NoLeaderError(
-      `timed out waiting for leader after ${this.#init.waitForLeaderTimeoutMs} ms, cannot ${what}. ${this.quorum()}` +
+      `timed out waiting for leader after ${limitMs} ms, cannot ${what}. ${this.quorum()}` +
         (unknown ? ' The operation may have been applied anyway.' : '') +
         (cause === undefined ? '' : ` The last attempt failed with: ${errorMessage(cause)}`),
       { cause }

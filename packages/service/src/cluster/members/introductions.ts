@@ -77,9 +77,10 @@ export function answerNonMembers(components: IntroductionsComponents, self: Peer
       request?.life === undefined || peerOf(request.name) !== peer
         ? undefined
         : seen.objection(request.name, { ...request.life, lastIndex: request.life.lastIndex })
+    const confirmMs = CONFIRM_TIMEOUT_MS + consensus.slackMs()
     const confirmed =
       consensus.leader() !== undefined &&
-      (await raft.readBarrier({ signal: AbortSignal.any([signal, AbortSignal.timeout(CONFIRM_TIMEOUT_MS)]) }).then(
+      (await raft.readBarrier({ signal: AbortSignal.any([signal, AbortSignal.timeout(confirmMs)]) }).then(
         () => true,
         () => false
       ))

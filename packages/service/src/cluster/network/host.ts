@@ -26,7 +26,14 @@ import {
   type SecretProtectorInit,
   secretProtector
 } from '@quorate/wire'
-import { DialOrder, offered, without, withoutPeerId } from '@quorate/wire/hosts'
+import {
+  DialOrder,
+  finishSlowHandshakes,
+  INBOUND_HANDSHAKE_MS,
+  offered,
+  without,
+  withoutPeerId
+} from '@quorate/wire/hosts'
 import { announceListenAddresses } from '@quorate/wire/library-patches'
 import type { LevelDatastore } from 'datastore-level'
 import { createLibp2p } from 'libp2p'
@@ -144,7 +151,7 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
         announceFilter: (addresses) => offered(withoutHidden(addresses))
       },
       metrics: init.metrics,
-      transports: [dialOrder.watch(tcp())],
+      transports: [dialOrder.watch(finishSlowHandshakes(tcp(), () => true))],
       connectionEncrypters: [fastNoise(noise())],
       streamMuxers: [boundedYamux(yamux())],
       connectionProtector: () => limits.watch(protector()),
@@ -165,6 +172,7 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
       connectionManager: {
         addressSorter: dialOrder.compare,
         dialTimeout: init.dialTimeoutMs,
+        inboundUpgradeTimeout: INBOUND_HANDSHAKE_MS,
         // These three limits reject the newest connection, so they are disabled. `ConnectionLimits` closes other
         // connections instead.
         maxConnections: Number.POSITIVE_INFINITY,

@@ -97,6 +97,11 @@ export class PeerRpc {
     await this.#endpoint.stop()
   }
 
+  /** The round trip to a peer, as measured during recent calls. 0 if it is unknown. */
+  roundTripMs(peer: string): number {
+    return this.#endpoint.roundTripMs(peer)
+  }
+
   /** Registers the handler of a method. To be called once for each method. */
   handle<M extends UnaryMethod>(method: M, handler: Handler<M>): void {
     this.#endpoint.handle(method.name, async (bytes, { peer, signal }) => {

@@ -83,7 +83,8 @@ export interface LocalPinsComponents {
     | 'hasSuperseded'
     | 'commit'
     | 'removal'
-  >
+  > &
+    Partial<Pick<RaftConsensus, 'slackMs'>>
   readonly state: Pick<
     PinsetState,
     | 'get'
@@ -412,7 +413,7 @@ export class LocalPins implements Pins {
 
   async refresh(consistency: ReadConsistency, call: AbortOptions = {}): Promise<boolean> {
     if (consistency === 'local') return false
-    const timeout = AbortSignal.timeout(this.#init.readTimeoutMs)
+    const timeout = AbortSignal.timeout(this.#init.readTimeoutMs + (this.#parts.consensus.slackMs?.() ?? 0))
     try {
       await this.#parts.consensus.readBarrier({
         signal: call.signal === undefined ? timeout : AbortSignal.any([timeout, call.signal])

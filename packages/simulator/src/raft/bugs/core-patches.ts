@@ -299,7 +299,10 @@ export const CORE_PATCHES = {
     patch('raft.ts', 'Math.max(peer.readPosition, message.readPosition)', 's.leading!.readPosition')
   ],
   /** A follower uses the answer to an earlier request for its current one. */
-  'any-answer-ends-question': [patch('reads.ts', '  if (message.id !== asked.id) return\n', '')],
+  'any-answer-ends-question': [
+    patch('reads.ts', ' || id > reads.lastId) return', ') return'),
+    patch('reads.ts', 'waiting.id <= id', 'waiting.id <= reads.lastId')
+  ],
   /** A restarted follower starts to number its requests from 0 again. */
   'question-numbers-reused': [patch('state.ts', '(init.seed >>> 1) * QUESTIONS_PER_START', '0')],
   /** A leader answers reads without asking a quorum whether it still leads. */

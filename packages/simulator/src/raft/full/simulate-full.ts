@@ -92,7 +92,7 @@ class FullSimulation {
     const { bugs = new Set<DriverBug>(), consequencesOnly = false, without = [], pace } = init
     const prng = new Prng(init.seed)
     const voterCount = init.nodes ?? 5
-    const drawn = drawProfile(prng.fork('profile'), without as FaultFamily[], pace)
+    const drawn = drawProfile(prng.fork('profile'), [...(without as FaultFamily[]), 'slowWorld'], pace)
     const { full, profile } = drawFullProfile(prng.fork('full profile'), drawn, without)
     this.#full = full
     const size = voterCount + profile.spares

@@ -14,7 +14,7 @@ import type { Message, VoteRequest } from '../../../../raft/src/core/messages.ts
 import { STREAM_LOSS_RETRIES } from '../../../../raft/src/core/options.ts'
 import { quorumReached } from '../../../../raft/src/core/quorum.ts'
 import { MAX_TOLERATED_PAUSES } from '../../../../raft/src/core/stalls.ts'
-import type { ClusterConfig, Health, Index, NodeId, Role, Term } from '../../../../raft/src/core/types.ts'
+import type { ClusterConfig, CoreStatus, Health, Index, NodeId, Role, Term } from '../../../../raft/src/core/types.ts'
 import { Violation } from '../../violation.ts'
 import type { DecodeConfig, NodeView } from './view.ts'
 
@@ -62,6 +62,9 @@ class Conduct {
   lenientPauses = 0
   /** The commit index that the leader knew when its disk was first seen to be behind, and since when. */
   diskBehind: { readonly index: Index; sinceMs: number } | undefined
+
+  /** The longest timeouts that the node has reported, if they adapt. The node may act later by their sum, but never earlier. */
+  adaptedMs = 0
 
   constructor(nowMs: number) {
     this.timerStartMs = nowMs
@@ -116,8 +119,8 @@ export class ElectionConduct {
     return view.log.config(0, this.#decode)
   }
 
-  #diskHangs(view: NodeView, nowMs: number): boolean {
-    return view.oldestWriteMs !== undefined && nowMs - view.oldestWriteMs > this.#timeoutMs
+  #diskHangs(view: NodeView, nowMs: number, limitMs = this.#timeoutMs): boolean {
+    return view.oldestWriteMs !== undefined && nowMs - view.oldestWriteMs > limitMs
   }
 
   /** The additional time that this node should wait, compared to others. */
@@ -135,6 +138,17 @@ export class ElectionConduct {
   /** A caller requested that `to` becomes leader, whatever its health. */
   transferRequested(view: NodeView, to: NodeId): void {
     this.#of(view).transferTargets.add(to)
+  }
+
+  adapts(view: NodeView, timeouts: CoreStatus['timeouts']): void {
+    const conduct = this.#of(view)
+    if (timeouts !== undefined)
+      conduct.adaptedMs = Math.max(conduct.adaptedMs, timeouts.electionMs + timeouts.silenceMs)
+  }
+
+  /** The timeout after which the node must have acted. */
+  #longestMs(view: NodeView): number {
+    return Math.max(this.#timeoutMs, this.#of(view).adaptedMs)
   }
 
   /** The node is about to get a tick. */
@@ -285,7 +299,8 @@ export class ElectionConduct {
     if (conduct.healthSinceMs <= conduct.timerStartMs && quietMs < this.#timeoutMs + delayMs && !mayHurry && !alone) {
       throw this.#broken(view, `is ${view.health}, of priority ${view.priority}, and campaigns after ${quietMs} ms`)
     }
-    if (this.#diskHangs(view, nowMs) && !alone) throw this.#broken(view, 'campaigns while its disk hangs')
+    if (this.#diskHangs(view, nowMs, this.#longestMs(view)) && !alone)
+      throw this.#broken(view, 'campaigns while its disk hangs')
     if (!this.#mayBeVoter(view, view.commitIndex)) throw this.#broken(view, 'campaigns, but is not a voter')
   }
 
@@ -358,7 +373,7 @@ export class ElectionConduct {
     if (conduct.diskBehind !== undefined && durable >= conduct.diskBehind.index) conduct.diskBehind = undefined
     if (!this.#diskHangs(view, nowMs)) return
     if (conduct.diskBehind === undefined && known() > durable) conduct.diskBehind = { index: known(), sinceMs: nowMs }
-    if (conduct.diskBehind !== undefined && nowMs - conduct.diskBehind.sinceMs > 2 * this.#timeoutMs) {
+    if (conduct.diskBehind !== undefined && nowMs - conduct.diskBehind.sinceMs > 2 * this.#longestMs(view)) {
       throw this.#broken(view, 'stays leader although its disk hangs and those of the others do not')
     }
   }
@@ -379,7 +394,7 @@ export class ElectionConduct {
     )
     if (answeredMs > conduct.floorMs) conduct.lenientPauses = 0
     const heardMs = Math.max(answeredMs, conduct.floorMs)
-    if (nowMs - heardMs > 2 * this.#timeoutMs) {
+    if (nowMs - heardMs > 2 * this.#longestMs(view)) {
       throw this.#broken(view, `stays leader without answers of a quorum for ${nowMs - heardMs} ms`)
     }
   }
@@ -394,7 +409,7 @@ export class ElectionConduct {
     // Whether the node was the only voter when it started or stopped leading, so that it need not wait for others.
     const alone = isOnlyVoter(this.#config(view), view.id) && view.log.configIndex(0) <= view.commitIndex
     const hasNobody = alone && conduct.heardFrom === undefined && view.role === 'follower'
-    if (silentMs <= (hasNobody ? this.#timeoutMs / 2 : 2.5 * this.#timeoutMs + this.#delayMs(view))) return
+    if (silentMs <= (hasNobody ? this.#timeoutMs / 2 : 2.5 * this.#longestMs(view) + this.#delayMs(view))) return
     if (!this.#mayBeVoter(view, known())) conduct.cannotCampaign(nowMs)
     else throw this.#broken(view, `has heard no leader for ${silentMs} ms, but does not campaign`)
   }
