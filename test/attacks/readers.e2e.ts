@@ -41,8 +41,6 @@ describe('a leader with hostile readers', () => {
       const [gateway, proxy] = [await freePort(), await freePort()]
       const env = {
         CLUSTER_SECRET,
-        // In the other tiers the daemons share the processors with other tests.
-        ...(tier !== 'release' && { CLUSTER_RAFT_ELECTIONTIMEOUT: '3s' }),
         CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${gateway}`,
         CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${proxy}`
       }

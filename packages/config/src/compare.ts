@@ -13,6 +13,7 @@ const RELOADED_KEYS: ReadonlySet<string> = new Set([
   'cluster.peer_addresses',
   'cluster.retry_join',
   'ipfs_connector.disks',
+  'ipfs_connector.send_bandwidth',
   'services',
   'checks'
 ])

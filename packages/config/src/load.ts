@@ -294,6 +294,7 @@ export function readDocument(
   if (ipfsproxy !== undefined) checkRules('ipfsproxy', rules.ipfsproxy(ipfsproxy), findings)
   if (dns !== undefined) checkRules('dns', rules.dns(dns), findings)
   if (ipfsConnector.kind === 'embedded') checkRules('embedded', rules.embedded(ipfsConnector), findings)
+  else problems.push(...sendLimitProblems(json, env))
   checkRules('metrics', rules.metrics(config.observations.metrics), findings)
   if (backup !== undefined) checkRules('backup', rules.backup(backup), findings)
   if (problems.length > 0) throw new ConfigError(where, problems, findings.warnings)
@@ -348,6 +349,19 @@ function checkLayout(json: JsonObject): ConfigProblem[] {
     problems.push({ path: 'informer', value: undefined, reason: 'one of disk, tags and pinqueue is required' })
   }
   return problems
+}
+
+/** Kubo sends the content itself, so a peer with Kubo cannot obey `send_bandwidth`. */
+function sendLimitProblems(json: JsonObject, env: Readonly<Record<string, string | undefined>>): ConfigProblem[] {
+  const places = {
+    'ipfs_connector.ipfshttp.send_bandwidth': objectAt(json, sections.ipfshttp.path)?.send_bandwidth,
+    CLUSTER_EMBEDDED_SENDBANDWIDTH: env.CLUSTER_EMBEDDED_SENDBANDWIDTH,
+    CLUSTER_IPFSHTTP_SENDBANDWIDTH: env.CLUSTER_IPFSHTTP_SENDBANDWIDTH
+  }
+  const reason = 'Quorate cannot limit what Kubo sends. Remove the setting, or use the embedded IPFS node'
+  return Object.entries(places).flatMap(([path, value]) =>
+    value && value !== '0' ? { path, value: show(value), reason } : []
+  )
 }
 
 /** Returns a warning for each unknown top-level key, and for each unknown section below a key such as `api`. */

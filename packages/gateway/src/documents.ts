@@ -44,7 +44,6 @@ export async function sendDocument(to: Responder, cid: CID): Promise<FastifyRepl
   const offered = [MEDIA_TYPES[own], MEDIA_TYPES[plain], ...page]
   const type = accepted.find((name) => offered.includes(name))
   if (type === undefined && form !== 'file') throw notConvertible(cid, form)
-  to.reply.header('Vary', 'Origin, Accept')
   if (type === 'text/html') {
     const etag = `"DagIndex-${PAGE_VERSION}_CID-${cid}"`
     if (to.isCached(etag)) return to.notModified(etag, FOR_A_WEEK)

@@ -42,7 +42,6 @@ export async function sendCar(to: Responder, root: CID, above: readonly CID[]): 
   // The `2` in `car2` is a version number. Increase it whenever the gateway starts to put different blocks into a CAR
   // file. The ETag then changes, and caches do not keep outdated files.
   const etag = `W/"${root}.car2.${range === null ? scope : `bytes.${encodeURIComponent(range)}`}${hasDuplicates ? '.dups' : ''}"`
-  to.reply.header('Vary', 'Origin, Accept')
   if (to.isCached(etag)) return to.notModified(etag)
   const selected = await selectBlocks(root, scope, range, to.blocks, to.signal)
   const headers = {

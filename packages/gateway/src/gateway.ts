@@ -6,7 +6,7 @@
  * @see https://specs.ipfs.tech/http-gateways/
  */
 
-import { type Logger, Turns } from '@quorate/base'
+import { type Logger, sendLimit, Turns } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { GatewaySection } from '@quorate/config'
 import {
@@ -120,6 +120,8 @@ function register(
   registerRouting(app, context, parts, locator, section)
 
   async function answer(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
+    // `Accept` chooses the format of any content, so a cache must not give one format to a caller that wants another.
+    reply.header('vary', 'Origin, Accept')
     const address = readAddress(request.raw)
     const target = uriTarget(address)
     if (target !== undefined) return reply.redirect(target, 301)
@@ -175,6 +177,15 @@ function register(
   app.route({
     method: ['GET', 'HEAD', 'OPTIONS'],
     url: '/*',
+    // Streamed responses do not pass this hook. `answerBytes` applies the limit to them.
+    onSend: (_request, reply, body, done) => {
+      if (!sendLimit.isOn || !(body instanceof Uint8Array)) return done()
+      const signal = answerSignal(reply.raw, new AbortController(), [stopping])
+      sendLimit.take(body.length, 'stranger', signal).then(
+        () => done(),
+        () => reply.raw.destroy()
+      )
+    },
     handler: async (request, reply) => {
       stopping.throwIfAborted()
       // For a request with an `Origin` header, the listener has already set the CORS headers.

@@ -118,6 +118,10 @@ export const embeddedShape = {
     'Limits the bandwidth that this peer uses to fetch content for its pins, for example to fill a new peer or to repair copies. The limit does not apply to blocks that other peers send during an upload. Nor does it apply to content that this peer fetches to serve a request, such as a gateway request.',
     { key: 'copy_bandwidth', omit: true }
   ),
+  sendBytesPerSecond: rate(
+    '[Limits the bandwidth](../operate/sizing.md#slow-links) that this peer uses to send content: to other peers, to other IPFS nodes, and through the gateway and the APIs, all together. Copies for other peers go first. `quorate-ctl reload` applies a new value.',
+    { key: 'send_bandwidth', omit: true }
+  ),
   scrubIntervalMs: duration(
     '24h0m0s',
     'How often the node [scrubs](#scrubbing) its repository, which means that it verifies the checksum of every block. `0s` turns scrubbing off.',

@@ -8,7 +8,7 @@
 
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { threadTurns } from '@quorate/base'
+import { sendLimit, threadTurns } from '@quorate/base'
 import { ApiError, type Codec, encodeLine, streamErrorTrailer } from '@quorate/client/api'
 import { holdMemory } from '@quorate/ports'
 import { refusalOr } from '../authenticate.ts'
@@ -139,6 +139,7 @@ export async function answerBytes(
     let step = await iterator.next()
     start()
     while (step.done !== true) {
+      if (sendLimit.isOn) await sendLimit.take(step.value.length, 'stranger', signal)
       if (!response.write(step.value)) await once(response, 'drain', { signal })
       await threadTurns.next()
       step = await iterator.next()

@@ -84,6 +84,8 @@ export interface EmbeddedNodeInit {
    * @default 0, which means no limit
    */
   readonly copyBytesPerSecond?: number
+  /** The memory of the `SendLimit` that applies to the blocks that this node sends. @default no limit */
+  readonly sendLimit?: SharedArrayBuffer
   /**
    * How often all pinned blocks are verified against their checksums.
    *

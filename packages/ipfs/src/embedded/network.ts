@@ -17,7 +17,7 @@ import { access, constants } from 'node:fs/promises'
 import type { Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import type { Logger } from '@quorate/base'
+import type { Logger, SendLimit } from '@quorate/base'
 import { orUndefined, pause } from '@quorate/base'
 import { createRpc, type RpcEndpoint } from '@quorate/wire'
 import { connectedPeers, TlsIdentity } from '@quorate/wire/hosts'
@@ -43,6 +43,7 @@ import { sourceAudience, strangerAudience } from './exchange/private-audiences.t
 import { type BlockSink, PushedBlocks } from './exchange/pushed-blocks.ts'
 import { RemoteReader } from './exchange/remote-reader.ts'
 import type { ServedBlocks } from './exchange/served-blocks.ts'
+import { Uplink } from './exchange/uplink.ts'
 import { loadOrCreateIdentity } from './identity.ts'
 import type { EmbeddedNodeInit } from './init.ts'
 import { type HostInit, hostOptions, strangerOptions } from './network-config.ts'
@@ -93,6 +94,7 @@ export interface NetworkComponents {
   readonly uploads: BlockSink
   /** Returns the deny list. Blocks on that list are served only to trusted nodes and unfiltered readers. */
   readonly denyList: () => DenyList
+  readonly sendLimit: SendLimit
   readonly logger: Logger
 }
 
@@ -143,6 +145,7 @@ export class Network {
   readonly #public: PublicParts | undefined
   readonly #rpc: RpcEndpoint
   readonly #direct: DirectLinks
+  readonly #uplink: Uplink
   readonly #client: BlockClient
   readonly #bitswap: BitswapClient
   readonly #bitswapServer: BitswapServer
@@ -180,8 +183,10 @@ export class Network {
       authorize: (peer, method) => (READING_CALLS.includes(method) ? mayRead(peer) : swarm.isTrusted(peer))
     })
     const deniedTo = (peer: string): DenyList => (swarm.getsDeniedBlocks(peer) ? DenyList.empty : components.denyList())
-    this.#direct = this.#createDirect(forDirect, serveBlocks(this.#rpc, components.served, deniedTo))
-    relayBlocks(this.#rpc, (node) => swarm.isTrusted(node) && swarm.isConnected(node))
+    const fence = (node: string): Promise<unknown> => Promise.all([this.#direct.fence(node), this.#rpc.ping(node)])
+    this.#uplink = new Uplink(fence, components.sendLimit)
+    this.#direct = this.#createDirect(forDirect, serveBlocks(this.#rpc, components.served, deniedTo, this.#uplink))
+    relayBlocks(this.#rpc, (node) => swarm.isTrusted(node) && swarm.isConnected(node), this.#uplink)
     this.#pushed = new PushedBlocks(this.#rpc, uploads, (node) => this.#direct.prepare(node))
     this.#reader = new RemoteReader(this.#rpc, this.#direct)
     this.#client = new BlockClient({
@@ -208,7 +213,9 @@ export class Network {
       blocks,
       client: bitswap,
       mayRead: (peer) => isPublic || mayRead(peer),
-      deniedTo
+      deniedTo,
+      isSource,
+      limit: components.sendLimit
     })
     const needsBitswap = (peer: string): boolean => isSource(peer) && !this.#client.hasAnswered(peer)
     this.exchange = new Exchange({
@@ -239,6 +246,8 @@ export class Network {
         return answerGet(node, request, signal)
       },
       answerPut: (node) => async (message) => {
+        // An empty message only asks whether the earlier ones have arrived (`exchange/uplink.ts`).
+        if (message.length === 0) return
         if (!swarm.isTrusted(node)) throw refusal(node)
         await this.#pushed.put(node, message)
         returnBlock(message)
@@ -472,7 +481,7 @@ export class Network {
   pushTo(nodes: readonly string[], uploadId: number, usesReserve?: boolean): BlockPusher {
     const connected = this.#swarm.connectedSources().filter((node) => nodes.includes(node))
     return new BlockPusher(
-      { rpc: this.#rpc, direct: this.#direct, held: this.#heldForPeers, ...this.#components },
+      { rpc: this.#rpc, direct: this.#direct, uplink: this.#uplink, held: this.#heldForPeers, ...this.#components },
       uploadId,
       connected,
       usesReserve

@@ -12,7 +12,7 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Logger, WorkerStatus } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, SendLimit } from '@quorate/base'
 import { ballastFolderFor, FEW_MAPPED_TABLES, isDamage, keepReserve } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import { DenyList } from '../deny/deny-list.ts'
@@ -250,6 +250,7 @@ export class EmbeddedNode {
           served: this.#served,
           uploads: this.uploads,
           denyList: () => this.#denyList,
+          sendLimit: new SendLimit(this.#init.sendLimit),
           logger: this.#logger
         },
         this.#init

@@ -29,14 +29,9 @@ function finds(mutation: Mutation, { seed, judge }: Omit<Finding, 'cpuSeconds'>,
   return `seed ${seed}: ${judge}: ${violation.message.split('\n')[0]}`
 }
 
-/** Bugs that a search from seed 1 on does not find within 250 seconds of CPU, with a higher seed that finds them. */
-const rare: Partial<Record<Mutation, Omit<Finding, 'cpuSeconds'>>> = {
-  'question-numbers-reused': { seed: 20_056, judge: 'client-promises' }
-}
-
 describe('with a planted bug', () => {
   for (const mutation of MUTATIONS) {
-    const finding = known[mutation]?.rule ?? rare[mutation]
+    const finding = known[mutation]?.rule
     it(`finds ${mutation}`, (t) => {
       assert(finding !== undefined, `there is no known seed that finds ${mutation}`)
       t.diagnostic(finds(mutation, finding, false))

@@ -105,6 +105,12 @@ export class DirectLinks {
     return link?.hasRoom === true ? drain(link.call(message)) : undefined
   }
 
+  /** Resolves when a node has received the blocks that were sent over its direct connection, if it has one. */
+  async fence(node: string): Promise<void> {
+    // Releases up to 0.17.1 answer an empty message with an error, which is just as good.
+    await this.put(node, [])?.catch(() => undefined)
+  }
+
   /**
    * Starts opening a direct connection to a node in the background, unless there is one already. Call this when the
    * node sends a lot of data over libp2p.

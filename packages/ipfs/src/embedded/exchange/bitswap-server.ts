@@ -13,6 +13,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { withBitswap } from '@helia/bitswap'
 import type { Helia } from '@helia/interface'
 import type { Connection, Libp2p, PeerId, Stream, StreamHandler } from '@libp2p/interface'
+import type { SendLimit } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { MAX_BLOCK_BYTES } from '../../dag/cids.ts'
 import type { DenyList } from '../../deny/deny-list.ts'
@@ -57,6 +58,8 @@ export interface BitswapServerComponents {
   readonly mayRead: (peer: string) => boolean
   /** Returns the list of blocks that must not be sent to a node. */
   readonly deniedTo: (peer: string) => DenyList
+  readonly isSource: (peer: string) => boolean
+  readonly limit: SendLimit
 }
 
 type HeliaNode = Helia & { readonly libp2p: Libp2p }
@@ -160,18 +163,28 @@ export class BitswapServer {
    * so denied blocks cannot be filtered when they are read. They are removed from each message when it is sent.
    */
   readonly #dialProtocol: Libp2p['dialProtocol'] = async (peer, protocols, options) => {
-    const { libp2p, mayRead, deniedTo } = this.#components
+    const { libp2p, mayRead, deniedTo, isSource, limit } = this.#components
     const id = (peer as PeerId).toString()
     // The right to read is checked again, because a response may have been queued before the node lost that right.
     if (!mayRead(id)) throw new Error(`${id} may not read from this IPFS node`)
     const stream = await libp2p.dialProtocol(peer, protocols, options)
-    const send: Stream['send'] = (frame) => {
+    const sendNow: Stream['send'] = (frame) => {
       const list = deniedTo(id)
       return stream.send(list.isEmpty ? frame : withholding(frame.subarray(), (cid) => list.block(cid) !== 'allowed'))
     }
+    // If there is a limit, a frame is held back. The library then calls `onDrain`, which sends it.
+    let held: Parameters<Stream['send']>[0] | undefined
+    const send: Stream['send'] = (frame) => {
+      held = limit.isOn ? frame : undefined
+      return held === undefined && sendNow(frame)
+    }
+    const onDrain: Stream['onDrain'] = async (draining) => {
+      if (held !== undefined) await limit.take(held.byteLength, isSource(id) ? 'member' : 'stranger', draining?.signal)
+      if (held === undefined || !sendNow(held)) await stream.onDrain(draining)
+    }
     return new Proxy(stream, {
       get: (_stream, key) => {
-        const value: unknown = key === 'send' ? send : Reflect.get(stream, key)
+        const value: unknown = key === 'send' ? send : key === 'onDrain' ? onDrain : Reflect.get(stream, key)
         return typeof value === 'function' ? value.bind(stream) : value
       }
     })

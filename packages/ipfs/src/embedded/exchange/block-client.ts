@@ -45,6 +45,9 @@ const USUAL_BLOCK_BYTES = 256 * 1024
 const ESTIMATE_WEIGHT = 1 / 16
 /** A source is considered unresponsive if it sends nothing for this long while blocks are expected from it. */
 const SILENCE_MS = 500
+/** A source may be silent for twice its recent gaps between messages. Each message lowers that figure by this factor. */
+const GAP_DECAY = 0.9
+const LONGEST_GAP_MS = 5000
 /**
  * A source that is asked through a relay is considered unresponsive after this much silence, instead of after
  * `SILENCE_MS`.
@@ -99,6 +102,8 @@ interface Source {
   /** The number of calls that are paused because the local node cannot store blocks fast enough. */
   blockedCalls: number
   heardAtMs: number
+  /** The longest recent wait for a message. On a slow link, one block can take seconds. */
+  gapMs: number
   pausedUntilMs: number
   pauseMs: number
   /** The time until which this source is not asked because it sent wrong bytes. */
@@ -271,6 +276,7 @@ export class BlockClient {
         calls: 0,
         blockedCalls: 0,
         heardAtMs: 0,
+        gapMs: 0,
         pausedUntilMs: 0,
         pauseMs: FIRST_PAUSE_MS,
         distrustedUntilMs: 0,
@@ -397,8 +403,11 @@ export class BlockClient {
       source.relay === undefined
         ? (direct.get(source.id, encodeCids(cids)) ?? rpc.stream(source.id, 'get', encodeCids(cids), options))
         : rpc.stream(source.relay, 'pass', encodeRelayed([source.id], cids), options)
+    const askedMs = performance.now()
     try {
       for await (const message of messages) {
+        const gapMs = Math.min(performance.now() - Math.max(askedMs, source.heardAtMs), LONGEST_GAP_MS)
+        source.gapMs = Math.max(gapMs, source.gapMs * GAP_DECAY)
         source.heardAtMs = performance.now()
         if (source.relay === undefined && message.length >= BULK_BYTES) direct.prepare(source.id)
         for (const { cid, bytes } of decodeRecords(message)) {
@@ -466,7 +475,8 @@ export class BlockClient {
       if (wants.length === 0) return
       const oldestMs = Math.min(...wants.map((want) => want.sinceMs))
       const sinceMs = Math.max(source.heardAtMs, oldestMs)
-      const silenceMs = source.relay === undefined ? SILENCE_MS : RELAYED_SILENCE_MS
+      const slowMs = 2 * Math.max(source.gapMs, this.#components.rpc.roundTripMs(source.id))
+      const silenceMs = Math.max(slowMs, source.relay === undefined ? SILENCE_MS : RELAYED_SILENCE_MS)
       if (source.blockedCalls === 0 && performance.now() - sinceMs >= silenceMs) this.#hangs(source)
       else if (performance.now() - oldestMs < SILENCE_MS || !this.#relieve(source)) this.#watch(source)
     }, SILENCE_MS / 2)

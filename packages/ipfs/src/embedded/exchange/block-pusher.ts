@@ -15,6 +15,7 @@ import { packCid, unpackCid } from '../../dag/cids.ts'
 import type { DirectLinks } from '../direct/direct-links.ts'
 import type { LocalBlocks } from './bitswap-server.ts'
 import { encodeRecord, encodeUploadId } from './block-frames.ts'
+import type { Uplink } from './uplink.ts'
 
 /** A message is full when its blocks have this total size, which is four blocks of the typical size. */
 const FULL_BYTES = 1024 * 1024
@@ -85,6 +86,7 @@ interface Target {
 export interface BlockPusherComponents {
   readonly rpc: RpcEndpoint
   readonly direct: Pick<DirectLinks, 'put'>
+  readonly uplink: Pick<Uplink, 'admit' | 'messageBytes'>
   readonly blocks: LocalBlocks
   readonly logger: Logger
   /** The total size of the queued blocks that all uploads together keep in memory. All pushers share this counter. */
@@ -145,8 +147,9 @@ export class BlockPusher {
     const parts = [this.#id, ...encodeRecord({ cid, bytes })]
     const send = async (target: Target): Promise<void> => {
       if (target.isGivenUp) return
-      await this.#components.rpc
-        .call(target.node, 'put', parts, { timeoutMs: CALL_TIMEOUT_MS })
+      await this.#components.uplink
+        .admit(target.node, parts)
+        .then(() => this.#components.rpc.call(target.node, 'put', parts, { timeoutMs: CALL_TIMEOUT_MS }))
         .catch((error: Error) => this.#giveUp(target, error.message))
     }
     await this.#deliveries.run(() => Promise.all(this.#targets.map(send)))
@@ -187,7 +190,9 @@ export class BlockPusher {
       if (done >= count) enoughAtMs ??= nowMs
       const extraMs = Math.max(LEAST_EXTRA_MS, ((enoughAtMs ?? 0) - this.#startMs) * EXTRA_SHARE)
       const untilMs = Math.min(
-        this.#progressAtMs + SILENCE_MS,
+        this.#progressAtMs +
+          SILENCE_MS +
+          2 * Math.max(...open.map(({ node }) => this.#components.rpc.roundTripMs(node))),
         enoughAtMs === undefined ? Number.POSITIVE_INFINITY : enoughAtMs + extraMs
       )
       if (nowMs >= untilMs) break
@@ -233,7 +238,9 @@ export class BlockPusher {
     try {
       while (this.#isDue(target, target.calls - 1)) {
         const { parts, blocks } = this.#nextMessage(target)
-        const { direct, rpc } = this.#components
+        const { direct, rpc, uplink } = this.#components
+        await uplink.admit(target.node, parts)
+        if (target.isGivenUp) break
         const sending = this.#usesReserve ? undefined : direct.put(target.node, parts)
         const method = this.#usesReserve ? 'put-reserved' : 'put'
         await (sending ?? rpc.call(target.node, method, parts, { timeoutMs: CALL_TIMEOUT_MS }))
@@ -256,7 +263,8 @@ export class BlockPusher {
     const parts: Uint8Array[] = [this.#id]
     let count = 0
     const most = Math.min(target.queue.length, FULL_BYTES / LEAST_BLOCK_BYTES)
-    for (let bytes = 0; count < most && bytes < MESSAGE_BYTES; count++) {
+    const fullBytes = Math.min(MESSAGE_BYTES, this.#components.uplink.messageBytes(target.node))
+    for (let bytes = 0; count < most && bytes < fullBytes; count++) {
       const { packedCid, held } = target.queue[count] as QueuedBlock
       const cid = unpackCid(packedCid)
       const block = held?.bytes ?? this.#components.blocks.get(cid)

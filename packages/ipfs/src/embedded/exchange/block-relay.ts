@@ -15,6 +15,7 @@ import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../../errors.ts'
 import { inBatches } from '../batches.ts'
 import { decodeRelayed, encodeCids, encodeRelayed, MAX_CIDS, MAX_RELAYED_NODES } from './block-frames.ts'
+import type { Uplink } from './uplink.ts'
 
 /**
  * `HAS_TIMEOUT_MS` is how long a relay waits for the responses to `has`. `FIND_TIMEOUT_MS` is how long the asking node
@@ -46,7 +47,11 @@ const IDLE_MS = 60_000
  * @param isReachable - true for the connected trusted nodes. Requests are not forwarded to a node of another
  *   datacenter, because that node decides for itself who may read from it
  */
-export function relayBlocks(rpc: RpcEndpoint, isReachable: (node: string) => boolean): void {
+export function relayBlocks(
+  rpc: RpcEndpoint,
+  isReachable: (node: string) => boolean,
+  uplink: Pick<Uplink, 'admit'>
+): void {
   const transfers = new Semaphore(TRANSFERS)
   const calls = new Map<string, { readonly has: Semaphore; readonly get: Semaphore }>()
   const callsOf = (node: string) => {
@@ -71,7 +76,7 @@ export function relayBlocks(rpc: RpcEndpoint, isReachable: (node: string) => boo
     return answer
   })
 
-  rpc.handle('pass', async function* (request, { signal }) {
+  rpc.handle('pass', async function* (request, { peer, signal }) {
     const { nodes, cids } = decodeRelayed(request)
     const [node = ''] = nodes
     if (!isReachable(node)) throw new IpfsRequestError(`this relay is not connected to '${node}'`, 'not-found')
@@ -85,6 +90,7 @@ export function relayBlocks(rpc: RpcEndpoint, isReachable: (node: string) => boo
       // transfers.
       const idle = setTimeout(() => held.dispose(), IDLE_MS)
       try {
+        await uplink.admit(peer, [message], signal)
         yield message
       } finally {
         clearTimeout(idle)

@@ -16,6 +16,7 @@ import { isLeafCodec, linksOf } from '../../dag/links.ts'
 import type { DenyList } from '../../deny/deny-list.ts'
 import { decodeCids, encodeRecord } from './block-frames.ts'
 import type { ServedBlocks } from './served-blocks.ts'
+import type { Uplink } from './uplink.ts'
 
 /** Small blocks are combined into messages of up to this size. */
 const MESSAGE_BYTES = 256 * 1024
@@ -42,7 +43,12 @@ export type AnswerGet = (peer: string, request: Uint8Array, signal: AbortSignal)
  * @param deniedTo - returns the deny list that applies to a requesting node. Denied blocks are reported as missing.
  * @returns the handler for `get`, so that it can also answer requests on direct connections, which bypass libp2p
  */
-export function serveBlocks(rpc: RpcEndpoint, all: Served, deniedTo: (peer: string) => DenyList): AnswerGet {
+export function serveBlocks(
+  rpc: RpcEndpoint,
+  all: Served,
+  deniedTo: (peer: string) => DenyList,
+  uplink: Uplink
+): AnswerGet {
   const servedTo = (peer: string): Served => {
     const isAllowed = (cid: CID): boolean => deniedTo(peer).block(cid) === 'allowed'
     return {
@@ -54,7 +60,8 @@ export function serveBlocks(rpc: RpcEndpoint, all: Served, deniedTo: (peer: stri
         (await all.readAll(cids, signal)).map((bytes, at) => (isAllowed(cids[at]!) ? bytes : undefined))
     }
   }
-  const get: AnswerGet = (peer, request, signal) => answer(servedTo(peer), decodeCids(request), signal)
+  const get: AnswerGet = (peer, request, signal) =>
+    answer(servedTo(peer), decodeCids(request), (parts) => uplink.admit(peer, parts, signal), signal)
   rpc.handle('get', (request, { peer, signal }) => joined(get(peer, request, signal)))
   rpc.handle('has', (request, { peer }) => {
     const { has } = servedTo(peer)
@@ -63,7 +70,12 @@ export function serveBlocks(rpc: RpcEndpoint, all: Served, deniedTo: (peer: stri
   return get
 }
 
-async function* answer(blocks: Served, cids: readonly CID[], signal: AbortSignal): AsyncGenerator<Uint8Array[]> {
+async function* answer(
+  blocks: Served,
+  cids: readonly CID[],
+  admit: (parts: readonly Uint8Array[]) => Promise<void>,
+  signal: AbortSignal
+): AsyncGenerator<Uint8Array[]> {
   const ahead = new BlocksAhead(blocks, cids)
   // Blocks from several levels of the DAG share a message. When the receiver has decoded a block and wants its
   // children, they have then already arrived.
@@ -71,6 +83,7 @@ async function* answer(blocks: Served, cids: readonly CID[], signal: AbortSignal
   let messageBytes = 0
   for (const group of ahead.groups()) {
     if (messageBytes > 0 && messageBytes + group.bytes > MESSAGE_BYTES) {
+      await admit(parts)
       yield* lent(parts.splice(0))
       messageBytes = 0
     }
@@ -87,7 +100,9 @@ async function* answer(blocks: Served, cids: readonly CID[], signal: AbortSignal
       if (record.bytes !== undefined) ahead.follow(record.cid, record.bytes)
     }
   }
-  if (parts.length > 0) yield* lent(parts)
+  if (parts.length === 0) return
+  await admit(parts)
+  yield* lent(parts)
 }
 
 /** Yields one message, and then returns its buffers to the pool for later reads. */

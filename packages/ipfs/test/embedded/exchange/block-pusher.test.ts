@@ -8,6 +8,9 @@ import { decodeRecords, UPLOAD_ID_BYTES } from '../../../src/embedded/exchange/b
 import { BlockPusher, type BlockPusherComponents } from '../../../src/embedded/exchange/block-pusher.ts'
 import { randomBlock } from '../../blocks.ts'
 
+/** A link that is never full. */
+const uplink = { admit: async () => {}, messageBytes: () => Infinity }
+
 it('blocks wait until they fill a message, all calls are answered, or the upload ends', async (t) => {
   const blockCounts: number[] = []
   let answer = Promise.withResolvers<void>()
@@ -16,7 +19,12 @@ it('blocks wait until they fill a message, all calls are answered, or the upload
     return answer.promise
   }
   const pusher = new BlockPusher(
-    { rpc: { call }, direct: { put: () => undefined }, held: { bytes: 0 } } as unknown as BlockPusherComponents,
+    {
+      rpc: { call, roundTripMs: () => 0 },
+      uplink,
+      direct: { put: () => undefined },
+      held: { bytes: 0 }
+    } as unknown as BlockPusherComponents,
     1,
     ['a']
   )
@@ -45,7 +53,7 @@ it('blocks wait until they fill a message, all calls are answered, or the upload
 it('frees a block of its own when all nodes have it by a direct connection, and no other', async () => {
   const slow = Promise.withResolvers<void>()
   const put = (node: string) => (node === 'old' ? undefined : node === 'slow' ? slow.promise : Promise.resolve())
-  const parts = { rpc: { call: async () => undefined }, direct: { put }, held: { bytes: 0 } }
+  const parts = { rpc: { call: async () => undefined }, uplink, direct: { put }, held: { bytes: 0 } }
   const push = (nodes: string[], isOwned: boolean) => {
     const { cid, bytes } = randomBlock(256 * 1024)
     new BlockPusher(parts as unknown as BlockPusherComponents, 1, nodes).add(CID.parse(cid), bytes, isOwned)
@@ -67,7 +75,7 @@ it('limits tiny blocks by the memory that they take, in a message and in the que
     return Promise.withResolvers().promise
   }
   const held = { bytes: 0 }
-  const parts = { rpc: { call }, direct: { put: () => undefined }, held }
+  const parts = { rpc: { call }, uplink, direct: { put: () => undefined }, held }
   const pusher = new BlockPusher(parts as unknown as BlockPusherComponents, 1, ['a'])
   const { cid, bytes } = randomBlock(10)
   for (let count = 0; count < 5000; count++) pusher.add(CID.parse(cid), bytes)

@@ -63,7 +63,7 @@ function relay() {
       }
     }
   }
-  relayBlocks(rpc as unknown as RpcEndpoint, (node) => node.startsWith('m'))
+  relayBlocks(rpc as unknown as RpcEndpoint, (node) => node.startsWith('m'), { admit: async () => {} })
   const call = (method: string, nodes: readonly string[]) =>
     handlers.get(method)!(encodeRelayed(nodes, [CID.parse(randomBlock().cid)]), { peer: 'm', signal: never })
   const pass = (node: string) => call('pass', [node]) as AsyncGenerator<Uint8Array>

@@ -5,7 +5,7 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import type { Logger } from '@quorate/base'
+import { type Logger, sendLimit } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
 import { listenOptions, parseSection, publicGateway, type ServiceConfig, sections } from '@quorate/config'
 import { registerBuiltIn, ServiceRegistry } from '@quorate/discovery'
@@ -54,6 +54,7 @@ export class Endpoints implements AsyncDisposable {
     )
     readBudget.maxBytes = config.cluster.readMemoryBytes
     requestBudget.maxBytes = config.cluster.requestMemoryBytes
+    sendLimit.set(config.ipfsConnector.kind === 'embedded' ? config.ipfsConnector.sendBytesPerSecond : 0)
     const file = folderLayout(config.folder).services
     this.registry = new ServiceRegistry({
       configured: config,

@@ -3,7 +3,7 @@
  * the node is running.
  */
 
-import { type AbortOptions, errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage, sendLimit } from '@quorate/base'
 import { BadRequestError, type ReloadOutcome } from '@quorate/client/api'
 import { changedKeys, isReloaded, type ServiceConfig } from '@quorate/config'
 import type { Network } from '../../cluster/network/network.ts'
@@ -33,6 +33,11 @@ export function createReloader(
         throw new BadRequestError(errorMessage(error), { cause: error })
       })
     }
+    let { ipfsConnector } = inUse
+    if (ipfsConnector.kind === 'embedded' && next.ipfsConnector.kind === 'embedded') {
+      ipfsConnector = { ...ipfsConnector, sendBytesPerSecond: next.ipfsConnector.sendBytesPerSecond }
+      sendLimit.set(ipfsConnector.sendBytesPerSecond)
+    }
     const { peerAddresses, retryJoin, denylistFiles } = next.cluster
     await endpoints.denyFiles.set(denylistFiles)
     const isNew = (address: string): boolean => !inUse.cluster.peerAddresses.includes(address)
@@ -40,7 +45,13 @@ export function createReloader(
     setRetryJoin(retryJoin)
     const { services, checks } = next
     endpoints.registry.configure({ services, checks })
-    inUse = { ...inUse, services, checks, cluster: { ...inUse.cluster, peerAddresses, retryJoin, denylistFiles } }
+    inUse = {
+      ...inUse,
+      ipfsConnector,
+      services,
+      checks,
+      cluster: { ...inUse.cluster, peerAddresses, retryJoin, denylistFiles }
+    }
     log.info({ changed }, 'read the configuration again')
     return { applied: changed.filter(isReloaded), needRestart: changed.filter((key) => !isReloaded(key)) }
   }

@@ -1,6 +1,6 @@
 /** Starts the IPFS node that the configuration selects: either the embedded node, or a connection to a Kubo daemon. */
 
-import { errorMessage, type Logger } from '@quorate/base'
+import { errorMessage, type Logger, sendLimit } from '@quorate/base'
 import { type ServiceConfig, tcpAddress } from '@quorate/config'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { clusterClock, forwardTo } from '@quorate/ports'
@@ -76,6 +76,7 @@ async function createConnector(config: ServiceConfig, logger: Logger): Promise<I
       storageMaxBytes: section.storageMaxBytes,
       disks: section.disks,
       copyBytesPerSecond: section.copyBytesPerSecond,
+      sendLimit: sendLimit.memory,
       scrubIntervalMs: section.scrubIntervalMs,
       awaitsDenyList: true,
       limits: section,

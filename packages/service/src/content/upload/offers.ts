@@ -6,6 +6,7 @@
  * An offer only saves time. A holder that refuses or misses it fetches the blocks like those of any other pin.
  */
 
+import { sendLimit } from '@quorate/base'
 import type { CidString, PeerIdString } from '@quorate/client/api'
 import type { IpfsBlock } from '@quorate/ipfs'
 import type { PinTracker } from '@quorate/ports'
@@ -37,9 +38,12 @@ export class Offers {
   /**
    * Sends the blocks to the holders, before the pin of `cid` is committed. Dispose of the result when the upload ends.
    *
-   * @returns undefined, without sending anything, if too many bytes are already on their way to one of the holders
+   * @returns undefined, without sending anything, if too many bytes are already on their way to one of the holders,
+   *   or if `send_bandwidth` is set
    */
   send(cid: CidString, blocks: readonly IpfsBlock[], holders: readonly PeerIdString[]): Disposable | undefined {
+    // The IPFS node obeys the limit when it pushes the blocks instead.
+    if (sendLimit.isOn) return undefined
     const size = blocks.reduce((sum, { bytes }) => sum + bytes.length, 0)
     if (holders.some((peer) => (this.#sentBytes.get(peer) ?? 0) + size > MAX_SENT_BYTES)) return undefined
     const request = { cid, blocks: blocks.map((block) => ({ cid: block.cid, bytes: block.bytes })) }
