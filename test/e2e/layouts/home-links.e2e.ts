@@ -75,9 +75,11 @@ async function uploadAndFill(t: TestContext, bytes: number, older?: (bed: Bed) =
   await beside(t, hosts, 2 * bytes, async () => {
     cid = (await first.run('quorate-ctl add --quieter --wait large', { timeoutMs })).trim()
   })
-  await joinCluster(newcomer!, first)
   const isFilled = async (): Promise<boolean> => /PINNED/.test(await newcomer!.run(`quorate-ctl status --local ${cid}`))
-  await beside(t, hosts, bytes, () => until('the new peer has the file', isFilled, timeoutMs, 1000))
+  await beside(t, hosts, bytes, async () => {
+    await joinCluster(newcomer!, first)
+    await until('the new peer has the file', isFilled, timeoutMs, 1000)
+  })
   assert.deepEqual(elections([newcomer!]), [])
 }
 

@@ -80,6 +80,11 @@ export class RpcServer {
     return this.#serving.size === 0
   }
 
+  /** Resolves when the queued responses have left, if they go to `peer`. */
+  async flushedTo(peer: string): Promise<void> {
+    if (peer === this.#init.peer) await this.#framed.flushed()
+  }
+
   close(): Promise<void> {
     return this.#framed.close()
   }

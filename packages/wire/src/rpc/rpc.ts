@@ -151,6 +151,8 @@ class Endpoint implements RpcEndpoint {
   }
 
   async ping(peer: string): Promise<void> {
+    // Responses use other streams, and the ping must not overtake them.
+    await Promise.all([...this.#servers].map((server) => server.flushedTo(peer)))
     const client = await this.#client(peer, 'ping', this.#timeoutMs(peer, {}), undefined).catch(() => undefined)
     await client?.ping()
   }

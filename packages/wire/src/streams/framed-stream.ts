@@ -12,7 +12,7 @@
  */
 
 import type { Stream } from '@libp2p/interface'
-import { asError } from '@quorate/base'
+import { asError, pause } from '@quorate/base'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { WireProtocolError } from '../errors.ts'
 import { thinWindowUpdates } from '../library-patches/window-updates.ts'
@@ -39,6 +39,7 @@ const MAX_READ_BUFFER_BYTES = 17 * 1024 * 1024
 
 /** The time limit for closing a stream: sending the waiting data, and waiting until the peer closes its side. */
 const CLOSE_TIMEOUT_MS = 1000
+const FLUSH_POLL_MS = 5
 
 export interface FramedStreamInit {
   /**
@@ -109,6 +110,8 @@ export class FramedStream {
   /** The frames that are waiting to be sent, oldest first. `#queuedBytes` is their total size, including headers. */
   #queue: QueuedFrame[] = []
   #queuedBytes = 0
+  /** The size of all frames that were ever queued. */
+  #acceptedBytes = 0
   #flushScheduled = false
   /** Whether libp2p asked to wait for `drain`. */
   #blocked = false
@@ -154,6 +157,12 @@ export class FramedStream {
     return this.#queuedBytes + this.#stream.writeBufferLength
   }
 
+  /** Resolves when flow control has let through all frames that are queued now, or the stream has closed. */
+  async flushed(): Promise<void> {
+    const bytes = this.#acceptedBytes
+    while (!this.#closed && this.#acceptedBytes - this.queuedBytes < bytes) await pause(FLUSH_POLL_MS, undefined)
+  }
+
   get closed(): boolean {
     return this.#closed
   }
@@ -178,6 +187,7 @@ export class FramedStream {
     }
     this.#queue.push({ parts, bytes })
     this.#queuedBytes += bytes + FRAME_HEADER_BYTES
+    this.#acceptedBytes += bytes + FRAME_HEADER_BYTES
     this.#scheduleFlush()
     return true
   }

@@ -37,6 +37,11 @@ const CONCURRENT_CALLS = 6
 export const CALL_BYTES = 1536 * 1024
 /** The number of bytes to keep in flight. This is enough for 100 MB/s on a link with a round-trip time of 80 ms. */
 const FLIGHT_BYTES = CONCURRENT_CALLS * CALL_BYTES
+const FLIGHT_MS = 1000
+const FIRST_IN_FLIGHT = 12
+const LEAST_IN_FLIGHT = 4
+/** An idle source takes over the blocks of another only if it is this many times as fast. */
+const RELIEF_FACTOR = 3
 /**
  * The initial estimate of the block size. Each block that arrives moves the estimate towards its own size by
  * `ESTIMATE_WEIGHT` of the difference.
@@ -99,6 +104,11 @@ interface Source {
   /** The relay through which this source is asked while it is not connected directly. */
   relay: string | undefined
   calls: number
+  /**
+   * The most blocks in `inFlight`. It follows what the source delivers in `FLIGHT_MS`. Blocks that are not requested yet
+   * can move to another source without being sent twice.
+   */
+  maxInFlight: number
   /** The number of calls that are paused because the local node cannot store blocks fast enough. */
   blockedCalls: number
   heardAtMs: number
@@ -274,6 +284,7 @@ export class BlockClient {
         inFlight: new Set(),
         relay: undefined,
         calls: 0,
+        maxInFlight: FIRST_IN_FLIGHT,
         blockedCalls: 0,
         heardAtMs: 0,
         gapMs: 0,
@@ -371,8 +382,9 @@ export class BlockClient {
     source.flushScheduled = true
     setImmediate(() => {
       source.flushScheduled = false
-      if (source.queue.size === 0) return
-      const wants = [...source.queue].slice(0, Math.min(MAX_CIDS, Math.ceil(CALL_BYTES / this.#blockBytes)))
+      const room = source.maxInFlight - source.inFlight.size
+      if (source.queue.size === 0 || room <= 0) return
+      const wants = [...source.queue].slice(0, Math.min(room, MAX_CIDS, Math.ceil(CALL_BYTES / this.#blockBytes)))
       for (const [key, want] of wants) {
         source.queue.delete(key)
         source.asked.set(key, want)
@@ -409,6 +421,11 @@ export class BlockClient {
         const gapMs = Math.min(performance.now() - Math.max(askedMs, source.heardAtMs), LONGEST_GAP_MS)
         source.gapMs = Math.max(gapMs, source.gapMs * GAP_DECAY)
         source.heardAtMs = performance.now()
+        const allowedMs = FLIGHT_MS + 2 * rpc.roundTripMs(source.id)
+        // Each block makes room for as many more as the source could have delivered in time.
+        const growth = Math.min(MAX_CIDS, Math.floor(allowedMs / (source.heardAtMs - askedMs)))
+        if (growth === 0)
+          source.maxInFlight = Math.max(LEAST_IN_FLIGHT, Math.min(source.maxInFlight, source.inFlight.size - 1))
         if (source.relay === undefined && message.length >= BULK_BYTES) direct.prepare(source.id)
         for (const { cid, bytes } of decodeRecords(message)) {
           if (!isAlone({ cid, bytes }, message)) markShared(message)
@@ -425,6 +442,7 @@ export class BlockClient {
           const isWrong = !(typeof isIntact === 'boolean' ? isIntact : await isIntact)
           wants.delete(key)
           source.inFlight.delete(key)
+          source.maxInFlight += growth
           if (bytes === undefined) {
             this.#likely.onLacking(source)
             want.settle(false)
@@ -450,6 +468,7 @@ export class BlockClient {
           want.settle(true)
           onBlock(cid, bytes)
         }
+        if (source.queue.size > 0 && source.calls === 1) this.#flush(source)
         source.blockedCalls++
         await room()
         source.blockedCalls--
@@ -488,8 +507,10 @@ export class BlockClient {
    */
   #relieve(source: Source): boolean {
     const connected = this.#usable()
-    if (source.blockedCalls > 0 || !this.#likely.hasIdleBeside(source, (other) => connected.includes(other)))
-      return false
+    const gapMs = Math.max(source.gapMs, performance.now() - source.heardAtMs)
+    // If this node's own link is the slow one, all sources are equally slow, and the blocks would only be sent twice.
+    const isFaster = (other: Source): boolean => connected.includes(other) && RELIEF_FACTOR * other.gapMs < gapMs
+    if (source.blockedCalls > 0 || !this.#likely.hasIdleBeside(source, isFaster)) return false
     this.#likely.onSlow(source)
     this.#giveUp(source)
     return true

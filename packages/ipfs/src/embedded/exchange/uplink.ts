@@ -14,6 +14,8 @@ const QUEUE_MS = 250
 const FIRST_WINDOW_BYTES = 512 * 1024
 const LEAST_WINDOW_BYTES = 64 * 1024
 const MAX_WINDOW_BYTES = 32 * 1024 * 1024
+/** One answer can be misleading, because a link may let a short burst pass at a higher rate. */
+const MAX_GROWTH = 2
 /** A smaller message never waits for the window, because it probably belongs to a small request. */
 const SMALL_BYTES = 32 * 1024
 /** After such a pause the link is measured again. */
@@ -73,7 +75,7 @@ class Flow {
       const tookMs = Math.max(1, performance.now() - beganMs)
       this.#roundTripMs = Math.min(this.#roundTripMs, tookMs)
       this.#arrivedBytes = Math.max(this.#arrivedBytes, toBytes)
-      const share = (this.#roundTripMs + QUEUE_MS) / tookMs
+      const share = Math.min((this.#roundTripMs + QUEUE_MS) / tookMs, MAX_GROWTH)
       // A quick answer to few bytes does not show that the link is slow.
       const wantedBytes = Math.max((toBytes - fromBytes) * share, share >= 1 ? this.windowBytes : LEAST_WINDOW_BYTES)
       if (isBehindBlocks) this.windowBytes = Math.min(wantedBytes, MAX_WINDOW_BYTES)
