@@ -129,7 +129,7 @@ function buildDebian(assembled: string, architecture: string, out: string): void
     join(root, 'config/debian/first-start.conf'),
     'usr/lib/systemd/system/quorate@quorate.service.d/first-start.conf'
   )
-  for (const script of ['postinst', 'prerm']) copy(join(root, 'config/debian', script), `DEBIAN/${script}`)
+  for (const script of ['postinst', 'prerm', 'postrm']) copy(join(root, 'config/debian', script), `DEBIAN/${script}`)
   copy(join(root, 'config/debian/first-start'), 'usr/lib/quorate/first-start')
   copy(join(root, 'config/debian/quorate-service'), 'usr/bin/quorate-service')
   symlinkSync('../lib/quorate/bin/quorate-ctl', join(folder, 'usr/bin/quorate-ctl'))
@@ -151,7 +151,7 @@ function buildDebian(assembled: string, architecture: string, out: string): void
     Architecture: architecture,
     Maintainer: maintainer,
     'Installed-Size': Number.parseInt(run('du', '-sk', folder), 10),
-    Depends: 'libc6 (>= 2.28), libstdc++6, passwd',
+    Depends: 'libc6 (>= 2.28), libstdc++6, adduser, init-system-helpers',
     Section: 'net',
     Priority: 'optional',
     Description:

@@ -26,7 +26,7 @@ async function machine(t: TestContext) {
   for (const [path, line] of Object.entries({
     'usr/lib/quorate/bin/quorate-service': 'case $1 in init | join) mkdir /var/lib/quorate/.quorate ;; esac',
     'usr/bin/getent': `[ -e '${root}/user' ]`,
-    'usr/bin/useradd': `: > '${root}/user'`,
+    'usr/bin/adduser': `: > '${root}/user'`,
     'usr/bin/install': 'for last; do :; done; if [ "$1" = -d ]; then mkdir -p "$last"; else : > "$last"; fi'
   }))
     script(path, `#!/bin/sh\n${line}\n`)

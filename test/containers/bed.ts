@@ -1,5 +1,5 @@
 /**
- * The test bed: Docker with Compose, or a Kubernetes of one node, in namespaces of its own and without a route out. The shell scripts in this folder
+ * The test bed: Docker with Compose, a Kubernetes of one node, or a Debian with systemd, in namespaces of its own and without a route out. The shell scripts in this folder
  * install and start it. It ends with `stop`, or when the process that created it ends in any way.
  */
 
@@ -49,7 +49,7 @@ export interface Background {
 }
 
 export interface Bed {
-  readonly kind: 'docker' | 'kubernetes'
+  readonly kind: 'docker' | 'kubernetes' | 'systemd'
   /** The folder of the machine that is `/state` in the bed. It has the daemons' `logs`, and the program `enter`, which opens a shell in the bed. */
   readonly state: string
   /** Runs a command of bash with `-e` and `pipefail` in the checkout, which is read-only. Returns its output, and throws if it fails. */
@@ -104,7 +104,7 @@ export async function runOutside(command: string): Promise<string> {
 
 /** Starts a bed without any image of Quorate; `images.ts` builds those. The folders in `visible` appear read-only in it, as the checkout does. */
 export async function createBed(kind: Bed['kind'], visible: readonly string[] = []): Promise<Bed> {
-  await runOutside(`bash ${quote(join(import.meta.dirname, 'install.sh'))} ${quote(CACHE)}`)
+  await runOutside(`bash ${quote(join(import.meta.dirname, 'install.sh'))} ${quote(CACHE)} ${kind}`)
   mkdirSync(join(CACHE, 'beds'), { recursive: true, mode: 0o700 })
   const folder = mkdtempSync(join(CACHE, 'beds', `${kind}-`))
   const state = join(folder, 'state')

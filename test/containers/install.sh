@@ -1,9 +1,10 @@
 #!/bin/bash
-# Usage: install.sh CACHE
+# Usage: install.sh CACHE [KIND]
 # Downloads the programs of the test bed into the folder CACHE, unless they are there. It installs nothing on the machine itself.
 #
 #   base    A minimal Debian 13, which stands in for the base images of the Dockerfile.
 #   system  The same with Docker, containerd and the network tools. It is the root file system of a bed.
+#   systemd A Debian 12 that boots with systemd. A bed of the KIND systemd needs only this.
 #   conda   Kubernetes, Helm, etcd, CoreDNS and Compose from conda-forge.
 set -euo pipefail
 mkdir -p "$1"
@@ -12,6 +13,7 @@ exec 9>install.lock
 flock 9
 
 DEBIAN='docker.io docker-cli docker-buildx containerd runc iptables conntrack containernetworking-plugins iproute2 curl openssl jq procps'
+SYSTEMD='systemd,systemd-sysv,dbus,sudo,curl,openssl'
 CONDA='kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3 kubernetes-helm etcd coredns docker-compose'
 
 # Runs `install_NAME` unless it has succeeded with the same list of packages before.
@@ -46,6 +48,17 @@ install_conda() {
   micromamba create --yes --quiet --prefix "$PWD/conda" --channel conda-forge $CONDA
 }
 
+install_systemd() {
+  isolated debootstrap --variant=minbase --include="$SYSTEMD" bookworm systemd http://deb.debian.org/debian
+  rm -f systemd/var/cache/apt/archives/*.deb
+  # These would change settings of the machine.
+  chroot systemd systemctl mask systemd-sysctl systemd-binfmt systemd-modules-load
+}
+
+[ "${2:-}" != systemd ] || {
+  once systemd "$SYSTEMD"
+  exit
+}
 once conda "$CONDA" &
 once base trixie
 once system "$DEBIAN"

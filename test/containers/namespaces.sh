@@ -1,7 +1,7 @@
 #!/bin/bash
 # Usage: namespaces.sh CACHE FOLDER KIND NODE [VISIBLE...]
 # Runs a bed in its own namespaces until the standard input closes, and then removes its cgroups and its FOLDER.
-# KIND is the argument of services.sh, NODE is the Node.js program, and the folders VISIBLE appear read-only under their own paths.
+# KIND is systemd or the argument of services.sh, NODE is the Node.js program, and the folders VISIBLE appear read-only under their own paths.
 set -euo pipefail
 cache=$1 folder=$2 kind=$3 node=$4
 here=$(dirname "$(realpath "$0")")
@@ -83,19 +83,32 @@ mount_kernel_files() {
   ln -s fd/0 dev/stdin && ln -s fd/1 dev/stdout && ln -s fd/2 dev/stderr
 }
 
+# systemd must be the first process. It sees only the bed's own cgroup.
+boot_systemd() {
+  mount -t cgroup2 cgroup2 /sys/fs/cgroup
+  # The signal halts systemd at once, which ends only this namespace.
+  (cat >/dev/null && kill -s RTMIN+13 1) <&0 &
+  (
+    until [ -S /run/systemd/private ]; do sleep 0.1; done
+    systemctl is-system-running --wait >&2 && echo ready || echo failed
+  ) &
+  exec env -i container=quorate-bed /lib/systemd/systemd </dev/null >&2
+}
+
 inside() {
   # /proc is still the machine's, so this is the ID by which others can enter the namespaces.
   read -r pid _ </proc/self/stat
   cd "$folder"
   mkdir root upper work state
-  mount -t overlay -o "lowerdir=$cache/system,upperdir=upper,workdir=work" overlay root
+  [ "$kind" = systemd ] && system=systemd || system=system
+  mount -t overlay -o "lowerdir=$cache/$system,upperdir=upper,workdir=work" overlay root
   cd root
   mount_kernel_files
   mount -t tmpfs -o mode=755 tmpfs run
   # The layers of containers cannot be on an overlay.
   bind "$folder/state" state
   read_only "$cache" cache
-  read_only "$cache/conda" opt/conda
+  [ "$kind" = systemd ] || read_only "$cache/conda" opt/conda
   for visible in "${@:5}"; do read_only "$visible" ".$visible"; done
   touch usr/local/bin/node
   mount --bind -o ro "$node" usr/local/bin/node
@@ -118,6 +131,7 @@ exec nsenter --target $pid --mount --net --pid --uts --ipc --cgroup env -i HOME=
   bash -c 'cd "\$0" && exec bash "\$@"' '$5' \${1+-c} "\$@"
 END
   chmod +x /state/enter
+  [ "$kind" != systemd ] || boot_systemd
   (env -i HOME=/root PATH="$PATH" bash /usr/local/bin/services.sh "$kind" >&2 && echo ready || echo failed) &
   # When this first process ends, the kernel ends all others and drops the mounts and the network.
   exec tini -- cat >/dev/null

@@ -92,6 +92,25 @@ describe('three servers', () => {
       })
     })
 
+  it('have a doctor that names the slow disk and the slow link', async () => {
+    await simulate(1, async () => {
+      const daemons = await bootstrapCluster(3)
+      const findings = async () => (await daemons[0]!.ctl('doctor')).stdout.match(/^warning +speed .*/gm) ?? []
+      assert.deepEqual(await findings(), [])
+      machineOf(daemons[1]!).syncMs = 1000
+      machineOf(daemons[2]!).delayMs = 750
+      await assertSettles(daemons)
+      const found = (await findings()).join('\n')
+      assert.deepEqual(found.match(/disk of \w+/g), ['disk of peer2'])
+      assert.match(found, /a synced write takes \d{3,4} ms/)
+      assert.equal(
+        found.match(/between (?:peer3 and peer[12]|peer[12] and peer3) is slow: a round trip takes 150\d ms/g)?.length,
+        2,
+        found
+      )
+    })
+  })
+
   it('on a fast network replace a killed leader at once, and a silent one within 5 s', async () => {
     await simulate(1, async () => {
       const daemons = await bootstrapCluster(3)

@@ -43,6 +43,14 @@ it('names a changed key as the file spells it, also if its field declares the ke
   assert.deepEqual(changedKeys(before!, after!), ['cluster.read_memory'])
 })
 
+it('refuses send_bandwidth on a peer with Kubo', () => {
+  const document = ipfsClusterDocument()
+  const variable = 'CLUSTER_EMBEDDED_SENDBANDWIDTH'
+  assert.deepEqual(problemsOf(document, { [variable]: '1MB' }), [variable])
+  objectAt(document, ['ipfs_connector', 'ipfshttp'])!.send_bandwidth = '1MB'
+  assert.deepEqual(problemsOf(document), ['ipfs_connector.ipfshttp.send_bandwidth'])
+})
+
 describe('a service.json of IPFS Cluster in raft mode', () => {
   it('works unchanged', () => {
     const config = read(ipfsClusterDocument())

@@ -3,6 +3,7 @@
  * formats, such as CAR or TAR, are handed to `downloads.ts` and `documents.ts`. Called by `gateway.ts`.
  */
 
+import { sendLimit } from '@quorate/base'
 import { escapeName } from '@quorate/base/byte-names'
 import { ApiError, decodeText } from '@quorate/client/api'
 import { codeOf, headersOf } from '@quorate/http'
@@ -275,7 +276,8 @@ export class ContentAnswer extends Responder {
     return this.#sendAtOnce(status, answer)
   }
 
-  #sendAtOnce(status: number, { headers, body }: SmallAnswer): FastifyReply {
+  async #sendAtOnce(status: number, { headers, body }: SmallAnswer): Promise<FastifyReply> {
+    if (sendLimit.isOn) await sendLimit.take(body.length, 'stranger', this.signal)
     // Set the length on the Fastify reply too, because the access log reads it from there.
     const reply = this.reply.header('content-length', body.length).hijack()
     endWith(reply.raw.writeHead(status, Object.assign(headersOf(reply), headers)), body)

@@ -6,7 +6,7 @@
  * @see https://specs.ipfs.tech/http-gateways/
  */
 
-import { type Logger, sendLimit, Turns } from '@quorate/base'
+import { type Logger, Turns } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { GatewaySection } from '@quorate/config'
 import {
@@ -177,15 +177,6 @@ function register(
   app.route({
     method: ['GET', 'HEAD', 'OPTIONS'],
     url: '/*',
-    // Streamed responses do not pass this hook. `answerBytes` applies the limit to them.
-    onSend: (_request, reply, body, done) => {
-      if (!sendLimit.isOn || !(body instanceof Uint8Array)) return done()
-      const signal = answerSignal(reply.raw, new AbortController(), [stopping])
-      sendLimit.take(body.length, 'stranger', signal).then(
-        () => done(),
-        () => reply.raw.destroy()
-      )
-    },
     handler: async (request, reply) => {
       stopping.throwIfAborted()
       // For a request with an `Origin` header, the listener has already set the CORS headers.

@@ -3,6 +3,7 @@
  * that all response formats share.
  */
 
+import { sendLimit } from '@quorate/base'
 import { answerBytes, headersOf } from '@quorate/http'
 import type { ReadableBlocks } from '@quorate/ipfs/dag'
 import type { FastifyReply, FastifyRequest } from 'fastify'
@@ -67,6 +68,7 @@ export class Responder {
     const range = rangeOf(this.request.raw, bytes.length, etag)
     if (range === 'unsatisfiable') return this.unsatisfiable(bytes.length)
     const { start, length } = range ?? { start: 0, length: bytes.length }
+    if (sendLimit.isOn && this.request.method !== 'HEAD') await sendLimit.take(length, 'stranger', this.signal)
     if (range !== undefined)
       this.reply.code(206).header('content-range', `bytes ${start}-${start + length - 1}/${bytes.length}`)
     return this.reply

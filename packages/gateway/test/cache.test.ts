@@ -68,3 +68,14 @@ it('repeats an answer only for a request that would get the same one', async (t)
   }
   assert.deepEqual([await pageOf('a'), await pageOf('b')], ['first site', 'second site'])
 })
+
+it('tells caches that each answer depends on Accept', async (t) => {
+  const served = await serveFiles(files)
+  t.after(() => served.stop())
+  for (const path of ['below/', 'below/7.txt', 'below/7.txt', 'below/large'])
+    for (const Accept of ['*/*', 'application/vnd.ipld.raw', 'application/x-tar', 'application/vnd.ipld.car']) {
+      const { headers } = await served.get(`/ipfs/${served.root}/${path}`, { Accept })
+      const again = await served.get(`/ipfs/${served.root}/${path}`, { Accept, 'If-None-Match': headers.etag! })
+      assert.deepEqual([headers.vary, again.status, again.headers.vary], ['Origin, Accept', 304, 'Origin, Accept'])
+    }
+})

@@ -11,7 +11,7 @@
 
 import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
-import { everyBeat, noteConnection } from '@quorate/base'
+import { descriptorsFor, everyBeat, noteConnection } from '@quorate/base'
 import { ApiError, errorCodes } from '@quorate/client/api'
 import type { ErrorResponse } from './error-response.ts'
 import { limitPipelining } from './pipelining.ts'
@@ -30,6 +30,8 @@ const EVICTABLE_AFTER_MS = 1_000
  * close, instead of Node always dropping the newest.
  */
 const ACCEPTED_BEYOND_LIMIT = 64
+/** A listener may have this many sockets even if others have used up the descriptors, so that operators can still get in. */
+const RESERVED_SOCKETS = 16
 /** Linux's default maximum size of the send buffer of one connection. */
 const MAX_QUEUED_BYTES = 4 * 1024 * 1024
 
@@ -81,6 +83,9 @@ interface Connection {
   activeMs: number
 }
 
+/** The open sockets of all listeners. */
+let allSocketCount = 0
+
 export class Connections {
   readonly #limits: ConnectionLimits
   readonly #errorResponse: (error: unknown) => ErrorResponse
@@ -93,6 +98,7 @@ export class Connections {
   #evictable: Connection[] = []
   readonly #sendQueues = new SendQueues()
   #sweeper: Disposable | undefined
+  #socketCount = 0
   /** Time between two sweeps. It is at most a quarter of the shortest timeout. */
   readonly sweepIntervalMs: number
 
@@ -118,13 +124,32 @@ export class Connections {
     server.maxConnections = this.#limits.maxConnections + ACCEPTED_BEYOND_LIMIT
     server.on('drop', this.#onRefused)
     server.on('connection', noteConnection)
-    server.on(isSecure ? 'secureConnection' : 'connection', (socket: Socket) => this.add(socket, 'http1'))
+    server.on('connection', (socket: Socket) => this.#countDescriptor(socket))
+    server.on(
+      isSecure ? 'secureConnection' : 'connection',
+      (socket: Socket) => socket.destroyed || this.add(socket, 'http1')
+    )
     server.on('request', (request: IncomingMessage, response: ServerResponse) =>
       this.#begin(request.socket, request, response)
     )
     limitPipelining(server)
     this.#sweeper = everyBeat(this.sweepIntervalMs, () => this.#sweep(performance.now()))
     server.on('close', () => this.#sweeper?.[Symbol.dispose]())
+  }
+
+  /** Closes an idle connection, or else the new one, if the listeners have used up their share of the file descriptors. */
+  #countDescriptor(socket: Socket): void {
+    if (allSocketCount >= descriptorsFor('http') && this.#socketCount >= RESERVED_SOCKETS && !this.#evict()) {
+      this.#onRefused()
+      socket.destroy()
+      return
+    }
+    allSocketCount++
+    this.#socketCount++
+    socket.once('close', () => {
+      allSocketCount--
+      this.#socketCount--
+    })
   }
 
   /** Answers a request that is not valid HTTP, arrives too slowly or has a header that is too large. */
@@ -216,7 +241,8 @@ export class Connections {
       } else if (silentMs > EVICTABLE_AFTER_MS && awaitsClient(connection)) evictable.push(connection)
     }
     // Sort only when the connection limit is near, because the order matters only for eviction.
-    if (this.#open.size > maxConnections / 2) evictable.sort((a, b) => b.activeMs - a.activeMs)
+    if (this.#open.size > Math.min(maxConnections, descriptorsFor('http')) / 2)
+      evictable.sort((a, b) => b.activeMs - a.activeMs)
     this.#evictable = evictable
     const { maxBytes } = readBudget
     if (mayBeQueuedBytes <= maxBytes) return

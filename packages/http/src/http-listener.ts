@@ -13,7 +13,7 @@ import { hostname } from 'node:os'
 import { dirname } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { Server as TlsServer } from 'node:tls'
-import { errorMessage, type Logger, type Startable } from '@quorate/base'
+import { descriptorsFor, errorMessage, type Logger, type Startable } from '@quorate/base'
 import {
   type AccessRole,
   ApiError,
@@ -488,9 +488,11 @@ export class HttpListener implements Startable {
     const nowMs = performance.now()
     if (nowMs - this.#refusalReportedMs < REFUSAL_REPORT_MS) return
     this.#refusalReportedMs = nowMs
+    const advice =
+      descriptorsFor('http') < this.#maxConnections ? '. Raise the limit of open files (ulimit -n) to allow more' : ''
     this.#logger.warn(
-      { open: this.#maxConnections },
-      `too many connections to ${this.#endpoint.name}: new ones are closed`
+      { open: Math.min(this.#maxConnections, descriptorsFor('http')) },
+      `too many connections to ${this.#endpoint.name}: new ones are closed${advice}`
     )
   }
 

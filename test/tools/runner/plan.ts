@@ -181,6 +181,7 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'test/e2e/owners/load.e2e.ts': ['release'],
   'test/e2e/install/release.e2e.ts': ['release'],
   'test/e2e/install/container.e2e.ts': ['long', 'release'],
+  'test/e2e/install/systemd.e2e.ts': ['release'],
   'test/e2e/install/helm.e2e.ts': ['release'],
   'test/e2e/package.e2e.ts': ['release'],
   'test/e2e/rolling-upgrade.e2e.ts': ['long', 'release'],

@@ -9,7 +9,8 @@ export {
   keysInProfile,
   keysInVariables,
   profileName,
-  readProfile
+  readProfile,
+  withProfileEndpoint
 } from './local-credentials.ts'
 export { ownRegion, roleCredentials } from './metadata.ts'
 export { type AwsAnswer, type AwsContext, awsRequest } from './request.ts'

@@ -41,7 +41,9 @@ export const keysInProfile = (profile: Profile, origin: string): FoundCredential
  * tools support. Returns undefined if the profile has no such setting.
  */
 export const indirectKey = (profile: Profile): string | undefined =>
-  ['role_arn', 'credential_process', 'sso_session', 'sso_start_url'].find((key) => profile.has(key))
+  ['role_arn', 'credential_process', 'sso_session', 'sso_start_url', 'login_session', 'web_identity_token_file'].find(
+    (key) => profile.has(key)
+  )
 
 function complete(origin: string, ...values: (string | undefined)[]): FoundCredentials | undefined {
   const [accessKeyId, secretAccessKey, sessionToken] = values.map((value) => value?.trim() || undefined)
@@ -77,6 +79,28 @@ export async function readProfile(env: Environment): Promise<Profile> {
   const config = await readSharedFile(env.AWS_CONFIG_FILE || inHome('config'))
   const credentials = await readSharedFile(env.AWS_SHARED_CREDENTIALS_FILE || inHome('credentials'))
   return new Map([...section(config, name), ...section(config, `profile ${name}`), ...section(credentials, name)])
+}
+
+/**
+ * Returns the environment with the profile's `endpoint_url` as `AWS_ENDPOINT_URL`, unless a variable already names the
+ * endpoint of the service. The profile's region belongs to that endpoint, so it is added too.
+ *
+ * @throws {Error} if the profile has a `services` section, which may name other endpoints
+ */
+export async function withProfileEndpoint(env: Environment, service: 'S3' | 'EC2'): Promise<Environment> {
+  const isSet = (name: string): boolean => Boolean(env[name]?.trim())
+  if (isSet('AWS_ENDPOINT_URL') || isSet(`AWS_ENDPOINT_URL_${service}`)) return env
+  const profile = await readProfile(env)
+  const ignores = env.AWS_IGNORE_CONFIGURED_ENDPOINT_URLS || profile.get('ignore_configured_endpoint_urls')
+  if (ignores?.trim().toLowerCase() === 'true') return env
+  if (profile.has('services'))
+    throw new Error(
+      `the profile ${profileName(env)} has services, which is not built in. Set AWS_ENDPOINT_URL_${service}`
+    )
+  const endpoint = profile.get('endpoint_url')
+  return endpoint
+    ? { ...env, AWS_ENDPOINT_URL: endpoint, AWS_DEFAULT_REGION: env.AWS_DEFAULT_REGION || profile.get('region') }
+    : env
 }
 
 /**

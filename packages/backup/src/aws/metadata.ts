@@ -3,7 +3,7 @@
  * Identity) and version 2 of the instance metadata service (IMDSv2).
  */
 
-import { endpointUrl } from '@quorate/base'
+import { endpointUrl, pauseOrThrow } from '@quorate/base'
 import { type AwsCredentials, readNamedFile } from './local-credentials.ts'
 import { type AwsContext, type AwsRequest, awsRequest, type Environment } from './request.ts'
 
@@ -12,6 +12,9 @@ import { type AwsContext, type AwsRequest, awsRequest, type Environment } from '
  * addresses.
  */
 const TIMEOUT_MS = 3_000
+/** The services answer with 429 or 5xx for a moment if they are asked often. */
+const MAX_RETRIES = 4
+const FIRST_PAUSE_MS = 100
 const CONTAINER = 'the container metadata service'
 const INSTANCE = 'the instance metadata service'
 const ROLES_PATH = 'meta-data/iam/security-credentials/'
@@ -83,9 +86,13 @@ async function instanceReader(context: AwsContext): Promise<(path: string, ifMis
 }
 
 async function ask(request: Omit<AwsRequest, 'timeoutMs'>, context: AwsContext, ifMissing?: string): Promise<string> {
-  const { status, text } = await awsRequest({ ...request, timeoutMs: TIMEOUT_MS }, context)
-  if (status === 200) return text
-  throw new Error((status === 404 ? ifMissing : undefined) ?? `${request.name} answered with status ${status}`)
+  for (let attempt = 0; ; attempt++) {
+    const { status, text } = await awsRequest({ ...request, timeoutMs: TIMEOUT_MS }, context)
+    if (status === 200) return text
+    if ((status < 500 && status !== 429) || attempt === MAX_RETRIES)
+      throw new Error((status === 404 ? ifMissing : undefined) ?? `${request.name} answered with status ${status}`)
+    await pauseOrThrow(FIRST_PAUSE_MS * 2 ** attempt, context.signal)
+  }
 }
 
 /**

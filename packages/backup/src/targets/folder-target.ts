@@ -5,7 +5,7 @@
 
 import { randomBytes } from 'node:crypto'
 import type { Stats } from 'node:fs'
-import { mkdir, open, readdir, readFile, rename, rm, stat, unlink } from 'node:fs/promises'
+import { lchown, mkdir, open, readdir, readFile, rename, rm, stat, unlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorMessage } from '@quorate/base'
 import { isDiskFull, syncFolder } from '@quorate/base/disk'
@@ -30,6 +30,11 @@ const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException | und
 
 function unlessMissing(error: unknown): undefined {
   if (codeOf(error) !== 'ENOENT') throw error
+}
+
+/** Some file systems have no owners, or do not let root change them. */
+function unlessForbidden(error: unknown): undefined {
+  if (!['EPERM', 'ENOTSUP', 'EINVAL'].includes(codeOf(error))) throw error
 }
 
 const CAUSES: Readonly<Record<string, readonly [TargetErrorCode, string]>> = {
@@ -93,7 +98,7 @@ export class FolderTarget implements Target {
       await this.#makeFolder([TEMPORARY])
       await this.#makeFolder(names.slice(0, -1))
       try {
-        await writeSynced(temporary, parts)
+        await writeSynced(temporary, parts, this.#owner)
         signal.throwIfAborted()
         await rename(temporary, join(this.name, ...names))
       } catch (error) {
@@ -148,6 +153,14 @@ export class FolderTarget implements Target {
 
   async [Symbol.asyncDispose](): Promise<void> {}
 
+  /**
+   * The owner of the folder, if root writes into another user's target. New files get that owner, or they would stop
+   * that user's later backups.
+   */
+  get #owner(): Stats | undefined {
+    return process.getuid?.() === 0 && this.#opened.uid !== 0 ? this.#opened : undefined
+  }
+
   async #attempt<T>(doing: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
     signal.throwIfAborted()
     try {
@@ -178,7 +191,9 @@ export class FolderTarget implements Target {
     const folder = join(this.name, ...names)
     const make = async (): Promise<void> => {
       await this.#makeFolder(names.slice(0, -1))
-      await mkdir(folder, { recursive: true, mode: 0o700 })
+      const isNew = (await mkdir(folder, { recursive: true, mode: 0o700 })) !== undefined
+      if (isNew && this.#owner !== undefined)
+        await lchown(folder, this.#owner.uid, this.#owner.gid).catch(unlessForbidden)
       // Sync even if the folder already existed, because a killed command may have created it without syncing.
       await syncFolder(dirname(folder))
       if (names[0] === TEMPORARY) await removeAbandoned(folder)
@@ -205,8 +220,9 @@ async function readInto(path: string, buffer: Buffer | undefined): Promise<Buffe
   return await file.readFile()
 }
 
-async function writeSynced(path: string, parts: readonly Uint8Array[]): Promise<void> {
+async function writeSynced(path: string, parts: readonly Uint8Array[], owner: Stats | undefined): Promise<void> {
   await using file = await open(path, 'wx', 0o600)
+  if (owner !== undefined) await file.chown(owner.uid, owner.gid).catch(unlessForbidden)
   const bytes = parts.reduce((sum, part) => sum + part.length, 0)
   const { bytesWritten } = await file.writev(parts as Uint8Array[])
   // When the disk fills up, a write can be partial without reporting an error. Writing the remainder then reports the

@@ -3,11 +3,13 @@
  * is needed.
  */
 
+import { errorMessage } from '@quorate/base'
 import type { Target } from '../ports.ts'
 import { FolderTarget } from './folder-target.ts'
 import { readKey } from './key.ts'
-import { parseLocation } from './location.ts'
+import { type BucketLocation, parseLocation } from './location.ts'
 import type { TargetOptions } from './options.ts'
+import { TargetError } from './target-error.ts'
 import { unlock } from './unlock.ts'
 
 /**
@@ -23,11 +25,21 @@ export async function openTarget(text: string, options: TargetOptions = {}): Pro
   const target =
     location.type === 'folder'
       ? await FolderTarget.open(location.name, options.create === true)
-      : new (await import('./s3/s3-target.ts')).S3Target(location, options)
+      : await openBucket(location, options)
   try {
     return await unlock(target, key, options)
   } catch (error) {
     await target[Symbol.asyncDispose]()
     throw error
   }
+}
+
+async function openBucket(location: BucketLocation, options: TargetOptions): Promise<Target> {
+  const { S3Target } = await import('./s3/s3-target.ts')
+  if (options.env === undefined || options.endpoint || location.endpoint) return new S3Target(location, options)
+  const { withProfileEndpoint } = await import('../aws/local-credentials.ts')
+  const env = await withProfileEndpoint(options.env, 'S3').catch((error: unknown) => {
+    throw new TargetError('invalid', errorMessage(error))
+  })
+  return new S3Target(location, { ...options, env })
 }

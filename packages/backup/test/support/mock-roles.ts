@@ -19,6 +19,8 @@ export class MockRoles {
   webToken = 'hidden-web+token'
   /** If set, all sources of credentials answer with it. */
   outage: readonly [status: number, body: string] | undefined
+  /** The number of requests for credentials that get status 503 before the service works. */
+  busyCount = 0
   url = ''
   /** Replaces every address and file of AWS. */
   env: Record<string, string> = {}
@@ -59,6 +61,7 @@ export class MockRoles {
 
   #issue({ method, url, headers }: IncomingMessage, body: string): readonly [number, string] {
     if (this.outage !== undefined) return this.outage
+    if (this.busyCount-- > 0) return [503, '']
     if (url === '/sts') {
       const query = new URLSearchParams(body)
       if (query.get('Action') !== 'AssumeRoleWithWebIdentity' || !query.get('RoleSessionName'))

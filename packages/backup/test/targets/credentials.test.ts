@@ -119,6 +119,7 @@ describe('the credentials for a bucket', () => {
       [{ ...web, AWS_ENDPOINT_URL_STS: aws.url.replace('http', 'ftp') }, /AWS_ENDPOINT_URL_STS must be/],
       [{ AWS_PROFILE: 'mistyped' }, /the profile mistyped is in no shared file/],
       [{ AWS_CONFIG_FILE: await file('config', '[default]\nsso_session=a') }, /has sso_session/],
+      [{ AWS_CONFIG_FILE: await file('login', '[default]\nlogin_session=a') }, /has login_session/],
       [
         { ...container, AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: '' },
         /container metadata service answered with status 403/
@@ -129,6 +130,22 @@ describe('the credentials for a bucket', () => {
     await assert.rejects(open(web), /has no credentials/)
     await assert.rejects(open(container), /does not have the expected fields/)
     assert.equal(aws.issued.size, 0)
+  })
+
+  it('are asked for again if the metadata service is busy', async (t) => {
+    const { aws, open } = await setUp(t)
+    aws.busyCount = 2
+    assert.equal(await (await open())(), 'instance1')
+  })
+
+  it('go to the endpoint of the profile, unless a variable names one', async (t) => {
+    const { aws, file, open } = await setUp(t)
+    // If the profile were ignored, the request for Amazon's address would end at this proxy.
+    const unset = { AWS_ENDPOINT_URL: '', AWS_ENDPOINT_URL_S3: '', HTTPS_PROXY: aws.url, no_proxy: '127.0.0.1' }
+    const profile = async (line: string) => ({ AWS_CONFIG_FILE: await file('config', `[default]\n${line}`) })
+    assert.equal(await (await open({ ...unset, ...(await profile(`endpoint_url = ${aws.url}`)) }))(), 'instance1')
+    assert.equal(await (await open(await profile('endpoint_url = http://127.0.0.1:1')))(), 'instance2')
+    await assert.rejects(open({ ...unset, ...(await profile('services = own')) }), /has services.*AWS_ENDPOINT_URL_S3/)
   })
 
   it('are asked of STS in the region of the machine', () => {

@@ -65,7 +65,13 @@ const nodeCheck = {
   pageHosts: s.optional(s.strings()),
   contentHosts: s.optional(s.strings()),
   /** Set if a denylist file cannot be read or contains an invalid line. */
-  hasFaultyDenylist: s.optional(s.boolean)
+  hasFaultyDenylist: s.optional(s.boolean),
+  /** The configuration sections of the APIs that the node could not open. */
+  failedApis: s.optional(s.strings()),
+  /** How long a synced write in the node's data folder has just taken. */
+  syncMs: s.optional(s.integer),
+  /** The round trips to other members, as measured during recent calls. */
+  roundTrips: s.optional(s.list(s.object('check.round_trips', { peer: s.peerId, ms: s.integer })))
 }
 /** The results of the checks that one node ran. */
 export interface NodeCheck extends s.Shape<typeof nodeCheck> {}

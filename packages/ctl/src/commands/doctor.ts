@@ -15,6 +15,7 @@ import { lackingCopies, lostTrees, nameContents, soundPins, waitingReplacements 
 import { denylists } from '../doctor/denylists.ts'
 import { type Facts, gather, nameOf } from '../doctor/facts.ts'
 import { type Finding, fine, listNames, note, problem, unknown } from '../doctor/finding.ts'
+import { closedApis, slowMachines } from '../doctor/machines.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
 import { publicNetwork } from '../doctor/public-network.ts'
 import { replacedMembers } from '../doctor/replaced-members.ts'
@@ -107,6 +108,8 @@ export function diagnose(facts: Facts): readonly Finding[] {
     backups(facts, noCluster ?? failures.backups),
     ...publicNetwork(facts),
     ...denylists(facts),
+    ...slowMachines(facts),
+    ...closedApis(facts),
     ...openApis(facts),
     ...sharedHosts(facts)
   ]

@@ -7,7 +7,7 @@ import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
 import type { lookup as dnsLookup } from 'node:dns'
 import { once } from 'node:events'
 import { createServer, isIPv6, type Server, type Socket as TcpSocket } from 'node:net'
-import { errorMessage, type Logger, type Startable } from '@quorate/base'
+import { descriptorsFor, errorMessage, type Logger, type Startable } from '@quorate/base'
 import { type DnsSection, listenOptions } from '@quorate/config'
 import type { CatalogReader, OtherCatalogReader } from '../catalog/interfaces.ts'
 import { AnswerBudget } from './answer-budget.ts'
@@ -165,7 +165,7 @@ export class DnsServer implements Startable {
     // At the limit, the oldest connection is closed to make room, so that idle connections cannot lock other clients
     // out.
     const [oldest] = this.#connections
-    if (oldest !== undefined && this.#connections.size >= MAX_CONNECTIONS) {
+    if (oldest !== undefined && this.#connections.size >= Math.min(MAX_CONNECTIONS, descriptorsFor('dns'))) {
       oldest.destroy()
       this.#connections.delete(oldest)
     }

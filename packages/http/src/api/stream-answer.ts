@@ -16,6 +16,8 @@ import { errorFields, failureTrailer } from '../error-response.ts'
 import { mayBeForwarded } from '../forwarded.ts'
 
 const CHUNK_BYTES = 32 * 1024
+/** The largest write while `send_bandwidth` is set. */
+const LIMITED_BYTES = 64 * 1024
 
 /** Maximum size of a response that `heldBack` buffers in memory. */
 const MAX_HELD_CHARACTERS = 32 * 1024 * 1024
@@ -139,8 +141,14 @@ export async function answerBytes(
     let step = await iterator.next()
     start()
     while (step.done !== true) {
-      if (sendLimit.isOn) await sendLimit.take(step.value.length, 'stranger', signal)
-      if (!response.write(step.value)) await once(response, 'drain', { signal })
+      let rest = step.value
+      while (sendLimit.isOn) {
+        await sendLimit.take(Math.min(rest.length, LIMITED_BYTES), 'stranger', signal)
+        if (rest.length <= LIMITED_BYTES) break
+        response.write(rest.subarray(0, LIMITED_BYTES))
+        rest = rest.subarray(LIMITED_BYTES)
+      }
+      if (!response.write(rest)) await once(response, 'drain', { signal })
       await threadTurns.next()
       step = await iterator.next()
     }

@@ -31,7 +31,7 @@ import { overriddenKeys } from './process/overridden-keys.ts'
 import { writePidFile } from './process/pid-file.ts'
 import { readConfig } from './process/read-config.ts'
 import { hookSignals, SighupHandler } from './process/signals.ts'
-import { notifySystemd } from './process/systemd.ts'
+import { isJournal, notifySystemd } from './process/systemd.ts'
 import { runNode } from './run-node.ts'
 
 /**
@@ -45,6 +45,7 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
   const { logger } = createLogging({
     levels: options.loglevel,
     format: options.logJson === true ? 'json' : logFormat(process.env),
+    hasPriorities: isJournal(process.env),
     onRecord: followers.publish,
     isFollowed: followers.isFollowed
   })
@@ -52,7 +53,8 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
   const stopping = new AbortController()
   const unhook = hookSignals(stopping, options.reloadOnHangup ? ['SIGINT', 'SIGTERM'] : ['SIGINT', 'SIGTERM', 'SIGHUP'])
   const hangups = new SighupHandler()
-  if (options.reloadOnHangup) process.on('SIGHUP', hangups.receive)
+  const reloadSignals = options.reloadOnHangup ? ['SIGHUP', 'SIGUSR2'] : ['SIGUSR2']
+  for (const name of reloadSignals) process.on(name, hangups.receive)
   const stopReturning = returnMemoryWhenIdle()
   let lock: { release(): void } | undefined
   try {
@@ -111,7 +113,7 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
   } finally {
     lock?.release()
     stopReturning()
-    process.off('SIGHUP', hangups.receive)
+    for (const name of reloadSignals) process.off(name, hangups.receive)
     unhook()
   }
 }

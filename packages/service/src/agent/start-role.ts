@@ -24,7 +24,7 @@ export interface StartRoleComponents extends PeerComponents {
   readonly options: Pick<RunDaemonOptions, 'stats'>
   readonly disks?: ReloadedDisks
   readonly pool: Pick<Pool, 'setWaitingFor'>
-  readonly endpoints: Pick<Endpoints, 'registry' | 'denyList' | 'denyFiles' | 'serveRole'>
+  readonly endpoints: Pick<Endpoints, 'registry' | 'denyList' | 'denyFiles' | 'failedApis' | 'serveRole'>
 }
 
 export interface RunningRole extends AsyncDisposable {

@@ -250,8 +250,10 @@ async function writeChunks(path: string, chunks: AsyncIterable<string>): Promise
   try {
     await writeFileAtomically(nodeFileSystem, folder, name, bytes(), `${name}.partial`)
   } catch (error) {
-    await rm(join(folder, `${name}.partial`), { force: true })
-    throw error
+    await rm(join(folder, `${name}.partial`), { force: true }).catch(() => undefined)
+    if ((error as NodeJS.ErrnoException).code !== 'EACCES') throw error
+    const advice = `Under sudo, let your own shell write the file: quorate-service state export > ${name}`
+    throw new Error(`Cannot write ${path}: this user has no permission. ${advice}`, { cause: error })
   }
 }
 

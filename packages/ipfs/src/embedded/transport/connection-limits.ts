@@ -11,7 +11,7 @@
 
 import type { Connection, ConnectionGater, Libp2p, MultiaddrConnection, Stream, Transport } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { Semaphore } from '@quorate/base'
+import { descriptorsFor, Semaphore } from '@quorate/base'
 import { hostOf } from '@quorate/wire/hosts'
 import { BITSWAP_PROTOCOL } from '../exchange/bitswap-frames.ts'
 import { AMINO_DHT_PROTOCOL } from '../routing/public-network.ts'
@@ -53,6 +53,14 @@ const LIMITS: Limits = {
   dhtServers: 8,
   idleMs: 20_000
 }
+
+/** Reduces the numbers of sockets in proportion if the limit of open files is low. */
+function withinDescriptors(limits: Limits): Limits {
+  const names = ['inbound', 'outbound', 'handshakes', 'dials'] as const
+  const share = Math.min(1, descriptorsFor('ipfsStrangers') / names.reduce((sum, name) => sum + limits[name], 0))
+  return { ...limits, ...Object.fromEntries(names.map((name) => [name, Math.ceil(share * limits[name])])) }
+}
+
 const CHECKS_PER_IDLE_TIME = 10
 /** How long `isRefusing` stays true after a connection was refused. */
 const REFUSAL_MS = 5 * 60_000
@@ -101,7 +109,7 @@ export class ConnectionLimits {
 
   constructor(components: ConnectionLimitsComponents, limits: Partial<Limits> = {}) {
     this.#components = components
-    this.#limits = { ...LIMITS, ...limits }
+    this.#limits = { ...withinDescriptors(LIMITS), ...limits }
     this.#dialSlots = new Semaphore(this.#limits.dials)
   }
 

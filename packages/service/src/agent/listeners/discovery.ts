@@ -28,10 +28,7 @@ export interface DiscoveryInit extends CurrentParts {
  *
  * @returns the handler that answers Consul API requests from other datacenters, or undefined if that API is turned off
  */
-export async function openDiscovery(
-  init: DiscoveryInit,
-  parts: AsyncDisposableStack
-): Promise<AnswerRequest | undefined> {
+export async function openDiscovery(init: DiscoveryInit, parts: Listeners): Promise<AnswerRequest | undefined> {
   const { config, id, agent, registry, servicesOf, refreshServices, logger } = init
   const { dns, consul } = config.api
   await registry.start()
@@ -67,6 +64,22 @@ export const forDatacenters = (section: HttpApiSection): HttpApiSection => ({
   sslKeyFile: undefined
 })
 
+/** The open listeners of a process, and the configuration sections of those that could not be opened. */
+export class Listeners extends AsyncDisposableStack {
+  readonly failed: string[] = []
+}
+
+function adviceFor(cause: unknown, section: string): string {
+  const { code, syscall } = (cause ?? {}) as NodeJS.ErrnoException
+  if (syscall === 'listen' && code === 'EACCES')
+    return `A port below 1024 needs the capability CAP_NET_BIND_SERVICE, which Quorate's systemd unit grants. Or change the address in ${section}`
+  if (syscall !== 'listen')
+    return `Check the addresses and files in ${section}, and that the peer's user may read the files. Then restart this peer`
+  const ofKubo =
+    section === 'api.gateway' && code === 'EADDRINUSE' ? '. If Kubo has that port, stop Kubo and restart this peer' : ''
+  return `Change its address in ${section} to serve it${ofKubo}`
+}
+
 /**
  * Starts an API that the peer can run without. If the API cannot listen, for example because its address is in use, a
  * warning is logged and the API is not served.
@@ -77,13 +90,13 @@ export async function serveOptional(
   api: HttpListener,
   section: string,
   logger: Logger,
-  parts: AsyncDisposableStack
+  parts: Listeners
 ): Promise<readonly string[]> {
   try {
     await api.start()
   } catch (error) {
-    const ofKubo = section === 'api.gateway' ? '. If Kubo has that port, stop Kubo and restart this peer' : ''
-    logger.warn(`${errorMessage(error)}. Change its address in ${section} to serve it${ofKubo}`)
+    logger.warn(`${errorMessage(error)}. ${adviceFor((error as Error).cause, section)}`)
+    parts.failed.push(section)
     return []
   }
   parts.defer(() => api.stop())

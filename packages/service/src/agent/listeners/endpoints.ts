@@ -16,7 +16,7 @@ import { serveLocalTokens } from '../../cluster/access/local-token.ts'
 import { CurrentList, DenyFiles } from '../../features/takedown/index.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import { type CurrentParts, currentParts } from './current-parts.ts'
-import { forDatacenters, openDiscovery, serveOptional } from './discovery.ts'
+import { forDatacenters, Listeners, openDiscovery, serveOptional } from './discovery.ts'
 import { type ServedNode, type ServedRole, StartProgress } from './start-progress.ts'
 
 export interface EndpointsInit {
@@ -34,7 +34,9 @@ export class Endpoints implements AsyncDisposable {
   readonly #init: EndpointsInit
   readonly #closing = new AbortController()
   readonly #progress = new StartProgress(this.#closing.signal)
-  readonly #listeners = new AsyncDisposableStack()
+  readonly #listeners = new Listeners()
+  /** The configuration sections of the APIs that could not be opened. */
+  readonly failedApis: readonly string[] = this.#listeners.failed
   /** The handlers that answer requests from other datacenters, by API. */
   readonly #inside = new Map<'rest' | 'consul', AnswerRequest>()
   #isOpen = false
@@ -206,7 +208,7 @@ function gatewayUrl({ api }: ServiceConfig, address: string | undefined): string
 async function openForIpfsClients(
   init: EndpointsInit,
   current: CurrentParts,
-  parts: AsyncDisposableStack
+  parts: Listeners
 ): Promise<readonly string[]> {
   const { pinsvcapi, ipfsproxy, gateway } = init.config.api
   if (pinsvcapi !== undefined && pinsvcapi.httpListenMultiaddress.length > 0) {

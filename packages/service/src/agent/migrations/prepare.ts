@@ -8,8 +8,10 @@ import { join } from 'node:path'
 import { errorMessage, type Logger } from '@quorate/base'
 import { exists, replaceFile } from '@quorate/base/disk'
 import { kuboAddressFile, LEFT_KUBO, leavingKuboFile, readUsedNode, type ServiceConfig } from '@quorate/config'
+import { readLastStart } from '../../node/data-folder/last-start.ts'
 import { writeMarker } from '../../node/data-folder/markers.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
+import { tryStores } from '../../node/data-folder/try-stores.ts'
 import { refuseNewerStores } from '../../state/stored-versions.ts'
 import { OLD_FOLDERS } from './old-repository.ts'
 
@@ -22,6 +24,8 @@ import { OLD_FOLDERS } from './old-repository.ts'
 export async function prepareDataFolder(config: ServiceConfig, logger: Logger, signal: AbortSignal): Promise<void> {
   const { folder, ipfsConnector } = config
   await refuseNewerStores(config)
+  if ((await readLastStart(folder)) === undefined)
+    await tryStores([folder, config.consensus.raft.dataFolder, folderLayout(folder).ipfs])
   // A peer must be able to start on a full disk, so a failed write is only logged. The next start tries again.
   const warn = (error: unknown): void => logger.warn({ error: errorMessage(error) }, 'cannot write formats.json')
   await writeMarker(folder, 'peer').catch(warn)

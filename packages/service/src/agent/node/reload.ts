@@ -1,5 +1,5 @@
 /**
- * Implements `quorate-ctl reload` and SIGHUP: reads the configuration again, and applies the keys that can change while
+ * Implements `quorate-ctl reload` and its signals: reads the configuration again, and applies the keys that can change while
  * the node is running.
  */
 

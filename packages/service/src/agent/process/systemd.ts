@@ -9,6 +9,7 @@
  */
 
 import { execFile } from 'node:child_process'
+import { fstatSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { errorMessage, type Logger, Tasks, Wakeup } from '@quorate/base'
 
@@ -20,6 +21,12 @@ const LOOK_INTERVAL_MS = 2_000
 const SEND_TIMEOUT_MS = 10_000
 /** Maximum length of the status text. systemd drops messages of more than 4096 bytes. */
 const MAX_STATUS_CHARACTERS = 500
+
+/** Whether standard error leads to systemd's journal. A child process inherits the variable, so the stream is compared too. */
+export function isJournal({ JOURNAL_STREAM }: NodeJS.ProcessEnv): boolean {
+  const stream = JOURNAL_STREAM && fstatSync(2, { bigint: true })
+  return typeof stream === 'object' && JOURNAL_STREAM === `${stream.dev}:${stream.ino}`
+}
 
 export interface SystemdNotifier extends AsyncDisposable {
   /** Reports that the peer is READY. */

@@ -7,6 +7,7 @@ import { browserHosts } from '@quorate/config'
 import { anonymousApis } from '@quorate/http'
 import { Checks } from '../../cluster/monitor/checks.ts'
 import { PortChecks } from '../../cluster/monitor/port-checks.ts'
+import { syncTimer } from '../../cluster/monitor/time-sync.ts'
 import { PortProbe } from '../../cluster/network/port-probe.ts'
 import { REMOTE_NODES_METRIC, readRemoteMetric } from '../../cluster/swarm/remote-metrics.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
@@ -39,6 +40,8 @@ export function createChecks(
     stalledPins,
     anonymousApis: anonymousApis(config.api),
     browserHosts: browserHosts(config),
+    failedApis: endpoints.failedApis,
+    timeSync: syncTimer(config.folder),
     hasFaultyDenylist: () => endpoints.denyFiles.statuses().some(({ state }) => state === 'failing')
   })
 }

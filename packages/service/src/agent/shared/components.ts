@@ -38,7 +38,7 @@ export interface PeerComponents {
   /** See `OpenNode.isFirstJoin`. By default it always returns false. */
   readonly isFirstJoin?: () => boolean
   /** The parts that outlive the role: the registry of this node's services, and the denylists. */
-  readonly endpoints: Pick<Endpoints, 'registry' | 'denyList' | 'denyFiles'>
+  readonly endpoints: Pick<Endpoints, 'registry' | 'denyList' | 'denyFiles' | 'failedApis'>
   readonly version: string
   readonly logger: (component: string) => Logger
 }

@@ -49,11 +49,21 @@ export interface ChecksComponents {
   readonly anonymousApis?: readonly string[]
   readonly browserHosts?: { readonly pageHosts: string[]; readonly contentHosts: string[] }
   readonly hasFaultyDenylist?: () => boolean
+  readonly failedApis?: readonly string[]
+  readonly timeSync?: () => Promise<number | undefined>
 }
 
 type Observed = Pick<
   NodeCheck,
-  'ports' | 'stalledPins' | 'anonymousApis' | 'pageHosts' | 'contentHosts' | 'hasFaultyDenylist'
+  | 'ports'
+  | 'stalledPins'
+  | 'anonymousApis'
+  | 'pageHosts'
+  | 'contentHosts'
+  | 'hasFaultyDenylist'
+  | 'failedApis'
+  | 'syncMs'
+  | 'roundTrips'
 >
 
 export class Checks {
@@ -67,13 +77,17 @@ export class Checks {
   constructor(components: ChecksComponents) {
     this.#parts = components
     components.rpc.handle(rpcMethods.health.check, async ({ peers, withDatacenters }, { signal }) => {
-      const { ports, stalledPins, hasFaultyDenylist = false } = await this.#observe(peers, withDatacenters, signal)
+      const observed = await this.#observe(peers, withDatacenters, signal)
+      const { ports, stalledPins, hasFaultyDenylist = false, failedApis = [], syncMs, roundTrips = [] } = observed
       return {
         ports: ports.map((port) => ({ ...port, addresses: [...port.addresses] })),
         stalledPins: [...stalledPins],
         anonymousApis: [...(components.anonymousApis ?? [])],
         ...components.browserHosts,
-        hasFaultyDenylist
+        hasFaultyDenylist,
+        failedApis: [...failedApis],
+        ...(syncMs !== undefined && { syncMs }),
+        roundTrips: [...roundTrips]
       }
     })
   }
@@ -133,9 +147,17 @@ export class Checks {
   }
 
   async #observe(peers: readonly PeerIdString[], withDatacenters: boolean, signal: AbortSignal): Promise<Observed> {
-    const { ports, stalledPins, anonymousApis } = this.#parts
-    const found = await Promise.all([ports.members(peers, signal), withDatacenters ? ports.datacenters() : []])
+    const { ports, stalledPins, anonymousApis, failedApis = [], timeSync, rpc } = this.#parts
+    const [syncMs, ...found] = await Promise.all([
+      timeSync?.(),
+      ports.members(peers, signal),
+      withDatacenters ? ports.datacenters() : []
+    ])
+    const roundTrips = peers.map((peer) => ({ peer, ms: Math.round(rpc.roundTripMs(peer)) })).filter(({ ms }) => ms > 0)
     return {
+      ...(failedApis.length > 0 && { failedApis }),
+      ...(syncMs !== undefined && { syncMs }),
+      ...(roundTrips.length > 0 && { roundTrips }),
       ports: found.flat(),
       stalledPins: stalledPins().slice(0, MAX_STALLED_PINS),
       ...(anonymousApis && { anonymousApis }),
@@ -185,6 +207,9 @@ export class Checks {
       pageHosts = [],
       contentHosts = [],
       hasFaultyDenylist,
+      failedApis = [],
+      syncMs,
+      roundTrips = [],
       ...found
     } = await rpc.call(peer, rpcMethods.health.check, { peers, withDatacenters }, options)
     return {
@@ -192,7 +217,10 @@ export class Checks {
       ...(pageHosts.length > 0 && { pageHosts }),
       ...(contentHosts.length > 0 && { contentHosts }),
       ...(anonymousApis.length > 0 && { anonymousApis }),
-      ...(hasFaultyDenylist && { hasFaultyDenylist })
+      ...(hasFaultyDenylist && { hasFaultyDenylist }),
+      ...(failedApis.length > 0 && { failedApis }),
+      ...(syncMs !== undefined && { syncMs }),
+      ...(roundTrips.length > 0 && { roundTrips })
     }
   }
 
@@ -211,6 +239,9 @@ export class Checks {
           hasFaultyDenylist: _faulty,
           pageHosts: _page,
           contentHosts: _content,
+          failedApis: _failed,
+          syncMs: _sync,
+          roundTrips: _roundTrips,
           ...own
         } = node
         const ports = node.ports.filter(({ peer }) => ours.has(peer))

@@ -18,10 +18,11 @@
  */
 
 import type { ConnectionProtector, Libp2p, MultiaddrConnection } from '@libp2p/interface'
+import { descriptorsFor } from '@quorate/base'
 
 /**
  * Maximum number of connections in the greeting stage. It must exceed 511, because the operating system may deliver
- * that many connections before the first greeting is read.
+ * that many connections before the first greeting is read. A low limit of open files reduces it.
  */
 const MAX_GREETINGS = 1_024
 const MAX_HANDSHAKES = 256
@@ -72,7 +73,7 @@ export class ConnectionLimits {
   readonly #greeting: Stage
   readonly #handshakes = new Stage(MAX_HANDSHAKES)
 
-  constructor(maxGreetings = MAX_GREETINGS) {
+  constructor(maxGreetings = Math.min(MAX_GREETINGS, descriptorsFor('greetings'))) {
     this.#greeting = new Stage(maxGreetings)
   }
 

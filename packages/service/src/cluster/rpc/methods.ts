@@ -289,7 +289,13 @@ export const rpcMethods = {
         anonymousApis: z.array(z.string().max(32)).max(8).optional(),
         pageHosts: z.array(z.string().max(253)).max(64).optional(),
         contentHosts: z.array(z.string().max(253)).max(64).optional(),
-        hasFaultyDenylist: z.boolean().optional()
+        hasFaultyDenylist: z.boolean().optional(),
+        failedApis: z.array(z.string().max(32)).max(8).optional(),
+        syncMs: count.optional(),
+        roundTrips: z
+          .array(z.object({ peer: peerId, ms: count }))
+          .max(MAX_CHECKED_PEERS)
+          .optional()
       }
     ),
     /** Gives a client the last hour of the cluster's activity. Servers up to release 0.13.0 lack this method. */

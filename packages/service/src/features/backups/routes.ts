@@ -5,7 +5,7 @@
 
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { errorMessage, threadTurns } from '@quorate/base'
+import { errorMessage, sendLimit, threadTurns } from '@quorate/base'
 import {
   ApiError,
   BadRequestError,
@@ -169,6 +169,7 @@ function ownersRefusal(sender: Sender | undefined): ApiError {
  */
 async function send(response: ServerResponse, part: Uint8Array, signal: AbortSignal): Promise<void> {
   signal.throwIfAborted()
+  if (sendLimit.isOn) await sendLimit.take(part.length, 'member', signal)
   markOnlyUse(part)
   response.write(part, (error) => error ?? returnPiece(part))
   if (response.writableNeedDrain && response.writableLength >= UNSENT_BYTES) {

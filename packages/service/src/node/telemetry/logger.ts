@@ -32,6 +32,8 @@ export interface LoggingInit {
    * @default writes to stderr
    */
   readonly write?: ((line: string) => void) | undefined
+  /** Whether each line begins with its syslog priority, such as `<4>`, which systemd's journal removes. */
+  readonly hasPriorities?: boolean
   /** Called with each pino record, which is a line of JSON. */
   readonly onRecord?: ((record: string) => void) | undefined
   /**
@@ -45,6 +47,9 @@ export interface Logging {
   /** Creates the logger of a component, with the level configured for it. */
   logger(component: string): Logger
 }
+
+/** By pino's number of each level. */
+const PRIORITIES: Readonly<Record<number, string>> = { 20: '<7>', 30: '<6>', 40: '<4>', 50: '<3>', 60: '<2>' }
 
 const secretNames = [
   'secret',
@@ -66,7 +71,8 @@ export function createLogging(init: LoggingInit = {}): Logging {
   const write = init.write ?? writeToStderr()
   const destination: DestinationStream = {
     write: (record) => {
-      write(escapeBidi(init.format === 'json' ? record : formatLine(record)))
+      const priority = init.hasPriorities ? PRIORITIES[(JSON.parse(record) as { level: number }).level] : undefined
+      write((priority ?? '') + escapeBidi(init.format === 'json' ? record : formatLine(record)))
       init.onRecord?.(record)
     }
   }

@@ -7,7 +7,13 @@
  */
 
 import { isIP, isIPv6 } from 'node:net'
-import { type AwsAnswer, type AwsContext, awsRequest, type FoundCredentials } from '@quorate/backup/aws'
+import {
+  type AwsAnswer,
+  type AwsContext,
+  awsRequest,
+  type FoundCredentials,
+  withProfileEndpoint
+} from '@quorate/backup/aws'
 import type { AwsLookup } from '@quorate/config'
 import { AwsV4Signer } from 'aws4fetch'
 import { ec2Url, findCredentials, findRegion } from './aws-settings.ts'
@@ -38,7 +44,7 @@ const STALE = /^(?:RequestExpired|ExpiredToken|ExpiredTokenException|AuthFailure
  */
 export async function awsAddresses(lookup: AwsLookup, context: AwsContext): Promise<readonly string[]> {
   const region = await findRegion(lookup, context)
-  const url = ec2Url(lookup, region, context.env)
+  const url = ec2Url(lookup, region, lookup.endpoint === undefined ? await withProfileEndpoint(context.env, 'EC2') : {})
   let credentials = await findCredentials(lookup, context)
   const readPage = async (token: string | undefined): Promise<string> => {
     const send = () => signedRequest({ url, region, credentials, body: query(lookup, token) }, context)

@@ -1,0 +1,25 @@
+/**
+ * Divides the process's file descriptors. Each kind of connection that strangers can open gets a share, and about a
+ * fifth remains for the stores, consensus and the other members.
+ */
+
+import { readFileSync } from 'node:fs'
+
+const SHARES = { http: 0.4, ipfsStrangers: 0.2, greetings: 0.05, dns: 0.05 } as const
+
+let limit: number | undefined
+
+/** Node has raised the soft limit to the hard limit at its start. Other systems than Linux are assumed to have enough. */
+function readLimit(): number {
+  try {
+    return Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? Infinity)
+  } catch {
+    return Infinity
+  }
+}
+
+/** Returns how many connections of a kind may be open. */
+export function descriptorsFor(kind: keyof typeof SHARES): number {
+  limit ??= readLimit()
+  return Math.ceil(limit * SHARES[kind])
+}
