@@ -286,7 +286,7 @@ export const ignoredKeyNotes: Readonly<Record<string, string>> = {
     'Quorate limits a Raft message by its size in bytes, not by its number of entries',
   'consensus.raft.snapshot_': 'Quorate needs no periodic Raft snapshots, because it always keeps its state on disk',
   'consensus.raft.leader_lease_timeout':
-    'a leader steps down when it has not heard from a majority of the servers for `election_timeout`',
+    'a leader steps down when it has not heard from a majority of the servers for 3 seconds, or for `election_timeout` if that is longer',
   'ipfs_connector.ipfshttp.informer_trigger_interval':
     'in IPFS Cluster, this key sets after how many pins a peer sends an extra report of its metrics, such as free space',
   'pin_tracker.stateless.max_pin_queue_size': 'the queue of pending pins is stored on disk, and has no size limit',

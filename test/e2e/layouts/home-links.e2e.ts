@@ -67,9 +67,12 @@ async function uploadAndFill(t: TestContext, bytes: number, older?: (bed: Bed) =
   const programs = await older?.(bed)
   const [newcomer, ...hosts] = await Promise.all(HOMES.map((at) => home(bed, at, at === 3 ? programs : undefined)))
   const first = hosts[0]!
-  await first.run(`quorate-service init && head -c ${bytes} /dev/urandom > large`)
-  await first.start('quorate-service daemon').ready()
-  for (const host of hosts.slice(1)) await joinCluster(host, first)
+  // An earlier release can only begin a cluster, because a later one would raise the feature level.
+  const founder = older === undefined ? first : hosts.at(-1)!
+  await first.run(`head -c ${bytes} /dev/urandom > large`)
+  await founder.run('quorate-service init')
+  await founder.start('quorate-service daemon').ready()
+  for (const host of hosts) if (host !== founder) await joinCluster(host, founder)
 
   let cid = ''
   await beside(t, hosts, 2 * bytes, async () => {

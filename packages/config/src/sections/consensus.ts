@@ -10,7 +10,7 @@ import { deprecatedRaftKeys } from './deprecated.ts'
 /**
  * The keys have the same names as in hashicorp/raft, and {@link raftTiming} converts them to the options of
  * `@quorate/raft`. The defaults of `heartbeat_timeout` and `election_timeout` are shorter than IPFS Cluster's 1s, so
- * that a failed leader is replaced in less than a second.
+ * that a split vote is repeated soon.
  */
 export const raftShape = {
   dataFolder: requiredPath('raft', 'The folder that contains the Raft log and snapshots.', { omit: true }),
@@ -25,7 +25,7 @@ export const raftShape = {
   ),
   waitForLeaderTimeoutMs: duration(
     '15s',
-    'How long a peer waits for the servers to elect a leader. A write, such as adding a pin, fails if there is still no leader after this time. The timeout also applies to the first start of a server with `init_peerset`: the server exits unless a majority of the listed servers becomes available in time. At later starts, the server waits indefinitely.'
+    'How long a peer waits for the servers to elect a leader. A write, such as adding a pin, fails if there is still no leader after this time. The timeout also applies to the first start of a server with `init_peerset`: the server exits unless a majority of the listed servers becomes available in time. At later starts, the server waits indefinitely. On slow disks and links, the peer waits longer.'
   ),
   networkTimeoutMs: duration('10s', 'Exchanges have time limits of their own.', { inert: true }),
   commitRetries: integer(1, 'A write is tried again until `wait_for_leader_timeout`.', { min: 0, inert: true }),
@@ -41,7 +41,7 @@ export const raftShape = {
   datastoreNamespace: text('/r', 'The prefix of keys in the datastore.', { inert: true }),
   readTimeoutMs: duration(
     '2s',
-    'When a caller reads a pin, the peer first asks a majority of the servers to confirm that its pinset is current. This key sets how long the peer waits for that confirmation. After this timeout, the peer responds from its local data, which may be out of date, and sets the header `X-Quorate-Stale`.'
+    'When a caller reads a pin, the peer first asks a majority of the servers to confirm that its pinset is current. This key sets how long the peer waits for that confirmation. After this timeout, the peer responds from its local data, which may be out of date, and sets the header `X-Quorate-Stale`. On slow disks and links, the peer waits longer.'
   ),
   heartbeatTimeoutMs: duration(
     '450ms',
@@ -52,7 +52,7 @@ export const raftShape = {
   ),
   electionTimeoutMs: duration(
     '450ms',
-    'How long a server waits without hearing from a leader before it starts an election. The actual wait is random, between this value and twice this value. The value must be at least `heartbeat_timeout`.',
+    'The lower bound of the election timeout, which [grows on slow disks and links](../operate/sizing.md#slow-machines). A server starts an election if the leader is silent for this time, but at least for 3 seconds, plus a random part of the timeout. The value must be at least `heartbeat_timeout`.',
     { minMs: 5 }
   ),
   priority: integer(
@@ -69,7 +69,7 @@ export const raftShape = {
   ),
   snapshotIntervalMs: duration('2m0s', 'The state on disk is the snapshot.', { minMs: 5, inert: true }),
   snapshotThreshold: integer(8192, 'The state on disk is the snapshot.', { min: 0, inert: true }),
-  leaderLeaseTimeoutMs: duration('500ms', 'A leader that hears from no majority for `election_timeout` steps down.', {
+  leaderLeaseTimeoutMs: duration('500ms', 'A leader that hears from no majority for a few seconds steps down.', {
     minMs: 5,
     inert: true
   }),
