@@ -31,7 +31,7 @@ describe('the Debian package under systemd', { skip }, () => {
     await runOutside(`npm --prefix ${quote(CHECKOUT)} run release -- ${quote(folder)}`)
     bed = await createBed('systemd', [folder])
     await bed.run(`useradd --create-home user && chmod 700 /home/user && echo 'user ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/user
-      echo '127.0.0.1 localhost bed' > /etc/hosts`)
+      echo "127.0.0.1 localhost $(hostname)" > /etc/hosts`)
     await type(`mkdir -p packages/quorate/release/version && cp ${folder}/*.deb packages/quorate/release/version`)
   })
   after(async () => {
@@ -57,7 +57,7 @@ describe('the Debian package under systemd', { skip }, () => {
 
   it('names a certificate that it cannot read, and serves the gateway on port 443 once it can', async () => {
     await type(
-      'sudo openssl req -x509 -newkey ed25519 -nodes -subj /CN=localhost -keyout /etc/key.pem -out /etc/cert.pem'
+      'sudo openssl req -x509 -newkey ed25519 -nodes -subj /CN=bed -addext subjectAltName=IP:127.0.0.1 -keyout /etc/key.pem -out /etc/cert.pem'
     )
     await set(
       'api.gateway.http_listen_multiaddress=/ip4/127.0.0.1/tcp/443 api.gateway.ssl_cert_file=/etc/cert.pem api.gateway.ssl_key_file=/etc/key.pem'
@@ -68,7 +68,7 @@ describe('the Debian package under systemd', { skip }, () => {
     await type('sudo chown quorate /etc/key.pem')
     await restart()
     assert.equal(
-      await type('curl -sf --cacert /etc/cert.pem "https://localhost/ipfs/$(quorate-ctl add --quieter file)"'),
+      await type('curl -sf --cacert /etc/cert.pem "https://127.0.0.1/ipfs/$(quorate-ctl add --quieter file)"'),
       'text\n'
     )
   })

@@ -73,6 +73,8 @@ async function uploadAndFill(t: TestContext, bytes: number, older?: (bed: Bed) =
   await founder.run('quorate-service init')
   await founder.start('quorate-service daemon').ready()
   for (const host of hosts) if (host !== founder) await joinCluster(host, founder)
+  // An earlier release gives up its leadership when its own copies fill its link, and no other server can prevent that.
+  if (founder !== first) await first.run('quorate-ctl peers transfer')
 
   let cid = ''
   await beside(t, hosts, 2 * bytes, async () => {
@@ -91,7 +93,7 @@ describe('peers behind home links', { skip: skipWithoutHosts }, () => {
     uploadAndFill(t, tier === 'release' ? 100e6 : 12e6))
 
   if (tier === 'release')
-    it('do so with a server of an earlier release', (t) =>
+    it('do so with a follower of an earlier release', (t) =>
       uploadAndFill(t, 30e6, async (bed) => {
         await mkdir(join(bed.folder, 'release'))
         return buildRelease(join(bed.folder, 'release'), 'eeab3a66')

@@ -1,6 +1,6 @@
 /**
- * Implements `quorate-service config get`, `set` and `unset`. They work on `service.json`, also while the peer is
- * running. Called by `config-syntax.ts`.
+ * Implements `quorate-service config get`, `set`, `unset` and `check`. They work on `service.json`, also while the peer
+ * is running. Called by `config-syntax.ts`.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -15,6 +15,7 @@ import {
   type JsonObject,
   type JsonValue,
   keysBelow,
+  loadConfig,
   mapIn,
   noSuchKey,
   objectAt,
@@ -22,6 +23,7 @@ import {
   readSettings,
   readUsedNode,
   valueIn,
+  warningsOf,
   withoutSecrets,
   writeAt,
   writtenAt
@@ -53,6 +55,12 @@ export async function runConfigGet(folder: string, name: string, showsSecrets: b
     io.out(`${typeof value === 'string' ? value : JSON.stringify(value)}\n`)
   }
   await warnOfOverrides(folder, keys, io)
+}
+
+/** Reads the configuration as the daemon does, with this command's environment. */
+export async function runConfigCheck(folder: string, io: CommandIo): Promise<void> {
+  for (const warning of warningsOf(await loadConfig(folder, io.env))) io.err(`warning: ${warning}\n`)
+  io.out(`${folderLayout(folder).config} is valid\n`)
 }
 
 /** @param words - keys and values, as `KEY VALUE` or `KEY=VALUE` */

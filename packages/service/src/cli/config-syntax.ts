@@ -43,5 +43,8 @@ export function configCommands(config: Argv, io: CommandIo): Argv {
           .example('$0 config unset api.restapi.rate_limit', ''),
       async (parsed) => (await load()).runConfigUnset(folderOf(parsed), parsed.keys, parsed.force === true, io)
     )
-    .demandCommand(1, 'config needs a command: get, set or unset')
+    .command('check', 'fail if the daemon would refuse the configuration', {}, async (parsed) =>
+      (await load()).runConfigCheck(folderOf(parsed), io)
+    )
+    .demandCommand(1, 'config needs a command: get, set, unset or check')
 }

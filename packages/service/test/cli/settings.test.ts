@@ -244,3 +244,14 @@ describe('config', () => {
     assert.match(later.err, /other\.json overrode api.*\n.*--node overrode.*\n.*CLUSTER_EMBEDDED_NETWORK overrode/)
   })
 })
+
+describe('config check', () => {
+  it('accepts a valid file, and names the key and the value that make a file invalid', async (t) => {
+    const { run, ok, file } = await peerIn(t, ['--set', `${RATE}=20`])
+    assert.equal((await ok('config', 'check')).out, `${file} is valid\n`)
+    await writeFile(file, (await readFile(file, 'utf8')).replace('"rate_limit": 20', '"rate_limit": "much"'))
+    const { code, err } = await run(['config', 'check'])
+    assert.equal(code, 1)
+    assert.match(err, /rate_limit.*much/)
+  })
+})
