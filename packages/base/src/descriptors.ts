@@ -9,7 +9,9 @@ const SHARES = { http: 0.4, ipfsStrangers: 0.2, greetings: 0.05, dns: 0.05 } as 
 
 let limit: number | undefined
 
-/** Node has raised the soft limit to the hard limit at its start. Other systems than Linux are assumed to have enough. */
+/**
+ * Node has raised the soft limit to the hard limit at its start. Other systems than Linux are assumed to have enough.
+ */
 function readLimit(): number {
   try {
     return Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? Infinity)

@@ -42,7 +42,7 @@ export class SendLimit {
   async take(bytes: number, to: 'member' | 'stranger', signal?: AbortSignal): Promise<void> {
     if (!this.isOn) return
     await this.#turns[to].run(async () => {
-      for (let rate: bigint; (rate = Atomics.load(this.#state, RATE)) > 0n; ) {
+      for (let rate = Atomics.load(this.#state, RATE); rate > 0n; rate = Atomics.load(this.#state, RATE)) {
         signal?.throwIfAborted()
         const paidUs = Atomics.load(this.#state, PAID_UNTIL)
         const aheadMs = Number(paidUs - nowUs()) / 1000

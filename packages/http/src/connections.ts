@@ -30,7 +30,10 @@ const EVICTABLE_AFTER_MS = 1_000
  * close, instead of Node always dropping the newest.
  */
 const ACCEPTED_BEYOND_LIMIT = 64
-/** A listener may have this many sockets even if others have used up the descriptors, so that operators can still get in. */
+/**
+ * A listener may have this many sockets even if others have used up the descriptors, so that operators can still get
+ * in.
+ */
 const RESERVED_SOCKETS = 16
 /** Linux's default maximum size of the send buffer of one connection. */
 const MAX_QUEUED_BYTES = 4 * 1024 * 1024
@@ -137,7 +140,9 @@ export class Connections {
     server.on('close', () => this.#sweeper?.[Symbol.dispose]())
   }
 
-  /** Closes an idle connection, or else the new one, if the listeners have used up their share of the file descriptors. */
+  /**
+   * Closes an idle connection, or else the new one, if the listeners have used up their share of the file descriptors.
+   */
   #countDescriptor(socket: Socket): void {
     if (allSocketCount >= descriptorsFor('http') && this.#socketCount >= RESERVED_SOCKETS && !this.#evict()) {
       this.#onRefused()

@@ -42,15 +42,21 @@ async function joinCluster(host: Host, member: Host): Promise<void> {
 const elections = (hosts: readonly Host[]): string[] =>
   hosts.flatMap(({ daemon }) => daemon.log.match(/role=candidate.*/g) ?? [])
 
-/** Sends small uploads to all of `hosts` while `transfer` runs. Neither may fail, and no server may campaign. */
-async function beside(t: TestContext, hosts: readonly Host[], bytes: number, transfer: () => Promise<unknown>) {
+/** Sends small uploads to `users` in turn while `transfer` runs. Neither may fail, and none of `hosts` may campaign. */
+async function beside(
+  t: TestContext,
+  hosts: readonly Host[],
+  users: readonly Host[],
+  bytes: number,
+  transfer: () => Promise<unknown>
+) {
   const [before, beganMs] = [elections(hosts), performance.now()]
   let tookMs: number | undefined
   let [count, slowestMs] = [0, 0]
   const addSmallFiles = async (): Promise<void> => {
     while (tookMs === undefined) {
       const sinceMs = performance.now()
-      await hosts[count++ % hosts.length]!.run('head -c 10000 /dev/urandom > small && quorate-ctl add --wait small')
+      await users[count++ % users.length]!.run('head -c 10000 /dev/urandom > small && quorate-ctl add --wait small')
       slowestMs = Math.max(slowestMs, performance.now() - sinceMs)
     }
   }
@@ -73,15 +79,18 @@ async function uploadAndFill(t: TestContext, bytes: number, older?: (bed: Bed) =
   await founder.run('quorate-service init')
   await founder.start('quorate-service daemon').ready()
   for (const host of hosts) if (host !== founder) await joinCluster(host, founder)
-  // An earlier release gives up its leadership when its own copies fill its link, and no other server can prevent that.
-  if (founder !== first) await first.run('quorate-ctl peers transfer')
+  // An earlier release fills its own link with copies. Its fixed timeouts then end its leadership and its own commands.
+  if (founder !== first)
+    await until('a later release leads', () => first.run('quorate-ctl peers transfer'), 60_000, 1000)
+  const users = founder === first ? hosts : hosts.slice(0, -1)
 
   let cid = ''
-  await beside(t, hosts, 2 * bytes, async () => {
+  await beside(t, hosts, users, 2 * bytes, async () => {
     cid = (await first.run('quorate-ctl add --quieter --wait large', { timeoutMs })).trim()
   })
-  const isFilled = async (): Promise<boolean> => /PINNED/.test(await newcomer!.run(`quorate-ctl status --local ${cid}`))
-  await beside(t, hosts, bytes, async () => {
+  const isFilled = async (): Promise<boolean> =>
+    t.signal.aborted || /PINNED/.test(await newcomer!.run(`quorate-ctl status --local ${cid}`))
+  await beside(t, hosts, users, bytes, async () => {
     await joinCluster(newcomer!, first)
     await until('the new peer has the file', isFilled, timeoutMs, 1000)
   })

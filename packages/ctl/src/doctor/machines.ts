@@ -1,4 +1,7 @@
-/** The `doctor` checks for slow disks, slow links, and APIs that a peer could not open. The cluster works with all of them, so they are warnings. */
+/**
+ * The `doctor` checks for slow disks, slow links, and APIs that a peer could not open. The cluster works with all of
+ * them, so they are warnings.
+ */
 
 import { type Facts, nameOf } from './facts.ts'
 import { type Finding, fine } from './finding.ts'

@@ -60,7 +60,10 @@ export interface Link {
   timeoutFactor: number
   /** The ping whose acknowledgement is being timed. */
   timed: { readonly sequence: number; readonly atMs: number } | undefined
-  /** The shorter of the last two round trips, so that a single pause does not count. All timeouts of the link allow for it. */
+  /**
+   * The shorter of the last two round trips, so that a single pause does not count. All timeouts of the link allow for
+   * it.
+   */
   roundTripMs: number
   lastRoundTripMs: number
   readonly news: Map<string, Lacks>

@@ -68,7 +68,10 @@ export interface RpcEndpoint {
    * same errors as `call`.
    */
   stream(peer: string, method: string, request: Frame, options?: RpcCallOptions): AsyncGenerator<Uint8Array, void>
-  /** Resolves when the peer has received everything that this endpoint has sent to it, or cannot be reached. Never rejects. */
+  /**
+   * Resolves when the peer has received everything that this endpoint has sent to it, or cannot be reached. Never
+   * rejects.
+   */
   ping(peer: string): Promise<void>
   /** The round trip to a peer, as measured during recent calls. 0 if it is unknown. */
   roundTripMs(peer: string): number

@@ -106,7 +106,7 @@ export class DirectLinks {
   }
 
   /** Resolves when a node has received the blocks that were sent over its direct connection, if it has one. */
-  async fence(node: string): Promise<void> {
+  async probe(node: string): Promise<void> {
     // Releases up to 0.17.1 answer an empty message with an error, which is just as good.
     await this.put(node, [])?.catch(() => undefined)
   }

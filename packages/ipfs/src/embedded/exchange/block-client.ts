@@ -50,7 +50,9 @@ const USUAL_BLOCK_BYTES = 256 * 1024
 const ESTIMATE_WEIGHT = 1 / 16
 /** A source is considered unresponsive if it sends nothing for this long while blocks are expected from it. */
 const SILENCE_MS = 500
-/** A source may be silent for twice its recent gaps between messages. Each message lowers that figure by this factor. */
+/**
+ * A source may be silent for twice its recent gaps between messages. Each message lowers that figure by this factor.
+ */
 const GAP_DECAY = 0.9
 const LONGEST_GAP_MS = 5000
 /**
@@ -105,8 +107,8 @@ interface Source {
   relay: string | undefined
   calls: number
   /**
-   * The most blocks in `inFlight`. It follows what the source delivers in `FLIGHT_MS`. Blocks that are not requested yet
-   * can move to another source without being sent twice.
+   * The most blocks in `inFlight`. It follows what the source delivers in `FLIGHT_MS`. Blocks that are not requested
+   * yet can move to another source without being sent twice.
    */
   maxInFlight: number
   /** The number of calls that are paused because the local node cannot store blocks fast enough. */

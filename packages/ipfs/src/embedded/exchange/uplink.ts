@@ -4,7 +4,7 @@
  *
  * The bytes on their way to a node are limited to a *window*: what the link delivers in one round trip plus
  * `QUEUE_MS`. Each node's window follows its share of the link, so all of them together queue about that much time.
- * A *fence* is an empty call behind the blocks. Its answer shows that they have arrived, and how long they took.
+ * A *probe* is an empty call behind the blocks. Its answer shows that they have arrived, and how long they took.
  */
 
 import { BoundedMap, Deadline, Semaphore, type SendLimit, untilAborted, Wakeup } from '@quorate/base'
@@ -23,32 +23,32 @@ const IDLE_MS = 10_000
 const MAX_NODES = 256
 /** The most bytes that wait for one node. */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024
-const FENCE_TIMEOUT_MS = 30_000
+const PROBE_TIMEOUT_MS = 30_000
 
 /** Resolves when a node has received everything that was sent to it, or cannot be reached. Never rejects. */
-type Fence = (node: string) => Promise<unknown>
+type Probe = (node: string) => Promise<unknown>
 
 class Flow {
   windowBytes = FIRST_WINDOW_BYTES
   usedMs = performance.now()
   waitingBytes = 0
-  readonly #sendFence: () => Promise<unknown>
-  /** Totals. `#arrivedBytes <= #fencedBytes <= #sentBytes` */
+  readonly #sendProbe: () => Promise<unknown>
+  /** Totals. `#arrivedBytes <= #probedBytes <= #sentBytes` */
   #sentBytes = 0
-  #fencedBytes = 0
+  #probedBytes = 0
   #arrivedBytes = 0
   #roundTripMs = Number.POSITIVE_INFINITY
   readonly #turn = new Semaphore(1)
   readonly #arrived = new Wakeup()
 
-  constructor(sendFence: () => Promise<unknown>) {
-    this.#sendFence = sendFence
+  constructor(sendProbe: () => Promise<unknown>) {
+    this.#sendProbe = sendProbe
   }
 
   async admit(bytes: number, limit: SendLimit, signal: AbortSignal | undefined): Promise<void> {
     if (bytes < SMALL_BYTES && this.#sentBytes === 0) return await limit.take(bytes, 'member', signal)
-    // The first fence goes ahead of the blocks, to measure the round trip without their queue.
-    if (this.#sentBytes === 0) this.#fence()
+    // The first probe goes ahead of the blocks, to measure the round trip without their queue.
+    if (this.#sentBytes === 0) this.#probe()
     const admit = async (): Promise<void> => {
       while (bytes >= SMALL_BYTES && this.#sentBytes - this.#arrivedBytes >= this.windowBytes) {
         signal?.throwIfAborted()
@@ -58,20 +58,20 @@ class Flow {
       this.#sentBytes += bytes
       this.usedMs = performance.now()
       // By then the caller has written its message.
-      if (this.#isFenceDue()) setImmediate(() => this.#isFenceDue() && this.#fence())
+      if (this.#isProbeDue()) setImmediate(() => this.#isProbeDue() && this.#probe())
     }
     await (bytes < SMALL_BYTES ? admit() : this.#turn.run(admit))
   }
 
-  #isFenceDue(): boolean {
-    return this.#sentBytes - this.#fencedBytes >= this.windowBytes / 4
+  #isProbeDue(): boolean {
+    return this.#sentBytes - this.#probedBytes >= this.windowBytes / 4
   }
 
-  #fence(): void {
+  #probe(): void {
     const [beganMs, fromBytes, toBytes] = [performance.now(), this.#arrivedBytes, this.#sentBytes]
-    const isBehindBlocks = toBytes > this.#fencedBytes
-    this.#fencedBytes = toBytes
-    void this.#sendFence().then(() => {
+    const isBehindBlocks = toBytes > this.#probedBytes
+    this.#probedBytes = toBytes
+    void this.#sendProbe().then(() => {
       const tookMs = Math.max(1, performance.now() - beganMs)
       this.#roundTripMs = Math.min(this.#roundTripMs, tookMs)
       this.#arrivedBytes = Math.max(this.#arrivedBytes, toBytes)
@@ -79,19 +79,19 @@ class Flow {
       // A quick answer to few bytes does not show that the link is slow.
       const wantedBytes = Math.max((toBytes - fromBytes) * share, share >= 1 ? this.windowBytes : LEAST_WINDOW_BYTES)
       if (isBehindBlocks) this.windowBytes = Math.min(wantedBytes, MAX_WINDOW_BYTES)
-      if (this.#isFenceDue()) this.#fence()
+      if (this.#isProbeDue()) this.#probe()
       this.#arrived.wake()
     })
   }
 }
 
 export class Uplink {
-  readonly #fence: Fence
+  readonly #probe: Probe
   readonly #limit: SendLimit
   readonly #flows = new BoundedMap<string, Flow>(MAX_NODES)
 
-  constructor(fence: Fence, limit: SendLimit) {
-    this.#fence = fence
+  constructor(probe: Probe, limit: SendLimit) {
+    this.#probe = probe
     this.#limit = limit
   }
 
@@ -122,8 +122,8 @@ export class Uplink {
     const known = this.#flows.get(node)
     if (known !== undefined && (known.waitingBytes > 0 || performance.now() - known.usedMs < IDLE_MS)) return known
     const flow = new Flow(async () => {
-      using deadline = new Deadline(FENCE_TIMEOUT_MS, undefined)
-      await untilAborted(this.#fence(node), deadline.signal).catch(() => undefined)
+      using deadline = new Deadline(PROBE_TIMEOUT_MS, undefined)
+      await untilAborted(this.#probe(node), deadline.signal).catch(() => undefined)
     })
     this.#flows.set(node, flow)
     return flow

@@ -1,6 +1,6 @@
 /**
- * Implements `quorate-ctl reload` and its signals: reads the configuration again, and applies the keys that can change while
- * the node is running.
+ * Implements `quorate-ctl reload` and its signals: reads the configuration again, and applies the keys that can change
+ * while the node is running.
  */
 
 import { type AbortOptions, errorMessage, sendLimit } from '@quorate/base'

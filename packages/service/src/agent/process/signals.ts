@@ -3,7 +3,9 @@
  * warning, and the third ends the process immediately.
  */
 
-/** Reloads the configuration on a signal. If the signal arrives before the node can reload, the reload happens later. */
+/**
+ * Reloads the configuration on a signal. If the signal arrives before the node can reload, the reload happens later.
+ */
 export class SighupHandler {
   #reload: (() => void) | undefined
   #isMissed = false

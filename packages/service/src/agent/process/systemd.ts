@@ -22,7 +22,10 @@ const SEND_TIMEOUT_MS = 10_000
 /** Maximum length of the status text. systemd drops messages of more than 4096 bytes. */
 const MAX_STATUS_CHARACTERS = 500
 
-/** Whether standard error leads to systemd's journal. A child process inherits the variable, so the stream is compared too. */
+/**
+ * Whether standard error leads to systemd's journal. A child process inherits the variable, so the stream is compared
+ * too.
+ */
 export function isJournal({ JOURNAL_STREAM }: NodeJS.ProcessEnv): boolean {
   const stream = JOURNAL_STREAM && fstatSync(2, { bigint: true })
   return typeof stream === 'object' && JOURNAL_STREAM === `${stream.dev}:${stream.ino}`

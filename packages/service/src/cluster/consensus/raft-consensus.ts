@@ -671,7 +671,10 @@ export class RaftConsensus {
     }
   }
 
-  /** The time that waits for consensus get in addition to their configured limits. It is 0 unless disks or links are slow. */
+  /**
+   * The time that waits for consensus get in addition to their configured limits. It is 0 unless disks or links are
+   * slow.
+   */
   slackMs(): number {
     const { raft, rpc } = this.#components
     const { timeouts, leader } = raft.status()

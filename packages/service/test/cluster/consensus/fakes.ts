@@ -160,6 +160,8 @@ export class FakeRpc {
     this.onCall = onCall
   }
 
+  readonly roundTripMs = (): number => 0
+
   get asPeerRpc(): PeerRpc {
     return this as unknown as PeerRpc
   }

@@ -112,7 +112,7 @@ describe('the checks of a cluster', () => {
         ids,
         list: () => list().map((member) => ({ ...member, status: member.id === 's3' ? 'failed' : 'alive' }))
       },
-      rpc: { handle: () => undefined, call } as unknown as PeerRpc,
+      rpc: { handle: () => undefined, call, roundTripMs: () => 0 } as unknown as PeerRpc,
       ports: { members: async () => [], datacenters: async () => [], own: async () => [] },
       datacenters: undefined,
       stalledPins: () => []

@@ -63,7 +63,10 @@ class Conduct {
   /** The commit index that the leader knew when its disk was first seen to be behind, and since when. */
   diskBehind: { readonly index: Index; sinceMs: number } | undefined
 
-  /** The longest timeouts that the node has reported, if they adapt. The node may act later by their sum, but never earlier. */
+  /**
+   * The longest timeouts that the node has reported, if they adapt. The node may act later by their sum, but never
+   * earlier.
+   */
   adaptedMs = 0
 
   constructor(nowMs: number) {
