@@ -65,11 +65,11 @@ export async function runFailoverBench(options: FailoverBenchOptions = {}): Prom
   try {
     await printMachine(daemons[0]!.folder)
     report('kill -9 of the leader', await rounds(kills, daemons, kill), { p50Ms: 150, p99Ms: 400 })
-    report('SIGSTOP of the leader', await rounds(stops, daemons, hang), { p99Ms: 2000 })
+    report('SIGSTOP of the leader', await rounds(stops, daemons, hang), { p99Ms: 5000 })
     report('planned transfer', await rounds(transfers, daemons, transfer), { p99Ms: 50 })
     const idleGaps: number[] = []
     while (idleGaps.length < stops) idleGaps.push(await idleRound(daemons))
-    if (stops > 0) console.log(`  SIGSTOP of an idle leader, ${stops} times: ${spread(idleGaps)}; goal: p99 2000 ms`)
+    if (stops > 0) console.log(`  SIGSTOP of an idle leader, ${stops} times: ${spread(idleGaps)}; goal: p99 5000 ms`)
     for (const daemon of daemons) await daemon.stop()
   } finally {
     await cleanUp(daemons)

@@ -6,8 +6,8 @@
  * - `silenceMs` is how long a leader, or the quorum of a leader, may be silent. Heartbeats do not wait for a disk, so it depends only on the links.
  */
 
-import type { CoreState } from './state.ts'
-import type { CoreOptions } from './types.ts'
+import type { Prng } from './prng.ts'
+import type { CoreOptions, Role } from './types.ts'
 
 /** A measurement loses its weight evenly over this time. Milliseconds. */
 const MEMORY_MS = 60_000
@@ -36,6 +36,17 @@ export interface Pace {
   pausedUntilMs: number
 }
 
+/** The part of the core's state that this module uses. */
+interface Paced {
+  readonly pace: Pace
+  readonly options: CoreOptions
+  readonly prng: Prng
+  readonly nowMs: number
+  readonly lastTickMs: number | undefined
+  readonly role: Role
+  readonly isHardStateDurable: boolean
+}
+
 export const newPace = (): Pace => ({
   write: { ms: 0, atMs: 0 },
   link: { ms: 0, atMs: 0 },
@@ -54,17 +65,17 @@ const bounded = ({ electionTimeoutMs, longestTimeoutMs = 0 }: CoreOptions, ms: n
   Math.max(electionTimeoutMs, Math.min(ms, longestTimeoutMs))
 
 /** The election timeout. It doubles with each election that has failed. Milliseconds. */
-export function timeoutMs({ pace, options, nowMs }: CoreState): number {
+export function timeoutMs({ pace, options, nowMs }: Paced): number {
   const measuredMs = bounded(options, 3 * faded(pace.write, nowMs) + 2 * faded(pace.link, nowMs))
   return bounded(options, measuredMs * 2 ** Math.min(Math.max(0, pace.votes - 1), MAX_DOUBLINGS))
 }
 
-export function silenceMs({ pace, options, nowMs }: CoreState): number {
+export function silenceMs({ pace, options, nowMs }: Paced): number {
   return Math.max(options.leaderSilenceMs ?? 0, bounded(options, 3 * faded(pace.link, nowMs)))
 }
 
 /** Records a wait that ends now. It says nothing about the disk or the link if this process was paused meanwhile. */
-export function measure(s: CoreState, what: 'write' | 'link', sinceMs: number): void {
+export function measure(s: Paced, what: 'write' | 'link', sinceMs: number): void {
   const { pace, nowMs } = s
   if (sinceMs < pace.pausedUntilMs || nowMs - (s.lastTickMs ?? nowMs) > s.options.electionTimeoutMs / 2) return
   const peak = pace[what]
@@ -74,12 +85,12 @@ export function measure(s: CoreState, what: 'write' | 'link', sinceMs: number): 
 }
 
 /** Records a wait that includes the pause between two heartbeats, which is up to two intervals on an idle leader. */
-export function measureHeartbeats(s: CoreState, sinceMs: number): void {
+export function measureHeartbeats(s: Paced, sinceMs: number): void {
   if (sinceMs >= s.pace.pausedUntilMs) measure(s, 'link', sinceMs + 2 * s.options.heartbeatMs)
 }
 
 /** This node has voted. The vote is not sent before it is durable, so the wait for the result cannot begin yet. */
-export function noteVote({ pace, options }: CoreState): void {
+export function noteVote({ pace, options }: Paced): void {
   if (!adapts(options)) return
   pace.votes++
   pace.askedMs = undefined
@@ -87,7 +98,7 @@ export function noteVote({ pace, options }: CoreState): void {
 }
 
 /** Begins the wait for the result of an election once this node's vote is durable. The round trip may still be unknown, so the wait is long. */
-export function noteVoteSent(s: CoreState): void {
+export function noteVoteSent(s: Paced): void {
   const { pace } = s
   if (pace.holdUntilMs !== Number.POSITIVE_INFINITY || !s.isHardStateDurable) return
   if (s.role === 'candidate') pace.askedMs = s.nowMs
@@ -98,7 +109,7 @@ export function noteVoteSent(s: CoreState): void {
  * An answer to a vote request has arrived, perhaps after the candidate gave up. The first one shows how long the others may take, so a split vote on
  * fast machines is repeated soon.
  */
-export function noteVoteAnswered(s: CoreState): void {
+export function noteVoteAnswered(s: Paced): void {
   const { pace, nowMs } = s
   if (pace.askedMs === undefined) return
   measure(s, 'link', pace.askedMs)
@@ -107,7 +118,7 @@ export function noteVoteAnswered(s: CoreState): void {
 }
 
 /** An election has ended, because this node knows a leader. */
-export function noteLeader({ pace }: CoreState): void {
+export function noteLeader({ pace }: Paced): void {
   pace.votes = 0
   pace.askedMs = undefined
   pace.holdUntilMs = Number.NEGATIVE_INFINITY
