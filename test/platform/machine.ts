@@ -5,7 +5,7 @@ export class Machine {
   skewMs = 0
   /** The mean time for which a packet from or to this machine travels, in addition to the other machine's time. */
   latencyMs = 0.1
-  /** A constant time that is added to `latencyMs`, like that of a full queue in its router. */
+  /** Every packet waits this long in addition to `latencyMs`. It models a full queue in the machine's router. */
   delayMs = 0
   /** The rate of its uplink, which all its connections share. */
   bytesPerMs = Infinity

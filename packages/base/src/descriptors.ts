@@ -10,7 +10,8 @@ const SHARES = { http: 0.4, ipfsStrangers: 0.2, greetings: 0.05, dns: 0.05 } as 
 let limit: number | undefined
 
 /**
- * Node has raised the soft limit to the hard limit at its start. Other systems than Linux are assumed to have enough.
+ * Reads the soft limit of open files, which Node raises to the hard limit when it starts. Outside Linux, the limit is
+ * unknown and counts as infinite.
  */
 function readLimit(): number {
   try {

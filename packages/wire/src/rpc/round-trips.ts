@@ -33,7 +33,11 @@ export class RoundTrips {
     return ROUND_TRIPS_PER_CALL * Math.max(0, this.msOf(peer) - FAST_MS)
   }
 
-  /** Begins a measurement if one is due. @param ping - resolves to whether the peer has answered */
+  /**
+   * Begins a measurement if one is due.
+   *
+   * @param ping - resolves to whether the peer has answered
+   */
   update(peer: string, ping: () => Promise<boolean>): void {
     const beganMs = performance.now()
     const known = this.#peers.get(peer) ?? { ms: 0, lastMs: 0, nextAtMs: 0 }

@@ -672,8 +672,8 @@ export class RaftConsensus {
   }
 
   /**
-   * The time that waits for consensus get in addition to their configured limits. It is 0 unless disks or links are
-   * slow.
+   * Returns the milliseconds that a caller adds to its configured timeout when it waits for consensus. The result is 0
+   * unless disks or links are slow.
    */
   slackMs(): number {
     const { raft, rpc } = this.#components
