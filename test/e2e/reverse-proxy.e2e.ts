@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
-import { type RequestOptions, request } from 'node:https'
+import { Agent, type RequestOptions, request } from 'node:https'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { after, before, describe, it } from 'node:test'
@@ -95,10 +95,14 @@ describe('a peer behind nginx', { skip: withoutNginx }, () => {
     assert.equal((await ask('/pins/?local=true')).headers.location, '/quorate/pins?local=true')
   })
 
-  it('logs and limits each client by its own address, whatever it claims', async () => {
+  it('logs and limits each client by its own address, whatever it claims', async (t) => {
     let claimed = 0
+    // With a handshake for each guess, a busy machine stays below the limit.
+    const agent = new Agent({ keepAlive: true })
+    t.after(() => agent.destroy())
     const guess = () =>
       ask('/id', {
+        agent,
         localAddress: '127.0.0.2',
         auth: 'a:b',
         headers: { 'X-Forwarded-For': `10.0.0.${claimed++ % 250}` }
