@@ -183,7 +183,8 @@ export class Network {
       authorize: (peer, method) => (READING_CALLS.includes(method) ? mayRead(peer) : swarm.isTrusted(peer))
     })
     const deniedTo = (peer: string): DenyList => (swarm.getsDeniedBlocks(peer) ? DenyList.empty : components.denyList())
-    const probe = (node: string): Promise<unknown> => Promise.all([this.#direct.probe(node), this.#rpc.ping(node)])
+    const probe = (node: string, signal: AbortSignal): Promise<unknown> =>
+      Promise.all([this.#direct.probe(node), this.#rpc.ping(node, signal)])
     this.#uplink = new Uplink(probe, components.sendLimit)
     this.#direct = this.#createDirect(forDirect, serveBlocks(this.#rpc, components.served, deniedTo, this.#uplink))
     relayBlocks(this.#rpc, (node) => swarm.isTrusted(node) && swarm.isConnected(node), this.#uplink)

@@ -5,6 +5,7 @@
  */
 
 import type { Stream } from '@libp2p/interface'
+import { untilAborted } from '@quorate/base'
 import {
   type RpcRefusedCode,
   RpcRefusedError,
@@ -98,14 +99,19 @@ export class RpcClient {
    *
    * @returns whether the peer has answered
    */
-  async ping(): Promise<boolean> {
+  async ping(signal: AbortSignal): Promise<boolean> {
+    const { promise, resolve: onEnd } = Promise.withResolvers<unknown>()
+    let id: number | undefined
     this.#pingCount++
-    const error = await new Promise((onEnd) => this.begin('', new Uint8Array(0), { onItem: () => {}, onEnd })).then(
-      (refusal) => refusal,
-      () => undefined
-    )
-    this.#pingCount--
-    return error instanceof RpcRefusedError
+    try {
+      id = this.begin('', new Uint8Array(0), { onItem: () => {}, onEnd })
+      return (await untilAborted(promise, signal)) instanceof RpcRefusedError
+    } catch {
+      if (id !== undefined) this.cancel(id)
+      return false
+    } finally {
+      this.#pingCount--
+    }
   }
 
   /**

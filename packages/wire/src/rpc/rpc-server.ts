@@ -81,8 +81,8 @@ export class RpcServer {
   }
 
   /** Resolves when the queued responses have left, if they go to `peer`. */
-  async flushedTo(peer: string): Promise<void> {
-    if (peer === this.#init.peer) await this.#framed.flushed()
+  async flushedTo(peer: string, signal: AbortSignal): Promise<void> {
+    if (peer === this.#init.peer) await this.#framed.flushed(signal)
   }
 
   close(): Promise<void> {

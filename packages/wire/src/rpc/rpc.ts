@@ -69,10 +69,10 @@ export interface RpcEndpoint {
    */
   stream(peer: string, method: string, request: Frame, options?: RpcCallOptions): AsyncGenerator<Uint8Array, void>
   /**
-   * Resolves when the peer has received everything that this endpoint has sent to it, or cannot be reached. Never
-   * rejects.
+   * Resolves when the peer has received everything that this endpoint has sent to it, when it cannot be reached, or
+   * when the signal aborts. Never rejects.
    */
-  ping(peer: string): Promise<void>
+  ping(peer: string, signal: AbortSignal): Promise<void>
   /** The round trip to a peer, as measured during recent calls. 0 if it is unknown. */
   roundTripMs(peer: string): number
   /** Aborts all calls in progress, and stops accepting new calls. */
@@ -153,11 +153,11 @@ class Endpoint implements RpcEndpoint {
     this.#handlers.set(method, handler)
   }
 
-  async ping(peer: string): Promise<void> {
+  async ping(peer: string, signal: AbortSignal): Promise<void> {
     // Responses use other streams, and the ping must not overtake them.
-    await Promise.all([...this.#servers].map((server) => server.flushedTo(peer)))
-    const client = await this.#client(peer, 'ping', this.#timeoutMs(peer, {}), undefined).catch(() => undefined)
-    await client?.ping()
+    await Promise.all([...this.#servers].map((server) => server.flushedTo(peer, signal)))
+    const client = await this.#client(peer, 'ping', this.#timeoutMs(peer, {}), signal).catch(() => undefined)
+    await client?.ping(signal)
   }
 
   roundTripMs(peer: string): number {
@@ -251,7 +251,7 @@ class Endpoint implements RpcEndpoint {
       // Other calls share this dial, so this call's timeout stops only the wait, not the dial.
       const client = await raceAbort(opening, signal, timeoutMs, () => new RpcTimeoutError(peer, method, timeoutMs))
       if (!client.closed) {
-        this.#roundTrips.update(peer, () => client.ping())
+        this.#roundTrips.update(peer, () => client.ping(this.#stopped.signal))
         return client
       }
       this.#forget(peer, opening)

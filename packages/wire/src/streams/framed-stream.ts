@@ -157,10 +157,11 @@ export class FramedStream {
     return this.#queuedBytes + this.#stream.writeBufferLength
   }
 
-  /** Resolves when flow control has let through all frames that are queued now, or the stream has closed. */
-  async flushed(): Promise<void> {
+  /** Resolves when flow control has let the queued frames through, the stream has closed, or the signal aborts. */
+  async flushed(signal: AbortSignal): Promise<void> {
     const bytes = this.#acceptedBytes
-    while (!this.#closed && this.#acceptedBytes - this.queuedBytes < bytes) await pause(FLUSH_POLL_MS, undefined)
+    while (!this.#closed && this.#acceptedBytes - this.queuedBytes < bytes)
+      if (!(await pause(FLUSH_POLL_MS, signal))) return
   }
 
   get closed(): boolean {

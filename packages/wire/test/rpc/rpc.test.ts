@@ -68,6 +68,22 @@ describe('RpcEndpoint', () => {
     })
   })
 
+  it('ends a ping that is never answered when its signal aborts', async () => {
+    await using p = await pair()
+    await p.server.stop()
+    let bytes = 0
+    await p.b.libp2p.handle(PROTOCOL, (stream) =>
+      stream.addEventListener('message', ({ data }) => (bytes += data.length))
+    )
+    const waiting = new AbortController()
+    const ping = p.caller.ping(p.b.id, waiting.signal)
+    await until('the ping has arrived', () => bytes > 0)
+    const before = bytes
+    waiting.abort()
+    await ping
+    await until('the ping is cancelled', () => bytes > before)
+  })
+
   it('says that a machine does not answer', async () => {
     await using p = await pair({ limits: { dialTimeoutMs: 100 } })
     const silent = createServer((socket) => socket.resume()).listen(0, '127.0.0.1')

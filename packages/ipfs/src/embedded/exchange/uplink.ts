@@ -26,7 +26,7 @@ const MAX_WAITING_BYTES = 32 * 1024 * 1024
 const PROBE_TIMEOUT_MS = 30_000
 
 /** Resolves when a node has received everything that was sent to it, or cannot be reached. Never rejects. */
-type Probe = (node: string) => Promise<unknown>
+type Probe = (node: string, signal: AbortSignal) => Promise<unknown>
 
 class Flow {
   windowBytes = FIRST_WINDOW_BYTES
@@ -123,7 +123,7 @@ export class Uplink {
     if (known !== undefined && (known.waitingBytes > 0 || performance.now() - known.usedMs < IDLE_MS)) return known
     const flow = new Flow(async () => {
       using deadline = new Deadline(PROBE_TIMEOUT_MS, undefined)
-      await untilAborted(this.#probe(node), deadline.signal).catch(() => undefined)
+      await untilAborted(this.#probe(node, deadline.signal), deadline.signal).catch(() => undefined)
     })
     this.#flows.set(node, flow)
     return flow
