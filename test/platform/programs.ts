@@ -61,20 +61,26 @@ async function bundle(dist: string, entry: string): Promise<string> {
 }
 
 let loaded: Promise<Programs> | undefined
+/** The builds of earlier releases, by their folders. */
+export const releases = new Map<string, Programs>()
 
 /** Uses the programs in `QUORATE_TEST_PROGRAMS`, or else builds them. */
 export function loadPrograms(): Promise<Programs> {
-  loaded ??= load()
+  buildPrograms()
+  loaded ??= load(process.env.QUORATE_TEST_PROGRAMS!)
   return loaded
 }
 
-async function load(): Promise<Programs> {
-  buildPrograms()
-  const dist = process.env.QUORATE_TEST_PROGRAMS!
+/** Lets later simulations run the programs of another build too. */
+export async function loadRelease(dist: string): Promise<void> {
+  releases.set(dist, await load(dist))
+}
+
+async function load(dist: string): Promise<Programs> {
   const fromDist = createRequire(join(dist, 'worker.js'))
   replaceLevel(fromDist('classic-level/binding'))
   const files = new Map<string, string>()
-  for (const entry of ENTRIES) files.set(entry, await bundle(dist, entry))
+  for (const entry of ENTRIES) if (existsSync(join(dist, `${entry}.js`))) files.set(entry, await bundle(dist, entry))
   const compiled = new Map<string, Loose>()
   return {
     require: fromDist,

@@ -11,7 +11,7 @@ import { becomeLeader } from './leading.ts'
 import { isVoter, membersOf } from './members.ts'
 import type { PreVoteRequest, PreVoteResponse, VoteRequest, VoteResponse } from './messages.ts'
 import { STREAM_LOSS_RETRIES, STREAM_LOSS_WAIT_MS } from './options.ts'
-import { noteVote, noteVoteAnswered, noteVoteSent, silenceMs } from './pace.ts'
+import { adapts, noteVote, noteVoteAnswered, noteVoteSent, silenceMs, timeoutMs } from './pace.ts'
 import { tallyVotes } from './quorum.ts'
 import { becomeFollower } from './roles.ts'
 import type { CoreState } from './state.ts'
@@ -118,10 +118,39 @@ export function isSticky(s: CoreState, candidate: NodeId): boolean {
   return s.nowMs - s.leaderContactMs < silenceMs(s)
 }
 
-/** Answers a pre-vote. Changes neither state nor timer. A refusal contains this node's term, so that a sender that is behind learns it. */
+/** Answers a pre-vote, which stores nothing. A refusal contains this node's term, so that a sender that is behind learns it. */
 export function onPreVoteRequest(s: CoreState, from: NodeId, message: PreVoteRequest): void {
-  const granted = message.term > s.term && !isSticky(s, from) && s.log.isUpToDate(message.lastIndex, message.lastTerm)
+  const isOpen = message.term > s.term && !isSticky(s, from) && !passesOver(s, from)
+  const granted = isOpen && s.log.isUpToDate(message.lastIndex, message.lastTerm)
   s.send(from, { type: 'pre-vote-response', term: granted ? message.term : s.term, granted })
+  if (granted) giveWay(s, from)
+}
+
+/**
+ * Whether this node refuses a candidate that has just stepped down as leader, or has given up an election in which it had this node's vote. A node
+ * with fixed timeouts does that again and again on slow machines, and always asks before the others. So it must wait until this node has had time
+ * for a campaign of its own. That happens once in a term, because the candidate may be the only node that can win.
+ */
+function passesOver(s: CoreState, candidate: NodeId): boolean {
+  const { pace } = s
+  const hasGivenUp = s.leader === candidate || (pace.votes > 0 && s.votedFor === candidate)
+  if (hasGivenUp && adapts(s.options) && pace.passedOver?.term !== s.term && isVoter(s.log.config.config, s.id)) {
+    if (s.leader === candidate) onLeaderStreamLost(s)
+    pace.passedOver = { candidate, term: s.term, untilMs: s.nowMs + 2 * silenceMs(s) + 3 * timeoutMs(s) }
+  }
+  return pace.passedOver?.candidate === candidate && s.nowMs < pace.passedOver.untilMs
+}
+
+/**
+ * Lets a node that has got this node's pre-vote finish its election, which avoids a split vote. If both ask at the same moment, the one with the
+ * greater ID withdraws. That happens once in a term, because the other node may be unable to win.
+ */
+function giveWay(s: CoreState, candidate: NodeId): void {
+  const { pace } = s
+  if (!adapts(s.options) || pace.gaveWayIn === s.term || (s.role === 'pre-candidate' && s.id < candidate)) return
+  if (s.role === 'pre-candidate') becomeFollower(s, s.term, undefined)
+  pace.gaveWayIn = s.term
+  pace.holdUntilMs = Math.max(pace.holdUntilMs, s.nowMs + silenceMs(s))
 }
 
 export function onPreVoteResponse(s: CoreState, from: NodeId, message: PreVoteResponse): void {

@@ -7,7 +7,7 @@
  */
 
 import type { Prng } from './prng.ts'
-import type { CoreOptions, Role } from './types.ts'
+import type { CoreOptions, NodeId, Role, Term } from './types.ts'
 
 /** A measurement loses its weight evenly over this time. Milliseconds. */
 const MEMORY_MS = 60_000
@@ -30,6 +30,10 @@ export interface Pace {
   askedMs: number | undefined
   /** This node does not campaign before this time, because the election in which it has voted may still succeed. */
   holdUntilMs: number
+  /** The last term in which this node has postponed its campaign for another candidate. */
+  gaveWayIn: Term | undefined
+  /** A candidate that gave up in this term, and gets no pre-vote for a while. */
+  passedOver: { readonly candidate: NodeId; readonly term: Term; readonly untilMs: number } | undefined
   /** The read position whose confirmation a leader is timing. */
   probe: { readonly position: number; readonly atMs: number } | undefined
   /** The end of the last pause of this process. */
@@ -53,6 +57,8 @@ export const newPace = (): Pace => ({
   votes: 0,
   askedMs: undefined,
   holdUntilMs: Number.NEGATIVE_INFINITY,
+  gaveWayIn: undefined,
+  passedOver: undefined,
   probe: undefined,
   pausedUntilMs: Number.NEGATIVE_INFINITY
 })
@@ -122,5 +128,6 @@ export function noteLeader({ pace }: Paced): void {
   pace.votes = 0
   pace.askedMs = undefined
   pace.holdUntilMs = Number.NEGATIVE_INFINITY
+  pace.passedOver = undefined
   pace.probe = undefined
 }

@@ -335,7 +335,8 @@ export class CoreState {
   /** Draws the end of an election timeout that begins now (paper §5.2). Milliseconds. */
   drawWaitEndMs(): number {
     const timeout = timeoutMs(this)
-    const least = this.leader === undefined ? timeout : silenceMs(this)
+    const hasLeader = this.leader !== undefined && this.leaderContactMs !== Number.NEGATIVE_INFINITY
+    const least = hasLeader ? silenceMs(this) : timeout
     return this.nowMs + this.prng.between(least, least + timeout * jitterShare(this.options))
   }
 

@@ -98,7 +98,7 @@ export class LocalTrees implements TreeLink {
 
   /** A read barrier with a time limit. Without a quorum, the barrier alone waits as long as the caller does. */
   async #confirm({ signal }: AbortOptions): Promise<void> {
-    using deadline = new Deadline(BARRIER_MS, signal)
+    using deadline = new Deadline(BARRIER_MS + this.#parts.consensus.slackMs(), signal)
     await this.#parts.consensus.readBarrier({ signal: deadline.signal })
   }
 

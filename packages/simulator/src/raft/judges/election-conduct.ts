@@ -194,6 +194,10 @@ export class ElectionConduct {
         conduct.heardInTerm = message.term
         conduct.restarts(nowMs)
         return
+      case 'pre-vote-request':
+        // The leader has stepped down, which a node with adaptive timeouts treats like a broken stream.
+        if (conduct.adaptedMs > 0 && message.term > term) this.losesStream(view, from)
+        return
       case 'pre-vote-response':
         if (!message.granted) return
         if (conduct.preVotesTerm > message.term) return
