@@ -85,7 +85,8 @@ const { metafile } = await build({
     'quorate-ctl': 'packages/ctl/src/bin.ts',
     // The embedded IPFS node starts its thread from a file of this name beside its own.
     worker: 'packages/ipfs/src/embedded/thread/worker.ts',
-    // The same for the threads of `quorate-ctl get` and `backup`, and the process of a scheduled backup.
+    // The same for the threads of tree edits, `quorate-ctl get` and `backup`, and the process of a scheduled backup.
+    'edit-thread': 'packages/ipfs/src/edit/edit-thread.ts',
     'writer-thread': 'packages/ctl/src/content/writer-thread.ts',
     'backup-thread': 'packages/ctl/src/backup/backup-thread.ts',
     'backup-process': 'packages/service/src/features/backups/scheduled/backup-process.ts'

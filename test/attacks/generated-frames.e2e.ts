@@ -125,6 +125,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Trash.restore': { selection: { cids: [cid], sinceMs: 1, by: 'a' }, after: 1 },
     'Trash.purge': { selection: { cids: [cid] }, after: 1 },
     'Trash.kept': null,
+    'Search.forms': { cids: [cid] },
     'Search.here': { cid },
     'Search.everywhere': { cid },
     'Search.unlisted': null,

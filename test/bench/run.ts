@@ -13,6 +13,7 @@ import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { HOUR_NAME, labNames, runLabBench } from '../lab/bench/run.ts'
 import { buildPrograms } from '../tools/build-programs.ts'
+import { runAwkwardBench, runNeighboursBench } from './awkward/run.ts'
 import { runBackupBench } from './backup.ts'
 import { runClientsBench, shortClients } from './clients/run.ts'
 import { measureNames, runClusterBench } from './cluster/run.ts'
@@ -48,6 +49,8 @@ const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>>
   snapshot: (short) => runSnapshotBench(short ? shortSnapshot : {}),
   import: (short) => runImportBench(short ? 10_000 : undefined),
   owners: (short) => (short ? runOwnersBench(100, 10) : runOwnersBench()),
+  awkward: (short) => runAwkwardBench(short),
+  neighbours: runNeighboursBench,
   'tree-writes': (short) => (short ? runTreeWritesBench(3_000, 3) : runTreeWritesBench(init.files)),
   'small-uploads': () => runUploadsBench(init),
   'single-uploads': () => runUploadsBench({ ...init, atOnce: 1 }),

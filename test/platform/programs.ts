@@ -13,7 +13,15 @@ import { buildPrograms } from '../tools/build-programs.ts'
 import { replaceLevel } from './level.ts'
 import type { Loose } from './patch.ts'
 
-const ENTRIES = ['quorate-service', 'quorate-ctl', 'worker', 'writer-thread', 'backup-thread', 'backup-process']
+const ENTRIES = [
+  'quorate-service',
+  'quorate-ctl',
+  'worker',
+  'edit-thread',
+  'writer-thread',
+  'backup-thread',
+  'backup-process'
+]
 
 /** The globals that differ between threads. */
 export interface Scope {

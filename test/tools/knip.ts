@@ -36,7 +36,7 @@ export default {
     },
     'packages/*': { entry: [tests] },
     'packages/dashboard': { entry: ['src/main.tsx'] },
-    'packages/ipfs': { entry: [tests, 'test/bench/fill.ts'] },
+    'packages/ipfs': { entry: [tests, 'test/bench/fill.ts', 'src/edit/edit-thread.ts'] },
     'packages/raft': { entry: [tests, 'test/damage/run.ts'] },
     'packages/simulator': {
       entry: [tests, 'test/{exhaustive/run,gossip/scale,simulation/mutation-search,simulation/write-tables}.ts']

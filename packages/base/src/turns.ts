@@ -96,3 +96,6 @@ export class Turns {
 
 /** The shared scheduler of this thread. All requests use it, because they share one event loop. */
 export const threadTurns = new Turns()
+
+/** For pieces of work that may each use up a whole turn, such as decoding a block with thousands of links. */
+export const longTurns = new Turns(1)

@@ -1,6 +1,7 @@
 /** Modal dialogs, and notices that tell the user the result of an action. */
 
 import { signal } from '@preact/signals'
+import { escapeBidi } from '@quorate/base/escape-bidi'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { refresh } from './live.ts'
@@ -22,7 +23,7 @@ export function showNotice(text: string, isError = false): void {
   if (!isError) hiding = setTimeout(() => (notice.value = undefined), 5_000)
 }
 
-export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
+export const messageOf = (error: unknown): string => escapeBidi(error instanceof Error ? error.message : String(error))
 export const showError = (error: unknown): void => showNotice(messageOf(error), true)
 
 /**

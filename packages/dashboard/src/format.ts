@@ -1,5 +1,7 @@
 /** Formats numbers, times, CIDs and names for display. */
 
+import { escapeBidi } from '@quorate/base/escape-bidi'
+
 const whole = new Intl.NumberFormat('en')
 const short = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 })
 
@@ -22,8 +24,11 @@ export const formatDate = (ms: number): string =>
 /** Shortens a CID to its first and last eight characters, which are enough to tell CIDs apart. */
 export const shortCid = (cid: string): string => (cid.length <= 20 ? cid : `${cid.slice(0, 8)}…${cid.slice(-8)}`)
 
-/** Truncates a name to 200 characters. A pin's name can have thousands of characters, which would fill the screen. */
-export const shortName = (name: string): string => (name.length <= 200 ? name : `${name.slice(0, 199)}…`)
+/**
+ * Truncates a name to 200 characters, because thousands would fill the screen. It also shows the characters that change
+ * the direction of text, with which `gpj.exe` can pass for `exe.jpg`.
+ */
+export const shortName = (name: string): string => escapeBidi(name.length <= 200 ? name : `${name.slice(0, 199)}…`)
 
 /** Formats a time, and omits the date if it is today. */
 export function formatTime(ms: number): string {

@@ -66,7 +66,7 @@ export function RemovedFiles({ revision }: { readonly revision: number | undefin
       )}
       {asked === 'purge' && (
         <Dialog title="Delete permanently?" action="Delete" isDangerous onSubmit={purge} onClose={onClose}>
-          <p class="name">None of the removed files at or below {path} can be restored afterwards.</p>
+          <p class="name">None of the removed files at or below {shortName(path)} can be restored afterwards.</p>
         </Dialog>
       )}
       {typeof asked === 'object' && <RestoreDialog file={asked} onClose={onClose} />}

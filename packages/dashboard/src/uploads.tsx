@@ -6,7 +6,7 @@ import { type AddSource, type ContentEntry, describeShortfall, routes } from '@q
 import { client, uploadClient } from './api.ts'
 import { copyPublicLink } from './content-actions.tsx'
 import { messageOf, showNotice } from './dialog.tsx'
-import { shortCid } from './format.ts'
+import { shortCid, shortName } from './format.ts'
 import { refresh } from './live.ts'
 import { linkTo } from './route.ts'
 import { may } from './session.ts'
@@ -65,7 +65,10 @@ export function enqueue(name: string, all: readonly AddSource[], destination: De
   const hidden = filesOf(all).length - files.length
   // Reject an empty folder, so that a failed build does not replace the site.
   if (site !== undefined && files.length === 0) {
-    showNotice(`${name} is not published, because it has ${hidden === 0 ? 'no' : 'only hidden'} files.`, true)
+    showNotice(
+      `${shortName(name)} is not published, because it has ${hidden === 0 ? 'no' : 'only hidden'} files.`,
+      true
+    )
     return
   }
   const bytes = files.reduce((sum, { size }) => sum + size, 0)
@@ -92,7 +95,7 @@ async function send({ id, name, sources, site, folder, replaces, controller: { s
     if (folder !== undefined && replaces === undefined) {
       // This only saves sending the content. The peer refuses to replace an entry in any case.
       const inTheWay = await client.files.stat(folder + name, { signal }).catch(() => undefined)
-      if (inTheWay !== undefined) return change(id, { inTheWay, error: `${folder}${name} exists already.` })
+      if (inTheWay !== undefined) return change(id, { inTheWay, error: `${shortName(folder + name)} exists already.` })
     }
     const sender = uploadClient((sentBytes) => change(id, { sentBytes }))
     // Do not stream the response. It then arrives in one piece at the end, with an HTTP status that reflects any error.
@@ -157,7 +160,7 @@ function UploadLine(upload: Upload) {
       <li>
         <Mark tone="warning" />
         <div>
-          <p class="name">{name}</p>
+          <p class="name">{shortName(name)}</p>
           <p class="failure">{error}</p>
         </div>
         {inTheWay !== undefined && (
@@ -172,7 +175,7 @@ function UploadLine(upload: Upload) {
       <li>
         <Mark tone={warning === undefined ? 'good' : 'warning'} />
         <div>
-          <p class="name">{may(routes.search) ? <a href={linkTo(place)}>{name}</a> : name}</p>
+          <p class="name">{may(routes.search) ? <a href={linkTo(place)}>{shortName(name)}</a> : shortName(name)}</p>
           <p class="quiet">
             <code>{shortCid(cid)}</code>
           </p>
@@ -194,7 +197,7 @@ function UploadLine(upload: Upload) {
     <li>
       <Mark tone="busy" />
       <div>
-        <p class="name">{name}</p>
+        <p class="name">{shortName(name)}</p>
         <progress max="100" value={percent} aria-label={`Upload of ${name}`} />
         <p class="quiet">
           {sentBytes === 0

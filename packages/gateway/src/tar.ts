@@ -5,8 +5,8 @@
  */
 
 import { nameOfBytes } from '@quorate/base/byte-names'
-import { BadRequestError } from '@quorate/client/api'
-import { contentOf, type ReadableBlocks, unlimited } from '@quorate/ipfs/dag'
+import { ApiError, BadRequestError } from '@quorate/client/api'
+import { contentOf, leastEntries, type ReadableBlocks, unlimited } from '@quorate/ipfs/dag'
 import type { UnixFSDirectoryEntry, UnixFSEntry } from 'ipfs-unixfs-exporter'
 import { quoted } from './errors.ts'
 import { loadUnixfs } from './walk.ts'
@@ -19,6 +19,8 @@ const MAX_PATH_CHARACTERS = 4096
  * them then causes a proper error instead of a truncated download.
  */
 const CHECKED_NAMES = 2048
+/** The few blocks that `leastEntries` reads can only reach this number if they repeat the same folders. */
+const MAX_REPEATED_ENTRIES = 10_000_000
 /** Estimated memory of a directory that is being traversed, not counting its path and its links. */
 const DIRECTORY_BYTES = 4096
 
@@ -50,8 +52,15 @@ export async function* tarFile(
     }
     return undefined
   }
-  if (root.type === 'directory')
+  if (root.type === 'directory') {
     for await (const child of root.entries({ length: CHECKED_NAMES, signal })) pathOf(name, child.name)
+    const count = await leastEntries(root.cid, blocks.read, signal)
+    if (count > MAX_REPEATED_ENTRIES)
+      throw new ApiError(
+        'too-large',
+        `${root.cid} contains the same folders so often that its TAR file would have at least ${count} entries, and the limit for that is ${MAX_REPEATED_ENTRIES}. Download a part of it, or use the format car`
+      )
+  }
   for (
     let next: Awaited<ReturnType<typeof nextEntry>> = { entry: root, path: name };
     next !== undefined;

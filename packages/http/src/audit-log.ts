@@ -41,8 +41,10 @@ export class AuditLog {
   /**
    * Writes the log line for a request once the request has ended. Call this before the sender's role is checked, so
    * that refused requests are logged too.
+   *
+   * @param actingAs - the owner as whom an admin makes the request
    */
-  watch(reply: FastifyReply, { name, role, tokenId, owner }: Sender): void {
+  watch(reply: FastifyReply, { name, role, tokenId, owner }: Sender, actingAs?: string): void {
     const isRefused = role !== 'admin'
     if (isRefused && name === '') return
     const request = reply.request.raw
@@ -53,6 +55,7 @@ export class AuditLog {
         time: new Date().toISOString(),
         user: name,
         role,
+        owner: actingAs,
         from: callerOf(request).address,
         method: request.method,
         url: hideTokenSecrets(request.url ?? '').slice(0, MAX_URL_CHARACTERS),

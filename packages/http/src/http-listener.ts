@@ -132,6 +132,8 @@ export class HttpListener implements Startable {
   #sockets: Libp2pSockets | undefined
   #accessLog: AccessLog | undefined
   #auditLog: AuditLog | undefined
+  /** Records the changes that admins make as owners, if this listener has no audit log of its own. */
+  fallbackAuditLog: AuditLog | undefined
   #certificate: Certificate | undefined
   #certificateTimer: NodeJS.Timeout | undefined
   #refusalReportedMs = Number.NEGATIVE_INFINITY
@@ -452,6 +454,9 @@ export class HttpListener implements Startable {
         if (sender.name !== '' && peer === undefined) keepPrivate(reply.raw)
         if (role === 'admin') this.#auditLog?.watch(reply, sender)
         const acting = actingAs(sender, raw)
+        // Only an admin can act as an owner.
+        if (acting !== sender && role !== 'read' && (role !== 'admin' || this.#auditLog === undefined))
+          (this.#auditLog ?? this.fallbackAuditLog)?.watch(reply, sender, acting.owner)
         checkRights(acting, role, () => this.#endpoint.ruleFor?.(request))
         if (sender.owner !== undefined || method === 'POST')
           requestBudget.begin(sender.owner && `the owner ${sender.owner}`, reply.raw)

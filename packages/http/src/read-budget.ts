@@ -16,6 +16,7 @@ import type { ServerResponse } from 'node:http'
 import { limitGarbage, Semaphore, threadTurns } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import { type Allowance, mapBlockBuffers } from '@quorate/ipfs/dag'
+import { shareOf } from './request-budget.ts'
 import { SlowLane } from './slow-lane.ts'
 
 const MIB = 1024 * 1024
@@ -335,6 +336,8 @@ export class ReadShare implements Allowance {
     this.hold(blockBytes)
     const isCostly = this.debt > (this.isShort ? COSTLY_DEBT / 4 : COSTLY_DEBT)
     if (!this.#isClosed) await (isCostly ? this.#budget.waitInLane(this) : this.#nextTurn())
+    const passing = this.#isClosed ? undefined : this.#response && shareOf(this.#response.req)?.letOthersPass()
+    if (passing !== undefined) await passing
     this.waitedMs(performance.now())
     if (blockBytes > 0) this.#blockBytes = blockBytes
     this.hold(-blockBytes)

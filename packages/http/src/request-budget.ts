@@ -10,10 +10,11 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { Backoff, limitGarbageInSteps, pause } from '@quorate/base'
+import { Backoff, limitGarbageInSteps, longTurns, pause } from '@quorate/base'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { ApiError } from '@quorate/client/api'
 import { memoryBySignal, type RequestMemory, type Reservation } from '@quorate/ports'
+import { RightOfWay } from './right-of-way.ts'
 
 const MIB = 1024 * 1024
 /**
@@ -84,6 +85,7 @@ interface Charged extends IncomingMessage {
 
 export class RequestBudget {
   maxBytes = 256 * MIB
+  readonly rightOfWay: RightOfWay = new RightOfWay()
   readonly #operators: Account = { name: '', shares: new Set(), bytes: 0 }
   readonly #accounts = new Map<string, Account>()
   /** The bytes that all owners and upload URLs use together. */
@@ -115,6 +117,7 @@ export class RequestBudget {
     const share = new RequestShare(this, account, response)
     request[SHARE] = share
     account.shares.add(share)
+    if (name !== undefined || this.#accounts.size > 0) this.rightOfWay.begin(share)
     if (name !== undefined) {
       this.#accounts.set(name, account)
       if (this.#timer === undefined) [this.#lookedAtMs, this.lateMs] = [performance.now(), 0]
@@ -122,6 +125,7 @@ export class RequestBudget {
     }
     this.count(share, bytes)
     response.on('close', () => {
+      this.rightOfWay.end(share)
       this.count(share, -share.bytes)
       account.shares.delete(share)
       if (account.shares.size === 0 && this.#accounts.get(account.name) === account) this.#accounts.delete(account.name)
@@ -170,6 +174,7 @@ export class RequestBudget {
 
   #look(): void {
     const nowMs = performance.now()
+    this.rightOfWay.noteLateness(nowMs - this.#lookedAtMs - LOOK_MS)
     this.lateMs = (this.lateMs + nowMs - this.#lookedAtMs - LOOK_MS) / 2
     this.#lookedAtMs = nowMs
     // Extra garbage collections cost time, so they are triggered only when the process has become large.
@@ -246,7 +251,15 @@ export class RequestShare implements RequestMemory {
     return this.giveWay(signal)
   }
 
+  /** Pauses an owner's work for the small requests of others. Paused work then resumes piece by piece. */
+  letOthersPass(): Promise<unknown> | undefined {
+    const paused = this.account.name === '' ? undefined : this.#budget.rightOfWay.waitOf(this)
+    return paused?.then(() => longTurns.next()).then(() => this.letOthersPass())
+  }
+
   giveWay(signal: AbortSignal): Promise<unknown> | undefined {
+    const passing = this.letOthersPass()
+    if (passing !== undefined) return passing
     if (this.#budget.lateMs < LATE_MS || this.bytes <= REQUEST_BYTES || this.account.name === '') return undefined
     const nowMs = performance.now()
     if (nowMs < this.#worksUntilMs) return undefined
@@ -285,6 +298,8 @@ export class RequestShare implements RequestMemory {
   }
 }
 
+export const shareOf = (request: IncomingMessage): RequestShare | undefined => (request as Charged)[SHARE]
+
 export const requestBudget: RequestBudget = new RequestBudget()
 
 /**
@@ -294,7 +309,7 @@ export const requestBudget: RequestBudget = new RequestBudget()
  * @returns the tracker, or undefined if the budget does not track this request
  */
 export function linkShare(request: IncomingMessage, signal: AbortSignal): RequestShare | undefined {
-  const share = (request as Charged)[SHARE]
+  const share = shareOf(request)
   if (share !== undefined) memoryBySignal.set(signal, share)
   return share
 }

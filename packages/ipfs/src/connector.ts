@@ -255,6 +255,12 @@ export interface WipeResult {
 }
 
 /**
+ * A block, or the other forms of some files (`search/plain-form.ts`). For the latter, `among` returns up to 1,000 of
+ * those forms instead of the roots.
+ */
+export type SearchTarget = CidString | { readonly formsOf: readonly CidString[] }
+
+/**
  * Searches many DAGs for one block. It only reads stored blocks, and remembers the subtrees that it has already walked.
  */
 export interface BlockSearch extends AsyncDisposable {
@@ -484,7 +490,7 @@ export interface EmbeddedFeatures {
    * Opens a search for the pins that contain a block. The search runs in the node's thread, and does not read leaves.
    * Its `among` throws while the node has not confirmed that its index agrees with the stored blocks.
    */
-  openSearch?(block: CidString): Promise<BlockSearch>
+  openSearch?(block: SearchTarget): Promise<BlockSearch>
   /** Lists all blocks of this node, as CIDs with the codec `raw`. */
   listBlocks?(options?: AbortOptions): AsyncIterable<{ cid: CidString }>
   /**
@@ -539,7 +545,7 @@ export interface KuboFeatures {
    *
    * @param folder - the folder for temporary files
    */
-  openSearch?(block: CidString, folder: string): BlockSearch
+  openSearch?(block: SearchTarget, folder: string): BlockSearch
   /**
    * Returns a background worker that measures the listed pins and all later pins. `IpfsConnector.sizes` returns its
    * results.

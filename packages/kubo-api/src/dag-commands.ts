@@ -8,7 +8,6 @@ import { carFile } from '@quorate/gateway'
 import type { IpfsConnector } from '@quorate/ipfs'
 import {
   decodeBlock,
-  decodeDocument,
   encodeDocument,
   isDocumentCodec,
   LinkStack,
@@ -23,7 +22,7 @@ import { DAG_IMPORT, importDag } from './dag-import.ts'
 import { pathEnd, valueAt } from './dag-paths.ts'
 import { flag, noEffect, text } from './options.ts'
 import { blocksOf } from './reading.ts'
-import { cidOf, DAG_PUT, only, storeBlock } from './storing.ts'
+import { cidOf, DAG_PUT, only, recode, storeBlock } from './storing.ts'
 import { uploadedFiles } from './uploaded-files.ts'
 
 const GET_OPTIONS = { 'output-codec': text('dag-json') }
@@ -49,8 +48,11 @@ export function dagCommands(parts: CommandParts): Commands {
         const codec = documentCodec('output-codec', call.options)
         const end = await pathEnd(connector, call, call.args[0]!)
         const { read, allowance = unlimited } = blocksOf(connector, call)
-        using document = await decodeBlock(end.cid, await read(end.cid), allowance)
-        const bytes = encodeDocument(codec, valueAt(document.value, end).value)
+        const block = await read(end.cid)
+        using document = end.rest.length === 0 ? undefined : await decodeBlock(end.cid, block, allowance)
+        const bytes = document
+          ? encodeDocument(codec, valueAt(document.value, end).value)
+          : await recode(call, { bytes: block, from: end.cid.code, to: codec, isShown: true })
         allowance.hold(bytes.buffer.byteLength)
         return { bytes: only(bytes) }
       }
@@ -62,8 +64,7 @@ export function dagCommands(parts: CommandParts): Commands {
         const [input, codec] = [documentCodec('input-codec', options), documentCodec('store-codec', options)]
         const hash = hashNamed(options.hash)
         for await (const file of uploadedFiles(call, DOCUMENT_LIMIT, allowance)) {
-          using document = await decodeDocument(input, file, allowance)
-          const bytes = encodeDocument(codec, document.value)
+          const bytes = await recode(call, { bytes: file, from: input, to: codec })
           const cid = cidOf(bytes, codec, hash)
           await storeBlock(parts, { cid, bytes }, options.pin, call.signal)
           yield { Cid: { '/': cid.toString() } }

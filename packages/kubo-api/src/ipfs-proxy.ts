@@ -328,6 +328,7 @@ async function run(declared: Declared, raw: RawCall, reply: FastifyReply, parts:
   // This is Go's message for a timeout, and programs match on its text.
   using deadline = new Deadline(limitMs, raw.signal, () => new ApiError('ipfs-timeout', 'context deadline exceeded'))
   const { signal } = deadline
+  linkShare(reply.raw.req, signal)
   try {
     const call = await readCall(declared, { ...raw, signal })
     await refuseArguments(parts, commandOf(raw.request), call)

@@ -1,6 +1,7 @@
 /** Implements the commands that list links for the embedded node: `ls`, `refs` and `files/ls`. */
 
 import { posix } from 'node:path'
+import { threadTurns } from '@quorate/base'
 import { nameOfBytes } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
 import { loadUnixfs } from '@quorate/gateway'
@@ -171,7 +172,7 @@ export function linkCommands(parts: CommandParts): Commands {
 }
 
 async function* asJson(items: AsyncIterable<object>): AsyncGenerator<string> {
-  for await (const item of items) yield JSON.stringify(item)
+  for await (const item of threadTurns.pace(items, LINKS_PER_TURN)) yield JSON.stringify(item)
 }
 
 /** Formats a time as Go does in JSON. A time that is missing or outside the years 0 to 9999 becomes Go's zero time. */

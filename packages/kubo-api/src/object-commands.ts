@@ -4,18 +4,13 @@
  * the directory's entry of that name. `object/diff` compares shards as plain nodes, as Kubo does.
  */
 
+import { orUndefined, threadTurns } from '@quorate/base'
 import { bytesOfName, nameOfBytes } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import {
   DAG_PB,
-  decodeDocument,
-  encodeDocument,
   fanoutOf,
-  type IpldDocument,
-  IpldLink,
-  type IpldMap,
-  type IpldValue,
   PbNode,
   packCid,
   parseCid,
@@ -38,7 +33,7 @@ import {
 import { pathEnd } from './dag-paths.ts'
 import { flag, noEffect } from './options.ts'
 import { blocksOf } from './reading.ts'
-import { cidOf, storeBlock } from './storing.ts'
+import { cidOf, recode, storeBlock } from './storing.ts'
 
 /** Any DAG-PB node may be patched, with or without `allow-non-unixfs`, because programs for Kubo 0.40 rely on that. */
 const PATCH_OPTIONS = { 'allow-big-block': flag(false), 'allow-non-unixfs': noEffect }
@@ -94,16 +89,16 @@ export function objectCommands(parts: CommandParts): Commands {
       const before = cid === undefined ? EMPTY_DIRECTORY : await read(cid)
       if (fanoutOf(before) !== undefined) return await editShards(cid!, path)
       const [name, ...rest] = path
-      using document = await decodeDocument(DAG_PB, before, allowance)
-      const old = linksIn(document)
-        .find((link) => (link.get('Name') ?? '') === name)
-        ?.get('Hash') as IpldLink | undefined
-      const below = await patched(old && unpackCid(old.packed), rest)
-      const links = linksIn(document).filter((link) => (link.get('Name') ?? '') !== name)
-      if (below !== undefined) links.push(linkTo(below, name!))
-      // Kubo writes a name and a size for every link, even if they are empty or zero.
-      for (const link of links) link.set('Name', link.get('Name') ?? '').set('Tsize', link.get('Tsize') ?? 0n)
-      const bytes = encodeDocument(DAG_PB, (document.value as IpldMap).set('Links', links))
+      allowance.hold(before.length)
+      // Only the codec accepts fields in an unusual order, and it writes them in the usual one.
+      const job = { bytes: before, from: DAG_PB, to: DAG_PB }
+      await allowance.turn(0)
+      const node = orUndefined(() => new PbNode(before)) ?? new PbNode(await recode(call, job))
+      const wanted = nameOfBytes(Buffer.from(name!, 'latin1'))
+      const old = node.links().find((_link, at) => (node.name(at) ?? '') === wanted)
+      const below = await patched(old === undefined ? undefined : unpackCid(old), rest)
+      const link = below && { packedCid: packCid(below.cid), dagBytes: dagBytesOf(below) }
+      const bytes = await recode(call, { ...job, patch: { name: name!, link } })
       const made = cidOf(bytes, DAG_PB, hashNamed(String(cid?.multihash.code ?? 'sha2-256')))
       const block = { cid: cid?.version === 1 ? made : made.toV0(), bytes }
       await storeBlock(parts, block, false, call.signal)
@@ -130,27 +125,17 @@ export function objectCommands(parts: CommandParts): Commands {
       options: { 'verbose|v': noEffect },
       async run(call) {
         const found = changes(blocksOf(connector, call), await cidAt(call, 0), await cidAt(call, 1), [])
-        return { json: jsonOfItems('{"Changes":[', found, ']}') }
+        return { json: jsonOfItems('{"Changes":[', threadTurns.pace(found, 512), ']}') }
       }
     })
   }
 }
-
-const linksIn = ({ value }: IpldDocument): IpldMap[] => (value as IpldMap).get('Links') as IpldMap[]
 
 function dagBytesOf({ cid, bytes }: Block): number {
   const node = cid.code === DAG_PB ? new PbNode(bytes) : undefined
   let size = bytes.length
   for (let at = 0; at < (node?.linkCount ?? 0); at++) size += node!.size(at)
   return Math.min(size, Number.MAX_SAFE_INTEGER)
-}
-
-function linkTo(block: Block, name: string): IpldMap {
-  return new Map<string, IpldValue>([
-    ['Hash', new IpldLink(packCid(block.cid))],
-    ['Name', name],
-    ['Tsize', BigInt(dagBytesOf(block))]
-  ])
 }
 
 function change(type: number, names: readonly string[], before?: CID, after?: CID): string {
@@ -190,8 +175,10 @@ async function* changes(
   if (old === undefined || fresh === undefined || old.length + fresh.length === 0)
     yield change(MODIFIED, names, before, after)
   else {
+    await allowance.turn(0)
     // If the new node has several links with the same name, the first one is used.
     const [inOld, inFresh] = [new Map(old), new Map(fresh.toReversed())]
+    await allowance.turn(0)
     for (const [name, link] of old)
       if ((inFresh.get(name) ?? link) !== link)
         yield* changes(blocks, unpackCid(link), unpackCid(inFresh.get(name)!), [...names, name])

@@ -4,9 +4,12 @@
  */
 
 import { BadRequestError, defaultPinOptions } from '@quorate/client/api'
-import { type HashFunction, IDENTITY, linksOf, MAX_BLOCK_BYTES } from '@quorate/ipfs/dag'
+import { type HashFunction, IDENTITY, MAX_BLOCK_BYTES, packedLinksOf, unlimited } from '@quorate/ipfs/dag'
+import type { Recoding } from '@quorate/ipfs/edit'
+import { memoryBySignal } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
+import type { ProxyCall } from './commands.ts'
 import { type CommandParts, FOR_PINNERS } from './commands.ts'
 import { flag, integer, text } from './options.ts'
 
@@ -78,7 +81,7 @@ export async function storeBlock(
   signal: AbortSignal
 ): Promise<void> {
   // Throw if the block's links cannot be decoded, because no peer could ever complete its pin.
-  if (isPinned) linksOf(cid, bytes)
+  if (isPinned) packedLinksOf(cid, bytes)
   const { owned } = peer.content
   if (owned !== undefined) return await owned.putBlock({ cid: cid.toString(), bytes }, isPinned, { signal })
   const stored = await connector.putBlocks(only({ cid: cid.toString(), bytes }), { signal })
@@ -92,4 +95,10 @@ export async function storeBlock(
 
 export async function* only<T>(value: T): AsyncGenerator<T> {
   yield value
+}
+
+/** Converts a document on behalf of a request. */
+export async function recode({ allowance = unlimited, signal }: ProxyCall, job: Recoding): Promise<Uint8Array> {
+  const { recodeInThread } = await import('@quorate/ipfs/edit')
+  return await recodeInThread(job, allowance, memoryBySignal.get(signal)?.account.name ?? '', signal)
 }

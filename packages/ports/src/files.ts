@@ -85,6 +85,8 @@ export interface TreeUpload extends Disposable {
  * change, and may include concurrent changes too.
  */
 export interface FilesApi {
+  /** Calls `look` with the current root. The look-ups of owners take turns, so `look` may open one editor. */
+  lookInto<T>(look: (root: CidString) => Promise<T>, call?: AbortOptions): Promise<T>
   /** Returns the current version, after a read barrier. */
   version(call?: AbortOptions): Promise<TreeVersion>
   /** Like `version`, but also asks for the copies and the size. */

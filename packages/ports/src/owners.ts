@@ -50,8 +50,13 @@ export interface OwnedUpload extends Disposable {
   admit(block: IpfsBlock): Promise<void>
   /** Returns the size of a DAG that is complete on this peer. */
   measure(root: CidString): Promise<number>
-  /** Runs `claim`, which must commit a claim on all blocks that were admitted since the last call. */
-  commit<T>(claim: () => Promise<T>): Promise<T>
+  /**
+   * Runs `claim`, which must commit a claim on all blocks that were admitted since the last call.
+   *
+   * @param isChange - whether it is a change of a tree. That commits only after the holders have pinned it, so unpinned
+   *   blocks may be deleted after any failure, even if the outcome is unknown
+   */
+  commit<T>(claim: () => Promise<T>, isChange: boolean): Promise<T>
 }
 
 /** One owner's view of a pinned CID. It reveals nothing about other claimants of the same CID. */

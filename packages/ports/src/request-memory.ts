@@ -3,6 +3,8 @@
  * abort signal. The accounting is implemented in `http/src/request-budget.ts`.
  */
 
+import { longTurns } from '@quorate/base'
+
 /**
  * A fixed amount of memory that a request can reserve once:
  *
@@ -18,6 +20,8 @@ export type Reservation = 'upload' | 'fastUpload' | 'smallBlocks' | 'list'
  * undefined if it may continue immediately.
  */
 export interface RequestMemory {
+  /** Whose request it is. The name is empty for the operators. */
+  readonly account: { readonly name: string }
   /**
    * Charges for memory that stays in use until the request ends. If not enough memory is free, a request of the
    * operators waits. A request of an owner is refused instead, because several growing requests could otherwise wait
@@ -33,6 +37,8 @@ export interface RequestMemory {
   reserve(kind: Reservation, signal: AbortSignal): Promise<void> | undefined
   /** Whether any running request of the same owner has this kind of reservation. */
   isReservedBeside(kind: Reservation): boolean
+  /** Pauses the heavy work of an owner while a small request of another caller runs. `giveWay` includes this. */
+  letOthersPass(): Promise<unknown> | undefined
   /** Pauses a large request of an owner while the peer is overloaded. Call this before each piece of work. */
   giveWay(signal: AbortSignal): Promise<unknown> | undefined
 }
@@ -62,3 +68,9 @@ export const holdMemory = (bytes: number, signal: AbortSignal | undefined): Prom
 /** Calls `reserve` for the request that `signal` belongs to. Does nothing if there is no such request. */
 export const reserveMemory = (kind: Reservation, signal: AbortSignal | undefined): Promise<void> | undefined =>
   signal && memoryBySignal.get(signal)?.reserve(kind, signal)
+
+/** Waits until the request that `signal` belongs to may do its next piece of bulk work. */
+export async function nextTurnOf(signal: AbortSignal | undefined): Promise<void> {
+  await longTurns.next()
+  await (signal && memoryBySignal.get(signal)?.letOthersPass())
+}

@@ -75,6 +75,15 @@ function lines(path: string, cids: readonly string[]): Heavy[] {
   })
 }
 
+/** The commands of the proxy that an owner may use. */
+export function ownerCommands() {
+  const parts = { peer: { version: '1' }, connector: {}, names: {}, ownNames: {}, hasKubo: false }
+  const { commands } = commandsOf(parts as never, '', undefined as never)
+  return Object.entries(commands as Record<string, { ownerRole?: string; file?: string }>).filter(
+    ([, { ownerRole }]) => ownerRole !== undefined
+  )
+}
+
 /** @param cids - pins of the owner with the most metadata that a pin may have. Requests that remove pins come last */
 export function loadsFor(target: Target, cids: readonly string[]): Load[] {
   const rest = ownerRoutes.map(({ name, method }): Load => {
@@ -95,17 +104,13 @@ export function loadsFor(target: Target, cids: readonly string[]): Load[] {
     return { name, api: 'rest', count: method === 'GET' ? 100 : 20, requests }
   })
 
-  const parts = { peer: { version: '1' }, connector: {}, names: {}, ownNames: {}, hasKubo: false }
-  const { commands } = commandsOf(parts as never, '', undefined as never)
-  const proxy = Object.entries(commands as Record<string, { ownerRole?: string; file?: string }>)
-    .filter(([, { ownerRole }]) => ownerRole !== undefined)
-    .map(([name, { file }]): Load => {
-      const path = `/api/v0/${name}`
-      if (file !== undefined) return { name, api: 'proxy', count: 15, requests: uploads('POST', path) }
-      const queries = ['', `?arg=${target.cid}`, `?arg=${cids.slice(0, 200).join('&arg=')}`]
-      const requests = queries.map((query) => ({ method: 'POST', path: path + query }))
-      return { name, api: 'proxy', count: name === 'pin/ls' ? 100 : 12, requests }
-    })
+  const proxy = ownerCommands().map(([name, { file }]): Load => {
+    const path = `/api/v0/${name}`
+    if (file !== undefined) return { name, api: 'proxy', count: 15, requests: uploads('POST', path) }
+    const queries = ['', `?arg=${target.cid}`, `?arg=${cids.slice(0, 200).join('&arg=')}`]
+    const requests = queries.map((query) => ({ method: 'POST', path: path + query }))
+    return { name, api: 'proxy', count: name === 'pin/ls' ? 100 : 12, requests }
+  })
 
   const pin = { cid: target.cid, meta: { note: 'n'.repeat(60_000) } }
   const pinning = Object.entries(pinningRoutes)

@@ -42,8 +42,7 @@ async function initSite(name: string, more: NodeJS.ProcessEnv): Promise<Site> {
 }
 
 before(async () => {
-  // In CI, other tests share the processors and the disk. Only a release is checked with the default timeout.
-  const env = { CLUSTER_SECRET: secret(), ...(tier !== 'release' && { CLUSTER_RAFT_ELECTIONTIMEOUT: '5s' }) }
+  const env = { CLUSTER_SECRET: secret() }
   const roles = { leader: 'server', follower: 'server', client: 'client' }
   sites = await Promise.all(Object.entries(roles).map(([name, role]) => initSite(name, { ...env, CLUSTER_ROLE: role })))
   ;[leader, follower, client] = sites as [Site, Site, Site]

@@ -69,6 +69,11 @@ export const FILES_DIFFERENCES: readonly FilesDifference[] = [
     fields: LAYOUT
   },
   {
+    reason: 'A replaced file gets the CID of a new one. Kubo keeps its CID version, and leaves an empty chunk in it.',
+    applies: (step) => has(step, 'write') && isOn(step.call, 'truncate|t') && step.before !== undefined,
+    fields: LAYOUT
+  },
+  {
     reason: 'touch without a time, and a write to a file that has a time, use the clock. In Kubo, only some writes do.',
     applies: (step) =>
       (has(step, 'touch') && optionOf(step.call, 'mtime') === undefined) ||

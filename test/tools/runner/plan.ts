@@ -179,6 +179,7 @@ export const LISTED: Readonly<Record<string, readonly Tier[]>> = {
   'test/e2e/million-pins.e2e.ts': ['release'],
   'test/e2e/owners/apis.e2e.ts': ['long', 'release'],
   'test/e2e/owners/load.e2e.ts': ['release'],
+  'test/e2e/owners/trees.e2e.ts': ['long', 'release'],
   'test/e2e/install/release.e2e.ts': ['release'],
   'test/e2e/install/container.e2e.ts': ['long', 'release'],
   'test/e2e/install/systemd.e2e.ts': ['release'],

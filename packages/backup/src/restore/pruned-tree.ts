@@ -152,7 +152,7 @@ class Pruner {
     const entries = new Map<string, string>()
     const shards = new Set([folder])
     for (const shard of shards) {
-      const links = this.isErased(shard) ? undefined : folderLinks(shard, await this.#read(shard))
+      const links = this.isErased(shard) ? undefined : await folderLinks(shard, await this.#read(shard))
       if (links === undefined) return undefined
       for (const { name, cid } of links) {
         if (this.erasedIn(cid) === undefined) continue

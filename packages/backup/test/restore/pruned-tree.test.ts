@@ -122,7 +122,7 @@ describe('a saved tree with erased content', () => {
     const root = await saved.folder({ '/large': large, '/good': good })
     const rest = await saved.folder({ '/large': await saved.folder(many), '/good': good })
     assert.partialDeepStrictEqual(await saved.restore(root, bad), { root: rest, paths: ['/large/bad'] })
-    const shard = folderLinks(large, saved.bytesOf(large))!.find(({ name }) => name === undefined)!.cid
+    const shard = (await folderLinks(large, saved.bytesOf(large)))!.find(({ name }) => name === undefined)!.cid
     const without = { root: await saved.folder({ '/good': good }), paths: ['/large'] }
     assert.partialDeepStrictEqual(await saved.restore(root, shard), without)
   })

@@ -8,7 +8,7 @@ import { ApiError, encodeJson, TransportError } from '@quorate/client'
 import type { Command } from '../command.ts'
 import { contentOperand, readAddress } from '../content/address.ts'
 import { Download } from '../content/download.ts'
-import { quoted } from '../content/files.ts'
+import { quoted, requireSpace } from '../content/files.ts'
 import { ConflictError, Target } from '../content/target.ts'
 import { BadContentError } from '../content/unixfs.ts'
 import { Unpacker } from '../content/unpacker.ts'
@@ -38,6 +38,7 @@ export const command: Command = {
       describe: 'The file or folder to write. By default the last part of the argument, in the current folder'
     },
     force: { type: 'boolean', describe: 'Replace files and symbolic links that are in the way' },
+    'ignore-space': { type: 'boolean', describe: 'Download even if the disk seems to have too little free space' },
     quiet: { alias: 'q', type: 'boolean', describe: 'Show no progress and no summary' }
   },
   operands: contentOperand,
@@ -51,7 +52,12 @@ export const command: Command = {
       await using download = await Download.open(address, context)
       const path = targetPath(args.text('output'), name, download.root.type === 'folder')
       const target = new Target(path, download.root, args.flag('force'))
-      const counts = await unpack(download, target, args.flag('quiet'), context)
+      const counts = await unpack(
+        download,
+        target,
+        { quiet: args.flag('quiet'), checksSpace: !args.flag('ignore-space') },
+        context
+      )
       if (context.json || !args.flag('quiet')) await printSummary(String(download.cid), path, counts, context)
     } catch (cause) {
       if (cause instanceof ApiError || cause instanceof TransportError || cause instanceof CtlError) throw cause
@@ -78,14 +84,22 @@ function targetPath(output: string, name: string, isFolder: boolean): string {
   return resolve(join(output, name))
 }
 
-async function unpack(download: Download, target: Target, quiet: boolean, context: Context): Promise<Counts> {
+async function unpack(
+  download: Download,
+  target: Target,
+  { quiet, checksSpace }: { readonly quiet: boolean; readonly checksSpace: boolean },
+  context: Context
+): Promise<Counts> {
   const { io, signal } = context
   let counts: Counts | undefined
   try {
     const total = download.declaredBytes
+    // What an earlier attempt has saved is not known yet. Large files are also checked one by one.
+    if (checksSpace && download.root.type === 'folder' && !target.isContinued)
+      requireSpace(target.workFolder, total, 'the folder', download.leastEntries)
     const bar = quiet ? undefined : io.stderrIsTty ? await showProgress(io.stderr, total) : showLines(io, total)
     try {
-      await using unpacker = new Unpacker(target, (bytes) => bar?.update(bytes))
+      await using unpacker = new Unpacker(target, (bytes) => bar?.update(bytes), checksSpace)
       counts = unpacker.counts
       await walk(download, unpacker, signal)
       await unpacker.finish()
@@ -96,7 +110,10 @@ async function unpack(download: Download, target: Target, quiet: boolean, contex
     return counts
   } catch (error) {
     const isSmall = !target.isContinued && (counts?.bytes ?? 0) < WORTH_KEEPING_BYTES
-    const keep = !(error instanceof BadContentError || (error instanceof ConflictError && isSmall))
+    const keep = !(
+      error instanceof BadContentError ||
+      (isSmall && (error instanceof ConflictError || counts === undefined))
+    )
     try {
       target.abandon(keep)
     } catch {

@@ -28,6 +28,8 @@ export class Download implements AsyncDisposable {
   /** The CID of the file or folder. */
   readonly cid: CID
   readonly root: UnixfsNode
+  /** A lower bound on the number of entries, if the peer has found that there are very many. Otherwise 0. */
+  leastEntries = 0
   readonly #path: string
   readonly #context: Context
   #stream: CarReader | undefined
@@ -45,7 +47,7 @@ export class Download implements AsyncDisposable {
    */
   static async open(address: string, context: Context): Promise<Download> {
     // This request also tells whether the peer's release can send what follows.
-    const { path: answered } = await list(address, { limit: 0 }, context)
+    const { path: answered, leastEntries = 0 } = await list(address, { limit: 0 }, context)
     const path = address.startsWith('/ipns/') ? answered : address
     const blocks = new Map<string, Uint8Array>()
     await withRetries(context.signal, async () => {
@@ -84,10 +86,10 @@ export class Download implements AsyncDisposable {
       if (next === undefined) throw new WrongAnswerError(`the peer has not shown that ${cid} contains ${quoted(name)}`)
       cid = next
     }
-    return new Download(path, cid, nodeOf(cid), context)
+    return Object.assign(new Download(path, cid, nodeOf(cid), context), { leastEntries })
   }
 
-  /** The size of all blocks below the root, as the root declares it. It serves only to show progress. */
+  /** The size of all blocks below the root, as the root declares it. It may be wrong. */
   get declaredBytes(): number {
     const { links } = this.root
     let bytes = 0

@@ -104,14 +104,22 @@ export function createLink(to: Buffer, path: Buffer, shown: () => string): void 
 }
 
 /** Throws unless the file system that holds `path` has room for this many more bytes. */
-export function requireSpace(path: Buffer, bytes: number): void {
-  const { blocks, bavail, bsize } = statfsSync(path)
-  // Some network file systems report no size at all.
+export function requireSpace(path: Buffer, bytes: number, what = 'a file', entries = 0): void {
+  const { blocks, bavail, bsize, files, ffree } = statfsSync(path)
+  const advice = 'Use --ignore-space to try anyway'
+  // Some file systems report no size, or no limit on their entries.
+  if ((files > 0 && entries > ffree) || (blocks > 0 && entries * ENTRY_BYTES > bavail * bsize))
+    throw new Error(
+      `${what} has at least ${entries} files and folders, and the disk has no room for so many. ${advice}`
+    )
   if (blocks > 0 && bytes > bavail * bsize)
     throw new Error(
-      `a file needs ${formatBytes(bytes)} more, but the disk has only ${formatBytes(bavail * bsize)} free`
+      `${what} needs ${formatBytes(bytes)} more, but the disk has only ${formatBytes(bavail * bsize)} free. ${advice}`
     )
 }
+
+/** The least that a file system needs for an empty file. */
+const ENTRY_BYTES = 256
 
 export function writeAt(file: number, bytes: Uint8Array, position: number): void {
   for (let done = 0; done < bytes.length; ) done += writeSync(file, bytes, done, bytes.length - done, position + done)

@@ -49,6 +49,7 @@ export class Unpacker implements Visitor, AsyncDisposable {
   readonly counts = { file: 0, folder: 0, symlink: 0, bytes: 0, reusedBytes: 0 }
   readonly progress: (bytes: number) => void
   readonly #target: Target
+  readonly #checksSpace: boolean
   readonly #journal: Journal
   /** The root of what earlier attempts have left. */
   readonly #earlier: Buffer
@@ -61,7 +62,8 @@ export class Unpacker implements Visitor, AsyncDisposable {
   #isRecalled = false
   #writer: FileWriter | undefined
 
-  constructor(target: Target, progress: (bytes: number) => void) {
+  constructor(target: Target, progress: (bytes: number) => void, checksSpace: boolean) {
+    this.#checksSpace = checksSpace
     this.#target = target
     this.#earlier = inside(target.workFolder, 'earlier')
     mergeInto(target.unpacked, this.#earlier)
@@ -164,7 +166,7 @@ export class Unpacker implements Visitor, AsyncDisposable {
   }
 
   #open(path: Buffer, missingBytes: number, isReused: boolean): void {
-    if (missingBytes >= LARGE_FILE_BYTES) requireSpace(this.#target.workFolder, missingBytes)
+    if (this.#checksSpace && missingBytes >= LARGE_FILE_BYTES) requireSpace(this.#target.workFolder, missingBytes)
     this.#file = openSync(path, isReused ? constants.O_RDWR | constants.O_NOFOLLOW : 'wx+')
     this.#offset = 0
   }

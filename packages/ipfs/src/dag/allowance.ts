@@ -31,13 +31,3 @@ export const BLOCK_WORK = 4096
  * An allowance without limits, for readers that do not serve a request. It still lets other tasks of the thread run.
  */
 export const unlimited: Allowance = { isShort: false, hold: () => undefined, turn: () => threadTurns.next() }
-
-/**
- * A request needs more resources than is reasonable for a DAG of its size. `code` is the error code that the API
- * reports.
- */
-export class TooCostlyError extends Error {
-  static override readonly name = 'TooCostlyError'
-  override readonly name = TooCostlyError.name
-  readonly code = 'rate-limited'
-}

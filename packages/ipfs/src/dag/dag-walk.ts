@@ -33,6 +33,7 @@ const LINK_BYTES = 256
  * terabyte would otherwise block all other work for a quarter of an hour.
  */
 const TURN_MS = 10
+const LINKS_AT_ONCE = 1024
 
 export interface WalkInit {
   readonly root: CID
@@ -51,6 +52,8 @@ export interface WalkInit {
   readonly linksInMemory?: number
   /** Called with the height of the stack after each push. It can abort the walk by throwing. */
   readonly onDepth?: (nodes: number) => void
+  /** Lets other work run. Many walks in one thread must share their turns. @default the next turn of the event loop */
+  readonly nextTurn?: () => Promise<void>
   readonly signal?: AbortSignal | undefined
 }
 
@@ -86,7 +89,7 @@ export async function walkDag(init: WalkInit): Promise<void> {
   for (;;) {
     // An aborted walk skips the yield, so that it ends immediately.
     if (!signal.aborted && performance.now() - turnBeganMs > TURN_MS) {
-      await nextTurn()
+      await (init.nextTurn ?? nextTurn)()
       turnBeganMs = performance.now()
     }
     let next: CID | undefined
@@ -165,11 +168,11 @@ class Frontier {
   }
 
   /**
-   * Returns the next block to visit, or undefined if the stack is empty. A running visit may still push more nodes
-   * afterwards.
+   * Returns the next block to visit, or undefined if the stack is empty or the walk should check its time. A running
+   * visit may still push more nodes afterwards.
    */
   async next(): Promise<CID | undefined> {
-    for (;;) {
+    for (let count = 0; count < LINKS_AT_ONCE; count++) {
       const node = this.#stack.at(-1)
       if (node === undefined) return undefined
       if (node.links === undefined && node.cid !== undefined) {
@@ -188,6 +191,7 @@ class Frontier {
       const link = unpackCid(packed)
       if (isLeafCodec(link) || this.#init.seen.add(link)) return link
     }
+    return undefined
   }
 
   #remove(node: StackedNode): void {

@@ -29,7 +29,7 @@ import {
 } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
-import { TooCostlyError, unlimited } from './allowance.ts'
+import { unlimited } from './allowance.ts'
 import { DAG_PB, RAW, unpackCid } from './cids.ts'
 import type { OpenFile } from './file-content.ts'
 import { hasIpldPaths } from './ipld-path.ts'
@@ -145,13 +145,16 @@ async function* entriesOf(
   const open = async (cid: CID): Promise<void> => {
     signal?.throwIfAborted()
     if (path.length > HASH_BITS)
-      throw new IpfsRequestError(`the shard ${cid} is deeper than a hash can lead`, 'corrupt')
-    const node = new PbNode(await readBlock(blocks, cid))
+      throw new IpfsRequestError(`the shard ${cid} is deeper than a hash can lead`, 'bad-request')
+    const node = decodeShard(cid, await readBlock(blocks, cid))
     // A shard is one block of a large directory. In a valid directory no shard appears twice, because the hash of a
     // name leads to exactly one place. Repeated shards are refused, because with them a few blocks could form a
     // practically endless listing.
     if (path.length > 0 && node.linkCount > 0 && !shards.see(cid))
-      throw new TooCostlyError(`the directory ${root} is not listed, because it has the shard ${cid} more than once`)
+      throw new IpfsRequestError(
+        `the directory ${root} is not listed, because it has the shard ${cid} more than once`,
+        'bad-request'
+      )
     path.push({ node, at: 0 })
     allowance.hold(node.memory)
   }
@@ -172,6 +175,7 @@ async function* entriesOf(
         allowance.hold(-path.pop()!.node.memory)
         continue
       }
+      if (at % LINKS_PER_TURN === LINKS_PER_TURN - 1) await allowance.turn(0)
       const [cid, name] = [unpackCid(node.link(at)), node.name(at) ?? '']
       if (isShard(name)) await open(cid)
       else yield { cid, name: name.slice(digits), size: BigInt(node.size(at)), position: path.map((step) => step.at) }
@@ -235,6 +239,7 @@ export async function openEntry(cid: CID, blocks: BlockSource): Promise<OpenEntr
 }
 
 const HASH_BITS = 64
+const LINKS_PER_TURN = 1024
 /** Maximum fanout of a sharded directory, the same as in Kubo. */
 const MAX_BRANCHES = 1024
 /**
@@ -300,7 +305,7 @@ async function find(
 ): Promise<string | undefined> {
   const bits = Math.log2(branches)
   if (!Number.isInteger(bits) || bits < 1 || branches > MAX_BRANCHES)
-    throw new IpfsRequestError(`a directory cannot have ${branches} branches`, 'corrupt')
+    throw new IpfsRequestError(`a directory cannot have ${branches} branches`, 'bad-request')
   const digits = (branches - 1).toString(16).length
   const hash = Buffer.from(await murmur3128.encode(bytesOfName(name))).readBigUInt64BE()
   let shard = root
@@ -322,6 +327,13 @@ async function find(
  */
 async function readShard(blocks: BlockSource, cid: CID): Promise<NamedLinks> {
   const node = await readNode(blocks, cid)
-  if (node instanceof Uint8Array) return namedLinks(new PbNode(node))
+  if (node instanceof Uint8Array) return namedLinks(decodeShard(cid, node))
   return node.type === 'directory' ? node : namedLinks(new PbNode(await readBlock(blocks, cid)))
+}
+
+function decodeShard(cid: CID, bytes: Uint8Array): PbNode {
+  const node = orUndefined(() => new PbNode(bytes))
+  if (node === undefined)
+    throw new IpfsRequestError(`${cid} is linked as a shard of a directory, but is none`, 'bad-request')
+  return node
 }

@@ -111,11 +111,16 @@ export class EditBlocks {
     this.#limit = Math.min(this.#used + BUDGET_BYTES, MAX_TOTAL_BYTES)
   }
 
-  /** Counts memory or work, and lets other requests run now and then. @throws {TreeEditError} `too-large` */
-  async spend(bytes = LINK_COST): Promise<void> {
+  /** Counts memory or work. @throws {TreeEditError} `too-large` */
+  charge(bytes: number): void {
     this.#used += bytes
     if (this.#used > this.#limit)
       throw new TreeEditError('too-large', 'the change touches too many blocks at once: make it in smaller steps')
+  }
+
+  /** Like `charge`, but also lets other requests run now and then. */
+  async spend(bytes = LINK_COST): Promise<void> {
+    this.charge(bytes)
     if (this.#used >= this.#nextTurn) {
       this.#nextTurn = this.#used + BYTES_PER_TURN
       await threadTurns.next()

@@ -66,8 +66,16 @@ export type TreeEdit =
   | (Placement & { readonly op: 'cp'; readonly from: string })
   /** Replaces a file at `path`, or moves into a folder at `path`. Here `ifCid` applies to `from`. */
   | (AtPath & { readonly op: 'mv'; readonly from: string })
-  /** `force` implies `recursive`, and accepts a path that does not exist. */
-  | (AtPath & { readonly op: 'rm'; readonly recursive?: boolean | undefined; readonly force?: boolean | undefined })
+  /**
+   * `force` implies `recursive`, and accepts a path that does not exist. `everywhere` needs `ifCid`, and also removes
+   * that CID from all copies of the folders above it, at the end of the list (`pruner.ts`).
+   */
+  | (AtPath & {
+      readonly op: 'rm'
+      readonly recursive?: boolean | undefined
+      readonly force?: boolean | undefined
+      readonly everywhere?: boolean | undefined
+    })
   | (WriteOptions & { readonly op: 'write'; readonly data: WriteData })
   /** `mode` has the 12 permission bits of POSIX. 0 removes the mode. */
   | (AtPath & { readonly op: 'chmod'; readonly mode: number })

@@ -3,7 +3,7 @@
  *
  * A small write follows Kubo's steps, and so gives the same CID: it overwrites the existing chunks in place, and links
  * the remaining bytes to the root as new chunks. A large write is never read. Its DAG is linked between what remains of
- * the file on both sides.
+ * the file on both sides. A truncated file starts again from nothing, whereas Kubo leaves an empty chunk in it.
  */
 
 import { MAX_BLOCK_BYTES, RAW, unpackCid } from '../dag/cids.ts'
@@ -20,8 +20,8 @@ const SMALL_WRITE_BYTES = 2 * 1024 * 1024
 const MAX_BLOCKS_IN_PLACE = 64
 /** A changed node keeps at most this many links. The root of the trickle layout has a few more than `MAX_CHILDREN`. */
 const MAX_LINKS = 256
-/** Kubo leaves one more empty chunk in a file each time that it truncates it. Beyond this number they are dropped. */
-const MAX_EMPTY_CHUNKS = 128
+/** Parts of even sizes need at most 23 searches for a group. Parts that need more than this are grouped by position. */
+const MAX_GROUP_SEARCHES = 24
 const MAX_DEPTH = 64
 /** The zeros of a gap take almost no space, but whoever reads the file has to go through them. */
 const MAX_GAP_BYTES = 16 * 1024 ** 3
@@ -98,13 +98,7 @@ export class FileEditor {
     checkOffset(file, options)
     const { offset = 0, truncate } = options
     const isSmall = data.fileBytes <= SMALL_WRITE_BYTES
-    let node = file
-    if (truncate && sizeOf(file) > 0) {
-      // The old chunks are only read to get Kubo's CID. If they are missing or denied, the write succeeds without them.
-      const emptied = isSmall ? await this.#truncate(file, 0).catch(() => undefined) : undefined
-      await this.#blocks.spend()
-      node = emptied ?? { ...emptyFile(file.format), stat: file.stat }
-    }
+    let node = truncate ? { ...emptyFile(this.#format), stat: file.stat } : file
     if (offset > sizeOf(node)) node = this.#append(node, this.#zeros(offset - sizeOf(node)))
     if (!Number.isSafeInteger(offset + data.fileBytes)) throw new TreeEditError('too-large', 'the file is too large')
     if (data.fileBytes > 0 && offset === sizeOf(node)) {
@@ -114,7 +108,8 @@ export class FileEditor {
       const inPlace = isSmall ? await this.#writeInPlace(node, offset, data) : undefined
       node = inPlace ?? (await this.#splice(node, offset, data))
     }
-    if (node !== file && node.stat?.mtime !== undefined) node = { ...node, stat: { ...node.stat, ...now } }
+    if (node !== file && sizeOf(node) + sizeOf(file) > 0 && node.stat?.mtime !== undefined)
+      node = { ...node, stat: { ...node.stat, ...now } }
     const [only] = node.parts
     const isPlain = !node.stat?.mode && node.stat?.mtime === undefined
     if (this.#rawLeaves && isPlain && node.parts.length === 1 && unpackCid(only!.packedCid).code === RAW) return only!
@@ -173,16 +168,6 @@ export class FileEditor {
       parts.unshift(...repeat(unit, count % MAX_CHILDREN))
     }
     return parts
-  }
-
-  /** Empties a node as Kubo does: it keeps the parts up to the first one with content, and empties that one. */
-  async #truncate(node: FileNode, depth: number): Promise<FileNode | undefined> {
-    if (node.parts.length === 0)
-      return { ...node, data: new Uint8Array(), format: node.type === 'bytes' ? node.format : VERSION_0 }
-    const at = node.parts.findIndex((part) => part.fileBytes > 0)
-    if (at >= MAX_EMPTY_CHUNKS) return undefined
-    const emptied = await this.#truncate(await this.#open(node.parts[at]!, depth), depth + 1)
-    return emptied && { ...node, parts: [...node.parts.slice(0, at), this.#store(emptied)] }
   }
 
   /** Returns undefined if the write touches too many blocks. */
@@ -252,13 +237,15 @@ export class FileEditor {
    */
   #grouped(all: readonly FilePart[]): readonly FilePart[] {
     let parts = [...all]
-    while (parts.length > 16 * MAX_LINKS) {
-      const many = parts
-      parts = Array.from({ length: Math.ceil(many.length / MAX_CHILDREN) }, (_, at) =>
-        this.#parent(many.slice(at * MAX_CHILDREN, (at + 1) * MAX_CHILDREN))
-      )
-    }
-    while (parts.length > MAX_LINKS) {
+    for (let searches = 0; parts.length > MAX_LINKS; ) {
+      if (parts.length > 16 * MAX_LINKS || ++searches > MAX_GROUP_SEARCHES) {
+        const many = parts
+        parts = Array.from({ length: Math.ceil(many.length / MAX_CHILDREN) }, (_, at) =>
+          this.#parent(many.slice(at * MAX_CHILDREN, (at + 1) * MAX_CHILDREN))
+        )
+        continue
+      }
+      this.#blocks.charge((parts.length * MAX_CHILDREN) / 4)
       let best = { start: 0, length: 0, ratio: 0 }
       for (let start = 0; start < parts.length; start++) {
         let [sum, largest] = [0, 0]

@@ -121,6 +121,21 @@ export class Folder {
     return (await this.#entries(Number.POSITIVE_INFINITY))!.map((slot) => slot.name!)
   }
 
+  /** Returns the blocks of this folder on the way to a name. */
+  async shardsTo(name: string): Promise<Link[]> {
+    return (await this.#trail(name)).map(({ shard }) => shard.seal())
+  }
+
+  /** Returns the entries in the folder's own block, and in the shards with these packed CIDs. */
+  async entriesIn(shards: ReadonlySet<string>, depth = 1): Promise<Slot[]> {
+    const entries: (Slot | Slot[])[] = []
+    for (const slot of this.#state.slots.values())
+      if (slot.name !== undefined) entries.push(slot)
+      else if (shards.has(linkOf(slot.target).packedCid))
+        entries.push(await (await this.#openShard(slot, depth)).entriesIn(shards, depth + 1))
+    return entries.flat()
+  }
+
   /** Adds or replaces an entry. It must also be called after a change in a subfolder. */
   async set(name: string, target: Link | Folder): Promise<void> {
     const old = await this.get(name)
@@ -137,15 +152,29 @@ export class Folder {
   /** Removes an entry that exists. */
   async delete(name: string): Promise<void> {
     const trail = await this.#trail(name)
+    this.#unlink(trail)
+    await (this.#state.fanout === undefined ? this.#splitIfLarge() : this.#mergeIfSmall(trail))
+  }
+
+  /** Replaces or removes many existing entries. Unlike `set` and `delete`, it never splits the folder into shards. */
+  async rewrite(changes: ReadonlyMap<string, Link | undefined>): Promise<void> {
+    let trail: Trail = []
+    for (const [name, target] of changes) {
+      trail = await (target === undefined ? this.#trail(name) : this.#insert(entrySlot(name, target)))
+      if (target === undefined) this.#unlink(trail)
+    }
+    if (trail.length > 0 && this.#state.fanout !== undefined) await this.#mergeIfSmall(trail)
+  }
+
+  #unlink(trail: Trail): void {
     let rest: Slot | undefined
     for (const { shard, key } of trail.toReversed()) {
       shard.#put(key, rest)
       // A shard that is left with a single entry is replaced by that entry.
       const { slots } = shard.#state
-      const [first] = slots.values()
+      const [first] = slots.size > 1 ? [] : slots.values()
       rest = slots.size > 1 || (first !== undefined && first.name === undefined) ? shardSlot(shard) : first
     }
-    await (this.#state.fanout === undefined ? this.#splitIfLarge() : this.#mergeIfSmall(trail))
   }
 
   /** Encodes what has changed in this folder and below it, and returns the link to the folder. */

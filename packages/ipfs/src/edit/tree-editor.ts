@@ -21,6 +21,7 @@ import {
 import { checkOffset, emptyFile, FileEditor, type FileNode, hasRawLeaves, sizeOf } from './file-edits.ts'
 import { Folder, type FolderContext, linkOf, type Slot } from './folder.ts'
 import { joinPath, splitPath } from './paths.ts'
+import { Pruner } from './pruner.ts'
 import type { WriteFormat } from './write-data.ts'
 
 export interface TreeEditorInit {
@@ -73,10 +74,12 @@ export class TreeEditor {
     const root = this.#root
     this.#removed = []
     try {
+      const pruner = new Pruner(blocks)
       for (const edit of edits) {
         await blocks.spend()
-        await this.#applyOne(edit)
+        await (edit.op === 'rm' && edit.everywhere ? this.#markGone(edit, pruner) : this.#applyOne(edit))
       }
+      if (pruner.hasWork) await this.#set([], await pruner.prune(linkOf(this.#root.target)))
       return this.#removed
     } catch (error) {
       for (const step of undo.toReversed()) step()
@@ -249,6 +252,15 @@ export class TreeEditor {
     await this.#set(names, undefined)
   }
 
+  async #markGone({ path, ifCid }: EditOf<'rm'>, pruner: Pruner): Promise<void> {
+    const names = this.#split(path)
+    if (names.length === 0) throw new TreeEditError('invalid', 'cannot delete root')
+    const link = await pruner.mark(linkOf(this.#root.target), names)
+    if (link === undefined || !isSameContent(link, linkTo(ifCid ?? '', 0)))
+      throw new TreeEditError('changed', `${joinPath(names)} has changed: it is not ${ifCid} now`)
+    this.#removed.push({ path: joinPath(names), ...treeLinkOf(link) })
+  }
+
   async #write(edit: EditOf<'write'>, names: Names): Promise<void> {
     const { cid, dagBytes, fileBytes } = edit.data
     const data = { ...linkTo(cid, dagBytes), name: '', fileBytes: checkedSize(fileBytes) }
@@ -264,21 +276,21 @@ export class TreeEditor {
   /** Returns the file that a write starts from. `isUnread` means that it stands in for a denied file. */
   async #fileToWrite(options: WriteOptions): Promise<{ file: FileNode; slot?: Slot; isUnread?: boolean }> {
     const names = this.#split(options.path)
-    const format = formatOf(options)
+    const asked = formatOf(options)
     const slot = await this.#find(names)
-    if (slot === undefined) {
-      if (!options.create || options.path.endsWith('/')) throw notFound(names)
-      const folders = await this.#folders(names.slice(0, -1), options.parents)
-      return { file: emptyFile(format ?? folders.at(-1)!.format) }
-    }
+    if (slot === undefined && (!options.create || options.path.endsWith('/'))) throw notFound(names)
+    const parent = (await this.#folders(names.slice(0, -1), options.parents)).at(-1)!
+    const format = asked ?? parent.format
+    if (slot === undefined) return { file: emptyFile(format) }
     try {
       const file = await this.#openFile(slot)
       if (file === undefined) throw isADirectory(names)
       if (file.type === 'symlink') throw new TreeEditError('invalid', `${joinPath(names)} is a symbolic link`)
-      return { file, slot }
+      // A replaced file gets the format of a new one, and so the same CID.
+      return { file: options.truncate ? { ...file, type: 'file', format } : file, slot }
     } catch (error) {
       if (!options.truncate || !isDenied(error)) throw error
-      return { file: emptyFile(format ?? VERSION_0), slot, isUnread: true }
+      return { file: emptyFile(format), slot, isUnread: true }
     }
   }
 

@@ -3,6 +3,7 @@
  * block. Created by `node.ts`.
  */
 
+import type { SearchTarget } from '../connector.ts'
 import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
 import { DagSearch } from '../search/dag-search.ts'
 import type { CidString, PinRoot } from '../types.ts'
@@ -28,7 +29,7 @@ export class Searches {
     this.#folder = folder
   }
 
-  open(id: string, block: CidString): void {
+  open(id: string, block: SearchTarget): void {
     const { blocks } = this.#parts
     const searched = {
       read: blocks.read.bind(blocks),

@@ -4,7 +4,7 @@
  */
 
 import { PassThrough, Readable } from 'node:stream'
-import { threadTurns } from '@quorate/base'
+import { BoundedMap, threadTurns } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { packCid, parseCid } from '../dag/cids.ts'
 import { contentOf, isSymlink, type OpenFile } from '../dag/file-content.ts'
@@ -19,6 +19,7 @@ const MAX_LEVELS = 256
  * all its parent folders. Each entry takes about 250 bytes for each set of import options.
  */
 const MAX_OPEN_ENTRIES = 200_000
+const REMEMBERED = 4096
 
 /**
  * Computes the root CID of stored content for each set of import options. Modes and modification times are left out, as
@@ -43,14 +44,19 @@ export async function reimport(
         onBlock?.(at, parseCid(cid))
   )
   let openCount = 0
+  /** Recent results, so that content with many paths is read once. Folders are apart, or files would push them out. */
+  const [files, folders] = [0, 1].map(() => new BoundedMap<string, DagNode[]>(REMEMBERED))
 
   async function encode(cid: CID, level: number): Promise<DagNode[] | undefined> {
     await threadTurns.next()
     signal.throwIfAborted()
     if (level > MAX_LEVELS) throw new Error(`its folders are more than ${MAX_LEVELS} levels deep`)
+    const key = packCid(cid)
+    const known = files!.get(key) ?? folders!.get(key)
+    if (known !== undefined) return known
     const entry = await exporter(cid, blocks, { signal })
     if (entry.type === 'object') return undefined
-    if (entry.type !== 'directory') return await encodeFile(entry, writers, puts, signal)
+    if (entry.type !== 'directory') return files!.set(key, await encodeFile(entry, writers, puts, signal)).get(key)
     const children: { readonly key: string; readonly nodes: readonly NamedNode[] }[] = []
     for await (const { name, cid } of entry.entries({ signal })) {
       if (++openCount > MAX_OPEN_ENTRIES) throw new Error(`it has a folder with more than ${MAX_OPEN_ENTRIES} entries`)
@@ -63,10 +69,12 @@ export async function reimport(
     }
     openCount -= children.length
     children.sort((a, b) => (a.key < b.key ? -1 : 1))
-    return await Array.fromAsync(writers, (writer, at) => {
+    const nodes = await Array.fromAsync(writers, async (writer, at) => {
+      await threadTurns.next()
       const links = children.map(({ nodes }) => nodes[at]!)
       return writer.flatDirectory(links)?.node ?? writer.shardedDirectory(links, puts[at]!, signal)
     })
+    return folders!.set(key, nodes).get(key)
   }
 
   return (await encode(root, 0))?.map(({ cid }) => cid)

@@ -18,7 +18,8 @@ import type {
   KuboFeatures,
   PinCheck,
   PinMeasuring,
-  RepoStat
+  RepoStat,
+  SearchTarget
 } from '../connector.ts'
 import { hashFunctionOf, matchesCid, parseCid, RAW, SHA2_256 } from '../dag/cids.ts'
 import { checkDag, requirePin } from '../dag/dag-check.ts'
@@ -348,7 +349,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     })
   }
 
-  openSearch(block: CidString, folder: string): BlockSearch {
+  openSearch(block: SearchTarget, folder: string): BlockSearch {
     return new DagSearch(
       block,
       { read: this.#readStored.bind(this), isLeaf: isLeafCodec, pace: new Pace() },

@@ -10,7 +10,7 @@
 import { randomBytes } from 'node:crypto'
 import { type AbortOptions, orUndefined } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import type { BlockSearch } from '../connector.ts'
+import type { BlockSearch, SearchTarget } from '../connector.ts'
 import { blockKey, inlineBytes, packCid, parseCid, unpackCid } from '../dag/cids.ts'
 import { linksOf } from '../dag/links.ts'
 import type { Pace, Turn } from '../embedded/store/pace.ts'
@@ -19,6 +19,7 @@ import { fingerprintOf, SpillingSet } from '../embedded/store/spilling-set.ts'
 import { SpillingStack } from '../embedded/store/spilling-stack.ts'
 import { IpfsRequestError } from '../errors.ts'
 import type { CidString, PinRoot } from '../types.ts'
+import { plainFormOf } from './plain-form.ts'
 
 /** Memory for the notes, enough for about 350,000 DAG nodes. */
 const MEMORY_BYTES = 8 * 1024 * 1024
@@ -27,6 +28,7 @@ const MEMORY_BYTES = 8 * 1024 * 1024
  * many shared nodes the repeated visits might never end.
  */
 const MAX_FORGETTING = 1000
+const MAX_FORMS = 1000
 /**
  * The first character of each stack item gives its state. An `UNREAD` node still has to be read. An `ON_PATH` node has
  * been read, and its links are above it on the stack.
@@ -54,7 +56,10 @@ export interface DagSearchInit {
 }
 
 export class DagSearch implements BlockSearch {
-  readonly #key: string
+  readonly #key: string | undefined
+  /** For `formsOf`, the keys of the files, and the forms that have not been returned yet. */
+  readonly #files: ReadonlySet<string | undefined> | undefined
+  readonly #forms: CidString[] = []
   readonly #blocks: SearchedBlocks
   readonly #scratch: Scratch
   readonly #notes: SpillingSet
@@ -63,8 +68,9 @@ export class DagSearch implements BlockSearch {
   readonly #closed = new AbortController()
   #forgotten = 0
 
-  constructor(block: CidString, blocks: SearchedBlocks, { folder, memoryBytes = MEMORY_BYTES }: DagSearchInit) {
-    this.#key = blockKey(parseCid(block))
+  constructor(target: SearchTarget, blocks: SearchedBlocks, { folder, memoryBytes = MEMORY_BYTES }: DagSearchInit) {
+    if (typeof target === 'string') this.#key = blockKey(parseCid(target))
+    else this.#files = new Set(target.formsOf.map((cid) => blockKey(parseCid(cid))))
     this.#blocks = blocks
     this.#scratch = new Scratch(folder)
     this.#notes = new SpillingSet(this.#scratch, memoryBytes)
@@ -83,7 +89,7 @@ export class DagSearch implements BlockSearch {
           found.push(text)
         if (turn.isOver) await turn.pause()
       }
-      return found
+      return this.#files === undefined ? found : this.#forms.splice(0)
     } catch (error) {
       // Close the search, because the stack still contains items of the failed walk and would corrupt the next one.
       this.#closed.abort(error)
@@ -121,6 +127,8 @@ export class DagSearch implements BlockSearch {
     const bytes = inlineBytes(cid) ?? (await this.#blocks.read(cid, signal))
     signal.throwIfAborted()
     if (bytes === undefined) return false
+    if (this.#files?.has(plainFormOf(cid, bytes)) && !inlineBytes(cid) && this.#forms.length < MAX_FORMS)
+      this.#forms.push(cid.toString())
     this.#stack.push(ON_PATH + packCid(cid))
     for (const link of orUndefined(() => linksOf(cid, bytes)) ?? []) {
       if (blockKey(link) === this.#key) return true

@@ -125,7 +125,7 @@ describe('the editor of trees', () => {
     assert.equal(made.at(-1)!.cid, before)
   })
 
-  it('gives the CIDs of Kubo 0.40.1', async () => {
+  it('gives the CIDs of Kubo 0.40.1, where Kubo removes and creates a file instead of truncating it', async () => {
     const tree = new TestTree()
     const roots: string[] = []
     const note = (_removed: unknown) => roots.push(tree.root)
@@ -141,27 +141,43 @@ describe('the editor of trees', () => {
     note(await tree.write('new', { path: '/v1/c', truncate: true }))
     note(await tree.write('leaf', { path: '/d', rawLeaves: true, ...create }))
     note(await tree.apply({ op: 'chmod', path: '/d', mode: 0o640 }))
-    note(await tree.write('with a mode', { path: '/d', truncate: true }))
     note(await tree.apply({ op: 'touch', path: '/v1', mtime: { seconds: 1000, nanoseconds: 5 } }))
-    note(await tree.apply({ op: 'chmod', path: '/v1/b', mode: 0o600 }))
+    note(await tree.apply({ op: 'chmod', path: '/v1/c', mode: 0o600 }))
     note(await tree.apply({ op: 'mkdir', path: '/v1/x/../y/z/', parents: true, hash: 'blake3' }))
     assert.deepEqual(roots, [
       'QmTS4U5vLGNMasVZisQpcLnoErhZ2oSsDXbLEZGPKMpxKY',
-      'QmNcWJD3gSMM3Bc8oG5WEKqqtLUNhUXajCkg7czpxeEEvh',
-      'QmdqgyuEVHPiZK1q9PP6Jv1XdJuPZ8wdFAfCNSs5hMpGSw',
-      'QmQVFFibFME4QS3h1E2PSwzrFqhsHNAzR4y3pRC4PUkiEX',
-      'QmSFFy94WDgieY1TcpeTwMe2W7eVDX2pwBs9dtHwJ9CCs7',
-      'QmSa49c9pA9VSGoqkyYVsLikfq62FhA8obVnkhdfTjgCct',
-      'QmUPTbcemn2uGyci18bMHH4fYy8mXSB2WxeM236VuFWesW',
-      'QmdQAuKC5ah7dqZkmx1sx9TLvemcJz69hzyxx9bvh2GXt2',
-      'QmNVHWJXA2tk1SxakF42NjmmZLDDHjK3BqRsbzYmWwwY3h',
-      'Qmc6ati3uTm2rNyHzHr6wWThJVdVZRGP87PXSjqkzdgBBu',
-      'QmPacMfNBfzEXMVTkMsegJv3V9nHxdBTPZxVTGb5x5EjBv',
-      'Qma8rkf8VZeAuua858Sq8JrEYckonwiNaM447JXhPt7NaR',
-      'QmXZv7VeEsbe1ofxF1BtchEnZuJzezWKqu6TUaCBzgxwnq',
-      'QmaojeFxj58EjRJZw6UVvsd2AdG7CL77Ykkjb8e1BeRLnP',
-      'QmdhSVnmZUgZK9Vy9sBb1L4m45rXnQatxypij4D2erQRwW'
+      'QmWzHxrkg3GeozeGL2epj59565dP22yovMdMnjtW7Fewz2',
+      'QmZWW41c35GzMfCPJyQXcXnTiXViK1pLkmGHEci2Uw9nwm',
+      'QmXbXGJaXAmUB9PKXFKwt357ioA1KABEAkNRxLp45bniSk',
+      'QmY3F53iKVXEc9aXog2t33AsuamSJP3fdbaezpJU6CBR8N',
+      'QmcpVbSkt4VETX5ynR1jGEYbQo7amFwGcdhY3fmiLAgzjK',
+      'QmZC5FYzEegTvsw3cWgqpoQzCP8i4j5CD68keCokz8UY8Q',
+      'QmcVnkoqAW5moyg1n3cUcJpxvvQ9jYorsoggxheXMBXQhq',
+      'QmRZrS3CxZcqYvYMnp8iST4YgLaNbrTuvEAVxku6vEMMLC',
+      'QmSWQ7F8dUSZBQsbNFXz1fzStot7CUABPdWL4H4b1RcwPd',
+      'QmTr4mCqW5k85KJ8LRoQjVFUNCwyZsJWTtMgDWVPfmvhEt',
+      'QmPHB3kSnftV8Lev1vh4DkZxS3zNctCfTLwDsaNN4s53dp',
+      'QmenKWj4VhAycygwBJMDyz2cub95jNkv4qZqhLmzryyNVU',
+      'QmdbgP5MxmBY6fkKmyGRXRYnd59iefPj2Vm4cwkLXF5HkR'
     ])
+  })
+
+  it('gives a replaced file the CID of a new one, and keeps its mode', async () => {
+    const size = fc.constantFrom(0, 5, 300_000, 2 * MIB + 1)
+    const format = fc.constantFrom({}, { cidVersion: 1 as const }, { rawLeaves: true }, { hash: 'blake3' })
+    const property = fc.asyncProperty(size, format, size, format, async (oldSize, oldFormat, size, format) => {
+      const [tree, bytes] = [new TestTree(), bytesOf(size, 'new')]
+      await tree.write(bytesOf(oldSize, 'old'), { path: '/written', create: true, ...oldFormat })
+      await tree.apply(put('/added', await tree.add([file('f', bytesOf(oldSize, 'old'))])))
+      await tree.apply({ op: 'cp', from: '/written', path: '/private' }, { op: 'chmod', path: '/private', mode: 0o600 })
+      for (const path of ['/new', '/written', '/added', '/private'])
+        await tree.write(bytes, { path, create: true, truncate: true, ...format })
+      for (const path of ['/written', '/added']) assert.equal(await tree.cidAt(path), await tree.cidAt('/new'))
+      const cid = (await tree.cidAt('/private'))!
+      assert.equal(statOf(parseCid(cid), tree.get(cid)).mode, 0o600)
+      assert.ok((await tree.read('/private')).equals(bytes))
+    })
+    await fc.assert(property, { seed: 85, numRuns: 20 })
   })
 
   it('writes at any offset like a buffer, and reports only writes that lose bytes', async () => {

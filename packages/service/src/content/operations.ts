@@ -53,7 +53,7 @@ export interface ContentOperationsComponents {
    * Called when an upload is rejected because it contains a denied block. The blocks before that block may already have
    * been stored.
    */
-  readonly onRefused?: ((refusal: RefusedUpload) => void) | undefined
+  readonly onRefused?: ((refusal: RefusedUpload) => unknown) | undefined
   readonly copies: Copies
   readonly sharded: ShardedUploads
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */
@@ -123,7 +123,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     try {
       yield* this.#add(entries, asked, call)
     } catch (error) {
-      if (error instanceof DeniedBlockError) this.#parts.onRefused?.({ cid: error.cid.toString(), bytes: error.bytes })
+      if (error instanceof DeniedBlockError)
+        await this.#parts.onRefused?.({ cid: error.cid.toString(), bytes: error.bytes })
       throw this.#parts.advised(error)
     }
   }

@@ -92,6 +92,11 @@ export interface FeatureParts {
  * is implemented by exactly one feature, which its comment names.
  */
 export interface Hooks {
+  /** On a server, the list of content that changes of owners' trees may have left unused (`owners/strays.ts`). */
+  readonly strays?: {
+    add(owner: string, roots: readonly CidString[], bytes: number): void
+    whenSwept(owner: string, signal: AbortSignal): Promise<void>
+  }
   /**
    * Returns the reason why no copy may be moved or removed at the moment, or undefined if there is none (`move-in`).
    */
@@ -100,9 +105,9 @@ export interface Hooks {
   ownRecord(id: PeerIdString): StoredPublication | undefined
   /**
    * Called when an upload or a restore was refused because of a denied block, so that the blocks that it has already
-   * stored can be cleaned up (`takedown`).
+   * stored can be cleaned up (`takedown`). Await the result before the refusal is sent.
    */
-  onRefused(refusal: RefusedUpload): void
+  onRefused(refusal: RefusedUpload): unknown
   /** Streams the events of one owner's pins (`owners`). */
   readonly ownerEvents?: OwnerEvents
   /** Finds the previous version of an owner's pin, which the shared pin does not name (`owners`). */

@@ -3,7 +3,7 @@
  * `pinset-state.ts`, which changes the owners through `owner-writes.ts`.
  */
 
-import { type AbortOptions, Semaphore, threadTurns } from '@quorate/base'
+import { type AbortOptions, FairSlots, threadTurns } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import type { OwnedChange, OwnedPin, PageOptions, PinsetChange } from '@quorate/ports'
 import { scanPages } from './level-store.ts'
@@ -57,7 +57,7 @@ export class OwnersState {
   #loadedAt = 0
   readonly #droppedAt = new Map<string, number>()
   readonly #listeners = new Map<string, Set<ChangeListener>>()
-  readonly #reads = new Semaphore(PAGES_AT_ONCE)
+  readonly #reads = new FairSlots(PAGES_AT_ONCE, PAGES_AT_ONCE)
   readonly #pendingListeners = new Set<PendingListener>()
 
   /** @param current - returns the current database. Restoring a snapshot replaces the database */
@@ -260,7 +260,8 @@ export class OwnersState {
     const done = store.use()
     const prefix = `${kind}${owner}/`
     const pages = scanPages(store.store, prefix, { ...(signal && { signal }), ...(after && { after: prefix + after }) })
-    const next = (): ReturnType<typeof pages.next> => this.#reads.run(() => threadTurns.next().then(() => pages.next()))
+    const next = (): ReturnType<typeof pages.next> =>
+      this.#reads.run(owner, () => threadTurns.next().then(() => pages.next()))
     try {
       for (let page = await next(); page.done !== true; page = await next()) yield page.value
     } finally {

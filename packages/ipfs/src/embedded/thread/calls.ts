@@ -4,7 +4,15 @@
  * Arguments are not validated, because only the connector sends them.
  */
 
-import type { Discard, DiskInit, IpfsBlock, LargestQuery, PinProgress, SwarmRoles } from '../../connector.ts'
+import type {
+  Discard,
+  DiskInit,
+  IpfsBlock,
+  LargestQuery,
+  PinProgress,
+  SearchTarget,
+  SwarmRoles
+} from '../../connector.ts'
 import { parseCid, rawCidOf, unpackCid } from '../../dag/cids.ts'
 import { readFile, resolvePath } from '../../dag/unixfs.ts'
 import { DenyList, type DenyListData } from '../../deny/deny-list.ts'
@@ -99,7 +107,7 @@ export const calls = {
   discard: ({ node, signal }, content: Discard) => node.garbage.discard(content, signal),
   wipe: ({ node, upload, signal }: NodeCall<string>, isComplete: boolean) =>
     node.garbage.wipe(upload, isComplete, signal),
-  openSearch: async ({ node }, id: string, block: CidString) => node.searches.open(id, block),
+  openSearch: async ({ node }, id: string, block: SearchTarget) => node.searches.open(id, block),
   searchAmong: ({ node, signal }, id: string, roots: readonly PinRoot[]) => node.searches.among(id, roots, signal),
   endSearch: ({ node }, id: string) => node.searches.end(id),
   async *listBlocks({ node }) {

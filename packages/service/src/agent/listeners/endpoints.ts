@@ -181,7 +181,7 @@ export class Endpoints implements AsyncDisposable {
       this.#inside.set('rest', inside.answer)
     }
     this.#listeners.use(serveLocalTokens(config.folder, this.#createLocalToken.bind(this), logger('service')))
-    gatewayAddresses = await openForIpfsClients(this.#init, parts, this.#listeners)
+    gatewayAddresses = await openForIpfsClients(this.#init, parts, this.#listeners, this.#auditLog)
     if (agent === undefined) return
     const { registry } = this
     const consul = await openDiscovery({ ...this.#init, ...parts, agent, registry }, this.#listeners)
@@ -208,13 +208,15 @@ function gatewayUrl({ api }: ServiceConfig, address: string | undefined): string
 async function openForIpfsClients(
   init: EndpointsInit,
   current: CurrentParts,
-  parts: Listeners
+  parts: Listeners,
+  fallbackAuditLog: AuditLog | undefined
 ): Promise<readonly string[]> {
   const { pinsvcapi, ipfsproxy, gateway } = init.config.api
   if (pinsvcapi !== undefined && pinsvcapi.httpListenMultiaddress.length > 0) {
     const { createPinningApi } = await import('../../api/pinning-service/pinning-api.ts')
     const logger = init.logger('pinsvcapi')
-    await serveOptional(createPinningApi({ ...current, logger }, pinsvcapi), 'api.pinsvcapi', logger, parts)
+    const api = Object.assign(createPinningApi({ ...current, logger }, pinsvcapi), { fallbackAuditLog })
+    await serveOptional(api, 'api.pinsvcapi', logger, parts)
   }
   if (ipfsproxy !== undefined && ipfsproxy.listenMultiaddress.length > 0) {
     const { createIpfsProxy } = await import('@quorate/kubo-api')
@@ -224,6 +226,7 @@ async function openForIpfsClients(
     // Kubo's secret is sent only if the proxy forwards to the same Kubo that the connector uses.
     const kuboSecret = hasKubo && node.nodeMultiaddress === ipfsproxy.nodeMultiaddress ? node.nodeAuthSecret : ''
     const proxy = createIpfsProxy({ ...current, logger, hasKubo, kuboSecret }, ipfsproxy)
+    proxy.fallbackAuditLog = fallbackAuditLog
     await serveOptional(proxy, 'api.ipfsproxy', logger, parts)
   }
   if (gateway === undefined || gateway.httpListenMultiaddress.length === 0) return []

@@ -60,7 +60,7 @@ export function createCore(
   const { denyList, denyFiles, registry } = node.endpoints
   const shared = { ...sources, tracker, connector, refusing: ipfs.refusing, denyList, rpc, copies, ipfsNodeOf }
   const onlyStores = (): boolean => storingIn(network, id) !== undefined
-  const onRefused = (refusal: RefusedUpload): void => features.hooks.onRefused(refusal)
+  const onRefused = (refusal: RefusedUpload): unknown => features.hooks.onRefused(refusal)
   const core = createClusterPeer(
     { ...shared, lookUp, health, directory, workers, onRefused, logger: logger('cluster') },
     {

@@ -40,7 +40,7 @@ export interface ClusterPeerComponents
    * Called when an upload is refused because it contains a denied block. The argument describes what the upload had
    * already stored.
    */
-  readonly onRefused: (refusal: RefusedUpload) => void
+  readonly onRefused: (refusal: RefusedUpload) => unknown
   readonly workers: Pick<Workers, 'list'>
 }
 

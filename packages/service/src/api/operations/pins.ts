@@ -43,7 +43,7 @@ export interface PinOperationsComponents {
    *
    * @default a new semaphore with `MAX_BATCHES` slots
    */
-  readonly batchSlots?: Semaphore
+  readonly batchSlots?: Pick<Semaphore, 'acquire'>
   readonly connector: Pick<IpfsConnector, 'resolve'>
   readonly denyList?: DenyListSource | undefined
   /** @throws {ApiError} `read-only` if this peer must not change the cluster */

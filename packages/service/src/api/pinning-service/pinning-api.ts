@@ -5,7 +5,7 @@
  * @see https://ipfs.github.io/pinning-services-api-spec/
  */
 
-import { errorMessage, type Logger, Semaphore } from '@quorate/base'
+import { errorMessage, FairSlots, type Logger, Semaphore } from '@quorate/base'
 import {
   type AccessRole,
   ApiError,
@@ -178,7 +178,7 @@ class PinRoutes {
   readonly #passwords: HttpApiSection['basicAuthCredentials']
   readonly #listSlots = new Semaphore(MAX_LISTS)
   /** Separate slots for the list requests of owners, so that the operators never wait behind them. */
-  readonly #ownerListSlots = new Semaphore(MAX_LISTS)
+  readonly #ownerListSlots = new FairSlots(MAX_LISTS, MAX_LISTS / 2)
 
   constructor(parts: PinningApiComponents, passwords: HttpApiSection['basicAuthCredentials']) {
     this.#parts = parts
@@ -198,8 +198,11 @@ class PinRoutes {
     const query = readListQuery(searchParams)
     // Reserve the memory first, so that a request that waits for memory does not occupy a slot that other owners need.
     await reserveMemory('list', signal)
-    const slots = isOwner ? this.#ownerListSlots : this.#listSlots
-    const { count, page } = await slots.run(() => listPins(peer, query, isOwner, signal))
+    const owner = senderOf(request.raw)?.owner
+    const read = (): ReturnType<typeof listPins> => listPins(peer, query, isOwner, signal)
+    const { count, page } = await (owner === undefined
+      ? this.#listSlots.run(read)
+      : this.#ownerListSlots.run(owner, read))
     const addresses = page.length === 0 ? new Map() : await this.#ipfsAddresses(signal)
     const results = page.map((item) =>
       pinStatus(item.pin, item, this.#delegates(item.pin, item.status, isOwner, addresses))

@@ -13,12 +13,13 @@ import {
 } from '@quorate/client/api'
 import { loadUnixfs } from '@quorate/gateway'
 import { codeOf } from '@quorate/http'
-import { RAW, statOf } from '@quorate/ipfs/dag'
+import { leastEntries, RAW, statOf } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import type { OpenContent } from './content-reader.ts'
 
 /** The number of entries whose blocks are read at the same time. */
 const BATCH_ENTRIES = 16
+const MANY_ENTRIES = 100_000
 /** An entry whose block has not arrived within this time is listed with an error. */
 const ENTRY_TIMEOUT_MS = 5000
 /**
@@ -41,7 +42,11 @@ export async function listingOf(content: OpenContent, { after, limit }: ListingQ
   const entries: ContentEntry[] = []
   const listing = { path: formatContentPath(path), entry, entries }
   const position = after === undefined ? [] : positionOf(after, cid)
-  if (entry.type !== 'directory' || limit === 0) return listing
+  if (entry.type !== 'directory') return listing
+  if (limit === 0) {
+    const count = await leastEntries(cid, blocks.read, signal)
+    return count > MANY_ENTRIES ? { ...listing, leastEntries: count } : listing
+  }
 
   const { entriesAfter } = await loadUnixfs()
   const endMs = performance.now() + PAGE_LIMITS.ms

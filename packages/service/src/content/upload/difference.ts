@@ -10,7 +10,7 @@
  * and its answer does not reveal what others store.
  */
 
-import { threadTurns } from '@quorate/base'
+import { FairSlots } from '@quorate/base'
 import {
   ApiError,
   BadRequestError,
@@ -35,7 +35,7 @@ import {
   parseCid,
   RAW
 } from '@quorate/ipfs/dag'
-import { type BlockReader, holdMemory } from '@quorate/ports'
+import { type BlockReader, holdMemory, memoryBySignal, nextTurnOf } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 
 /** Maximum number of blocks that are opened with one read, and that one request may ask for. */
@@ -48,6 +48,8 @@ const STEPS_PER_TURN = 1024
 const MAX_STEPS = 8 * syncLimits.blocks
 const MAX_NOTE_BYTES = 64 * 1024
 const NO_BYTES = new Uint8Array()
+/** The block reader refuses a seventeenth walk, so owners get only some of its slots. */
+const readsOfOwners = new FairSlots(6, 1)
 
 export interface DifferenceInit {
   readonly frames: AsyncIterable<BlockFrame>
@@ -90,7 +92,7 @@ export class Difference {
    * other block is empty, and for a block that no member has, it is absent.
    */
   async open(): Promise<BlockFrame[]> {
-    const { blocks, denyList, signal } = this.#init
+    const { denyList, signal } = this.#init
     const wanted: CID[] = []
     for await (const frame of this.#frames()) {
       if (!('cid' in frame) || (frame.bytes?.length ?? 0) > 0)
@@ -102,7 +104,7 @@ export class Difference {
     const answers: BlockFrame[] = []
     let totalBytes = 0
     await holdMemory(wanted.length > 1 ? syncLimits.answerBytes : 0, signal)
-    for await (const { cid, bytes } of blocks.read('walk', wanted, signal)) {
+    for await (const { cid, bytes } of this.#read(wanted)) {
       const isHidden = denyList !== undefined && isDenied(denyList.get(), cid)
       // Copy the block, because the reader may reuse its buffer.
       const shown = isHidden ? NO_BYTES : bytes && (isStructure(cid, bytes) ? Uint8Array.from(bytes) : NO_BYTES)
@@ -199,11 +201,11 @@ export class Difference {
   }
 
   async #readOpened(): Promise<void> {
-    const { blocks, denyList, signal } = this.#init
+    const { denyList } = this.#init
     const cids = this.#toOpen
     this.#toOpen = []
     if (cids.length === 0) return
-    for await (const { cid, bytes } of blocks.read('walk', cids, signal)) {
+    for await (const { cid, bytes } of this.#read(cids)) {
       if (denyList !== undefined && isDenied(denyList.get(), cid)) throw new DeniedBlockError(cid)
       if (bytes === undefined) throw new ApiError('content-not-found', `no peer has the block ${cid} of the base`)
       for (const link of pbNodeOf(cid, bytes)?.links() ?? []) {
@@ -212,6 +214,14 @@ export class Difference {
         if (pause !== undefined) await pause
       }
     }
+  }
+
+  async *#read(cids: readonly CID[]): ReturnType<BlockReader['read']> {
+    const { blocks, signal } = this.#init
+    const owner = memoryBySignal.get(signal)?.account.name
+    using turn = new DisposableStack()
+    if (owner) turn.defer(await readsOfOwners.acquire(owner))
+    yield* blocks.read('walk', cids, signal)
   }
 
   #step(): Promise<void> | undefined {
@@ -225,7 +235,7 @@ export class Difference {
     const entries = this.#old.size + this.#opened.size + this.#fresh.size + this.#linked.size
     await holdMemory(ENTRY_BYTES * (entries - this.#paidEntries), signal)
     this.#paidEntries = entries
-    await threadTurns.next()
+    await nextTurnOf(signal)
     signal.throwIfAborted()
   }
 }

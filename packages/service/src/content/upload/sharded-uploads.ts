@@ -59,7 +59,7 @@ export interface ShardedUploadsComponents {
   readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock'>
   readonly pins: Pick<Pins, 'get' | 'claims' | 'listed' | 'pinMany'>
   readonly copies: Pick<Copies, 'wait' | 'repairer'>
-  readonly onRefused?: (refusal: RefusedUpload) => void
+  readonly onRefused?: (refusal: RefusedUpload) => unknown
 }
 
 export class ShardedUploads {
@@ -125,7 +125,7 @@ export class ShardedUploads {
       abandoned.abort()
       await importing.return('').catch(() => undefined)
       await upload.end()
-      if (denied !== undefined) this.#parts.onRefused?.({ cid: denied.toString(), shards: upload.shards })
+      if (denied !== undefined) await this.#parts.onRefused?.({ cid: denied.toString(), shards: upload.shards })
     }
   }
 }

@@ -31,6 +31,8 @@ import type { CID } from 'multiformats/cid'
  */
 const MAX_NODES = 100_000
 const MAX_KEY_LENGTH = 80
+/** It gives up for a larger block with links too, because the walk decodes that without stalling the thread. */
+const MAX_DECODED_BYTES = 512 * 1024
 
 const keyOf = (cid: CID): string => `${cid.code} ${blockKey(cid)}`
 
@@ -54,6 +56,7 @@ class OpenLinks {
     if (hasArrived === true) return true
     if (hasArrived === false) this.#open--
     this.#nodes.set(key, true)
+    if (bytes.length > MAX_DECODED_BYTES && mayHaveLinks(cid, bytes)) return false
     try {
       for (const link of linksOf(cid, bytes).map(keyOf)) {
         if (this.#nodes.has(link)) continue

@@ -39,6 +39,6 @@ export const backups: Feature = {
 }
 
 function onEveryPeer(peer: PeerParts, backupState: BackupState): FeatureParts {
-  const onRefused = (refusal: RefusedUpload): void => peer.features.hooks.onRefused(refusal)
+  const onRefused = (refusal: RefusedUpload): unknown => peer.features.hooks.onRefused(refusal)
   return { api: { backup: backupOperations({ ...peer, backupState, onRefused }, peer.id) } }
 }

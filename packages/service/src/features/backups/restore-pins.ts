@@ -49,7 +49,7 @@ export interface RestorePinsComponents {
    * Called for each erased block that the request contained. The blocks that it links to may have been stored, and need
    * to be cleaned up.
    */
-  readonly onRefused?: ((refusal: RefusedUpload) => void) | undefined
+  readonly onRefused?: ((refusal: RefusedUpload) => unknown) | undefined
 }
 
 export interface RestoreRequest {
@@ -85,7 +85,11 @@ export async function restorePins(
   const entries: Entry[] = []
   const left: LeftOut = new Map()
   // The erased blocks are reported when the request ends, because the blocks that they link to have arrived by then.
-  using _erasing = { [Symbol.dispose]: () => left.forEach((bytes, cid) => void parts.onRefused?.({ cid, bytes })) }
+  await using _erasing = {
+    async [Symbol.asyncDispose]() {
+      for (const [cid, bytes] of left) await parts.onRefused?.({ cid, bytes })
+    }
+  }
   for (const [at, line] of lines.entries()) {
     if (at % PINS_PER_TURN === 0) await threadTurns.next()
     try {

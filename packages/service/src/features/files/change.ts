@@ -13,6 +13,7 @@ import { asApiError } from '../../client-role/server-link.ts'
 import { cid, count, peerId } from '../../cluster/rpc/schemas.ts'
 import type { TreeRoots } from '../../state/stored-tree.ts'
 import { switchLimits } from '../../state/tree-ops.ts'
+import { PURGE_ADVICE } from '../owners/index.ts'
 
 /** Maximum length of the JSON text of one change. */
 export const MAX_CHANGE_LENGTH = 1_000_000
@@ -34,6 +35,8 @@ export interface Change {
   readonly placed?: readonly string[] | undefined
   /** Limits the estimate of the content that the edits delete, if the sender knows that most of it stays. */
   readonly maxFreedBytes?: number | undefined
+  /** The size of the blocks that were stored for this change without a temporary claim. */
+  readonly arrivedBytes?: number | undefined
   /** Set for the cluster's own changes, which keep no removed file and ignore the quota and the deny list. */
   readonly isRewrite?: boolean | undefined
 }
@@ -72,7 +75,7 @@ const edits = z.array(
     z.object({ op: z.literal('put'), ...placement, cid, dagBytes: z.number().nonnegative().optional() }),
     z.object({ op: z.literal('cp'), ...placement, from: z.string() }),
     z.object({ op: z.literal('mv'), ...at, from: z.string() }),
-    z.object({ op: z.literal('rm'), ...at, recursive: flag, force: flag }),
+    z.object({ op: z.literal('rm'), ...at, recursive: flag, force: flag, everywhere: flag }),
     z.object({
       op: z.literal('write'),
       ...at,
@@ -96,6 +99,7 @@ const change = z.object({
   releases: z.array(cid).max(switchLimits.releases).optional(),
   placed: z.array(peerId).optional(),
   maxFreedBytes: count.optional(),
+  arrivedBytes: count.optional(),
   isRewrite: flag
 })
 
@@ -125,7 +129,7 @@ export const broughtBy = (list: readonly TreeEdit[] = []): CidString[] =>
 export const refusalFor = (error: unknown): Verdict => ({
   isOfEdit: error instanceof TreeEditError,
   code: error instanceof TreeEditError ? error.code : codeOf(error),
-  message: JSON.stringify(errorMessage(error))
+  message: JSON.stringify(errorMessage(error) + (codeOf(error) === 'over-quota' ? `. ${PURGE_ADVICE}` : ''))
 })
 
 /** Returns the result that a verdict reports, or throws its refusal. */

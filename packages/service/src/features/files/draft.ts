@@ -4,7 +4,7 @@ import { errorCode } from '@quorate/base'
 import { ApiError, type CidString } from '@quorate/client/api'
 import { EMPTY_FOLDER, type IpfsConnector, type RemovedEntry, type TreeEdit } from '@quorate/ipfs'
 import type { DenyListSource } from '@quorate/ipfs/dag'
-import type { TreeEditor } from '@quorate/ipfs/edit'
+import type { ThreadEditor } from '@quorate/ipfs/edit'
 import { clusterClock } from '@quorate/ports'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import type { StoredTree } from '../../state/stored-tree.ts'
@@ -24,18 +24,22 @@ export interface DraftComponents {
 /** How long a purge waits for a block that it only needs for the list of purged files. */
 const PURGE_READ_MS = 2000
 
-export async function openDraft(parts: DraftComponents, { current }: StoredTree, signal: AbortSignal): Promise<Draft> {
+export async function openDraft(
+  parts: DraftComponents,
+  { id, current }: StoredTree,
+  signal: AbortSignal
+): Promise<Draft> {
   const { connector, denyList, keepMs } = parts
   let mayReadDenied = true
   /** The roots after the last change that has succeeded. Undefined before the first one. */
   let roots: { readonly files: CidString; readonly removed: CidString } | undefined
   const storedRoot = current?.root ?? EMPTY_FOLDER
-  let files = openEditor(connector, storedRoot, signal, (cid) => mayReadDenied || refuseDenied(denyList, cid))
+  let files = openEditor(connector, storedRoot, signal, (cid) => mayReadDenied || refuseDenied(denyList, cid), id)
   let removed = forkRemoved(files, EMPTY_FOLDER)
   let storedRemoved: Promise<CidString> | undefined
   let freedBytes = 0
   const purged: PurgedEntry[] = []
-  const rootOf = async (editor: TreeEditor): Promise<CidString> => (await editor.linkAt('/'))!.cid
+  const rootOf = async (editor: ThreadEditor): Promise<CidString> => (await editor.linkAt('/'))!.cid
 
   /** Returns the roots from which a change starts. The outer root is not read earlier, because it may be lost. */
   async function startOf(lostRoots: readonly CidString[]): Promise<NonNullable<typeof roots>> {
@@ -92,6 +96,8 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
   }
 
   const draft: Draft = {
+    [Symbol.dispose]: files[Symbol.dispose],
+
     get isFull() {
       return files.isFull
     },
@@ -104,7 +110,8 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
       try {
         const gone = await edit(change, batch)
         if (isPurge(change)) await notePurged(gone)
-        roots = { files: await rootOf(files), removed: await rootOf(removed) }
+        const isUntouched = before.removed === EMPTY_FOLDER && keepMs === 0 && !change.removed?.length
+        roots = { files: await rootOf(files), removed: isUntouched ? EMPTY_FOLDER : await rootOf(removed) }
         const bytes = gone.reduce((sum, { dagBytes }) => sum + dagBytes, 0)
         freedBytes = Math.min(freedBytes + Math.min(bytes, change.maxFreedBytes ?? bytes), Number.MAX_SAFE_INTEGER)
       } catch (error) {
@@ -121,7 +128,7 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
         await draft.apply({ removed: [lost], isRewrite: true }, batch).catch(() => undefined)
       const root = (await files.linkAt('/'))!
       if (roots?.removed === EMPTY_FOLDER)
-        return { root: root.cid, blocks: files.finish().blocks, expiresAtMs: undefined, freedBytes, purged }
+        return { root: root.cid, blocks: (await files.finish()).blocks, expiresAtMs: undefined, freedBytes, purged }
       const outer = files.fork(EMPTY_FOLDER)
       await outer.apply([
         { op: 'put', path: '/files', ...root },
@@ -129,7 +136,7 @@ export async function openDraft(parts: DraftComponents, { current }: StoredTree,
       ])
       const expiries = (await removed.namesAt('/')).map(Number).filter(Number.isSafeInteger)
       const expiresAtMs = expiries.length === 0 ? undefined : Math.min(...expiries)
-      const { root: top, blocks } = outer.finish()
+      const { root: top, blocks } = await outer.finish()
       return { root: root.cid, outer: top.cid, blocks, expiresAtMs, freedBytes, purged }
     }
   }

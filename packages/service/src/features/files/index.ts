@@ -25,6 +25,7 @@ import { restoreTree } from './restore-tree.ts'
 import { Rollbacks } from './rollback.ts'
 import { fileRoutes } from './routes.ts'
 import { TreeFiles } from './tree-files.ts'
+import { TreeSpace } from './tree-space.ts'
 import { Upkeep } from './upkeep.ts'
 
 // Used by the takedown feature.
@@ -70,6 +71,12 @@ function createQueue(peer: PeerParts, server: ServerParts, holders: TreeHolders)
     consensus: server.consensus,
     isLeader: server.isLeader,
     holders,
+    space: new TreeSpace({
+      add: (...stray) => peer.features.hooks.strays!.add(...stray),
+      whenSwept: (owner, signal) => peer.features.hooks.strays!.whenSwept(owner, signal),
+      quotaOf: (owner) => server.state.owners.all.get(owner)?.quotaBytes ?? 0,
+      claimedBytes: async (owner, cid) => (await server.state.owners.content(owner, cid))?.bytes ?? 0
+    }),
     draft: (tree, signal) => openDraft({ connector, denyList, keepMs: config.cluster.keepRemovedMs }, tree, signal),
     refuseDenied({ edits, isRewrite }) {
       if (isRewrite !== true) for (const cid of broughtBy(edits)) refuseDenied(denyList, cid)

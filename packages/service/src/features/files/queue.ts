@@ -32,9 +32,10 @@ import { MissingCopiesError } from './copies.ts'
 import type { TreeHolders } from './holders.ts'
 import { type LostFile, LostFilesError, removalsOf, unlessLost } from './lost-files.ts'
 import type { PurgedEntry } from './purged-files.ts'
+import { onlyRemoves, rootsOfChange, type TreeSpace } from './tree-space.ts'
 
 /** The next version of a tree while it is being built. Implemented in `draft.ts`. */
-export interface Draft {
+export interface Draft extends Disposable {
   /** Whether the draft has so many new blocks that further changes should wait for the next batch. */
   readonly isFull: boolean
   /** Applies all edits of a change, or throws and applies none. @returns whether anything has changed */
@@ -63,6 +64,7 @@ export interface TreeQueueComponents {
   readonly consensus: Pick<RaftConsensus, 'readBarrier' | 'logTree'>
   readonly isLeader: () => boolean
   readonly holders: Pick<TreeHolders, 'copiesOf' | 'place' | 'measure'> & Partial<Pick<TreeHolders, 'findLost'>>
+  readonly space: TreeSpace
   readonly draft: (tree: StoredTree, signal: AbortSignal) => Promise<Draft>
   /** @throws if the change brings in content that is denied */
   readonly refuseDenied: (change: Change) => void
@@ -83,11 +85,6 @@ const CONCURRENT_DRAFTS = 2
 /** How often a batch is built again because its staging was cancelled, or because a holder has failed. */
 const MAX_RETRIES = 3
 const REMEMBERED_VERDICTS = 1024
-/**
- * A removal can make a tree larger: it may copy a folder that was linked twice, and it adds to the removed files. So
- * that an owner cannot fill the disks in this way, its removals may add only this much without regard to the quota.
- */
-const MAX_GROWTH_BY_REMOVALS = 256e6
 /** Refusals of a version for which a single change of the batch may be to blame. */
 const OF_ONE_CHANGE: ReadonlySet<string> = new Set([
   'over-quota',
@@ -130,9 +127,6 @@ interface Attempt {
 const isUncertain = (error: unknown): boolean =>
   !(error instanceof ApiError) || error.code === 'no-leader' || error.code === 'consensus-unavailable'
 
-const onlyRemoves = ({ edits = [], removed = [], copies }: Change): boolean =>
-  copies === undefined && [...edits, ...removed].every(({ op }) => op === 'rm')
-
 const versionOf = ({ current, revision }: StoredTree): TreeVersion => ({ root: current?.root ?? EMPTY_ROOT, revision })
 
 const isRemoved = (file: LostFile): boolean => file.isRemoved
@@ -151,8 +145,6 @@ export class TreeQueue {
   readonly #drafts = new Semaphore(CONCURRENT_DRAFTS)
   /** Recent verdicts by ID. They keep an attempt that was delayed on its way from undoing a refusal. */
   readonly #verdicts = new BoundedMap<string, Verdict>(REMEMBERED_VERDICTS)
-  /** By how much each owner's tree has grown through removals since it last passed a check of the quota. */
-  readonly #grown = new Map<string, number>()
   #term = new AbortController()
 
   constructor(components: TreeQueueComponents) {
@@ -223,6 +215,7 @@ export class TreeQueue {
     let [most, retries] = [batch.length, 0]
     try {
       for (;;) {
+        if (open().some(({ change }) => !change.isRewrite)) await this.#parts.space.whenSwept(id, term)
         const tree = await this.#settled(id, term)
         for (const one of open()) this.#answerIfSettled(one, tree)
         if (open().length === 0) break
@@ -279,6 +272,9 @@ export class TreeQueue {
   #answer(one: Waiting, verdict: Verdict): void {
     this.#waiting.get(one.tree)?.delete(one)
     if (!('message' in verdict) || verdict.message.length < 1024) this.#verdicts.set(one.id, verdict)
+    // After a refusal, the peer that has received the content has it deleted.
+    if ('root' in verdict && !verdict.isCommitted)
+      this.#parts.space.noteUnused(one.tree, rootsOfChange(one.change), one.change.arrivedBytes ?? 0)
     one.answer.resolve(verdict)
   }
 
@@ -301,12 +297,19 @@ export class TreeQueue {
    * @returns false if the tree was changed or its staged version was cancelled meanwhile
    */
   async #attempt(attempt: Attempt, candidates: readonly Waiting[], most: number): Promise<boolean> {
-    const { holders, consensus, refuseDenied } = this.#parts
+    const { holders, consensus, refuseDenied, space } = this.#parts
     const { tree, term, changing, dependent } = attempt
     const build = () => this.#build(attempt, candidates, most)
     const version = await (tree.id === '' ? build() : this.#drafts.run(build))
     if (version === undefined) return true
-    using _hold = { [Symbol.dispose]: version.release }
+    const changes = changing.map(({ change }) => change)
+    let isSwitched = false
+    using stored = new DisposableStack()
+    stored.defer(() => {
+      version.release()
+      if (!isSwitched && changes.some(({ isRewrite }) => !isRewrite))
+        space.noteUnused(tree.id, rootsOf(version), version.builtBytes)
+    })
     const { root, outer, placement, signal } = version
     const copies = attempt.copies!
     const { revision } = tree
@@ -320,18 +323,19 @@ export class TreeQueue {
     await this.#awaitCopies(changing.some(({ change }) => change.from) ? undefined : tree.current, version)
     if (version.purged.length > 0) await this.#parts.logPurged(tree, version.purged, { signal: term }).catch(interrupt)
     const bytes = tree.id === '' ? 0 : await holders.measure(outer ?? root, placement, { signal })
+    const broughtBytes = await space.broughtBytes(tree, changes)
 
     // Check the rights again, now that the changes commit. Revoking a token aborts the signals of its requests.
     signal.throwIfAborted()
     for (const { change } of changing) refuseDenied(change)
-    const grown = Math.max(0, (this.#grown.get(tree.id) ?? 0) + bytes - tree.bytes)
-    const mayRemove = grown <= MAX_GROWTH_BY_REMOVALS || bytes <= tree.bytes
-    const isUnlimited = changing.every(({ change }) => change.isRewrite || (mayRemove && onlyRemoves(change)))
-    const { expiresAtMs, freedBytes } = version
+    const isUnlimited = space.isUnlimited(tree, changes, bytes)
+    const { expiresAtMs, builtBytes } = version
+    // What the new blocks do not add to the size, they have replaced: a `mv` in a large folder frees its old listing.
+    const freedBytes = Math.max(version.freedBytes, tree.id === '' ? 0 : builtBytes - (bytes - tree.bytes))
     const editIds = changing.map(({ id }) => id)
     const releases = changing.flatMap(({ change }) => change.releases ?? [])
     const result = { root, outer, bytes, freedBytes, expiresAtMs, editIds, releases, isUnlimited }
-    const isSwitched = await consensus
+    isSwitched = await consensus
       .logTree({ kind: 'tree-switch', tree: tree.id, revision, ...result }, { signal: term })
       .catch((cause: unknown) => {
         if (!isUncertain(cause) && !term.aborted) throw cause
@@ -340,8 +344,7 @@ export class TreeQueue {
         throw new Interrupted('', { cause: new NotLeaderError(undefined) })
       })
     if (!isSwitched) return false
-    if (isUnlimited && grown > 0 && changing.every(({ change }) => !change.isRewrite)) this.#grown.set(tree.id, grown)
-    else this.#grown.delete(tree.id)
+    space.noteSwitch(tree, changes, bytes, builtBytes + broughtBytes)
     const done = { root, revision: revision + 1 }
     for (const one of changing) this.#answer(one, { ...done, isCommitted: true })
     for (const [one, verdict] of dependent)
@@ -366,14 +369,15 @@ export class TreeQueue {
 
   /** Builds the next version and stores its blocks. Returns undefined if no change has altered the tree. */
   async #build(attempt: Attempt, candidates: readonly Waiting[], most: number) {
-    const { holders, store } = this.#parts
+    const { holders, store, space } = this.#parts
     const { tree, term, changing, dependent, failed } = attempt
-    const draft = await this.#parts.draft(tree, term)
+    using draft = await this.#parts.draft(tree, term)
     const seen = new Set<string>()
     let releases = 0
     for (const one of candidates) {
       releases += one.change.releases?.length ?? 0
-      if (changing.length > 0 && (changing.length >= most || draft.isFull || releases > switchLimits.releases)) break
+      // A refused change uses up the draft's budget too. The next change then gets a new draft, after other owners.
+      if (draft.isFull || (changing.length > 0 && (changing.length >= most || releases > switchLimits.releases))) break
       // A second attempt at the same change waits until the first has its verdict.
       if (one.signal.aborted || seen.has(one.id)) continue
       seen.add(one.id)
@@ -386,14 +390,18 @@ export class TreeQueue {
     if (changing.length === 0) return undefined
     const signal = AbortSignal.any([term, ...changing.map((one) => one.signal)])
     const { blocks, ...built } = await draft.finish(attempt.memory)
+    const builtBytes = blocks.reduce((sum, { bytes }) => sum + bytes.length, 0)
+    const changes = changing.map(({ change }) => change)
+    space.refuseOversized(tree, changes, builtBytes)
     attempt.copies ??= holders.copiesOf(tree)
     const placed = changing.flatMap(({ change }) => change.placed ?? [])
     const placement = await holders.place(tree, attempt.copies, { placed, failed })
     attempt.placement = placement
     const isRemoval = changing.every(({ change }) => change.isRewrite === true || onlyRemoves(change))
-    const held = await store(blocks, placement, { signal, isRemoval })
+    // A caller that leaves does not interrupt this, because blocks without their root could not be found and deleted.
+    const held = await store(blocks, placement, { signal: term, isRemoval })
     const newBlocks = new Set(blocks.map(({ cid }) => cid))
-    return { ...built, newBlocks, placement, signal, release: () => held.release() }
+    return { ...built, builtBytes, newBlocks, placement, signal, release: () => held.release() }
   }
 
   /** Answers a change whose outcome an earlier attempt has settled. */

@@ -8,10 +8,10 @@ import { escapeName, unescapeName } from '@quorate/base/byte-names'
 import type { CidString } from '@quorate/client/api'
 import { EMPTY_FOLDER, type IpfsConnector, type RemovedEntry, type TreeEdit } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
-import { splitPath, type TreeEditor } from '@quorate/ipfs/edit'
+import { splitPath, type ThreadEditor, TreeEditor } from '@quorate/ipfs/edit'
 import { entriesAfter } from '@quorate/ipfs/unixfs'
 import type { RemovedFile } from '@quorate/ports'
-import { openEditor, readBlock } from './tree-reader.ts'
+import { readBlock } from './tree-reader.ts'
 
 /** A file is kept for the retention period, and for at most this fraction of that period longer. */
 const BUCKETS = 8
@@ -28,11 +28,13 @@ export const versionsOf = ({ untilMs, path }: Pick<RemovedFile, 'untilMs' | 'pat
   `/${untilMs}/${escapeName(path)}`
 
 /** Returns an editor of the folder of removed files that shares its new blocks with `editor`. */
-export const forkRemoved = (editor: TreeEditor, root: CidString): TreeEditor =>
+export const forkRemoved = (editor: ThreadEditor, root: CidString): ThreadEditor =>
   editor.fork(root, { maxPathBytes: MAX_PATH_BYTES })
 
-export const removedRootOf = async (editor: TreeEditor, outer: CidString | undefined): Promise<CidString> =>
-  (outer && (await editor.fork(outer).linkAt('/removed'))?.cid) ?? EMPTY_FOLDER
+export const removedRootOf = async (
+  editor: ThreadEditor | TreeEditor,
+  outer: CidString | undefined
+): Promise<CidString> => (outer && (await editor.fork(outer).linkAt('/removed'))?.cid) ?? EMPTY_FOLDER
 
 /**
  * Saves a version of a path, and drops older versions if there are too many.
@@ -41,7 +43,7 @@ export const removedRootOf = async (editor: TreeEditor, outer: CidString | undef
  * @returns the dropped versions
  */
 export async function saveVersion(
-  removed: TreeEditor,
+  removed: ThreadEditor,
   { path, cid, dagBytes }: RemovedEntry,
   { nowMs, untilMs, keepMs }: { readonly nowMs: number; readonly untilMs: number; readonly keepMs: number }
 ): Promise<RemovedEntry[]> {
@@ -58,7 +60,7 @@ export async function saveVersion(
 }
 
 /** Deletes the folders of versions and the buckets that these edits have left empty. */
-export async function pruneAfter(removed: TreeEditor, edits: readonly TreeEdit[]): Promise<void> {
+export async function pruneAfter(removed: ThreadEditor, edits: readonly TreeEdit[]): Promise<void> {
   const paths = edits.map(({ path }) => splitPath(path, MAX_PATH_BYTES))
   for (const depth of [2, 1])
     for (const path of new Set(paths.map((names) => `/${names.slice(0, depth).join('/')}`)))
@@ -78,8 +80,10 @@ export class RemovedFiles {
     this.#signal = signal
   }
 
-  #editor(): TreeEditor {
-    return openEditor(this.#connector, EMPTY_FOLDER, this.#signal)
+  /** It needs no thread, because it reads only folders that the cluster has built. */
+  #editor(root: CidString = EMPTY_FOLDER): TreeEditor {
+    const read = (cid: CidString): Promise<Uint8Array> => readBlock(this.#connector, cid, this.#signal)
+    return new TreeEditor(root, { read, signal: this.#signal, maxPathBytes: MAX_PATH_BYTES })
   }
 
   async *#entries(folder: CidString): AsyncGenerator<{ readonly name: string; readonly cid: CidString }> {
@@ -119,7 +123,7 @@ export class RemovedFiles {
   async of(path: string): Promise<RemovedFile[]> {
     const found: RemovedFile[] = []
     for (const { untilMs, cid } of await this.buckets()) {
-      const folder = await forkRemoved(this.#editor(), cid).linkAt(`/${escapeName(path)}`)
+      const folder = await this.#editor(cid).linkAt(`/${escapeName(path)}`)
       if (folder !== undefined) found.push(...(await this.#versions(folder.cid, { path, untilMs })))
     }
     return found.sort((a, b) => b.removedAtMs - a.removedAtMs)

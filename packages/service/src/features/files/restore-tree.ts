@@ -6,7 +6,7 @@
 import { errorMessage } from '@quorate/base'
 import type { CidString, RestoredPin } from '@quorate/client/api'
 import { EMPTY_FOLDER, type TreeEdit } from '@quorate/ipfs'
-import type { TreeEditor } from '@quorate/ipfs/edit'
+import type { ThreadEditor } from '@quorate/ipfs/edit'
 import { clusterClock, type RemovedFile, type SavedTree } from '@quorate/ports'
 import type { PeerParts } from '../feature.ts'
 import type { Change } from './change.ts'
@@ -35,10 +35,11 @@ export async function restoreTree(
   signal: AbortSignal
 ): Promise<RestoredPin> {
   const { connector, link, send } = parts
-  const root = isOuter ? (await openEditor(connector, cid, signal).linkAt('/files'))?.cid : cid
+  using editor = openEditor(connector, cid, signal)
+  const root = isOuter ? (await editor.linkAt('/files'))?.cid : cid
   if (root === undefined) throw new Error(`${cid} is not the outer root of a tree, because it has no folder "files"`)
   const present = await link.read(tree, true, { signal })
-  const files = await filesToAdd(openEditor(connector, present.root, signal), present.root, root, signal)
+  const files = await filesToAdd(editor.fork(present.root), present.root, root, signal)
   const removedIn = (outer: CidString | undefined) => new RemovedFiles(connector, outer, signal)
   const removed = isOuter ? await removedToAdd(removedIn(present.outerRoot), removedIn(cid)) : []
   const notes: string[] = []
@@ -73,7 +74,7 @@ export async function restoreTree(
 
 /** Returns the edit that adds the saved files to the tree, or undefined if the tree has them already. */
 async function filesToAdd(
-  editor: TreeEditor,
+  editor: ThreadEditor,
   present: CidString,
   cid: CidString,
   signal: AbortSignal
@@ -92,7 +93,7 @@ async function filesToAdd(
  * Returns whether the folder of an earlier restore has this CID. The folder may be named after another CID, because an
  * erasure changes both that folder and what the next restore sends.
  */
-async function hasRestored(editor: TreeEditor, cid: CidString, signal: AbortSignal): Promise<boolean> {
+async function hasRestored(editor: ThreadEditor, cid: CidString, signal: AbortSignal): Promise<boolean> {
   try {
     for (const name of await editor.namesAt('/'))
       if (name.startsWith(RESTORED) && (await editor.linkAt(`/${name}`))?.cid === cid) return true

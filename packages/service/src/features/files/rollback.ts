@@ -92,7 +92,7 @@ export class Rollbacks {
     const versions = (await this.#versions(signal)).get(lineageFor(record.tree, false)) ?? []
     const older = versions.find(({ cid }) => cid !== record.root)
     if (older === undefined || (await this.#parts.pins.get(older.cid))?.mode === 'recursive') return
-    const editor = openEditor(this.#parts.connector, older.cid, signal)
+    using editor = openEditor(this.#parts.connector, older.cid, signal)
     let isInOlder = false
     // A file that has not changed since is lost in the older version too.
     const differs = ({ path, cid }: LostFile): Promise<boolean> =>

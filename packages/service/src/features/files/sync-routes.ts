@@ -3,11 +3,12 @@
 import { ApiError, BadRequestError, type BlockFrame, type CidString, routes, syncLimits } from '@quorate/client/api'
 import { type Call, type DeniedPathsComponents, peerFor, type RouteServer } from '@quorate/http'
 import { cidText, parseCid } from '@quorate/ipfs/dag'
+import { editInThread } from '@quorate/ipfs/edit'
 import { type ClusterPeer, type FilesApi, LOST_TREE_ADVICE, type TreeUpload } from '@quorate/ports'
 import { framesRoute } from '../../api/rest/frames.ts'
 import { Difference } from '../../content/upload/difference.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
-import { lookUpsOfOwners } from './tree-files.ts'
+import { cleanPath } from './removed-files.ts'
 
 type AnyCall<Query = unknown> = Call<unknown, Query, unknown>
 type Target = { readonly path: string; readonly base: CidString | undefined }
@@ -22,12 +23,9 @@ export function syncRoutes(
   /** Returns the current link at a path, and the path in its clean form. It reads only the folders above the path. */
   async function lookUp(call: AnyCall<{ readonly path: string }>) {
     const { signal } = call
-    const { TreeEditor, splitPath } = await import('@quorate/ipfs/edit')
-    const names = splitPath(call.query.path)
-    const { root } = await filesOf(call).version({ signal })
-    const editor = new TreeEditor(root, {
-      signal,
-      async read(cid) {
+    const path = cleanPath(call.query.path)
+    const find = async (root: CidString) => {
+      async function read(cid: CidString): Promise<Uint8Array> {
         // As for other edits, a denied snapshot does not block the whole tree.
         if (cid !== root) refuseDenied(denyList, cid)
         for await (const { bytes } of peer.blocks.read('walk', [parseCid(cid)], signal))
@@ -37,15 +35,13 @@ export function syncRoutes(
           `no peer has sent the block ${cid} of a folder above ${call.query.path}. ${LOST_TREE_ADVICE}`
         )
       }
-    })
-    const path = `/${names.join('/')}`
-    const find = async () => {
+      using editor = editInThread(root, { read, signal }, call.sender?.owner ?? '')
       const link = await editor.linkAt(path)
       // Refuse a file in place of a parent folder now, and not only after the whole upload.
       if (link === undefined) await editor.apply([{ op: 'mkdir', path, parents: true }])
       return { path, link }
     }
-    return await (call.sender?.owner === undefined ? find() : lookUpsOfOwners.run(find))
+    return await filesOf(call).lookInto(find, { signal })
   }
 
   /** @throws {ApiError} `file-changed` unless the path has the base that the request names */

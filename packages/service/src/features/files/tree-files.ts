@@ -1,11 +1,11 @@
 /** Implements the operations on one tree, in the same way on servers and clients. `link.ts` hides the difference. */
 
 import { randomUUID } from 'node:crypto'
-import { type AbortOptions, Semaphore } from '@quorate/base'
+import type { AbortOptions } from '@quorate/base'
 import { type AddedOutput, type AddOptions, BadRequestError, type CidString } from '@quorate/client/api'
 import { type AddEntry, type TreeEdit, TreeEditError, type WriteOptions } from '@quorate/ipfs'
 import { DeniedBlockError, inlineBytes, isLeafCodec, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
-import { importWriteData, splitPath } from '@quorate/ipfs/edit'
+import { importWriteData, splitPath, type ThreadEditor } from '@quorate/ipfs/edit'
 import { addFiles, BlockQueue, isTopEntry } from '@quorate/ipfs/import'
 import type {
   EditsFor,
@@ -29,15 +29,15 @@ import type { TreeLink } from './link.ts'
 import { describeLoss, findLost, type LostFile, LostFilesError, removalsOf, unlessLost } from './lost-files.ts'
 import { cleanPath, RemovedFiles, versionsOf } from './removed-files.ts'
 import { Rollbacks } from './rollback.ts'
-import { openEditor, readBlock } from './tree-reader.ts'
+import { inTurn, openEditor, readBlock } from './tree-reader.ts'
 import { SMALL, Upload } from './upload.ts'
 
 /** The edits of one step of a purge take about this many bytes. */
 const PURGE_BYTES = 100_000
 /** How long the operators' copy waits for a block of its source, which may have to be found on the public network. */
 const SOURCE_MS = 60_000
-/** Limits the memory of the editors with which this peer looks into the trees of owners. */
-export const lookUpsOfOwners = new Semaphore(2)
+/** A look-up that has waited longer reads the root again, because the blocks of a replaced version may be deleted. */
+const FRESH_MS = 20
 
 export interface TreeFilesComponents extends PeerParts {
   readonly link: TreeLink
@@ -123,8 +123,26 @@ export class TreeFiles implements FilesApi {
     return new Upload(this.#parts, { tree, placement, owned: counting, send, signal })
   }
 
-  #lookUp<T>(work: () => Promise<T>): Promise<T> {
-    return this.#tree === '' ? work() : lookUpsOfOwners.run(work)
+  #editor(root: CidString, call: AbortOptions): ThreadEditor {
+    const { connector, denyList } = this.#parts
+    return openEditor(connector, root, signalOf(call), (cid) => refuseDenied(denyList, cid), this.#tree)
+  }
+
+  async #formatOf(options: WriteOptions, call: AbortOptions): ReturnType<ThreadEditor['writeFormat']> {
+    return await this.lookInto(async (root) => {
+      using editor = this.#editor(root, call)
+      return await editor.writeFormat(options)
+    }, call)
+  }
+
+  async lookInto<T>(look: (root: CidString) => Promise<T>, call: AbortOptions = {}): Promise<T> {
+    const first = await this.version(call)
+    const sinceMs = performance.now()
+    return await inTurn(this.#tree, async () => {
+      call.signal?.throwIfAborted()
+      const isOld = performance.now() - sinceMs > FRESH_MS
+      return await look((isOld ? await this.#parts.link.read(this.#tree, false, call) : first).root)
+    })
   }
 
   async write(
@@ -132,12 +150,8 @@ export class TreeFiles implements FilesApi {
     options: WriteOptions,
     { after = [], ...call }: AbortOptions & { readonly after?: readonly TreeEdit[] } = {}
   ): Promise<TreeVersion> {
-    const { connector, denyList } = this.#parts
     using upload = await this.upload(call)
-    const { root } = await this.version(call)
-    const format = await this.#lookUp(() =>
-      openEditor(connector, root, signalOf(call), (cid) => refuseDenied(denyList, cid)).writeFormat(options)
-    )
+    const format = await this.#formatOf(options, call)
     const blocks = new BlockQueue()
     const putting = upload.put(blocks)
     putting.catch((error: unknown) => blocks.fail(error))
@@ -232,7 +246,8 @@ export class TreeFiles implements FilesApi {
     try {
       for await (const output of outputs) yield { ...output, allocations: [] }
     } catch (error) {
-      if (error instanceof DeniedBlockError) features.hooks.onRefused({ cid: error.cid.toString(), bytes: error.bytes })
+      if (error instanceof DeniedBlockError)
+        await features.hooks.onRefused({ cid: error.cid.toString(), bytes: error.bytes })
       throw error
     }
   }
@@ -293,7 +308,7 @@ export class TreeFiles implements FilesApi {
 
   async restore(path: string, options: RestoreFileOptions, call: AbortOptions = {}): Promise<RemovedFile> {
     const { removedAtMs, to = path, overwrite } = options
-    const { version, cid } = await this.#lookUp(() => this.#findRemoved(splitPath(path), removedAtMs, call))
+    const { version, cid } = await inTurn(this.#tree, () => this.#findRemoved(splitPath(path), removedAtMs, call))
     const saved = { path: `${versionsOf(version)}/${version.removedAtMs}`, ifCid: version.cid }
     // A removed folder stays if only something in it is restored. Putting it in its own place checks that it still
     // exists.
@@ -314,7 +329,7 @@ export class TreeFiles implements FilesApi {
 
   /** Finds the newest removed version of a path, which may lie in a removed folder above it. */
   async #findRemoved(names: readonly string[], atMs: number | undefined, call: AbortOptions) {
-    const { connector, denyList } = this.#parts
+    const { denyList } = this.#parts
     const files = await this.#removedFiles(call)
     const candidates: { readonly depth: number; readonly version: RemovedFile }[] = []
     for (let depth = names.length; depth >= 0; depth--)
@@ -323,7 +338,7 @@ export class TreeFiles implements FilesApi {
       if (atMs !== undefined && version.removedAtMs !== atMs) continue
       if (depth === names.length) return { version, cid: version.cid }
       refuseDenied(denyList, version.cid)
-      const folder = openEditor(connector, version.cid, signalOf(call), (cid) => refuseDenied(denyList, cid))
+      using folder = this.#editor(version.cid, call)
       const link = await folder.linkAt(`/${names.slice(depth).join('/')}`).catch((error: unknown) => {
         if (!(error instanceof TreeEditError)) throw error
       })

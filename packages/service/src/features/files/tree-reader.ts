@@ -1,14 +1,21 @@
 /** Reads the blocks of a tree for the editor. A peer that is no holder fetches the few folders that it needs. */
 
-import { Deadline } from '@quorate/base'
+import { Deadline, FairSlots } from '@quorate/base'
 import { ApiError, type CidString } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
-import { TreeEditor } from '@quorate/ipfs/edit'
+import { editInThread, type ThreadEditor } from '@quorate/ipfs/edit'
 import { clusterClock, LOST_TREE_ADVICE } from '@quorate/ports'
 
 /** Some member has every block of a tree, so a read that takes this long means that its holders are down. */
 const READ_MS = 15_000
+
+/** Limits the threads and the memory of the editors with which this peer looks into the trees of owners. */
+const lookUps = new FairSlots(3, 1)
+
+/** Runs a look-up when it is its owner's turn. The operators' look-ups do not wait. */
+export const inTurn = <T>(owner: string, lookUp: () => Promise<T>): Promise<T> =>
+  owner === '' ? lookUp() : lookUps.run(owner, lookUp)
 
 export async function readBlock(
   connector: IpfsConnector,
@@ -29,17 +36,19 @@ export async function readBlock(
 }
 
 /**
- * Opens an editor.
+ * Opens an editor, of which the caller must dispose.
  *
  * @param refuse - throws for a block that the edits may not read. This keeps `touch` or `write` from giving denied
  *   content a new CID. It is not called for the root, so that the denial of a snapshot cannot block the whole tree
+ * @param owner - the owner on whose behalf it works
  */
 export function openEditor(
   connector: IpfsConnector,
   root: CidString,
   signal: AbortSignal,
-  refuse?: (cid: CidString) => void
-): TreeEditor {
+  refuse?: (cid: CidString) => void,
+  owner = ''
+): ThreadEditor {
   /** All changes of a batch share an editor, and they should not each wait for the same lost block. */
   const failures = new Map<CidString, unknown>()
   const read = async (cid: CidString): Promise<Uint8Array> => {
@@ -50,5 +59,5 @@ export function openEditor(
       throw error
     })
   }
-  return new TreeEditor(root, { read, signal, now: () => clusterClock.now() })
+  return editInThread(root, { read, signal, now: () => clusterClock.now() }, owner)
 }

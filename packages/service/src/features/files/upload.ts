@@ -50,6 +50,7 @@ export class Upload implements TreeUpload {
   /** The lists whose claims have ended with a change. */
   readonly #ended = new Set<CidString>()
   readonly #count = { bytes: 0, blocks: 0 }
+  #claimedBytes = 0
   #placement: Placement
 
   constructor(components: UploadComponents, init: UploadInit) {
@@ -99,8 +100,9 @@ export class Upload implements TreeUpload {
     this.#placement = await this.#parts.link.claim(claim, { signal })
   }
 
-  #asClaimed<T>(claim: () => Promise<T>): Promise<T> {
-    return this.#init.owned?.commit(claim) ?? claim()
+  #asClaimed<T>(claim: () => Promise<T>, isChange = false): Promise<T> {
+    this.#claimedBytes = this.#count.bytes
+    return this.#init.owned?.commit(claim, isChange) ?? claim()
   }
 
   async isKept(root: CidString): Promise<boolean> {
@@ -118,8 +120,9 @@ export class Upload implements TreeUpload {
     // A small sync replaces a whole folder with one that shares nearly all its blocks.
     const isSync = all.length === 0 && edits.some((edit) => edit.op === 'put' && edit.overwrite === 'any')
     const maxFreedBytes = isSync ? this.#count.bytes : undefined
-    const change = { edits, releases: all, placed: this.#placement.holders, maxFreedBytes }
-    const { root, revision, isCommitted } = await this.#asClaimed(() => this.#init.send(change))
+    const arrivedBytes = this.#count.bytes - this.#claimedBytes
+    const change = { edits, releases: all, placed: this.#placement.holders, maxFreedBytes, arrivedBytes }
+    const { root, revision, isCommitted } = await this.#asClaimed(() => this.#init.send(change), true)
     if (!isCommitted) await this.#release(all)
     return { root, revision }
   }

@@ -2,8 +2,7 @@
  * Records the blocks of one upload by an owner, so that blocks which end up without a claim can be deleted afterwards.
  */
 
-import type { CidString } from '@quorate/client/api'
-import { MultihashSet, parseCid } from '@quorate/ipfs/dag'
+import { MultihashSet } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 
 /**
@@ -19,7 +18,7 @@ export interface UnclaimedBlocks {
 }
 
 export class ArrivedBlocks {
-  #blocks: { readonly cid: CidString; readonly bytes: number }[] = []
+  #blocks: { readonly multihash: Uint8Array; readonly bytes: number }[] = []
   readonly #reached: MultihashSet | undefined
 
   /**
@@ -30,10 +29,11 @@ export class ArrivedBlocks {
     this.#reached = isArchive ? new MultihashSet() : undefined
   }
 
-  add(cid: CidString, bytes: number): void {
+  add(cid: CID, bytes: number): void {
     if (this.#blocks.length === MAX_LISTED_BLOCKS)
       this.#blocks = this.#blocks.sort((a, b) => b.bytes - a.bytes).slice(0, MAX_LISTED_BLOCKS / 2)
-    this.#blocks.push({ cid, bytes })
+    // Copy the bytes, because sending a view to the IPFS node's thread would transfer its whole underlying buffer.
+    this.#blocks.push({ multihash: new Uint8Array(cid.multihash.bytes), bytes })
   }
 
   /** Records that this block is reachable from a root of the upload. */
@@ -51,10 +51,8 @@ export class ArrivedBlocks {
     const blocks: Uint8Array[] = []
     let bytes = 0
     for (const block of mayBeClaimed && this.#reached === undefined ? [] : this.#blocks) {
-      const cid = parseCid(block.cid)
-      if (mayBeClaimed && this.#reached!.has(cid)) continue
-      // Copy the bytes, because sending a view to the IPFS node's thread would transfer its whole underlying buffer.
-      blocks.push(Uint8Array.from(cid.multihash.bytes))
+      if (mayBeClaimed && this.#reached!.hasBytes(block.multihash)) continue
+      blocks.push(block.multihash)
       bytes += block.bytes
     }
     return { blocks, bytes }

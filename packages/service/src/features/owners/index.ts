@@ -7,7 +7,7 @@
  * - `sweeper.ts` makes the members delete content that owners have stopped claiming.
  */
 
-import { Semaphore } from '@quorate/base'
+import { FairSlots } from '@quorate/base'
 import type { OwnerClaims, OwnersApi } from '@quorate/ports'
 import { MAX_BATCHES } from '../../pins/requests/pin-lines.ts'
 import { chosenCopies } from '../../pins/status/chosen-copies.ts'
@@ -27,6 +27,7 @@ import { answerPredecessors, localPredecessors, remotePredecessors } from './pre
 import { remoteOwnerClaims, remoteOwners } from './remote-owners.ts'
 import { Rooms } from './room.ts'
 import { ownerRoutes } from './routes.ts'
+import { Strays } from './strays.ts'
 import { Sweeper } from './sweeper.ts'
 import { OwnerEvents } from './view/owner-events.ts'
 import { ownerView } from './view/owner-view.ts'
@@ -36,6 +37,7 @@ import { pinOfOwner } from './view/view-pins.ts'
 export { measureDag } from './measure.ts'
 export { OwnerLog } from './owner-log.ts'
 export { refuseCopies } from './owner-request.ts'
+export { PURGE_ADVICE } from './room.ts'
 export * from './saved-owners.ts'
 
 /** How long the removal of an owner waits for the members to delete the owner's content. */
@@ -47,7 +49,8 @@ export const owners: Feature = {
   onServer(peer, server) {
     const { config, api } = peer
     const parts = { ...peer, ...server, log: new OwnerLog({ ...server, sweepMs: SWEEP_MS }) }
-    const sweeper = new Sweeper({ ...parts, discardAt: connectDiscards(peer) })
+    const strays = new Strays((name) => server.state.owners.all.get(name))
+    const sweeper = new Sweeper({ ...parts, strays, discardAt: connectDiscards(peer) })
     const owners = new LocalOwners({ ...parts, sweeper })
     const requests = new OwnerRequests({ ...server, replication: config.cluster })
     const ownerClaims = new LocalOwnerClaims({ ...parts, owners, requests })
@@ -68,6 +71,7 @@ export const owners: Feature = {
       ...common,
       hooks: {
         ...common.hooks,
+        strays,
         ownerPins: {
           claimFor: (owner, cid, options) => ownerClaims.ofSeries(owner, cid, options),
           pinOf: (owner, cid) => pinOfOwner({ peer: api, members: peer.members }, owner, cid)
@@ -101,7 +105,7 @@ function onEveryPeer(
     askCopies: chosenCopies(peer, peer.id),
     // Owners get fewer slots than operators, because a small batch can make a server read much more data than the
     // request contains (see `local-claims.ts`).
-    batchSlots: new Semaphore(MAX_BATCHES / 4)
+    batchSlots: new FairSlots(MAX_BATCHES / 4, MAX_BATCHES / 8)
   }
   const events = new OwnerEvents(viewParts)
   return {

@@ -3,7 +3,7 @@
  * commits the result. Clients reach it through `answer-owners.ts`.
  */
 
-import { type AbortOptions, asError, errorMessage, Semaphore, Wakeup } from '@quorate/base'
+import { type AbortOptions, asError, errorMessage, FairSlots, Wakeup } from '@quorate/base'
 import {
   ApiError,
   type CidString,
@@ -82,7 +82,7 @@ const tooMuchToRead = (cid: CidString): Error =>
 
 export class LocalOwnerClaims implements OwnerClaims {
   readonly #parts: LocalOwnerClaimsComponents
-  readonly #heavy = new Semaphore(1)
+  readonly #heavy = new FairSlots(1, 1)
 
   constructor(components: LocalOwnerClaimsComponents) {
     this.#parts = components
@@ -115,7 +115,7 @@ export class LocalOwnerClaims implements OwnerClaims {
     const weigh = async (bytes: number): Promise<void> => {
       if (isHeavy || bytes <= HEAVY_BYTES) return
       isHeavy = true
-      turn.defer(await this.#heavy.acquire())
+      turn.defer(await this.#heavy.acquire(name))
     }
     const { found, count } = await this.#readFor(name, requests, weigh)
     /** The pins prepared so far in this call. A later request for the same CID builds on the earlier one. */

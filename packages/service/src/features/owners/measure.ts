@@ -10,7 +10,7 @@
  */
 
 import { hash } from 'node:crypto'
-import { type AbortOptions, Deadline, threadTurns } from '@quorate/base'
+import { type AbortOptions, Deadline } from '@quorate/base'
 import { ApiError, type CidString, formatDuration } from '@quorate/client/api'
 import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
 import {
@@ -24,6 +24,7 @@ import {
   parseCid,
   walkDag
 } from '@quorate/ipfs/dag'
+import { nextTurnOf } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import { type BaseCounts, NoCountsError } from './base-counts.ts'
 
@@ -202,6 +203,7 @@ class Walk {
       root,
       seen: this.#seen,
       signal: stall.signal,
+      nextTurn: () => nextTurnOf(this.#init.signal),
       concurrency: () => Math.min(CONCURRENT_VISITS, Math.ceil(MAX_READS / walks.size)),
       visit: async (cid, signal) => {
         if (isRecursive) assertCodecKnown(cid)
@@ -245,6 +247,7 @@ class Walk {
       root: parseCid(base.root),
       seen: { add: (cid) => !this.#seen.has(cid) },
       signal: stall.signal,
+      nextTurn: () => nextTurnOf(this.#init.signal),
       concurrency: () => Math.min(CONCURRENT_VISITS, Math.ceil(MAX_READS / walks.size)),
       reread: read,
       visit: async (cid, signal) => {
@@ -295,7 +298,7 @@ class Walk {
   }
 
   async #inTurn(bytes: Uint8Array): Promise<Uint8Array> {
-    if (bytes.length > SMALL_BLOCK_BYTES) await threadTurns.next()
+    if (bytes.length > SMALL_BLOCK_BYTES) await nextTurnOf(this.#init.signal)
     this.#linkBytes = Math.max(this.#linkBytes, bytes.length)
     if (bytes.length > SMALL_BLOCK_BYTES || ++visits % 1024 === 0) stopLargestIfShort()
     return bytes

@@ -29,7 +29,10 @@ const LEAST_WASTE_QUOTA = { embedded: 16e6, kubo: 1e9 } as const
  * many bytes.
  */
 const LEAST_LEFTOVER_BYTES = 2e6
-const LEFTOVER_WAIT_MS = 20_000
+export const LEFTOVER_WAIT_MS = 20_000
+export const isBehind = (quotaBytes: number, leftBytes: number): boolean =>
+  quotaBytes > 0 && leftBytes > Math.max(2 * quotaBytes, LEAST_LEFTOVER_BYTES)
+const SPARE_REPLACED_BYTES = 2e6
 /** Estimated disk space that an IPFS node needs for each block in addition to its bytes. */
 const BLOCK_OVERHEAD_BYTES = 128
 /**
@@ -38,17 +41,25 @@ const BLOCK_OVERHEAD_BYTES = 128
  */
 const MAX_DISCARDING_BLOCKS = 200_000
 
+export const PURGE_ADVICE = 'Removed files count too while they are kept, so `files purge` may make room'
+
 export class NoRoomError extends ApiError {
   /** True if the content received so far would have fitted without the owner's other running uploads and fetches. */
   readonly isShared: boolean
 
-  constructor({ name, bytes, quotaBytes }: Owner, ownBytes: number, otherBytes: number, replacedBytes = 0) {
+  constructor(
+    { name, bytes, quotaBytes }: Owner,
+    ownBytes: number,
+    otherBytes: number,
+    replacedBytes = 0,
+    isOfTree = false
+  ) {
     const text = (count: number): string => `${formatBytes(count, 'si')} (${count} bytes)`
     const others = otherBytes > 0 ? `, its other running uploads and fetches use ${text(otherBytes)}` : ''
-    const replacing = replacedBytes > 0 ? ` to replace content of ${text(replacedBytes)}` : ''
+    const replacing = replacedBytes > 0 && !isOfTree ? ` to replace content of ${text(replacedBytes)}` : ''
     super(
       'over-quota',
-      `${errorCodes['over-quota'].message}: the owner ${name} uses ${text(bytes)} of its quota of ${text(quotaBytes)}${others}, and this request needs at least ${text(ownBytes)}${replacing}`
+      `${errorCodes['over-quota'].message}: the owner ${name} uses ${text(bytes)} of its quota of ${text(quotaBytes)}${others}, and this request needs at least ${text(ownBytes)}${replacing}${isOfTree ? `. ${PURGE_ADVICE}` : ''}`
     )
     this.isShared = bytes + ownBytes - replacedBytes <= quotaBytes
   }
@@ -59,6 +70,8 @@ interface Account {
   owner: Owner
   /** Total bytes counted by the owner's open rooms. */
   takenBytes: number
+  /** Total bytes that those rooms have let in without counting them (`Room.replacedBytes`). */
+  freeBytes: number
   rooms: number
   /**
    * The commits that are in progress. Their bytes may briefly be counted twice, in `owner.bytes` and in `takenBytes`.
@@ -103,6 +116,7 @@ export class Rooms {
     const fresh = {
       owner,
       takenBytes: 0,
+      freeBytes: 0,
       rooms: 0,
       commits: new Set<Promise<unknown>>(),
       wasteUntilMs: 0,
@@ -146,7 +160,7 @@ export class Rooms {
       call.signal?.throwIfAborted()
       const owner = await this.#owners.get(name, call)
       const bytes = (owner.leftoverBytes ?? 0) + (this.#accounts.get(name)?.discardingBytes ?? 0)
-      if (owner.quotaBytes === 0 || bytes <= Math.max(2 * owner.quotaBytes, LEAST_LEFTOVER_BYTES)) return owner
+      if (!isBehind(owner.quotaBytes, bytes)) return owner
       if (performance.now() < endMs) continue
       const message = `the peers are still deleting ${formatBytes(bytes, 'si')} that the owner ${name} has removed or could not store. Try again later`
       throw new ApiError('rate-limited', message, { retryAfterMs: LEFTOVER_WAIT_MS })
@@ -195,6 +209,9 @@ export class Room implements Disposable {
    * the state machine checks the quota against the usage after the replacement.
    */
   replacedBytes = 0
+  /** Whether the content is for a tree. `replacedBytes` is then only what it may replace. */
+  isOfTree = false
+  #freeBytes = 0
   /**
    * Set by an upload. It returns the upload's unclaimed blocks, and the number of further unclaimed blocks that are not
    * in that list.
@@ -224,10 +241,15 @@ export class Room implements Disposable {
    * @throws {NoRoomError}
    */
   async take(length: number, isStored?: () => Promise<boolean>): Promise<void> {
-    const bytes = Math.min(length, Math.max(0, this.#bytes + length - this.replacedBytes))
-    this.#bytes += length - bytes
-    if (bytes === 0 && this.replacedBytes > 0) return
     const account = this.#account
+    // Parallel requests may all claim to replace the same content, so they also have a common limit.
+    const common = 2 * Math.max(this.owner.bytes, this.replacedBytes) + SPARE_REPLACED_BYTES - account.freeBytes
+    const free = Math.max(0, Math.min(length, this.replacedBytes - this.#bytes, common))
+    const bytes = length - free
+    this.#bytes += free
+    this.#freeBytes += free
+    account.freeBytes += free
+    if (bytes === 0 && this.replacedBytes > 0) return
     const fits = (): boolean =>
       this.owner.quotaBytes === 0 || this.owner.bytes + account.takenBytes + bytes <= this.owner.quotaBytes
     if (!fits() && account.commits.size > 0) await Promise.allSettled(account.commits)
@@ -239,7 +261,8 @@ export class Room implements Disposable {
         this.owner,
         this.#bytes + bytes,
         account.takenBytes - this.#takenBytes,
-        this.replacedBytes
+        this.replacedBytes,
+        this.isOfTree
       )
     if (this.#failure !== undefined) {
       // Release this room's bytes at once, so that the owner's other requests do not fail too.
@@ -292,6 +315,7 @@ export class Room implements Disposable {
 
   [Symbol.dispose](): void {
     this.#giveBack()
+    this.#account.freeBytes -= this.#freeBytes
     const listed = this.unclaimed?.()
     const count = listed === undefined ? 0 : listed.blocks.length + listed.unlisted
     const bytes = Math.max(this.#bytes - this.#claimedBytes, listed?.bytes ?? 0)

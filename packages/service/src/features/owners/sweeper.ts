@@ -3,7 +3,8 @@
  * This worker makes the members delete leftovers, so that the cluster cannot be used as free hosting (decision 0074).
  *
  * The leader handles the leftovers that are recorded in the replicated state. In addition, every server handles the
- * blocks of refused uploads that are passed to its `discard` method.
+ * blocks of refused uploads that are passed to its `discard` method, and the strays (`strays.ts`) that it has
+ * listed as the leader.
  *
  * A small change of an owner's tree leaves no record (`state/tree-writes.ts`). Every server remembers the old roots of
  * such trees instead, and the leader has them deleted in large groups.
@@ -21,6 +22,7 @@ import { UNRECORDED_VERSIONS } from '../../state/tree-writes.ts'
 import type { ServerParts } from '../feature.ts'
 import type { DiscardAt, Discarded } from './discard.ts'
 import type { OwnerLog } from './owner-log.ts'
+import type { Strays } from './strays.ts'
 
 /**
  * Minimum pause between two rounds. It also gives the holders time to finish an upload whose blocks are about to be
@@ -46,6 +48,7 @@ export interface SweeperComponents extends Pick<ServerParts, 'state' | 'isLeader
   readonly pins: Pick<ServerParts['pins'], 'follow'>
   readonly members: Pick<Members, 'list'>
   readonly discardAt: DiscardAt
+  readonly strays: Pick<Strays, 'due' | 'remove'>
 }
 
 interface Found extends PinRoot, Leftover {
@@ -113,7 +116,7 @@ export class Sweeper extends LoopWorker {
   }
 
   async #round(call: Required<AbortOptions>): Promise<void> {
-    const { state, log, members, isLeader } = this.#parts
+    const { state, log, members, isLeader, strays } = this.#parts
     const owners = isLeader() && log.canSweep() ? [...state.owners.all.values()] : []
     for (const { name } of owners.filter(({ isCounted }) => !isCounted)) await log.sweep(name, [], call)
     const alive = members.list().flatMap(({ id, status }) => (status === 'alive' ? id : []))
@@ -122,7 +125,7 @@ export class Sweeper extends LoopWorker {
       (performance.now() >= this.#recheckAtMs || alive.join() !== this.#alive)
     const isDue = isRecheck || owners.some((owner) => owner.abandoned > 0 || excessOf(owner) > 0)
     const hasOldRoots = owners.length > 0 && this.#oldRoots.length >= UNRECORDED_VERSIONS
-    if (!isDue && !hasOldRoots && this.#queue.length === 0) {
+    if (!isDue && !hasOldRoots && this.#queue.length + strays.due(1).length === 0) {
       // Clear an earlier failure, because no work is left. The failure may, for example, have been a loss of leadership
       // during a round.
       if (this.status().state === 'failing') this.activity.finish()
@@ -148,14 +151,16 @@ export class Sweeper extends LoopWorker {
         ? Math.min(this.#oldRoots.length - SPARED_VERSIONS, MAX_DISCARDED_ROOTS - due.length)
         : 0
       const oldRoots = this.#oldRoots.splice(0, count)
-      if (due.length + taken.length + count === 0) return
+      const unused = strays.due(MAX_DISCARDED_ROOTS - due.length - count)
+      if (due.length + taken.length + count + unused.length === 0) return
       this.activity.begin('removed pins deleted')
       const content = {
-        roots: [...due.map(rootOf), ...oldRoots],
+        roots: [...due.map(rootOf), ...oldRoots, ...unused.map(({ cid }) => rootOf({ cid, mode: 'recursive' }))],
         blocks: taken.flatMap(({ blocks }) => blocks),
         spared
       }
       const answers = await Promise.all(members.list().map((member) => this.#ask(member, content, call)))
+      strays.remove(unused)
       canDelete = answers.some((answer) => answer.canDelete)
       const remaining = new Set(answers.flatMap((answer) => answer.remaining).filter((at) => at < due.length))
       const swept = due.map((found, at) => ({ ...found, remains: remaining.has(at) }))

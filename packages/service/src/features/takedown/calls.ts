@@ -73,6 +73,8 @@ export const searchMethods = {
       total: count
     }
   ),
+  /** Returns the other forms of a file that the called peer stores (`search/stored-forms.ts`). */
+  forms: unary('Search.forms', 'member', { cids: rootCids }, { cids: rootCids }),
   /**
    * Asks a server to search all members on behalf of a client. Each row is a report in the JSON format of
    * `searchReportCodec`.

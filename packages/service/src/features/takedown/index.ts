@@ -23,6 +23,7 @@ import { denialRoutes } from './routes.ts'
 import { ClusterSearch } from './search/cluster-search.ts'
 import { createLocalSearch } from './search/local-search.ts'
 import { remoteSearch } from './search/remote-search.ts'
+import { connectForms } from './search/stored-forms.ts'
 
 // `agent/` creates these parts, because the deny list lasts for the whole process and must wrap the IPFS node before
 // the peer starts as a server or client.
@@ -76,7 +77,7 @@ function onEveryPeer(
   const erasing = new Erasing({ ...parts, search: searchHere }, { folder, clusterId })
   rpc.handle(erasureMethods.progress, ({ cid, index }, { signal }) => erasing.progress(cid, index, signal))
   const readBlocks: ReadBlocks = (cids, signal) => peer.blocks.read('takedown', cids, signal)
-  const denialsApi = denialOperations({ ...parts, readBlocks })
+  const denialsApi = denialOperations({ ...parts, readBlocks, findForms: connectForms(peer) })
   return {
     api: {
       denials: denialsApi,

@@ -38,7 +38,7 @@ type PinRequests = (
 export async function* pinLines(
   lines: AsyncIterable<readonly PinLine[]>,
   pin: PinRequests,
-  slots: Semaphore
+  slots: Pick<Semaphore, 'acquire'>
 ): AsyncGenerator<readonly PinAnswer[]> {
   const source = lines[Symbol.asyncIterator]()
   const pinInOrder = inOrder(pin)

@@ -22,6 +22,7 @@ import { restoreTree } from '../../../src/features/files/restore-tree.ts'
 import { Rollbacks } from '../../../src/features/files/rollback.ts'
 import { TreeFiles, type TreeFilesComponents } from '../../../src/features/files/tree-files.ts'
 import { openEditor } from '../../../src/features/files/tree-reader.ts'
+import { TreeSpace } from '../../../src/features/files/tree-space.ts'
 import { type StoredTree, treeIn } from '../../../src/state/stored-tree.ts'
 
 const signal = new AbortController().signal
@@ -46,6 +47,7 @@ class Holder {
   readonly queue = new TreeQueue({
     trees: () => this.trees,
     isLeader: () => true,
+    space: new TreeSpace({ add() {}, async whenSwept() {}, quotaOf: () => 0, claimedBytes: async () => 0 }),
     consensus: {
       readBarrier: async () => undefined,
       logTree: async (operation) => {

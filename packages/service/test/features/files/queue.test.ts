@@ -15,6 +15,7 @@ import { Admission } from '../../../src/features/files/link.ts'
 import { TreeQueue } from '../../../src/features/files/queue.ts'
 import { RemovedFiles } from '../../../src/features/files/removed-files.ts'
 import { openEditor } from '../../../src/features/files/tree-reader.ts'
+import { TreeSpace } from '../../../src/features/files/tree-space.ts'
 import { Upkeep } from '../../../src/features/files/upkeep.ts'
 import { type StoredTree, treeIn, withEdits } from '../../../src/state/stored-tree.ts'
 import type { TreeOperation } from '../../../src/state/tree-ops.ts'
@@ -96,6 +97,7 @@ class Cluster {
     this.queue = new TreeQueue({
       trees: () => this.trees,
       isLeader: () => true,
+      space: new TreeSpace({ add() {}, async whenSwept() {}, quotaOf: () => 0, claimedBytes: async () => 0 }),
       consensus: { readBarrier: () => this.#step('barrier'), logTree: (operation) => this.#apply(operation) },
       holders: {
         copiesOf: () => ({ replicationFactorMin: 2, replicationFactorMax: 2 }),

@@ -17,10 +17,10 @@ const owner = { name: 'blog', quotaBytes: 1e6, bytes: 0 } as Owner
 it('remembers a large block among many small ones', () => {
   const arrived = new ArrivedBlocks(true)
   const [first, last] = [randomBlock().cid, randomBlock().cid]
-  const small = randomBlock().cid
-  arrived.add(first, 1e6)
+  const small = parseCid(randomBlock().cid)
+  arrived.add(parseCid(first), 1e6)
   for (let at = 0; at < MAX_LISTED_BLOCKS; at++) arrived.add(small, 1)
-  arrived.add(last, 2e6)
+  arrived.add(parseCid(last), 2e6)
   arrived.reach(parseCid(last))
   assert.ok(arrived.unclaimed(false).blocks.length < MAX_LISTED_BLOCKS)
   assert.deepEqual(

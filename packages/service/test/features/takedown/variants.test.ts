@@ -134,6 +134,7 @@ it('keeps the denials of one content together, also if a request is interrupted 
     }
   } satisfies Partial<Denials> as unknown as Denials
   const api = denialOperations({
+    findForms: async () => ({ cids: [] }),
     denials,
     readBlocks: read,
     connector: { resolve: async () => '' },

@@ -1,6 +1,6 @@
 /** The dependencies that all parts of an owner's view share. */
 
-import type { Semaphore } from '@quorate/base'
+import type { FairSlots } from '@quorate/base'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { ClusterPeer } from '@quorate/ports'
 import type { AskCopies } from '../../../pins/status/chosen-copies.ts'
@@ -17,7 +17,7 @@ export interface OwnerViewComponents
    * Limits the concurrent bulk requests of all owners. The operators have separate slots, so their requests never wait
    * for those of owners.
    */
-  readonly batchSlots: Semaphore
+  readonly batchSlots: FairSlots
   /** The IPFS node, wrapped so that it refuses denied blocks. */
   readonly connector: IpfsConnector
   readonly rooms: Rooms

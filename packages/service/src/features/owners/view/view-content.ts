@@ -15,7 +15,7 @@ import {
   type PinOptions,
   type Shortfall
 } from '@quorate/client/api'
-import { type IpfsBlock, IpfsRequestError, type PinRoot, TreeEditError } from '@quorate/ipfs'
+import { type IpfsBlock, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
 import { inlineBytes, MultihashSet, mayHaveLinks, packCid, parseCid } from '@quorate/ipfs/dag'
 import {
   type AddCall,
@@ -105,11 +105,12 @@ export function ownerContent(
         refuseIfReadOnly()
         const room = await rooms.open(owner, call)
         room.replacedBytes = replacedBytes
+        room.isOfTree = true
         const upload = new OwnerUpload(parts, room, { noPin: true, format: 'unixfs' }, call)
         return {
           admit: (block) => upload.admit(block),
           measure: (cid) => upload.measure(cid),
-          commit: (claim) => upload.commitArrived(claim),
+          commit: (claim, isChange) => upload.commitArrived(claim, isChange),
           [Symbol.dispose]: () => room[Symbol.dispose]()
         }
       },
@@ -248,7 +249,7 @@ class OwnerUpload implements UploadHandler {
     if (waiting !== undefined) await waiting
     if (this.#leaves.size < MAX_KNOWN_LEAVES && !mayHaveLinks(cid, bytes)) this.#leaves.set(packCid(cid), bytes.length)
     await this.#room.take(bytes.length, () => this.#isStored(text))
-    this.#arrived.add(text, bytes.length)
+    this.#arrived.add(cid, bytes.length)
   }
 
   async keep(roots: readonly CidString[], options: UploadPinOptions): Promise<Shortfall | undefined> {
@@ -284,9 +285,13 @@ class OwnerUpload implements UploadHandler {
   }
 
   /** Runs `claim`, which commits a claim on all the blocks that have arrived since the last call. */
-  async commitArrived<T>(claim: () => Promise<T>): Promise<T> {
+  async commitArrived<T>(claim: () => Promise<T>, isChange: boolean): Promise<T> {
     const [bytes, blocks] = [this.#room.bytes, this.#blocks.size]
-    const result = await this.#commit(bytes - this.#committedBytes, true, claim)
+    const before = this.#mayBeClaimed
+    const result = await this.#commit(bytes - this.#committedBytes, true, claim).catch((error: unknown) => {
+      if (isChange) this.#mayBeClaimed = before
+      throw error
+    })
     this.#committedBytes = bytes
     this.#measuredBlocks = blocks
     return result
@@ -365,7 +370,7 @@ class OwnerUpload implements UploadHandler {
     const before = this.#mayBeClaimed
     this.#mayBeClaimed = true
     return await this.#room.commit(bytes, claim).catch((error: unknown) => {
-      const isRefusal = error instanceof TreeEditError || (error instanceof ApiError && REFUSALS.has(error.code))
+      const isRefusal = error instanceof ApiError && REFUSALS.has(error.code)
       if (isSingle && isRefusal) this.#mayBeClaimed = before
       throw error
     })

@@ -68,7 +68,7 @@ export function ownerPins(parts: OwnerViewComponents, owner: string): PinsApi {
     connector: { resolve: (path, call = {}) => resolveCounting(parts, owner, path, call) },
     denyList: parts.denyList,
     refuseIfReadOnly,
-    batchSlots,
+    batchSlots: { acquire: () => batchSlots.acquire(owner) },
     // Add no advice to errors, because only operators could follow it.
     advised: (error) => error,
     status: new OwnerStatus(parts, owner),

@@ -1,10 +1,11 @@
 /** The API operations on the list of denied content. */
 
-import { errorCode } from '@quorate/base'
-import { ApiError, variantOf } from '@quorate/client/api'
+import { Deadline, errorCode } from '@quorate/base'
+import { ApiError, type CidString, type Variants, variantOf } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Denials, DenialsApi, ReadBlocks } from '@quorate/ports'
 import { resolvePath } from '../../../pins/requests/resolve-path.ts'
+import type { FindForms } from '../search/stored-forms.ts'
 import { withHeartbeat } from '../steps.ts'
 import { denyGroup, groupOf, othersOf } from './denial-group.ts'
 import { computeVariants } from './variants.ts'
@@ -26,6 +27,7 @@ export interface DenialOperationsComponents {
   readonly connector: Pick<IpfsConnector, 'resolve'>
   /** Reads blocks from the members that are currently reachable, without storing them on this peer. */
   readonly readBlocks: ReadBlocks
+  readonly findForms: FindForms
   /** Throws an `ApiError` with the code `read-only` if this peer must not change the cluster. */
   readonly refuseIfReadOnly: () => void
 }
@@ -34,8 +36,17 @@ export function denialOperations({
   denials,
   connector,
   readBlocks,
+  findForms,
   refuseIfReadOnly
 }: DenialOperationsComponents): DenialsApi {
+  async function compute(cid: CidString, timeoutMs: number, signal: AbortSignal): Promise<Variants> {
+    using deadline = new Deadline(timeoutMs, signal)
+    const computed = await computeVariants(readBlocks, cid, timeoutMs, signal)
+    if (deadline.signal.aborted) return computed
+    const stored = await findForms([cid, ...computed.cids], timeoutMs, deadline.signal)
+    signal.throwIfAborted()
+    return { ...stored, ...computed, cids: [...computed.cids, ...stored.cids] }
+  }
   const api: DenialsApi = {
     isKnown: () => denials.isKnown(),
     blocks: () => denials.blocks(),
@@ -44,9 +55,16 @@ export function denialOperations({
     async variants(cid, { hashTimeoutMs = ERASE_HASH_TIMEOUT_MS, signal = new AbortController().signal } = {}) {
       refuseIfReadOnly()
       const listed = await groupOf(denials, [cid], { signal })
-      // If the content was erased, its variants were computed and listed before it was removed.
+      // If the content was erased, its variants were computed and listed before it was removed. Only the stored
+      // forms may be missing, because earlier releases did not look for them.
       const isKnown = listed.length > 1 && listed.some(({ erased }) => erased)
-      const { cids, error } = isKnown ? { cids: [] } : await computeVariants(readBlocks, cid, hashTimeoutMs, signal)
+      const { cids, error } = isKnown
+        ? await findForms(
+            listed.map((entry) => entry.cid),
+            hashTimeoutMs,
+            signal
+          )
+        : await compute(cid, hashTimeoutMs, signal)
       const group = cids.length === 0 ? listed : await groupOf(denials, [cid, ...cids], { signal })
       return { cids: othersOf(cid, [...cids, ...group.map((entry) => entry.cid)]), ...(error && { error }) }
     },
@@ -64,7 +82,7 @@ export function denialOperations({
       if ((await groupOf(denials, [request.cid], call)).length === 0)
         throw new ApiError('denial-not-found', `${request.cid} was allowed again meanwhile`)
       try {
-        return await denyGroup(denials, request, cids, call)
+        return { ...(await denyGroup(denials, request, cids, call)), ...(error && { variantsError: error }) }
       } catch (cause) {
         // `bad-request` means that the list is full. The CID itself is denied, so report only that its variants are
         // not.

@@ -38,13 +38,14 @@ import { erasureMethods, MAX_REPORT_ENTRIES } from '../calls.ts'
 import { denyGroup, groupOf, othersOf } from '../deny/denial-group.ts'
 import { ERASE_HASH_TIMEOUT_MS } from '../deny/operations.ts'
 import { blocksOfVariants, MAX_VARIANT_BLOCKS } from '../deny/variants.ts'
+import { MAX_FORMS } from '../search/stored-forms.ts'
 import { SILENCE_MS, withHeartbeat } from '../steps.ts'
 import { BlockList } from './block-list.ts'
 import { isOfTree, removeFromTrees } from './tree-removal.ts'
 import { refuseUnsearched, type UnsearchedComponents } from './unsearched.ts'
 
 /** Maximum number of variants in a request. Each variant needs a search through all pins. */
-const MAX_GIVEN_VARIANTS = 64
+const MAX_GIVEN_VARIANTS = 64 + MAX_FORMS
 /** How often the request removes entries from trees and searches again. The workers remove whatever is left then. */
 const MAX_TREE_ROUNDS = 32
 const ASK_MS = 10_000

@@ -15,6 +15,7 @@ import {
   Backoff,
   backoffMs,
   errorMessage,
+  Lock,
   type Logger,
   LoopWorker,
   pause,
@@ -47,7 +48,12 @@ import { endClaims, type Progress } from './erase.ts'
 import { isOfTree, removeFromTrees } from './tree-removal.ts'
 
 const NOTE_FILE = 'erased.json'
-const noteSchema = z.object({ clusterId: z.string(), completed: z.record(z.string(), z.number()) })
+const noteSchema = z.object({
+  clusterId: z.string(),
+  completed: z.record(z.string(), z.number()),
+  /** The erased blocks of refused uploads whose other blocks still have to be wiped. */
+  refused: z.array(z.string()).default([])
+})
 
 /** The pause after a failure starts at this value, and doubles up to `RETRY_LONGEST_MS`. */
 const RETRY_FIRST_MS = 1000
@@ -119,6 +125,7 @@ export class Erasing extends LoopWorker {
    */
   readonly #reported = new Set<string>()
   #erased: { readonly of: readonly DeniedBlock[]; readonly byHash: ReadonlyMap<string, DeniedBlock> } | undefined
+  readonly #saving = new Lock()
   readonly #news = new Wakeup()
 
   constructor(components: ErasingComponents, init: { readonly folder: string; readonly clusterId: string }) {
@@ -152,11 +159,32 @@ export class Erasing extends LoopWorker {
 
   /**
    * Called when an upload was refused because of a denied block. If that block is erased, the blocks below it that
-   * arrived with the upload are wiped too.
+   * arrived with the upload are wiped too. Once this resolves, that also happens after a restart. It never rejects.
    */
-  refused({ cid, bytes, shards = [] }: RefusedUpload): void {
-    const hash = hashOfCid(cid)
+  async refused(refusal: RefusedUpload): Promise<void> {
+    const hash = hashOfCid(refusal.cid)
     if (!this.#erasedBlocks().has(hash)) return
+    const isNew = !this.#refusals.has(hash)
+    this.#queueRefusal(refusal)
+    await (isNew ? this.#save() : this.#saving.idle()).catch((error: unknown) => this.activity.noteError(error))
+  }
+
+  /** @param completed - replaces `#completed` once it is on disk */
+  #save(completed?: Map<string, number>): Promise<void> {
+    const { folder, clusterId } = this.#init
+    return this.#saving.run(async () => {
+      const refused = Array.from(this.#refusals.values(), ({ cid }) => cid)
+      await writeChecked(folder, NOTE_FILE, {
+        clusterId,
+        completed: Object.fromEntries(completed ?? this.#completed),
+        refused
+      })
+      this.#completed = completed ?? this.#completed
+    })
+  }
+
+  #queueRefusal({ cid, bytes, shards = [] }: RefusedUpload): void {
+    const hash = hashOfCid(cid)
     const [before, { size }] = [this.#refusals.get(hash), this.#refusals]
     this.#refusals.set(hash, {
       cid,
@@ -178,7 +206,10 @@ export class Erasing extends LoopWorker {
   protected async run(signal: AbortSignal): Promise<void> {
     // A damaged file can be ignored, because that only makes this peer repeat its erasures.
     const note = await readChecked(join(this.#init.folder, NOTE_FILE), noteSchema).catch(() => undefined)
-    if (note?.clusterId === this.#init.clusterId) this.#completed = new Map(Object.entries(note.completed))
+    if (note?.clusterId === this.#init.clusterId) {
+      this.#completed = new Map(Object.entries(note.completed))
+      for (const cid of note.refused) this.#queueRefusal({ cid })
+    }
     // Retry the pins that failed because they contain an erased block. The block may have been allowed again while this
     // peer was down.
     this.#retryErasedPins()
@@ -263,9 +294,7 @@ export class Erasing extends LoopWorker {
           ended.push(block)
         }
       }
-      const note = { clusterId: this.#init.clusterId, completed: Object.fromEntries(completed) }
-      await writeChecked(this.#init.folder, NOTE_FILE, note)
-      this.#completed = completed
+      await this.#save(completed)
       for (const { cid } of ended) this.#failures.delete(hashOfCid(cid))
       this.activity.advance(ended.length)
       if (ended.length === 0) return

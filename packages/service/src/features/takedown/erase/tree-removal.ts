@@ -53,7 +53,7 @@ function editOf({ place, cid }: TreeEntry): TreeEdit {
   const path = unescapeName(place)
   return path === '/'
     ? { op: 'put', path, cid: EMPTY_FOLDER, overwrite: 'any', ifCid: cid }
-    : { op: 'rm', path, force: true, ifCid: cid }
+    : { op: 'rm', path, force: true, everywhere: true, ifCid: cid }
 }
 
 /** Drops repeated entries, and those inside other entries. Removing them first would change the outer entry's CID. */

@@ -112,7 +112,7 @@ async function searchAll(
  * Groups items into pages. The page size doubles while pages are processed quickly, and drops back to 1 after a slow
  * page, so that progress is reported regularly even for large pins.
  */
-async function* inPages<T>(items: AsyncIterable<T>): AsyncGenerator<T[]> {
+export async function* inPages<T>(items: AsyncIterable<T>): AsyncGenerator<T[]> {
   const page: T[] = []
   let length = 1
   for await (const item of items) {

@@ -7,7 +7,7 @@ import { escapeName, unescapeName } from '@quorate/base/byte-names'
 import { type CidString, maxCidLength, type TreeEntry } from '@quorate/client/api'
 import { type BlockSearch, EMPTY_FOLDER, type IpfsConnector, TreeEditError } from '@quorate/ipfs'
 import { blockKey, builtInBytes, parseCid } from '@quorate/ipfs/dag'
-import { folderLinks, TreeEditor } from '@quorate/ipfs/edit'
+import { editInThread, type FolderLink, folderLinks, type ThreadEditor } from '@quorate/ipfs/edit'
 import type { TreesApi } from '@quorate/ports'
 import { FeatureOffError } from '../../../state/feature-levels.ts'
 import { forkRemoved, removedRootOf } from '../../files/index.ts'
@@ -18,9 +18,15 @@ import { forkRemoved, removedRootOf } from '../../files/index.ts'
  */
 const MAX_COST = 900_000
 const costOf = ({ place, cid }: TreeEntry): number => 64 + cid.length + 2 * place.length
+const PAGE_LINKS = 2048
 /** Limits for hostile folders, whose shards may be nested to any depth and linked any number of times. */
 const MAX_SHARD_LEVELS = 32
 const MAX_VISITS = 100_000
+/**
+ * After it has followed this many links to entries that it has seen before, a search stops listing every path. It then
+ * lists only enough paths to pass through each distinct folder, which is all that the removal needs.
+ */
+const MAX_REPEATS = 256
 
 export interface TreeSearchInit {
   readonly trees: Pick<TreesApi, 'list'>
@@ -34,27 +40,40 @@ export interface TreeSearchInit {
 interface Found {
   readonly names: readonly string[]
   readonly cid: CidString
+  /** Whether the path leads through a folder that the search has reached by another path before. */
+  readonly isRepeat?: boolean
 }
 
 export async function* entriesContaining(init: TreeSearchInit): AsyncGenerator<TreeEntry> {
   const { trees, connector, search, block, signal } = init
   const read = async (cid: CidString): Promise<Uint8Array> =>
     builtInBytes(parseCid(cid)) ?? (await connector.getBlock(cid, { signal, isLocal: true }))
-  const editorOf = (root: CidString) => new TreeEditor(root, { read, signal })
+  const editorOf = (root: CidString) => editInThread(root, { read, signal }, '/search')
   const isBlock = (cid: CidString): boolean => blockKey(parseCid(cid)) === blockKey(parseCid(block))
   const among = async (cids: readonly CidString[]): Promise<ReadonlySet<CidString>> => {
-    const roots = cids.map((cid) => ({ cid, mode: 'recursive' }) as const)
-    return new Set(await search.among(roots, { signal }))
+    const found = new Set<CidString>()
+    for (let at = 0; at < cids.length; at += PAGE_LINKS) {
+      const roots = Array.from(new Set(cids.slice(at, at + PAGE_LINKS)), (cid) => ({ cid, mode: 'recursive' }) as const)
+      for (const cid of await search.among(roots, { signal })) found.add(cid)
+    }
+    return found
   }
 
-  /** Yields the smallest entries below a root that contain the block, and that an edit can name. */
-  async function* below(root: CidString, open: (root: CidString) => TreeEditor): AsyncGenerator<Found> {
+  /** Returns the smallest entries below a root that contain the block, and that an edit can name. */
+  async function below(root: CidString, open: (root: CidString) => ThreadEditor): Promise<Found[]> {
+    if ((await among([root])).size === 0) return []
     let editor = open(root)
-    let visits = 0
+    using _editors = { [Symbol.dispose]: () => editor[Symbol.dispose]() }
+    let [visits, repeats] = [0, 0]
+    /** For each block that was read, its links that lead to the searched block. Undefined if it is no folder. */
+    const seen = new Map<CidString, readonly FolderLink[] | undefined>()
     const isNameable = async ({ names, cid }: Found): Promise<boolean> => {
       // An inline CID can be too long for an edit.
       if (cid.length > maxCidLength) return false
-      if (editor.isFull) editor = open(root)
+      if (editor.isFull) {
+        editor[Symbol.dispose]()
+        editor = open(root)
+      }
       try {
         return (await editor.linkAt(`/${names.join('/')}`))?.cid === cid
       } catch (error) {
@@ -62,43 +81,63 @@ export async function* entriesContaining(init: TreeSearchInit): AsyncGenerator<T
         throw error
       }
     }
-    /** Lists the entries of a folder that contain the block. Returns false if the folder can only go as a whole. */
-    async function list(cid: CidString, names: readonly string[], found: Found[], level = 0): Promise<boolean> {
-      if (isBlock(cid) || level > MAX_SHARD_LEVELS) return false
-      if (++visits > MAX_VISITS) return true
-      const links = folderLinks(cid, await read(cid))
-      if (links === undefined) return false
-      const containing = await among(links.map((link) => link.cid))
+    async function linksToBlock(cid: CidString): Promise<FolderLink[] | undefined> {
+      const links = isBlock(cid) ? undefined : await folderLinks(cid, await read(cid))
+      const containing = await among(links?.map((link) => link.cid) ?? [])
+      return links?.filter((link) => containing.has(link.cid))
+    }
+    const found: Found[] = []
+    /** Adds the entries below one block of a folder to `found`. Returns false if it can only go as a whole. */
+    async function visit(cid: CidString, folder: Found, level: number): Promise<boolean> {
+      const isKnown = seen.has(cid)
+      const links = isKnown ? seen.get(cid) : await linksToBlock(cid)
+      // A later visit needs only a few of the links.
+      seen.set(cid, links?.slice(0, MAX_REPEATS))
+      if (links === undefined || level > MAX_SHARD_LEVELS) return false
+      const isRepeat = isKnown || folder.isRepeat === true
+      /** Beyond the limit, a block gets one more path to a known file, and one through a known folder. */
+      const repeated = new Set<boolean>()
       for (const { name, cid: link } of links) {
-        if (!containing.has(link) || ++visits > MAX_VISITS) continue
-        const entry = { names: [...names, name ?? ''], cid: link }
+        if (isKnown || seen.has(link)) {
+          const isToFolder = isKnown || seen.get(link) !== undefined
+          if (++repeats > MAX_REPEATS && repeated.has(isToFolder)) continue
+          repeated.add(isToFolder)
+        }
+        if (++visits > MAX_VISITS) break
+        const entry = { names: [...folder.names, name ?? ''], cid: link, isRepeat }
         if (name === undefined) {
-          if (!(await list(link, names, found, level + 1))) return false
-        } else if (await isNameable(entry)) found.push(entry)
-        else return false
+          if (!(await visit(link, { ...folder, isRepeat }, level + 1))) return false
+        } else if (await isNameable(entry)) await enter(entry)
+        // If only this path to a folder is too long, the folder need not go.
+        else if (!isKnown) return false
       }
       return true
     }
-    const stack: Found[] = (await among([root])).size > 0 ? [{ names: [], cid: root }] : []
-    for (let entry = stack.pop(); entry !== undefined; entry = stack.pop()) {
-      const found: Found[] = []
-      if (await list(entry.cid, entry.names, found)) for (const child of found.reverse()) stack.push(child)
-      else yield entry
+    async function enter(entry: Found): Promise<void> {
+      const before = found.length
+      if (await visit(entry.cid, entry, 0)) return
+      seen.set(entry.cid, undefined)
+      found.splice(before, Infinity, entry)
     }
+    await enter({ names: [], cid: root })
+    // If the list is cut off, it must still pass through the folders above the copies, so that the copies stay shared.
+    const rank = ({ isRepeat }: Found): number => Number(isRepeat !== true)
+    return repeats > MAX_REPEATS ? found.sort((a, b) => rank(a) - rank(b)) : found
   }
 
   async function* inTree(owner: string, root: CidString, outer: CidString | undefined): AsyncGenerator<TreeEntry> {
-    for await (const { names, cid } of below(root, editorOf)) {
+    for (const { names, cid } of await below(root, editorOf)) {
       const path = `/${names.join('/')}`
       yield { owner, path: path.toWellFormed(), cid, removed: false, place: escapeName(path) }
     }
     if (outer === undefined || (await among([outer])).size === 0) return
-    const removed = await removedRootOf(editorOf(EMPTY_FOLDER), outer)
+    using editor = editorOf(EMPTY_FOLDER)
+    const removed = await removedRootOf(editor, outer)
     // The outer root itself disappears with the last removed file.
     const found = isBlock(outer)
       ? [{ names: [], cid: removed }]
-      : below(removed, (cid) => forkRemoved(editorOf(EMPTY_FOLDER), cid))
-    for await (const { names, cid } of found) {
+      : await below(removed, (cid) => forkRemoved(editorOf(EMPTY_FOLDER), cid))
+    for (const { names, cid } of found) {
       const [, escaped = '/', time, ...inside] = names
       const path = [unescapeName(escaped), ...inside].join('/').replace(/^\/\//, '/').toWellFormed()
       const place = escapeName(`/${names.join('/')}`)
