@@ -63,8 +63,8 @@ const contentListing = {
   /** The cursor to pass as `after` for the next page. It is absent on the last page. */
   next: s.optional(s.text),
   /**
-   * A lower bound on the number of entries at all levels of a directory. It is present only for the limit 0, and only if
-   * a few blocks show that there are more than 100,000.
+   * A lower bound on the number of entries at all levels of a directory. It is present only for the limit 0, and only
+   * if a few blocks show that there are more than 100,000.
    */
   leastEntries: s.optional(s.integer)
 }

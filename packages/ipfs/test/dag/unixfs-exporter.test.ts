@@ -75,7 +75,7 @@ describe('the search in a large directory', () => {
   it('refuses a directory whose tree has no branches', async () => {
     for (const branches of [0, 1, 3]) {
       const { blocks, cid } = await directoryOf(['0a', '0b'], [branches])
-      await assert.rejects(blocks.find(`${cid}/index.html`), { name: 'IpfsRequestError', code: 'corrupt' })
+      await assert.rejects(blocks.find(`${cid}/index.html`), { name: 'IpfsRequestError', code: 'bad-request' })
     }
   })
 })

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
+import { Strays } from '../../../src/features/owners/strays.ts'
 import { Sweeper, type SweeperComponents } from '../../../src/features/owners/sweeper.ts'
 import { LINEAGE } from '../../../src/state/marks.ts'
 import { UNRECORDED_VERSIONS } from '../../../src/state/tree-writes.ts'
@@ -15,6 +16,7 @@ it("deletes the old roots of an owner's tree except for the newest hundred, and 
   })
   const sweeper = new Sweeper({
     state: { owners: { all: new Map([['ann', owner]]), having: () => [] }, trashPages: () => [] },
+    strays: new Strays(() => undefined),
     isLeader: () => true,
     log: { canSweep: () => true },
     members: { list: () => [{ id: 'a', status: 'alive' }] },
