@@ -6,15 +6,7 @@
 import { BadRequestError } from '@quorate/client/api'
 import { carFile } from '@quorate/gateway'
 import type { IpfsConnector } from '@quorate/ipfs'
-import {
-  decodeBlock,
-  encodeDocument,
-  isDocumentCodec,
-  LinkStack,
-  MAX_DOCUMENT_BYTES,
-  packedLinksOf,
-  unlimited
-} from '@quorate/ipfs/dag'
+import { isDocumentCodec, LinkStack, MAX_DOCUMENT_BYTES, packedLinksOf, unlimited } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import { codecNamed, hashNamed } from './codec-names.ts'
 import { type CommandParts, type Commands, command, FOR_READERS, type ProxyCall } from './commands.ts'
@@ -48,11 +40,7 @@ export function dagCommands(parts: CommandParts): Commands {
         const codec = documentCodec('output-codec', call.options)
         const end = await pathEnd(connector, call, call.args[0]!)
         const { read, allowance = unlimited } = blocksOf(connector, call)
-        const block = await read(end.cid)
-        using document = end.rest.length === 0 ? undefined : await decodeBlock(end.cid, block, allowance)
-        const bytes = document
-          ? encodeDocument(codec, valueAt(document.value, end).value)
-          : await recode(call, { bytes: block, from: end.cid.code, to: codec, isShown: true })
+        const bytes = await valueAt(call, end, await read(end.cid), codec)
         allowance.hold(bytes.buffer.byteLength)
         return { bytes: only(bytes) }
       }

@@ -3,24 +3,23 @@
  * `/ipld/`, segments select the raw fields of a DAG-PB node (such as `Links/0/Hash`) instead of its directory entries.
  */
 
-import { bytesOfName } from '@quorate/base/byte-names'
 import { parseContentPath } from '@quorate/client/api'
-import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
+import type { IpfsConnector } from '@quorate/ipfs'
 import {
-  childOf,
+  DAG_CBOR,
+  DAG_JSON,
   DAG_PB,
-  decodeBlock,
   followIpldPath,
   hasIpldPaths,
-  IpldLink,
-  type IpldValue,
+  noLink,
   PbNode,
-  unlimited,
+  parseCid,
   unpackCid
 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import type { ProxyCall } from './commands.ts'
 import { blocksOf, ipfsPath, resolve, resolveWithRest } from './reading.ts'
+import { recode } from './storing.ts'
 
 export interface PathEnd {
   /** The last block that the path reaches. */
@@ -29,25 +28,9 @@ export interface PathEnd {
   readonly rest: readonly string[]
 }
 
-/** Builds the error for a missing link. The message is Kubo's, because its clients match on the text. */
-const noLink = (name: string, cid: CID): Error =>
-  new IpfsRequestError(`no link named ${JSON.stringify(name)} under ${cid}`, 'not-found')
-
-/**
- * Follows path segments inside one block, and stops at the first link.
- *
- * @returns the value or link that was reached, and the segments that remain after it
- */
-export function valueAt(root: IpldValue, { cid, rest }: PathEnd): { value: IpldValue; rest: readonly string[] } {
-  let value = root
-  for (const [at, name] of rest.entries()) {
-    const child = childOf(value, bytesOfName(name).toString('latin1'))
-    if (child === undefined) throw noLink(name, cid)
-    if (child instanceof IpldLink) return { value: child, rest: rest.slice(at + 1) }
-    value = child
-  }
-  return { value, rest: [] }
-}
+/** Returns the value or the first link that a path reaches inside a block, encoded with the codec `to`. */
+export const valueAt = (call: ProxyCall, { cid, rest }: PathEnd, bytes: Uint8Array, to: number): Promise<Uint8Array> =>
+  recode(call, { bytes, from: cid.code, to, shown: { cid: cid.toString(), path: rest } })
 
 /** Whether a node is a sharded directory. The UnixFS data starts with its type field, and type 5 is a HAMT shard. */
 const isSharded = ({ data }: PbNode): boolean => data?.[0] === 0x08 && data[1] === 5
@@ -58,7 +41,7 @@ export async function pathEnd(connector: IpfsConnector, call: ProxyCall, path: s
   // If a denylist rule explicitly allows this path, use `resolveWithRest`, which can pass through a denied directory.
   if (namespace === 'ipfs' && call.guard?.along({ namespace, root, segments }) !== call.guard)
     return await resolveWithRest(connector, call, path)
-  const { read, allowance = unlimited } = blocksOf(connector, call)
+  const { read } = blocksOf(connector, call)
   let cid = await resolve(connector, call, `/${namespace}/${root}`)
   let rest: readonly string[] = segments
   while (rest.length > 0) {
@@ -68,10 +51,11 @@ export async function pathEnd(connector: IpfsConnector, call: ProxyCall, path: s
       if (hasIpldPaths(cid)) break
     } else if (cid.code !== DAG_PB) throw noLink(rest[0]!, cid)
     else if (namespace === 'ipld') {
-      using document = await decodeBlock(cid, await read(cid), allowance)
-      const found = valueAt(document.value, { cid, rest })
-      if (!(found.value instanceof IpldLink)) break
-      ;[cid, rest] = [unpackCid(found.value.packed), found.rest]
+      // The only path to a link is `Links/N/Hash`. Any other path is only checked.
+      const isLink = rest[2] === 'Hash'
+      const value = await valueAt(call, { cid, rest }, await read(cid), isLink ? DAG_JSON : DAG_CBOR)
+      if (!isLink) break
+      ;[cid, rest] = [parseCid(JSON.parse(Buffer.from(value).toString())['/']), rest.slice(3)]
     } else {
       // Match the link names directly, because a DAG-PB node can have named links without being UnixFS.
       const node = new PbNode(await read(cid))

@@ -43,6 +43,7 @@ export async function requestsFor(dag: AwkwardDag, key: string): Promise<Request
     post(`/files/write?path=${file}&offset=1`, { body: Buffer.alloc(3e6, 1) }),
     post(`/files/add?path=${file}x`, form([['f', Buffer.of(1)]])),
     get(`/ipfs/${root}${dag.file}`),
+    post(`/api/v0/dag/get?arg=/ipld/${top}/Links`),
     get(`/ipfs/${top}?format=car&dups=true`),
     post(`/pins/ipfs/${root}${dag.file}`),
     post(`/sync/open?path=/d&base=${root}`, opening),

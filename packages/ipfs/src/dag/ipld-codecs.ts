@@ -10,8 +10,8 @@ import type { Allowance } from './allowance.ts'
 import { CBOR, DAG_CBOR, DAG_JSON, DAG_PB, JSON_CODEC, RAW } from './cids.ts'
 import { decodeCbor, encodeCbor } from './ipld-cbor.ts'
 import { decodeJson, encodeJson } from './ipld-json.ts'
-import { decodePb, encodePb, withAbsentFields } from './ipld-pb.ts'
-import { bufferOf, Decoding, type IpldMap, type IpldValue, Output } from './ipld-value.ts'
+import { decodePb, encodePb } from './ipld-pb.ts'
+import { bufferOf, Decoding, type IpldValue, Output } from './ipld-value.ts'
 
 /**
  * Maximum size of a document that is not stored as a block. It is large enough for the JSON form of nearly every block.
@@ -76,15 +76,6 @@ export async function decodeDocument(code: number, bytes: Uint8Array, allowance:
 }
 
 /**
- * Decodes a stored block like `decodeDocument`, but in the form that Kubo displays: a DAG-PB node has null for each
- * absent field.
- */
-export async function decodeBlock(cid: CID, bytes: Uint8Array, allowance: Allowance): Promise<IpldDocument> {
-  const document = await decodeDocument(cid.code, bytes, allowance)
-  return cid.code === DAG_PB ? { ...document, value: withAbsentFields(document.value as IpldMap) } : document
-}
-
-/**
  * Encodes a value with the codec `code`.
  *
  * @throws {IpfsRequestError} `bad-request` if the codec cannot represent the value, or if the result is too large
@@ -104,3 +95,7 @@ export function childOf(value: IpldValue, name: string): IpldValue | undefined {
   if (Array.isArray(value)) return /^\d+$/.test(name) ? value[Number(name)] : undefined
   return value instanceof Map ? value.get(name) : undefined
 }
+
+/** Builds the error for a missing link. The message is Kubo's, because its clients match on the text. */
+export const noLink = (name: string, cid: CID | string): Error =>
+  new IpfsRequestError(`no link named ${JSON.stringify(name)} under ${cid}`, 'not-found')

@@ -1,8 +1,9 @@
 /** Converts a document to another codec, or changes one link of a DAG-PB node. For 2 MiB that takes half a second. */
 
+import { bytesOfName } from '@quorate/base/byte-names'
 import type { Allowance } from '../dag/allowance.ts'
 import { DAG_PB } from '../dag/cids.ts'
-import { decodeDocument, encodeDocument } from '../dag/ipld-codecs.ts'
+import { childOf, decodeDocument, encodeDocument, noLink } from '../dag/ipld-codecs.ts'
 import { withAbsentFields } from '../dag/ipld-pb.ts'
 import { IpldLink, type IpldMap, type IpldValue } from '../dag/ipld-value.ts'
 import type { Link } from './edit-blocks.ts'
@@ -12,14 +13,14 @@ export interface Recoding {
   /** The numbers of the codecs. */
   readonly from: number
   readonly to: number
-  /** Whether a DAG-PB node gets null for each absent field, as Kubo displays it. */
-  readonly isShown?: boolean
+  /** Selects a value, or the first link on its path. A DAG-PB node then has null for absent fields, as in Kubo. */
+  readonly shown?: { readonly cid: string; readonly path: readonly string[] }
   /** Replaces the links of this name, or removes them. The name has one character for each byte. */
   readonly patch?: { readonly name: string; readonly link: Link | undefined }
 }
 
-/** @throws {IpfsRequestError} `bad-request` or `unsupported` */
-export async function recode({ bytes, from, to, isShown, patch }: Recoding, allowance: Allowance): Promise<Uint8Array> {
+/** @throws {IpfsRequestError} `bad-request`, `not-found` or `unsupported` */
+export async function recode({ bytes, from, to, shown, patch }: Recoding, allowance: Allowance): Promise<Uint8Array> {
   using document = await decodeDocument(from, bytes, allowance)
   const node = document.value as IpldMap
   if (patch !== undefined) {
@@ -31,5 +32,13 @@ export async function recode({ bytes, from, to, isShown, patch }: Recoding, allo
     for (const one of links) one.set('Name', one.get('Name') ?? '').set('Tsize', one.get('Tsize') ?? 0n)
     node.set('Links', links)
   }
-  return encodeDocument(to, isShown && from === DAG_PB ? withAbsentFields(node) : node)
+  if (shown === undefined) return encodeDocument(to, node)
+  let value: IpldValue = from === DAG_PB ? withAbsentFields(node) : node
+  for (const name of shown.path) {
+    const child = childOf(value, bytesOfName(name).toString('latin1'))
+    if (child === undefined) throw noLink(name, shown.cid)
+    value = child
+    if (value instanceof IpldLink) break
+  }
+  return encodeDocument(to, value)
 }
