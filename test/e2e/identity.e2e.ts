@@ -175,7 +175,12 @@ describe('a majority that was restored from older copies', () => {
     const load = new PinLoad()
     await load.send(daemons, 20)
     // As a snapshot of a virtual machine: the others have not seen a later start.
-    for (const { folder } of restored) await cp(folder, `${folder}.copy`, { recursive: true })
+    for (const daemon of restored) {
+      process.kill(daemon.pid!, 'SIGSTOP')
+      await cp(daemon.folder, `${daemon.folder}.copy`, { recursive: true }).finally(() =>
+        process.kill(daemon.pid!, 'SIGCONT')
+      )
+    }
     await load.send(daemons, 20)
     for (const daemon of daemons) await daemon.stop('SIGKILL')
     for (const { folder } of restored) {
