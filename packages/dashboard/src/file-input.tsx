@@ -7,6 +7,7 @@ import { type AddSource, routes } from '@quorate/client'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { showError, showNotice } from './dialog.tsx'
+import { shortName } from './format.ts'
 import { may } from './session.ts'
 import { enqueue } from './uploads.tsx'
 
@@ -85,7 +86,9 @@ export function DropZone() {
   if (over === undefined || !may(routes.add)) return null
   const folder = dropFolder.value
   return (
-    <div class="drop">Drop files or folders to {folder === undefined ? 'pin them' : `put them into ${folder}`}</div>
+    <div class="drop">
+      Drop files or folders to {folder === undefined ? 'pin them' : `put them into ${shortName(folder)}`}
+    </div>
   )
 }
 

@@ -10,7 +10,7 @@ import { copyText, reporting } from './dialog.tsx'
 import { EntryDialog, NewFolderDialog } from './file-dialogs.tsx'
 import { dropFolder, FileChooser } from './file-input.tsx'
 import { FolderView, type Place } from './folder-view.tsx'
-import { shortCid } from './format.ts'
+import { shortCid, shortName } from './format.ts'
 import { changes } from './live.ts'
 import { Failure } from './parts.tsx'
 import { ChangeCopies, copiesWanted, type Factors } from './pin-dialogs.tsx'
@@ -123,7 +123,7 @@ export function Files() {
           after={after}
           changing={{ list, version: status?.root }}
           linkTo={linkToPlace}
-          rowActions={(content, at) => more(content, at, `Change ${content.name}`)}
+          rowActions={(content, at) => more(content, at, `Change ${shortName(content.name)}`)}
           ownActions={(content, at) => (
             <>
               {more(content, at)}

@@ -198,7 +198,7 @@ function UploadLine(upload: Upload) {
       <Mark tone="busy" />
       <div>
         <p class="name">{shortName(name)}</p>
-        <progress max="100" value={percent} aria-label={`Upload of ${name}`} />
+        <progress max="100" value={percent} aria-label={`Upload of ${shortName(name)}`} />
         <p class="quiet">
           {sentBytes === 0
             ? formatBytes(bytes)
