@@ -72,7 +72,7 @@ describe('the limits of the gateway', { timeout: 120_000 }, () => {
         const gateway = await serve(inner, make)
         for (const query of ['/', '?format=tar']) {
           const { status, headers, body } = await gateway.hostile(query)
-          assert.deepEqual([status, headers['retry-after']], [429, '1'])
+          assert.deepEqual([status, headers['retry-after']], [400, undefined])
           assert.match(String(body), /has the shard \w+ more than once/)
         }
       })

@@ -8,6 +8,7 @@ import type { DeniedBlock } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { Erasing, type ErasingComponents } from '../../../src/features/takedown/erase/erasing.ts'
+import { until } from '../../cluster/consensus/fakes.ts'
 import { temporaryFolder, testCid } from '../../state/fixtures.ts'
 
 const blockOf = async (value: unknown) => {
@@ -119,6 +120,18 @@ it('lists the blocks below an inner one whose root is wiped elsewhere, and wipes
   await worker.stop()
   const { wipeCount } = peer
   assert.deepEqual([await peer.outcome(peer.start(t, folder)), peer.wipeCount], ['erased', wipeCount])
+})
+
+it('wipes the blocks of a refused upload although the peer has stopped right afterwards', async (t) => {
+  const [peer, folder] = [new Peer(), await temporaryFolder(t)]
+  const first = peer.start(t, folder)
+  assert.equal(await peer.outcome(first), 'erased')
+  peer.stored.set(String(leaf.cid), leaf.bytes)
+  await first.refused({ cid })
+  await first.stop()
+  const [{ blocks }, second] = [peer, peer.start(t, folder)]
+  await until(() => peer.blocks !== blocks)
+  assert.deepEqual([await peer.outcome(second), peer.stored.size], ['erased', 0])
 })
 
 it('keeps a protected pin that only this peer has, and ends it once when that is allowed', async (t) => {
