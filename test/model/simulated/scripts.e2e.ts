@@ -42,6 +42,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster; add item=a; owner-add owner=y item=a; replace from=a item=a2; replace from=a item=a3 via=service',
   'reports the missing copies if an owner adds sharded content with more of them':
     'cluster peers=2; add item=a at=2 copies=1 shard; gc; owner-add owner=x item=a at=1 copies=2',
+  'goes on following a name after the clock was set back':
+    'cluster; follow item=a; gc amid=clock-jump for=7000; follow item=a3',
   'never depends on a storing member':
     'cluster peers=2 storing; add item=a copies=1-2; tree-write; drain peer=1; restart-storing lose=ipfs',
   'keeps pins and the trash while the clock of a lone server jumps':

@@ -47,6 +47,17 @@ describe('DNSLink', () => {
     await assert.rejects(peer.names.resolve('none.test'), { code: 'content-not-found' })
   })
 
+  it('asks again after the clock was set back', async (t) => {
+    t.mock.timers.enable({ apis: ['Date'], now: Date.now() })
+    const zone: Parameters<typeof serveDns>[0] = { '_dnslink.site.test': [[`dnslink=/ipfs/${one}`]] }
+    using peer = await setUp(zone)
+    await peer.names.resolve('site.test')
+    await assert.rejects(peer.names.resolve('none.test'), { code: 'content-not-found' })
+    zone['_dnslink.site.test'] = zone['_dnslink.none.test'] = [[`dnslink=/ipfs/${two}`]]
+    t.mock.timers.setTime(Date.now() - 86_400_000)
+    for (const name of ['site.test', 'none.test']) assert.equal((await peer.names.resolve(name)).root, two)
+  })
+
   it('refuses a circle, and asks no server for an invalid name', async () => {
     using peer = await setUp({ '_dnslink.a.test': [['dnslink=/ipns/a.test']] })
     for (const name of ['', 'word', 'a..test', 'a b.test', `${'a'.repeat(64)}.test`, `${'a.'.repeat(130)}test`])

@@ -36,7 +36,7 @@ export interface FollowUpdaterComponents {
   readonly tidy: (options: AbortOptions) => Promise<void>
 }
 
-/** The leader's in-memory schedule for one follow. Times are on the clock of `Date.now()`. */
+/** The leader's in-memory schedule for one follow. Times are on the clock of `performance.now()`. */
 interface Schedule {
   lookUpAtMs: number
   checkAtMs: number
@@ -94,7 +94,7 @@ export class FollowUpdater extends LoopWorker {
       series.pending.length > 0 ? Math.min(schedule.checkAtMs, schedule.lookUpAtMs) : schedule.lookUpAtMs
     // Check the most overdue follow first, so that slow names cannot starve the others.
     for (const { series, schedule } of all
-      .filter((one) => dueAtMs(one) <= Date.now())
+      .filter((one) => dueAtMs(one) <= performance.now())
       .sort((a, b) => dueAtMs(a) - dueAtMs(b)))
       if (this.#hasRoom(ownerIn(series.id))) this.#run(series.id, (call) => this.#check(series, schedule, call))
   }
@@ -115,7 +115,7 @@ export class FollowUpdater extends LoopWorker {
   }
 
   async #check(series: FollowSeries, schedule: Schedule, call: AbortOptions): Promise<void> {
-    if (schedule.lookUpAtMs <= Date.now()) await this.#lookUp(series, schedule, call)
+    if (schedule.lookUpAtMs <= performance.now()) await this.#lookUp(series, schedule, call)
     const problem = (await this.#awaitSuccessor(series.id, schedule, call).catch(errorMessage)) || schedule.lookUpError
     if (call.signal?.aborted === true || !this.#parts.isLeader()) return
     if (problem === '') this.activity.finish()
@@ -133,7 +133,7 @@ export class FollowUpdater extends LoopWorker {
       schedule.lookUpError = errorMessage(error)
       pauseMs = schedule.backoff.next()
     }
-    schedule.lookUpAtMs = Date.now() + Math.min(Math.max(pauseMs, SHORTEST_PAUSE_MS), LONGEST_PAUSE_MS)
+    schedule.lookUpAtMs = performance.now() + Math.min(Math.max(pauseMs, SHORTEST_PAUSE_MS), LONGEST_PAUSE_MS)
   }
 
   /**
@@ -145,7 +145,7 @@ export class FollowUpdater extends LoopWorker {
     const next = this.#parts.follows.get(id)?.pending[0]
     if (next === undefined) return ''
     const waitedMs = clusterClock.now() - next.atMs
-    schedule.checkAtMs = Date.now() + Math.min(waitedMs / 10, OVERDUE_MS)
+    schedule.checkAtMs = performance.now() + Math.min(waitedMs / 10, OVERDUE_MS)
     const verdict = await this.#parts.copiesOf(next.cid, call, ownerIn(id))
     if (verdict.type === 'reached') await this.#parts.follows.promote(id, next.cid, call)
     if (verdict.type === 'failed') return `the successor is unavailable: ${verdict.reason}`

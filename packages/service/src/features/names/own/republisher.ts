@@ -38,6 +38,7 @@ interface Task {
   readonly published: StoredPublication
   /** Aborts the announcement that is in progress. Undefined if there is none. */
   running: AbortController | undefined
+  /** On the clock of `performance.now()`, which is never set back. */
   dueMs: number
   failures: number
   announcedMs?: number
@@ -147,7 +148,7 @@ export class Republisher extends LoopWorker {
     if (routing === undefined) return
     // Among new records, announce the most recently published first, because a user is probably waiting for it.
     const waiting = [...this.#byName]
-      .filter(([, { running, dueMs }]) => running === undefined && dueMs <= Date.now())
+      .filter(([, { running, dueMs }]) => running === undefined && dueMs <= performance.now())
       .filter(([, { published }]) => published.expiresAtMs > clusterClock.now())
       .sort(([, a], [, b]) => a.dueMs - b.dueMs || b.published.publishedMs - a.published.publishedMs)
     for (const [id, task] of waiting.slice(0, MAX_RUNNING - this.#announcingCount)) {
@@ -169,7 +170,7 @@ export class Republisher extends LoopWorker {
       const limited = AbortSignal.any([signal, AbortSignal.timeout(ANNOUNCE_TIMEOUT_MS)])
       await routing.putNameRecord?.(id, task.published.record, { signal: limited })
       task.announcedMs = Date.now()
-      task.dueMs = Date.now() + ANNOUNCE_INTERVAL_MS
+      task.dueMs = performance.now() + ANNOUNCE_INTERVAL_MS
       task.failures = 0
       task.error = undefined
       this.activity.finish()
@@ -177,7 +178,7 @@ export class Republisher extends LoopWorker {
       if (signal.aborted) return
       task.error = errorMessage(error)
       this.#report(id, task.error, task.failures === 0)
-      task.dueMs = Date.now() + backoffMs(RETRY_FIRST_MS, RETRY_LONGEST_MS, task.failures++)
+      task.dueMs = performance.now() + backoffMs(RETRY_FIRST_MS, RETRY_LONGEST_MS, task.failures++)
     }
     // Check whether the network has a newer record, because other nodes often ignore an older record without reporting
     // an error.

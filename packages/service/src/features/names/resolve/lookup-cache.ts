@@ -39,12 +39,15 @@ export interface LookupCacheInit<Value> {
   readonly stopping: AbortSignal
 }
 
+/** An entry from the future is outdated too, because the system clock was set back by an unknown amount. */
+const isNowBetween = (fromMs: number, untilMs: number): boolean => fromMs <= Date.now() && Date.now() < untilMs
+
 export class LookupCache<Value> {
   readonly #init: LookupCacheInit<Value>
   /** The cached results, ordered from least to most recently used. */
-  readonly #answers = new BoundedMap<string, Answer<Value>>(MAX_ANSWERS)
+  readonly #answers = new BoundedMap<string, Answer<Value> & { readonly atMs: number }>(MAX_ANSWERS)
   /** Failures have their own cache, so that lookups of nonexistent names cannot evict successful results. */
-  readonly #failures = new BoundedMap<string, { readonly error: ApiError; readonly untilMs: number }>(MAX_FAILURES)
+  readonly #failures = new BoundedMap<string, { readonly error: ApiError; readonly atMs: number }>(MAX_FAILURES)
   readonly #running = new Map<string, Promise<Answer<Value>>>()
   readonly #runningCounts = { new: 0, known: 0, fresh: 0 }
   /**
@@ -65,7 +68,7 @@ export class LookupCache<Value> {
 
   set(name: string, answer: Answer<Value>): void {
     this.#failures.delete(name)
-    this.#answers.set(name, answer)
+    this.#answers.set(name, { ...answer, atMs: Date.now() })
   }
 
   /**
@@ -76,10 +79,11 @@ export class LookupCache<Value> {
     signal?.throwIfAborted()
     const known = this.#answers.get(name)
     if (known !== undefined) this.#answers.set(name, known)
-    if (!isFresh && known !== undefined && Date.now() < known.freshUntilMs) return known
+    if (!isFresh && known !== undefined && isNowBetween(known.atMs, known.freshUntilMs)) return known
     try {
       const failure = this.#failures.get(name)
-      if (!isFresh && failure !== undefined && Date.now() < failure.untilMs) throw failure.error
+      if (!isFresh && failure !== undefined && isNowBetween(failure.atMs, failure.atMs + FAILURE_MS))
+        throw failure.error
       const caller = isFresh ? 'fresh' : known === undefined ? 'new' : 'known'
       return await untilAborted(this.#running.get(name) ?? this.#start(name, caller), signal)
     } catch (error) {
@@ -126,7 +130,7 @@ export class LookupCache<Value> {
           ? cause
           : new ApiError('ipfs-timeout', `cannot resolve ${name}: ${errorMessage(cause)}`, { cause })
       if (error.code === 'content-not-found') this.#answers.delete(name)
-      this.#failures.set(name, { error, untilMs: Date.now() + FAILURE_MS })
+      this.#failures.set(name, { error, atMs: Date.now() })
       throw error
     }
   }
