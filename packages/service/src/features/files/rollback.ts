@@ -65,7 +65,7 @@ export class Rollbacks {
   /** Registers the handlers of the calls that ask this peer about its versions. */
   answer(): void {
     const { rpc, tracker } = this.#parts
-    rpc.handleStream(treeMethods.versions, () => ReadableStream.from(tracker.versions.list()))
+    rpc.handleStream(treeMethods.versions, (_, { signal }) => tracker.versions.complete({ signal }))
     rpc.handle(treeMethods.leftOut, async (request, { signal }) => ({
       files: JSON.stringify(await this.#leftOutHere(request, signal))
     }))
@@ -158,7 +158,7 @@ export class Rollbacks {
     const ask = async (peer: string): Promise<KeptVersion[]> => {
       const versions =
         peer === id
-          ? tracker.versions.list()
+          ? tracker.versions.complete({ signal })
           : rpc.stream(peer, treeMethods.versions, null, { signal, timeoutMs: LIST_MS })
       return await Array.fromAsync(versions, (version) => ({ ...version, peer })).catch(() => [])
     }

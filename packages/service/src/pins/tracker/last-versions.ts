@@ -8,10 +8,10 @@
  * unpin of a root of that tree corrects it.
  */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, orUndefined } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { inlineBytes, localBlock, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
+import { inlineBytes, localBlock, NodeSet, PbNode, parseCid, unpackCid, walkDag } from '@quorate/ipfs/dag'
 import type { KeptLookUp } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import type { TrackerClock } from '../../node/clock.ts'
@@ -53,6 +53,24 @@ export class LastVersions {
 
   list(): readonly LastVersion[] {
     return [...this.#byLineage.values()].filter(({ cid }) => cid !== EMPTY_ROOT)
+  }
+
+  /**
+   * Lists the versions to which a tree can go back. A change waits only for its outer root, so the pin of the root
+   * inside it can lag behind. That root is complete all the same, so it is listed too.
+   */
+  async *complete(call: AbortOptions): AsyncGenerator<LastVersion> {
+    for (const version of this.list()) {
+      yield version
+      const lineage = version.lineage.replace('outer', 'files')
+      if (lineage === version.lineage || version.timestampMs <= (this.#byLineage.get(lineage)?.timestampMs ?? 0))
+        continue
+      const bytes = await localBlock(this.#parts.connector, version.cid, call).catch(() => undefined)
+      const outer = bytes && orUndefined(() => new PbNode(bytes))
+      if (outer?.linkCount !== 2 || outer.name(0) !== 'files' || outer.name(1) !== 'removed') continue
+      const cid = unpackCid(outer.link(0)).toString()
+      if (cid !== EMPTY_ROOT) yield { ...version, lineage, cid }
+    }
   }
 
   has(cid: CidString): boolean {
@@ -98,6 +116,8 @@ export class LastVersions {
   /** Makes the current root of a tree its last complete version, if this peer has it. Returns whether it has. */
   async advance(lineage: string, latest: Pin, call: AbortOptions): Promise<boolean> {
     if (!(await this.#isPinned(latest.cid, call))) return false
+    // A tree without removed files has one root for both lineages, which `complete` must not take for an outer root.
+    if (lineageOf(latest) !== lineage) await this.found(latest, call)
     const { cid, timestampMs } = latest
     await this.#set(lineage, (await this.#confirm(lineage, latest, call)) ?? { lineage, cid, timestampMs })
     return true

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
 import { cp, rm } from 'node:fs/promises'
 import { describe, it, type TestContext } from 'node:test'
+import { encode } from '@ipld/dag-pb'
 import type { Pin } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
+import { parseCid } from '@quorate/ipfs/dag'
 import type { KeptLookUp } from '@quorate/ports'
 import { reasonToKeep } from '../../../src/pins/placement/copies-confirmed.ts'
 import { LocalPinTracker } from '../../../src/pins/tracker/tracker.ts'
@@ -109,6 +111,19 @@ describe('a holder of a tree', () => {
     holder.ipfs.pending(testCid(4))!.resolve()
     await holder.tracker.settled()
     assert.deepEqual([...holder.ipfs.pins.keys()], [testCid(4)])
+  })
+
+  it('offers the root inside its outer root, if the pin of that root lags behind', async (t) => {
+    const holder = await Holder.start(t)
+    const Links = ['files', 'removed'].map((Name, at) => ({ Name, Hash: parseCid(testCid(2 + at)) }))
+    holder.ipfs.getBlock = async () => Uint8Array.from(encode({ Links }))
+    holder.current = testPin(4, { allocations: [SELF], timestampMs: 2000, metadata: { [LINEAGE]: 'outer' } })
+    await holder.change('pin', holder.current)
+    assert.deepEqual(await Array.fromAsync(holder.tracker.versions.complete({})), [
+      { lineage: 'files', cid: testCid(1), timestampMs: 1000 },
+      { lineage: 'outer', cid: testCid(4), timestampMs: 2000 },
+      { lineage: 'files', cid: testCid(2), timestampMs: 2000 }
+    ])
   })
 
   for (const isUpgraded of [false, true])
