@@ -15,6 +15,9 @@ import { endTakedown } from './takedown.ts'
 import { checkTrees, emptyTrees } from './trees.ts'
 import { demand, Violation, type World } from './world.ts'
 
+/** The peers protect the blocks of an upload for this long after its sender has died. */
+const ABANDONED_UPLOAD_MS = 120_000
+
 type Copies = (block: Block) => Peer[]
 
 /** Ends all faults that can end, collects garbage everywhere, and checks each promise. */
@@ -188,31 +191,34 @@ export async function judgeRemoval(world: World): Promise<void> {
     await world.request(true, () => client.unpin(cid))
   }
   for (const label of world.names.keys()) await world.request(false, () => client.names.remove(label))
-  await world.eventually(async () => {
-    const pins = await cluster.pins()
-    cluster.isUsedUp ||= world.mayHaveLeftovers && pins.length > 0
-    if (world.mayHaveLeftovers && pins.length > 0) return
-    demand(
-      pins.length === 0,
-      'surplus',
-      `after all removals, these stay: ${pins.map(({ type, name }) => `${type} "${name}"`)}`
-    )
-    await collect(client.purgePins({ all: true }))
-    for (const { daemon } of world.withUnknownBlocks) await daemon.ctl('ipfs', 'gc', '--local', '--collect-unknown')
-    if (cluster.mayKeepGarbage) return
-    const errors = Object.values((await client.repoGc()).peerMap).map(({ error }) => error)
-    const copiesOf = await readCopies(world, world.blocks)
-    const keepers = new Set(world.blocks.flatMap((block) => copiesOf(block).map(({ daemon }) => daemon.name)))
-    for (const { cid } of cluster.storing ? sampleOf(world.blocks) : [])
-      if (await cluster.storing!.read(cid)) keepers.add('the storing member')
-    if (keepers.size === 0) return
-    const kept = world.entries.flatMap(({ item: { name, blocks } }) => {
-      const { length } = blocks.filter((block) => copiesOf(block).length > 0)
-      return length > 0 ? `${length} of ${blocks.length} blocks of ${name}` : []
-    })
-    const { copies } = await client.statusCount()
-    const message = `after all removals, ${[...keepers]} keep ${kept.join(', ')}. ${errors.join(' ')} ${JSON.stringify(copies)}`
-    throw new Violation('garbage', message)
-  })
+  await world.eventually(
+    async () => {
+      const pins = await cluster.pins()
+      cluster.isUsedUp ||= world.mayHaveLeftovers && pins.length > 0
+      if (world.mayHaveLeftovers && pins.length > 0) return
+      demand(
+        pins.length === 0,
+        'surplus',
+        `after all removals, these stay: ${pins.map(({ type, name }) => `${type} "${name}"`)}`
+      )
+      await collect(client.purgePins({ all: true }))
+      for (const { daemon } of world.withUnknownBlocks) await daemon.ctl('ipfs', 'gc', '--local', '--collect-unknown')
+      if (cluster.mayKeepGarbage) return
+      const errors = Object.values((await client.repoGc()).peerMap).map(({ error }) => error)
+      const copiesOf = await readCopies(world, world.blocks)
+      const keepers = new Set(world.blocks.flatMap((block) => copiesOf(block).map(({ daemon }) => daemon.name)))
+      for (const { cid } of cluster.storing ? sampleOf(world.blocks) : [])
+        if (await cluster.storing!.read(cid)) keepers.add('the storing member')
+      if (keepers.size === 0) return
+      const kept = world.entries.flatMap(({ item: { name, blocks } }) => {
+        const { length } = blocks.filter((block) => copiesOf(block).length > 0)
+        return length > 0 ? `${length} of ${blocks.length} blocks of ${name}` : []
+      })
+      const { copies } = await client.statusCount()
+      const message = `after all removals, ${[...keepers]} keep ${kept.join(', ')}. ${errors.join(' ')} ${JSON.stringify(copies)}`
+      throw new Violation('garbage', message)
+    },
+    world.hadFault ? ABANDONED_UPLOAD_MS : 0
+  )
   await emptyMirror(world)
 }

@@ -54,7 +54,7 @@ export async function endTakedown(world: World): Promise<void> {
         demand(state === 'idle', 'not-erased', `the worker of ${daemon.name} is ${state}`)
       }
     })
-    for (const tree of erased.trees) await followTree(world, tree)
+    for (const tree of erased.trees) await followTree(world, tree, world.hadFault)
     // No search finds an entry whose content is collected.
     const cids = erased.entries.map(({ item }) => item.cid)
     for (const owner of cluster.setup['keep-removed'] ? [] : world.owners.keys())

@@ -27,7 +27,7 @@ export function canChange(world: World, tree: Tree, copies = tree.copies): boole
  * Reads the DAG below a root. Only blocks that the model has not seen are read from the peers, so that silent damage
  * stays silent. Each of those must have `copies` copies.
  */
-async function readDag(world: World, root: string, copies: number) {
+async function readDag(world: World, root: string, copies: number, check: typeof demand) {
   const known = new Map(world.blocks.map(({ key, bytes }) => [key, bytes]))
   const blocks = new Map<string, Block>()
   const files = new Map<string, StoredFile>()
@@ -36,7 +36,7 @@ async function readDag(world: World, root: string, copies: number) {
   async function read(cid: string, key: string): Promise<Buffer> {
     const found = (await Promise.all(world.cluster.running.map((peer) => peer.read(cid)))).filter((it) => !!it)
     const message = `the new block ${cid} of an acknowledged tree has ${found.length} of ${copies} copies`
-    demandNow(found.length >= copies, 'few-copies', message)
+    check(found.length >= copies, 'few-copies', message)
     known.set(key, found[0]!)
     return found[0]!
   }
@@ -84,12 +84,16 @@ async function readRoots(world: World, tree: Tree): Promise<{ root: string; oute
 /**
  * Call it after each request for a change, also if that was refused. It checks that the tree has exactly the files of
  * the model, and moves the tree's claims to its new roots.
+ *
+ * @param isLate - set if faults may have come between the change and this call, so that the peers may still be finding their blocks
  */
-export async function followTree(world: World, tree: Tree): Promise<void> {
+export async function followTree(world: World, tree: Tree, isLate = false): Promise<void> {
   const cids = await world.eventually(() => readRoots(world, tree))
   const copies = minimumOf(world, tree.copies)
-  const inner = await readDag(world, cids.root, copies)
-  const outer = cids.outer === undefined ? undefined : await readDag(world, cids.outer, copies)
+  const read = (cid: string) =>
+    isLate ? world.eventually(() => readDag(world, cid, copies, demand)) : readDag(world, cid, copies, demandNow)
+  const inner = await read(cids.root)
+  const outer = cids.outer === undefined ? undefined : await read(cids.outer)
   const { files } = tree
   for (const path of new Set([...files.keys(), ...inner.files.keys()])) {
     const [found, expected] = [inner.files.get(path)?.bytes, files.get(path)]
