@@ -45,6 +45,7 @@ const MAX_DEPTH = 256
 const [ADDED, REMOVED, MODIFIED] = [0, 1, 2]
 /** Estimated memory of one link's name and CID, not counting their characters. */
 const LINK_BYTES = 200
+const LINKS_PER_TURN = 4096
 
 interface Block {
   readonly cid: CID
@@ -169,7 +170,10 @@ async function* changes(
     const more = bytes.length + LINK_BYTES * node.linkCount
     heldBytes += more
     allowance.hold(more)
-    return node.links().map((link, at) => [node.name(at) ?? '', link])
+    const links: (readonly [string, string])[] = []
+    for (let at = 0; at < node.linkCount; at++)
+      if (links.push([node.name(at) ?? '', node.link(at)]) % LINKS_PER_TURN === 0) await allowance.turn(0)
+    return links
   }
   const [old, fresh] = [await linksOf(before), await linksOf(after)]
   if (old === undefined || fresh === undefined || old.length + fresh.length === 0)

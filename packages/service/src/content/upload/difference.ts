@@ -43,7 +43,7 @@ const OPENS_AT_ONCE = 1024
 /** The memory for one CID in the sets, at their lowest load and while they grow. */
 const ENTRY_BYTES = 64
 /** The work of a request is counted in frames and links. After this many, it pays for memory and lets others run. */
-const STEPS_PER_TURN = 1024
+const STEPS_PER_TURN = 256
 /** A link may be repeated, as in a file of zeros, so there may be more steps than distinct blocks. */
 const MAX_STEPS = 8 * syncLimits.blocks
 const MAX_NOTE_BYTES = 64 * 1024
@@ -141,7 +141,10 @@ export class Difference {
       if (!matchesCid(cid, bytes)) throw new BadRequestError(`the bytes of the block ${cid} do not hash to it`)
       if (denyList !== undefined && isDenied(denyList.get(), cid))
         throw new DeniedBlockError(cid, file, Uint8Array.from(bytes))
-      for (const link of linksOfNew(cid, bytes)) await this.#link(Buffer.from(link, 'latin1'))
+      const node = pbNodeOf(cid, bytes)
+      if (node === undefined && cid.code !== RAW)
+        throw new BadRequestError(`the block ${cid} is neither raw nor valid DAG-PB`)
+      for (const link of linksOf(node)) await this.#link(link)
       if (!this.#fresh.addBytes(cid.bytes)) throw new BadRequestError(`the block ${cid} was sent twice`)
       yield { cid: cidText(cid), packedCid: packCid(cid), bytes, isHashed: true }
     }
@@ -208,8 +211,8 @@ export class Difference {
     for await (const { cid, bytes } of this.#read(cids)) {
       if (denyList !== undefined && isDenied(denyList.get(), cid)) throw new DeniedBlockError(cid)
       if (bytes === undefined) throw new ApiError('content-not-found', `no peer has the block ${cid} of the base`)
-      for (const link of pbNodeOf(cid, bytes)?.links() ?? []) {
-        this.#old.addBytes(Buffer.from(link, 'latin1'))
+      for (const link of linksOf(pbNodeOf(cid, bytes))) {
+        this.#old.addBytes(link)
         const pause = this.#step()
         if (pause !== undefined) await pause
       }
@@ -266,10 +269,9 @@ function pbNodeOf(cid: CID, bytes: Uint8Array): PbNode | undefined {
   }
 }
 
-function linksOfNew(cid: CID, bytes: Uint8Array): string[] {
-  const links = cid.code === RAW ? [] : pbNodeOf(cid, bytes)?.links()
-  if (links === undefined) throw new BadRequestError(`the block ${cid} is neither raw nor valid DAG-PB`)
-  return links
+/** Yields one link at a time, because a list of 50,000 keeps the garbage collector busy for a long turn. */
+function* linksOf(node: PbNode | undefined): Generator<Uint8Array> {
+  for (let at = 0; node !== undefined && at < node.linkCount; at++) yield Buffer.from(node.link(at), 'latin1')
 }
 
 /** The UnixFS data of a folder begins with the tag of its type, 0x08, and the type 1. */
