@@ -39,37 +39,53 @@ async function install(): Promise<void> {
   syncBuiltinESMExports()
 }
 
-/**
- * Runs `test`, and then ends all its processes and deletes all its files. Only one simulation can run at a time.
- *
- * @param onTask - receives a line for each event
- */
-export async function simulate<T>(
-  seed: number,
-  test: () => Promise<T>,
-  onTask?: (line: string) => void
-): Promise<Simulated<T>> {
+/** A simulation that a test drives in several steps. Between two steps, its time stands still. */
+export interface Simulation {
+  readonly kernel: Kernel
+  /** Runs the simulation until `step` has settled. */
+  run<T>(step: () => T | Promise<T>): Promise<T>
+  /** Ends all its processes and deletes all its files. */
+  end(): Promise<void>
+}
+
+/** Replaces the real platform for the time of `work`. */
+async function within<T>(own: Kernel, work: () => T | Promise<T>): Promise<T> {
+  if (isSimulating) throw new Error('A simulation is running already')
+  // An uncaught error ends only the simulated process in which it happens.
+  const listeners = CRASHES.map((name) => process.rawListeners(name))
+  for (const name of CRASHES) process.removeAllListeners(name).on(name, (error: unknown) => own.current.onError(error))
+  setKernel(own)
+  try {
+    return await work()
+  } finally {
+    setKernel(undefined)
+    for (const [at, name] of CRASHES.entries()) {
+      process.removeAllListeners(name)
+      for (const listener of listeners[at]!) process.on(name, listener as Loose)
+    }
+  }
+}
+
+export async function beginSimulation(seed: number): Promise<Simulation> {
   installed ??= install()
   await installed
   if (isSimulating) throw new Error('A simulation is running already')
   const own = new Kernel(seed, mkdtempSync(join(os.tmpdir(), 'quorate-sim-')))
   mkdirSync(join(own.folder, '.inodes'))
-  own.onTask = onTask
-  // An uncaught error ends only the simulated process in which it happens.
-  const listeners = CRASHES.map((name) => process.rawListeners(name))
-  for (const name of CRASHES) process.removeAllListeners(name).on(name, (error: unknown) => own.current.onError(error))
-  setKernel(own)
-  let outcome: PromiseSettledResult<T> | undefined
-  const tester = new Thread(own.machine('test'))
-  own.current = tester
-  try {
+  const tester = await within(own, () => new Thread(own.machine('test')))
+
+  async function run<T>(step: () => T | Promise<T>): Promise<T> {
+    let outcome: PromiseSettledResult<T> | undefined
+    own.current = tester
     tester.onError = (reason) => (outcome ??= { status: 'rejected', reason })
-    own.after(0, 'start', () => void Promise.allSettled([test()]).then(([result]) => (outcome ??= result)))
+    own.after(0, 'start', () => void Promise.allSettled([step()]).then(([result]) => (outcome ??= result)))
     if (!(await own.runUntil(() => outcome !== undefined)))
       throw new Error('The test waits for something that is not simulated')
     if (outcome!.status === 'rejected') throw outcome!.reason
-    return { value: outcome!.value, trace: own.trace, taskCount: own.taskCount, elapsedMs: own.nowMs }
-  } finally {
+    return outcome!.value
+  }
+
+  async function end(): Promise<void> {
     for (const thread of own.threads) if (thread !== tester) thread.end()
     // The test's HTTP agents outlive the simulation, and would keep its sockets.
     own.after(0, 'end', () => dropSockets(), tester)
@@ -79,12 +95,31 @@ export async function simulate<T>(
     await own.runUntil(() => isClean)
     for (const cache of caches().values()) cache.close()
     closeParsers()
-    setKernel(undefined)
-    for (const [at, name] of CRASHES.entries()) {
-      process.removeAllListeners(name)
-      for (const listener of listeners[at]!) process.on(name, listener as Loose)
-    }
-    rmSync(own.folder, { recursive: true, force: true })
+  }
+
+  return {
+    kernel: own,
+    run: (step) => within(own, () => run(step)),
+    end: () => within(own, end).finally(() => rmSync(own.folder, { recursive: true, force: true }))
+  }
+}
+
+/**
+ * Runs `test` in a simulation of its own. Only one simulation can run at a time.
+ *
+ * @param onTask - receives a line for each event
+ */
+export async function simulate<T>(
+  seed: number,
+  test: () => Promise<T>,
+  onTask?: (line: string) => void
+): Promise<Simulated<T>> {
+  const { kernel: own, run, end } = await beginSimulation(seed)
+  own.onTask = onTask
+  try {
+    return { value: await run(test), trace: own.trace, taskCount: own.taskCount, elapsedMs: own.nowMs }
+  } finally {
+    await end()
   }
 }
 
