@@ -148,11 +148,17 @@ export function replaceNetwork(): void {
     }
   })
   patch(tls, {
-    connect: (options, callback) =>
-      connectTls(
-        { ...options, socket: options.socket ?? connect({ port: options.port, host: options.host }) },
-        callback
-      )
+    connect({ onread, ...options }, callback) {
+      const socket = options.socket ?? connect({ port: options.port, host: options.host })
+      const secure = connectTls({ ...options, socket }, callback)
+      // Node ignores `onread` on top of an existing socket.
+      if (onread !== undefined)
+        secure.on('data', (chunk: Buffer) => {
+          for (let at = 0; at < chunk.length; at += onread.buffer.length)
+            if (onread.callback(chunk.copy(onread.buffer, 0, at), onread.buffer) === false) secure.pause()
+        })
+      return secure
+    }
   })
   patch(http.Agent.prototype, {
     createConnection: connect,
