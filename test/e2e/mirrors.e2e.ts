@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { it } from 'node:test'
+import { it } from '../platform/suite.ts'
 import { inlineCid, untilStatus } from './support/content.ts'
 import { Daemon, run, until } from './support/daemon.ts'
 import {

@@ -452,7 +452,8 @@ class Libp2pGossip implements Gossip {
       return false
     }
     if (!received.isGenuine()) throw new MalformedError(`the description of ${record.peerId} was not signed by it`)
-    if (this.#refusalOf(record) === undefined) return true
+    // This node must hear what others say about its earlier descriptions, or it could not contradict that it has left.
+    if (record.peerId === this.#record.peerId || this.#refusalOf(record) === undefined) return true
     unlisted.add(record.peerId)
     return false
   }
