@@ -63,6 +63,11 @@ const RETRY_LONGEST_MS = 5 * 60_000
  * uploads and reads to release a block that must be wiped.
  */
 const WAIT_MS = 30_000
+/**
+ * How long a wipe waits for this peer to fetch the current versions of trees. An older version may need blocks below
+ * the erased one, which would then stay on disk.
+ */
+const CATCH_UP_MS = 5000
 const ANSWER_MS = 1000
 const POLL_MS = 25
 /**
@@ -282,7 +287,7 @@ export class Erasing extends LoopWorker {
       affected = [...lists.keys()]
       if (lists.size === 0) return
       // Wait again, because more claims may have been removed while the lists were prepared.
-      await this.#awaitTracker(signal)
+      await this.#awaitTracker(signal, performance.now() + CATCH_UP_MS)
       const kept = await this.#wipe([...lists.values()], signal)
       const completed = new Map(this.#completed.entries().filter(([hash]) => this.#erasedBlocks().has(hash)))
       const ended: DeniedBlock[] = []
@@ -398,14 +403,16 @@ export class Erasing extends LoopWorker {
   /**
    * Waits until the IPFS node has dropped every pin whose last claim was removed before this call, except the last
    * versions of trees.
+   *
+   * @param untilMs - until then, it also waits for those versions to be replaced, on the clock of `performance.now()`
    */
-  async #awaitTracker(signal: AbortSignal): Promise<void> {
+  async #awaitTracker(signal: AbortSignal, untilMs = 0): Promise<void> {
     const { connector, pins, tracker, lookUp } = this.#parts
     const call = { signal }
     await pins.allFollowed(call)
     await tracker.releaseKept()
     const isLeft = async (cid: CidString): Promise<boolean> => {
-      if (tracker.versions.has(cid)) return false
+      if (tracker.versions.has(cid) && performance.now() >= untilMs) return false
       const { pin, kept } = await lookUp(cid, call)
       return pin === undefined && kept === undefined && (await connector.pinLsCid(cid, call)) !== undefined
     }
