@@ -23,14 +23,13 @@ trap 'pass_on USR2' USR2
 
 # Runs a command that quorate-offline and signals can end, and returns its exit code.
 await() {
-  "$@" &
+  # A new child has the traps of this shell until it runs its first command, and would lose a signal until then.
+  touch "$run/forking"
+  { rm -f "$run/forking"; exec "$@"; } &
+  while [ -e "$run/forking" ] && kill -0 $! 2> /dev/null; do sleep 0.01; done
   child=$!
   echo "$child" > "$run/pid"
-  if $is_stopping || { [ "$1" != flock ] && [ -e "$run/asked" ]; }; then
-    # A new child has the traps of this shell until it has started its command, and would lose the signal.
-    sleep 0.2
-    pass_on TERM
-  fi
+  if $is_stopping || { [ "$1" != flock ] && [ -e "$run/asked" ]; }; then pass_on TERM; fi
   # A signal interrupts `wait`.
   while wait "$child"; code=$?; kill -0 "$child" 2> /dev/null; do :; done
   child=
