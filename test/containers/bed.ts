@@ -20,10 +20,9 @@ function findObstacle(): string | false {
   if (!existsSync('/sys/fs/cgroup/memory/tasks')) return 'the test bed needs version 1 of cgroups'
   if (spawnSync('unshare', ['--mount', '--net', '--pid', '--uts', '--ipc', '--cgroup', '--fork', 'true']).status !== 0)
     return 'the test bed needs `unshare` and the right to create namespaces'
-  const missing = Object.entries({ debootstrap: 'base.done', micromamba: 'conda.done' }).find(
-    ([program, result]) => !existsSync(join(CACHE, result)) && spawnSync(program, ['--version']).status !== 0
-  )
-  return missing === undefined ? false : `the test bed needs \`${missing[0]}\` to download its programs`
+  const has = (program: string): boolean => spawnSync(program, ['--version']).status === 0
+  if (!has('debootstrap') && !has('apt-get')) return 'the test bed needs `debootstrap` or `apt-get` to download Debian'
+  return !has('micromamba') && !existsSync(join(CACHE, 'conda.done')) && 'the test bed needs `micromamba`'
 }
 
 /** Why this machine cannot run a bed, for the option `skip` of a test. */

@@ -27,6 +27,13 @@ once() {
 # The namespaces take the mounts and processes of the installers with them.
 isolated() { unshare --mount --pid --fork --kill-child "$@"; }
 
+# debootstrap consists of shell scripts, so it also runs from its unpacked package.
+install_debootstrap() {
+  mkdir debootstrap
+  (cd debootstrap && { apt-get download debootstrap || { apt-get update && apt-get download debootstrap; }; })
+  dpkg-deb --extract debootstrap/*.deb debootstrap
+}
+
 install_base() {
   isolated debootstrap --variant=minbase --include=tini,libstdc++6 trixie base http://deb.debian.org/debian
   rm -f base/var/cache/apt/archives/*.deb
@@ -55,6 +62,10 @@ install_systemd() {
   chroot systemd systemctl mask systemd-sysctl systemd-binfmt systemd-modules-load
 }
 
+if ! command -v debootstrap >/dev/null; then
+  once debootstrap unpacked
+  export PATH=$PATH:$PWD/debootstrap/usr/sbin DEBOOTSTRAP_DIR=$PWD/debootstrap/usr/share/debootstrap
+fi
 [ "${2:-}" != systemd ] || {
   once systemd "$SYSTEMD"
   exit
