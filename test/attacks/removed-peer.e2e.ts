@@ -4,9 +4,9 @@
  */
 
 import assert from 'node:assert/strict'
-import { after, before, describe, it } from 'node:test'
 import { absentCid, allocationsOf } from '../e2e/support/content.ts'
 import { bootstrapCluster, cleanUp, Daemon, secret, until } from '../e2e/support/daemon.ts'
+import { after, before, describe, it } from '../platform/suite.ts'
 
 describe('a removed peer that still knows the secret', () => {
   const oldSecret = secret()

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { after, before, describe, it } from 'node:test'
 import { createClient, type QuorateClient } from '@quorate/client'
+import { after, before, describe, it } from '../platform/suite.ts'
 import { bootstrapCluster, cleanUp, type Daemon } from './support/daemon.ts'
 
 const env = { CLUSTER_KEEPREMOVED: '1h' }

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { after, before, describe, it } from 'node:test'
+import { after, before, describe, it } from '../platform/suite.ts'
 import { absentCid, allocationsOf, rawCid, readContent, untilStatus } from './support/content.ts'
 import { cleanUp, type Daemon, initPeers, until } from './support/daemon.ts'
 import { leaderOf } from './support/leader.ts'

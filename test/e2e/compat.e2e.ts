@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { after, describe, it } from 'node:test'
+import { after, describe, it } from '../platform/suite.ts'
 import { absentCid, allocationsOf, localStatus } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, until } from './support/daemon.ts'
 import { ipfsClusterFolder, type Sections } from './support/ipfs-cluster-folder.ts'

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { it } from 'node:test'
+import { it } from '../platform/suite.ts'
 import { readContent, untilStatus } from './support/content.ts'
 import { cleanUp, Daemon, secret } from './support/daemon.ts'
 

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { after, before, describe, it } from 'node:test'
+import { after, before, describe, it } from '../platform/suite.ts'
 import { absentCid, allocationsOf } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, initPeers, secret, until } from './support/daemon.ts'
 import { PinLoad } from './support/pin-load.ts'

@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { after, it } from 'node:test'
+import { after, it } from '../platform/suite.ts'
 import { folderBytes, readContent, untilStatus } from './support/content.ts'
 import { cleanUp, Daemon, until } from './support/daemon.ts'
 

@@ -5,7 +5,7 @@
  */
 
 import assert from 'node:assert/strict'
-import { after, before, describe, it } from 'node:test'
+import { after, before, describe, it } from '../platform/suite.ts'
 import { absentCid, allocationsOf } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon } from './support/daemon.ts'
 import { leaderOf } from './support/leader.ts'

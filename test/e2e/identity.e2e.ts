@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { access, cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { after, describe, it } from 'node:test'
+import { after, describe, it } from '../platform/suite.ts'
 import { absentCid, allocationsOf } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, initPeers, run, until } from './support/daemon.ts'
 import { PinLoad } from './support/pin-load.ts'

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { after, describe, it } from 'node:test'
 import { createClient, type QuorateClient } from '@quorate/client'
+import { after, describe, it } from '../platform/suite.ts'
 import { rawCid } from './support/content.ts'
 import { cleanUp, Daemon, freePort, secret, until } from './support/daemon.ts'
 import { succeed } from './support/sharded.ts'

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { after, before, describe, it } from 'node:test'
 import type { PinManyItem } from '@quorate/client'
 import { testCid } from '../../packages/service/test/state/fixtures.ts'
+import { after, before, describe, it } from '../platform/suite.ts'
 import { bootstrapCluster, cleanUp, type Daemon } from './support/daemon.ts'
 
 describe('importing a CID that is pinned', () => {

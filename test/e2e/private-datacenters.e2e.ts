@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { it } from 'node:test'
+import { it } from '../platform/suite.ts'
 import { readContent } from './support/content.ts'
 import { Daemon, freePort, secret, until } from './support/daemon.ts'
 

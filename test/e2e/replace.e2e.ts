@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { after, before, it } from 'node:test'
 import { createClient, type QuorateClient } from '@quorate/client'
 import type { PinOptions } from '@quorate/client/api'
+import { after, before, it } from '../platform/suite.ts'
 import { allocationsOf, inlineCid, rawCid, readContent } from './support/content.ts'
 import { cleanUp, Daemon, freePort, secret, until } from './support/daemon.ts'
 import { succeed } from './support/sharded.ts'

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { after, before, it } from 'node:test'
+import { after, before, it } from '../platform/suite.ts'
 import { readContent, untilStatus, whileFrozen } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, until } from './support/daemon.ts'
 

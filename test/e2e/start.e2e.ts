@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { after, describe, it } from 'node:test'
+import { after, describe, it } from '../platform/suite.ts'
 import { folderBytes, untilStatus } from './support/content.ts'
-import { bootstrapCluster, cleanUp, type Daemon, freePort, initPeers, secret, until } from './support/daemon.ts'
+import { bootstrapCluster, cleanUp, type Daemon, freePort, initPeers, run, secret, until } from './support/daemon.ts'
 
 const MIB = 1024 * 1024
 
@@ -177,13 +177,8 @@ describe('bootstrap', () => {
 
   it('keeps a second daemon out of a folder', async () => {
     const first = daemons[0]!
-    const { spawnSync } = await import('node:child_process')
-    const [program, ...words] = first.programs.service
-    const { status, stderr } = spawnSync(program!, [...words, '--config', first.folder, 'daemon'], {
-      encoding: 'utf8',
-      timeout: 30_000
-    })
-    assert.equal(status, 1)
+    const { code, stderr } = await run(first.programs.service, ['--config', first.folder, 'daemon'])
+    assert.equal(code, 1)
     assert.match(stderr, /cannot lock .*cluster\.lock/)
   })
 

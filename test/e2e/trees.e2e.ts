@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { after, before, it } from 'node:test'
 import { createClient, type QuorateClient } from '@quorate/client'
 import type { OwnerChanges } from '@quorate/client/api'
+import { after, before, it } from '../platform/suite.ts'
 import { bootstrapCluster, cleanUp, Daemon, secret, until } from './support/daemon.ts'
 import { leaderOf } from './support/leader.ts'
 

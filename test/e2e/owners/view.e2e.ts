@@ -1,9 +1,9 @@
 /** Every route of the REST API with two owners and the operators, on a server and on a client: nobody learns about or changes what another has. */
 
 import assert from 'node:assert/strict'
-import { after, before, describe, it } from 'node:test'
 import { createClient, type QuorateClient } from '@quorate/client'
 import { ownerHeader } from '@quorate/client/api'
+import { after, before, describe, it } from '../../platform/suite.ts'
 import { inlineCid, rawCid } from '../support/content.ts'
 import { cleanUp, Daemon, run, secret, until } from '../support/daemon.ts'
 import { allRoutes, cases, ownerRoutes, type Request, reading, resolving, type Target, upload } from './view-cases.ts'
