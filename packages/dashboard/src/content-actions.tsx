@@ -3,6 +3,7 @@
 import { type ContentEntry, stepsToPublicLinks } from '@quorate/client'
 import { client, downloadUrlOf, gatewayLink } from './api.ts'
 import { copyText, showError, showNotice } from './dialog.tsx'
+import { shortName } from './format.ts'
 import { isOperator, session } from './session.ts'
 
 /** A file, a folder or anything else that the page can show. */
@@ -54,7 +55,7 @@ export function DownloadButton({ content, isInRow = false }: ButtonProps) {
     <button
       type="button"
       class={isInRow || type === 'directory' ? '' : 'primary'}
-      aria-label={isInRow ? `Download ${content.name}` : undefined}
+      aria-label={isInRow ? `Download ${shortName(content.name)}` : undefined}
       title={type === 'directory' ? 'Download the folder as a TAR file' : undefined}
       onClick={() => void download(content).catch(showError)}
     >
@@ -68,7 +69,7 @@ export const CopyLinkButton = ({ content, isInRow = false }: ButtonProps) => (
   <button
     type="button"
     class="copy-link"
-    aria-label={isInRow ? `Copy link to ${content.name}` : undefined}
+    aria-label={isInRow ? `Copy link to ${shortName(content.name)}` : undefined}
     onClick={() => copyPublicLink(content.entry.cid, content.entry.type === 'file' ? fileNameOf(content) : '')}
   >
     Copy link

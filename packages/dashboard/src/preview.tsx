@@ -9,6 +9,7 @@ import { useRef, useState } from 'preact/hooks'
 import { client, downloadUrlOf } from './api.ts'
 import { type Content, fileNameOf } from './content-actions.tsx'
 import { reporting } from './dialog.tsx'
+import { shortName } from './format.ts'
 import { Failure } from './parts.tsx'
 import { useRead } from './use-read.ts'
 
@@ -65,7 +66,7 @@ export function Preview({ content }: { readonly content: Content }) {
     src: value,
     controls: true,
     preload: 'metadata',
-    'aria-label': `Preview of ${content.name}`,
+    'aria-label': `Preview of ${shortName(content.name)}`,
     onLoadedMetadata: ({ currentTarget }: { readonly currentTarget: HTMLMediaElement }) => {
       if (position.current !== undefined) currentTarget.currentTime = position.current
     },
@@ -79,7 +80,7 @@ export function Preview({ content }: { readonly content: Content }) {
   } as const
   return (
     <section class="preview" aria-label="Preview">
-      {kind === 'image' && <img src={value} alt={`Preview of ${content.name}`} onError={fail} />}
+      {kind === 'image' && <img src={value} alt={`Preview of ${shortName(content.name)}`} onError={fail} />}
       {kind === 'audio' && <audio {...player} />}
       {kind === 'video' && <video {...player} />}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the text scrolls, which must work with the keyboard */}
