@@ -34,6 +34,7 @@ import { runFailoverBench, shortFailover } from './peers/failover.ts'
 import { runSnapshotBench, shortSnapshot } from './peers/snapshot.ts'
 import { runCommitsBench, shortCommits } from './raft/commits.ts'
 import { runReadsBench, shortReads } from './raft/reads.ts'
+import { runScaleBench, scaleNames } from './scale.ts'
 import { runStoreBench, storeNames } from './store/run.ts'
 import { runSyncBench } from './sync.ts'
 import { runTreeWritesBench } from './tree-writes.ts'
@@ -159,8 +160,8 @@ const groups = new Map<string, readonly string[]>([
   ['lab', labNames]
 ])
 const names = values.only?.split(',').flatMap((name) => groups.get(name) ?? name) ?? known
-/** These take more than an hour, so they run only if they are named. */
-const long = [HOUR_NAME, HELD_PINS_NAME]
+/** These take very long or need much memory, so they run only if they are named. */
+const long = [HOUR_NAME, HELD_PINS_NAME, ...scaleNames]
 const unknown = names.find((name) => !long.includes(name) && !known.includes(name))
 if (unknown !== undefined)
   refuse(`There is no benchmark ${unknown}. Choose from cold, store, lab, ${[...long, ...known].join(', ')}`)
@@ -168,6 +169,7 @@ buildPrograms()
 await runColdBench(names, init)
 for (const [name, run] of Object.entries(benchmarks)) if (names.includes(name)) await run(init.short)
 if (names.includes(HELD_PINS_NAME)) await runHeldPinsBench(init)
+await runScaleBench(names, init.short)
 await runStoreBench(names, init)
 await runLabBench(names, init)
 // These share their peers.

@@ -1,4 +1,4 @@
-/** The private packages reach users inside the libraries (decision 0026). `test/e2e/package.e2e.ts` installs them, and this checks their manifests. */
+/** The private packages reach users inside the libraries (decision 0026). `test/e2e/package.release.e2e.ts` installs them, and this checks their manifests. */
 
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'

@@ -10,14 +10,14 @@ export const shownBy = {
   routes: ['packages/service/test/api/rest/routes.test.ts', 'answer the client, and pass its parameters to the peer'],
   paths: ['packages/service/test/api/rest/routes.test.ts', 'accept both forms of the path of a pin'],
   mistakes: ['packages/service/test/api/rest/routes.test.ts', 'has status 400 and no side effects'],
-  uploads: ['packages/service/test/api/rest/add.test.ts', 'has one line for each output, or is one array'],
+  uploads: ['packages/service/test/api/rest/add.slow.test.ts', 'has one line for each output, or is one array'],
   tokens: ['packages/http/test/access.test.ts', 'is possible with a JSON Web Token, as in IPFS Cluster'],
   pinningTokens: [
     'packages/service/test/api/pinning-service/pinning-api.test.ts',
     'returns a JSON Web Token for a user, which ipfs pin remote can send'
   ],
   health: [
-    'packages/http/test/http-listener.test.ts',
+    'packages/http/test/http-listener.slow.test.ts',
     'requires credentials except for /health and preflight requests'
   ],
   pinning: ['packages/service/test/api/pinning-service/pinning-api.test.ts', 'pins, tells the status, and removes'],
@@ -45,10 +45,10 @@ export const shownBy = {
   ctl: ['test/e2e/clients.e2e.ts', 'prints what quorate-ctl prints, for every command'],
   ctlFlags: ['test/e2e/clients.e2e.ts', 'has each flag of ipfs-cluster-ctl with the same effect'],
   daemonFlags: [
-    'packages/service/test/cli/main.test.ts',
+    'packages/service/test/cli/main.slow.test.ts',
     'hands over its options and returns the exit code of the daemon'
   ],
-  initFlags: ['packages/service/test/cli/main.test.ts', 'takes peers, ports and the IPFS node'],
+  initFlags: ['packages/service/test/cli/main.slow.test.ts', 'takes peers, ports and the IPFS node'],
   state: ['test/e2e/state.e2e.ts', 'gives its pins away by export, cleanup and import'],
   flags: ['test/conformance/compatibility-page.test.ts', 'has the flags of ipfs-cluster-ctl and ipfs-cluster-service'],
   keys: ['packages/config/test/schema.test.ts', 'contain every key that IPFS Cluster writes'],

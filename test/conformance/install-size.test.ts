@@ -1,4 +1,4 @@
-/** The number of packages in the lock file must not grow unnoticed. `test/e2e/readme.e2e.ts` checks the published package in the same way. */
+/** The number of packages in the lock file must not grow unnoticed. `test/e2e/readme.scaled.e2e.ts` checks the published package in the same way. */
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'

@@ -208,7 +208,7 @@ const twoAgents: readonly Row[] = [
   ['On a new agent, `members` lists only the agent itself', ['isolated']],
   [
     'To join, a node needs the address of only one member. It learns about the other members by gossip',
-    ['client', 'fifty']
+    ['client', 'manyNodes']
   ],
   ['A new node can join through a client as well as through a server', ['joined', 'secondClient']],
   [
@@ -255,7 +255,7 @@ const twoAgents: readonly Row[] = [
     ['joined'],
     'An extra column shows the datacenter, as in later versions of Consul'
   ],
-  ['Every node learns about all members of the cluster', ['client', 'fifty']],
+  ['Every node learns about all members of the cluster', ['client', 'manyNodes']],
   [
     'Nodes can find each other by a shared cluster name, without any configured address',
     ['noAddress', 'byName', 'atlas'],

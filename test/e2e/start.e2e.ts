@@ -37,7 +37,6 @@ async function fixedPeerset(
     const file = join(daemon.folder, 'service.json')
     const config = JSON.parse(await readFile(file, 'utf8')) as { consensus: { raft: Record<string, unknown> } }
     config.consensus.raft.init_peerset = peerset
-    config.consensus.raft.wait_for_leader_timeout = '20s'
     await writeFile(file, JSON.stringify(config, null, 2))
     await writeFile(join(daemon.folder, 'peerstore'), `${addressOf(daemons[(at + count - 1) % count]!)}\n`)
   }

@@ -1,10 +1,8 @@
 /**
- * Uploads of 1 GB (5 GB before a release) while peers are killed and restarted: what was acknowledged is on every peer at the end, and memory does not grow.
+ * Uploads while peers are killed and restarted: what was acknowledged is on every peer at the end, and memory does not grow.
  * Peers are killed only in the first half, because a restart would hide a leak.
  *
- * `QUORATE_UPLOAD_MB` sets another amount:
- *
- *     QUORATE_UPLOAD_MB=10000 node --conditions=quorate-source --test test/e2e/uploads.e2e.ts
+ * The benchmark `killed-uploads` sets `QUORATE_UPLOAD_MB`.
  */
 
 import assert from 'node:assert/strict'
@@ -13,10 +11,9 @@ import { after, before, describe, it } from 'node:test'
 import { buildPrograms } from '../tools/build-programs.ts'
 import { readContent, untilStatus } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon } from './support/daemon.ts'
-import { tier } from './support/tier.ts'
 
 /** More than the limit of memory, and enough for a kill of each peer. */
-const MEGABYTES = Number(process.env.QUORATE_UPLOAD_MB ?? (tier === 'release' ? 5000 : 640))
+const MEGABYTES = Number(process.env.QUORATE_UPLOAD_MB ?? 640)
 const FILE_MB = 20
 const CHUNK_BYTES = 250_000
 const CHUNKS = (FILE_MB * 1_000_000) / CHUNK_BYTES

@@ -1,4 +1,4 @@
-/** The format of `report.json`, which a run writes for people and for `nemesis.e2e.ts`. */
+/** The format of `report.json`, which a run writes for people and for `nemesis.scaled.e2e.ts`. */
 
 import type { FaultName } from './faults.ts'
 

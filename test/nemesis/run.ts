@@ -1,6 +1,6 @@
 /**
  * Runs real daemons with real faults while clients use them, and checks what the clients saw. Run it with `node --conditions=quorate-source
- * test/nemesis/run.ts --minutes=10 --faults=kill,pause`. `nemesis.e2e.ts` makes a short run.
+ * test/nemesis/run.ts --minutes=10 --faults=kill,pause`. `nemesis.scaled.e2e.ts` makes a short run.
  *
  * The exit code is 0 if the history is linearizable, no acknowledged write is lost, all peers agree and are ready, and all processes ended normally.
  * The report, the history and the logs are written to the folder of `--out`. Without `--out` they are kept only after a failure.

@@ -31,5 +31,3 @@ function simulated<Declare extends (...args: Loose[]) => unknown>(declare: Decla
 export const it = simulated(test.it)
 export const before = simulated(test.before)
 export const after = simulated(test.after)
-export const beforeEach = simulated(test.beforeEach)
-export const afterEach = simulated(test.afterEach)

@@ -9,7 +9,7 @@ import { buildPrograms } from './build-programs.ts'
 const KINDS: Readonly<Record<string, (seed: number) => string>> = {
   raft: (seed) => `npm run test:simulation -- --seed=${seed} --seeds=100`,
   driver: (seed) => `npm run test:simulation -- --full --seed=${seed} --seeds=20`,
-  service: (seed) => `QUORATE_SEED=${seed} QUORATE_SEEDS=20 npm test -- group-commit.sim starts.sim kills.sim`,
+  service: (seed) => `QUORATE_SEED=${seed} QUORATE_SEEDS=20 npm test -- group-commit.scaled starts.scaled kills.sim`,
   model: (seed) => `npm run test:model -- --seed ${seed} --minutes 0 --shrink-minutes 0`,
   kubo: (seed) => `QUORATE_SEED=${seed} npm test -- kubo/commands kubo/files kubo-sites`,
   properties: (seed) => `QUORATE_SEED=${seed} npm test -- $(git grep -l "from 'fast-check'" -- '*.test.ts')`

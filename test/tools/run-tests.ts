@@ -11,6 +11,7 @@ import { buildPrograms } from './build-programs.ts'
 import { deleteSettings, WITHOUT_AWS } from './runner/environment.ts'
 import { GROUPS, type Job, jobsOf, type Selection, shareProcesses } from './runner/plan.ts'
 import { runInPool } from './runner/pool.ts'
+import { openProgress } from './runner/progress.ts'
 import { type FileResult, mayRepeat, runFile } from './runner/run-file.ts'
 import { runStaticChecks } from './runner/static-checks.ts'
 import { seconds, sumUp } from './runner/totals.ts'
@@ -20,6 +21,8 @@ const GROUP_NAMES = ['check', ...GROUPS.map(({ name }) => name)]
 const USAGE = `Usage: npm test -- [options] [parts of paths]
   --tier=NAME    one of ${TIERS.join(', ')}
   --only=A,B     some of the groups ${GROUP_NAMES.join(', ')}
+  --continue     in the tier release, leave out the files that have passed on this commit
+  --allow-skips  do not fail if a test cannot run on this machine
   --list         print the files and run nothing
   --root=FOLDER  take the test files from another folder`
 
@@ -30,9 +33,19 @@ function refuse(message: string): never {
   process.exit(1)
 }
 
-function parse(): Selection & { root: string; groups: readonly string[]; checks: boolean; lists: boolean } {
+interface Command extends Selection {
+  readonly root: string
+  readonly groups: readonly string[]
+  readonly checks: boolean
+  readonly lists: boolean
+  readonly continues: boolean
+  readonly allowsSkips: boolean
+}
+
+function parse(): Command {
   const string = { type: 'string' } as const
-  const options = { tier: string, only: string, root: string, list: { type: 'boolean' } } as const
+  const flag = { type: 'boolean', default: false } as const
+  const options = { tier: string, only: string, root: string, list: flag, continue: flag, 'allow-skips': flag }
   try {
     const { values, positionals: words } = parseArgs({ options, allowPositionals: true })
     const named = TIERS.find((name) => name === values.tier)
@@ -47,7 +60,9 @@ function parse(): Selection & { root: string; groups: readonly string[]; checks:
       root: resolve(values.root ?? fileURLToPath(new URL('../..', import.meta.url))),
       groups: only ?? GROUP_NAMES,
       checks: only?.includes('check') ?? (tier !== 'release' && words.length === 0),
-      lists: values.list ?? false
+      lists: values.list,
+      continues: values.continue,
+      allowsSkips: values['allow-skips']
     }
   } catch (error) {
     return refuse((error as Error).message)
@@ -61,6 +76,10 @@ const allJobs = groups.flatMap((group) => jobsOf(root, group, command))
 const unused = words.find((word) => !allJobs.some(({ file }) => file.includes(word)))
 if (unused !== undefined) refuse(`No selected test file has "${unused}" in its path`)
 
+const progress = command.tier === 'release' ? openProgress(root) : undefined
+if (command.continues && progress === undefined)
+  refuse('--continue needs the tier release, and a checkout without uncommitted changes')
+
 const results: FileResult[] = []
 const repeated: FileResult[] = []
 
@@ -69,10 +88,16 @@ function print(result: FileResult): FileResult {
   return result
 }
 
+async function runJob(job: Job): Promise<FileResult> {
+  const result = (command.continues && progress?.passed(job.file)) || (await runFile(root, job))
+  progress?.note(result)
+  return print(result)
+}
+
 async function runJobs(jobs: readonly Job[]): Promise<void> {
   const again: Job[] = []
   const runOnce = async (job: Job): Promise<void> => {
-    const result = print(await runFile(root, job))
+    const result = await runJob(job)
     if (mayRepeat(result)) {
       repeated.push(result)
       again.push(job)
@@ -82,7 +107,7 @@ async function runJobs(jobs: readonly Job[]): Promise<void> {
   else await runInPool(jobs, runOnce)
   for (const job of again) {
     console.log(`\n── ${job.file} runs again, alone, because its cluster could not be set up`)
-    results.push(print(await runFile(root, job)))
+    results.push(await runJob(job))
   }
 }
 
@@ -90,6 +115,7 @@ if (command.lists) {
   for (const { file, tier } of allJobs) console.log(`${tier} ${file}`)
 } else {
   const isCi = !['', '0', 'false'].includes(process.env.CI ?? '')
+  const strictness = command.allowsSkips ? undefined : command.tier === 'release' ? 'release' : isCi ? 'ci' : undefined
   deleteSettings(process.env)
   Object.assign(process.env, WITHOUT_AWS)
   // Most of the time of a small test file or a short command goes into compiling what it imports.
@@ -103,7 +129,7 @@ if (command.lists) {
   if (script === 'check') await checked
   await runJobs(shareProcesses(root, allJobs))
   await checked
-  const { text, hasPassed } = sumUp({ results, repeated, isCi, durationMs: performance.now() })
+  const { text, hasPassed } = sumUp({ results, repeated, strictness, durationMs: performance.now() })
   console.log(text)
   process.exitCode = hasPassed ? 0 : 1
 }

@@ -1,5 +1,5 @@
 /**
- * Tests that every `IpfsConnector` must pass. They run on the embedded node (`embedded-connector.test.ts`) and on a Kubo daemon
+ * Tests that every `IpfsConnector` must pass. They run on the embedded node (`embedded-connector.slow.test.ts`) and on a Kubo daemon
  * (`kubo-connector.test.ts`). The content is random, so that a daemon can be used several times.
  */
 

@@ -1,5 +1,5 @@
 /**
- * The public surface of this checkout, and the files in `releases/` that hold the surface of each release. Called by `surface.test.ts` and `record.ts`.
+ * The public surface of this checkout, and the files in `releases/` that hold the surface of each release. Called by `surface.slow.test.ts` and `record.ts`.
  *
  * A file has a heading for each package entry, program and API. Each line below it is a fact: `path`, or `path: one | another`. A line that begins
  * with `- ` is a fact that is known not to hold, and the comment above it says why.

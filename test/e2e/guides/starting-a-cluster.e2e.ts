@@ -1,4 +1,4 @@
-/** The two ways in which IPFS Cluster's guide starts a cluster, as `docs/start/cluster.md` gives them. `../layouts/lan.e2e.ts` joins by invitations. */
+/** The two ways in which IPFS Cluster's guide starts a cluster, as `docs/start/cluster.md` gives them. `../layouts/lan.quick.e2e.ts` joins by invitations. */
 
 import assert from 'node:assert/strict'
 import { readFile, writeFile } from 'node:fs/promises'

@@ -1,4 +1,4 @@
-/** Damages one file of a data folder, as disks, backups and people do. Used by `damaged-folder.e2e.ts`. */
+/** Damages one file of a data folder, as disks, backups and people do. Used by `damaged-folder.scaled.e2e.ts`. */
 
 import { existsSync } from 'node:fs'
 import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'

@@ -1,4 +1,4 @@
-/** Generates small sites, and requests for them, for `kubo-sites.e2e.ts`. Each character of a name or a file is one byte. */
+/** Generates small sites, and requests for them, for `kubo-sites.scaled.e2e.ts`. Each character of a name or a file is one byte. */
 
 import { MEDIA_EXTENSIONS, PAGES, SAMPLES, utf8, WEB_EXTENSIONS } from './sample-files.ts'
 

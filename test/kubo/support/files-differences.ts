@@ -1,6 +1,6 @@
 /**
  * Where the proxy's `files` commands are meant to differ from those of Kubo. docs/reference/compatibility.md links to
- * this list. Each entry says to which steps it applies, and what `files.e2e.ts` then demands instead of equal trees.
+ * this list. Each entry says to which steps it applies, and what `files.scaled.e2e.ts` then demands instead of equal trees.
  */
 
 import { posix } from 'node:path'

@@ -1,4 +1,4 @@
-/** Generates the steps of `files.e2e.ts` from a seed. Most steps use paths that exist, and some have wrong input. */
+/** Generates the steps of `files.scaled.e2e.ts` from a seed. Most steps use paths that exist, and some have wrong input. */
 
 import type { Random } from '../../nemesis/random.ts'
 import { type Content, FOLDER } from './content.ts'

@@ -13,7 +13,8 @@ export interface Run {
   readonly results: readonly FileResult[]
   /** The first result of each file that ran twice. */
   readonly repeated: readonly FileResult[]
-  readonly isCi: boolean
+  /** Decides which skips fail the run. Undefined if none does. */
+  readonly strictness: 'ci' | 'release' | undefined
   readonly durationMs: number
 }
 
@@ -23,14 +24,16 @@ export const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 const firstLines = (text: string): string => text.trim().split('\n', MESSAGE_LINES).join('\n    ')
 
 /** @returns the text, whose last line is `N passed, N failed, N skipped` */
-export function sumUp({ results, repeated, isCi, durationMs }: Run): { text: string; hasPassed: boolean } {
+export function sumUp({ results, repeated, strictness, durationMs }: Run): { text: string; hasPassed: boolean } {
   const failuresOf = ({ file, failures }: FileResult): string[] =>
     failures.map(({ name, message }) => `${file}: ${name}: ${firstLines(message)}`)
   const failed = results.flatMap(failuresOf)
   const skipped: string[] = []
   for (const { file, skips } of results) {
     for (const { name, reason } of skips) {
-      if (isCi && !ALLOWED_SKIPS.includes(reason)) failed.push(`${file}: ${name}: CI allows no such skip: ${reason}`)
+      if (strictness === 'release') failed.push(`${file}: ${name}: a skip needs --allow-skips: ${reason}`)
+      else if (strictness === 'ci' && !ALLOWED_SKIPS.includes(reason))
+        failed.push(`${file}: ${name}: CI allows no such skip: ${reason}`)
       else skipped.push(`${file}: ${name}: ${reason}`)
     }
   }

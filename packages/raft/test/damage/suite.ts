@@ -1,4 +1,4 @@
-/** Runs many cases of damage. Each image is created once. Called by `damage.sim.ts` and `run.ts`. */
+/** Runs many cases of damage. Each image is created once. Called by `damage.scaled.sim.ts` and `run.ts`. */
 
 import type { LogStorage } from '../../src/ports.ts'
 import { runCase } from './case.ts'

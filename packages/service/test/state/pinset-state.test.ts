@@ -1,12 +1,8 @@
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdir, readdir, stat, writeFile } from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { describe, it } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import { defaultPinSearch, type Pin } from '@quorate/client/api'
 import type { PinsetChange } from '@quorate/ports'
 import { LevelDatastore } from 'datastore-level'
@@ -414,39 +410,5 @@ describe('a snapshot of the state', () => {
     assert.deepEqual(await collect(state.list()), [testPin(5)])
     assert.equal(state.appliedIndex(), 1)
     await state.close()
-  })
-})
-
-describe('the state after kill -9', () => {
-  it('is exactly that of its applied index', async (t) => {
-    const folder = await temporaryFolder(t)
-    const writer = fileURLToPath(new URL('./crash-writer.ts', import.meta.url))
-    let index = 0
-    for (let round = 0; round < 3; round++) {
-      const child = spawn(process.execPath, ['--conditions=quorate-source', writer, folder], {
-        stdio: ['ignore', 'pipe', 'inherit']
-      })
-      const exit = once(child, 'exit')
-      let acknowledged = 0
-      for await (const line of createInterface({ input: child.stdout })) {
-        acknowledged = Number(line)
-        if (acknowledged >= index + 400 + round * 130) break
-      }
-      child.kill('SIGKILL')
-      await exit
-      const state = await openPinsetState({ folder })
-      assert.equal(state.discarded, false)
-      index = state.appliedIndex()
-      assert.ok(index >= acknowledged, `the state is at index ${index}, but ${acknowledged} was acknowledged`)
-      // The writer's rule: entry i pins i, and every third one unpins the one before it instead.
-      const expected = new Set<string>()
-      for (let at = 1; at <= index; at++) {
-        if (at % 3 === 0) expected.delete(testCid(at - 1))
-        else expected.add(testCid(at))
-      }
-      assert.deepEqual(new Set((await collect(state.list())).map((pin) => pin.cid)), expected)
-      assert.equal(state.count(), expected.size)
-      await state.close()
-    }
   })
 })

@@ -1,5 +1,5 @@
 /**
- * Bounds that can be searched completely, beginning with a single election. `exhaustive.sim.ts` runs those that take seconds, and `run.ts --ladder`
+ * Bounds that can be searched completely, beginning with a single election. `exhaustive.release.sim.ts` runs those that take seconds, and `run.ts --ladder`
  * also the longer ones.
  */
 

@@ -13,7 +13,7 @@
  *
  * Many states need not be searched, because another state allows everything that they allow. Three files explain what is left out and why nothing is
  * lost by it: `network.ts` for messages, `nodes.ts` for nodes and `safety-history.ts` for votes. A plain search leaves nothing out, and
- * `reductions.sim.ts` compares the two.
+ * `reductions.release.sim.ts` compares the two.
  */
 
 import type { ClusterConfig, Term } from '../../../raft/src/core/types.ts'

@@ -47,7 +47,7 @@ const terms: readonly Rule[] = [
     ['storage/segment-log.ts persist', 'packages/base/src/disk/file-system.ts nodeFileSystem'],
     [
       'storage/stories/acknowledged-is-synced.txt',
-      'storage/segment-log.crash.test.ts "keeps everything that was acknowledged, whole, wherever the power fails"'
+      'storage/segment-log.crash.slow.test.ts "keeps everything that was acknowledged, whole, wherever the power fails"'
     ],
     ['never-synced']
   )
@@ -63,7 +63,7 @@ const replication: readonly Rule[] = [
   rule(
     'The leader counts its own copy only for entries that are on its disk',
     ['core/leading.ts advanceCommit'],
-    ['leader-counts-its-disk.txt', 'driver/driver.test.ts "does not count its own write before it is durable"'],
+    ['leader-counts-its-disk.txt', 'driver/driver.slow.test.ts "does not count its own write before it is durable"'],
     ['own-match-at-append']
   ),
   rule(
@@ -114,7 +114,7 @@ const replication: readonly Rule[] = [
     [
       'storage/stories/cut-and-append-are-one-write.txt',
       'cut-and-append-are-one-write.txt',
-      'storage/segment-log.crash.test.ts'
+      'storage/segment-log.crash.slow.test.ts'
     ],
     ['truncation-not-written', 'ghost-tail']
   ),
@@ -129,8 +129,8 @@ const replication: readonly Rule[] = [
     ['core/leading.ts propose', 'transport/codec.ts largestMessageBytes', 'transport/libp2p-transport.ts start'],
     [
       'too-large-is-refused.txt',
-      'transport/libp2p-transport.test.ts "does not start with limits whose messages it could not carry"',
-      'transport/libp2p-transport.test.ts "carries the largest command that it starts with"'
+      'transport/libp2p-transport.slow.test.ts "does not start with limits whose messages it could not carry"',
+      'transport/libp2p-transport.slow.test.ts "carries the largest command that it starts with"'
     ],
     ['frame-limit-unchecked']
   )
@@ -257,15 +257,15 @@ const membership: readonly Rule[] = [
     ['transport/node-name.ts', 'core/membership.ts trackPeers', 'packages/service/src/cluster/bootstrap/plan.ts'],
     [
       'member-returns-empty.txt',
-      'transport/identity.test.ts',
-      'driver/driver.test.ts "accepts a member again that was removed"'
+      'transport/identity.slow.test.ts',
+      'driver/driver.slow.test.ts "accepts a member again that was removed"'
     ],
     ['wiped-under-old-name']
   ),
   rule(
     'A node that reports less data than before is refused, and stops sending messages',
     ['transport/peers-seen.ts objection', 'storage/boot-counter.ts', 'transport/libp2p-transport.ts stopMessages'],
-    ['disk-put-back.txt', 'transport/identity.test.ts', 'transport/peers-seen.test.ts'],
+    ['disk-put-back.txt', 'transport/identity.slow.test.ts', 'transport/peers-seen.test.ts'],
     ['rolled-back-under-old-name']
   ),
   rule(
@@ -273,7 +273,7 @@ const membership: readonly Rule[] = [
     ['transport/libp2p-transport.ts', 'driver/startup.ts'],
     [
       'transport/hostile-peer.test.ts "is told if it belongs to another cluster"',
-      'transport/libp2p-transport.test.ts "ignores a peer of another cluster"',
+      'transport/libp2p-transport.slow.test.ts "ignores a peer of another cluster"',
       'driver/startup.test.ts "writes a first configuration only to an empty log"'
     ],
     'the simulator has one cluster'
@@ -291,7 +291,11 @@ const membership: readonly Rule[] = [
   rule(
     'A forced recovery creates a new cluster with one voter, and does not change the old one',
     ['driver/recovery.ts foundFromLog', 'packages/service/src/cluster/bootstrap/recover.ts'],
-    ['driver/recovery.test.ts', 'packages/service/test/cluster/bootstrap/recover.test.ts', 'test/e2e/identity.e2e.ts'],
+    [
+      'driver/recovery.test.ts',
+      'packages/service/test/cluster/bootstrap/recover.slow.test.ts',
+      'test/e2e/identity.e2e.ts'
+    ],
     'the simulator does not recover a group by force'
   )
 ]

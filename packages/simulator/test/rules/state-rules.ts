@@ -54,7 +54,7 @@ const applying: readonly Rule[] = [
   rule(
     'The state and its applied index are written in one atomic step',
     ['core/log.ts appliedIndex', 'driver/startup.ts'],
-    ['applied-once.txt', 'driver/driver.test.ts "applies nothing twice after a crash"'],
+    ['applied-once.txt', 'driver/driver.slow.test.ts "applies nothing twice after a crash"'],
     ['applied-twice', 'state-index-apart']
   ),
   rule(
@@ -84,13 +84,13 @@ const applying: readonly Rule[] = [
   rule(
     'A linearizable read needs a quorum',
     ['core/reads.ts releaseReads'],
-    ['no-read-without-a-quorum.txt', 'driver/driver.test.ts "does not confirm a read without a quorum"'],
+    ['no-read-without-a-quorum.txt', 'driver/driver.slow.test.ts "does not confirm a read without a quorum"'],
     ['read-unconfirmed']
   ),
   rule(
     'A caller learns of a commit only after the entry is on disk at a majority, even in a group of one',
     ['core/raft.ts applyCommitted', 'driver/applier.ts'],
-    ['only-voter-reads-after-a-crash.txt', 'driver/driver.test.ts'],
+    ['only-voter-reads-after-a-crash.txt', 'driver/driver.slow.test.ts'],
     ['answers-before-applied']
   )
 ]
@@ -102,14 +102,14 @@ const disks: readonly Rule[] = [
     [
       'storage/stories/first-failure-is-the-last.txt',
       'driver/log-writer.test.ts "sends no messages after a write has failed"',
-      'storage/segment-log.crash.test.ts "refuses everything after a failed write or sync"'
+      'storage/segment-log.crash.slow.test.ts "refuses everything after a failed write or sync"'
     ],
     ['failed-sync-retried', 'page-cache-trusted']
   ),
   rule(
     'A gap in the log is treated as damage, never as the end of the log',
     ['storage/log-reader.ts readLog'],
-    ['storage/stories/damage-is-a-fault.txt', 'storage/segment-log.damage.test.ts', 'damage/damage.sim.ts'],
+    ['storage/stories/damage-is-a-fault.txt', 'storage/segment-log.damage.test.ts', 'damage/damage.scaled.sim.ts'],
     ['hole-read-as-end']
   ),
   rule(
@@ -128,14 +128,14 @@ const disks: readonly Rule[] = [
     [
       'storage/stories/damage-is-a-fault.txt',
       'storage/segment-log.damage.test.ts "treats a last commit with missing bytes as an interrupted write only if no mark includes it"',
-      'damage/damage.sim.ts'
+      'damage/damage.scaled.sim.ts'
     ],
     ['rot-taken-for-torn-tail']
   ),
   rule(
     'A damaged node neither votes nor leads until its peers have restored its data',
     ['driver/repair.ts Repair', 'driver/healing.ts Healing'],
-    ['driver/repair.test.ts', 'damage/damage.sim.ts'],
+    ['driver/repair.test.ts', 'damage/damage.scaled.sim.ts'],
     'the core never gets a damaged log: it is repaired first'
   ),
   rule(
@@ -166,9 +166,9 @@ const disks: readonly Rule[] = [
     'The same seed always gives the same trace, and the simulator finds the planted bugs',
     ['packages/simulator/src/raft/simulate.ts simulate'],
     [
-      'packages/simulator/test/simulation/determinism.test.ts',
+      'packages/simulator/test/simulation/determinism.slow.test.ts',
       'packages/simulator/test/simulation/mutations.sim.ts',
-      'core/interaction.test.ts'
+      'core/interaction.slow.test.ts'
     ],
     'it is a property of the simulator'
   )

@@ -1,4 +1,4 @@
-/** Runs a few seeds with groups of every size, fast enough for a unit test. `seeds.sim.ts` runs many more. */
+/** Runs a few seeds with groups of every size, fast enough for a unit test. `seeds.scaled.sim.ts` runs many more. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

@@ -1,4 +1,4 @@
-/** A peer in a separate process, which a test can kill. It accepts links, and keeps a link to the given peer. Used by `links.test.ts`. */
+/** A peer in a separate process, which a test can kill. It accepts links, and keeps a link to the given peer. Used by `links.slow.test.ts`. */
 
 import { createLinks } from '../../src/index.ts'
 import { createHost } from './host.ts'

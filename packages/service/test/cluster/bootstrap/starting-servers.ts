@@ -1,6 +1,6 @@
 /**
  * Servers that start without a cluster, in virtual time: the real gossip, and the real decisions of `bootstrap-expect-plan.ts` and `bootstrap-expect.ts`. What a server writes to disk
- * outlives its process. Messages between the servers are delayed and lost. `starts.sim.ts` adds faults, and checks what comes of them.
+ * outlives its process. Messages between the servers are delayed and lost. `starts.scaled.sim.ts` adds faults, and checks what comes of them.
  */
 
 import type { Member } from '../../../../gossip/src/index.ts'

@@ -116,7 +116,7 @@ describe('a holder of a tree', () => {
   it('offers the root inside its outer root, if the pin of that root lags behind', async (t) => {
     const holder = await Holder.start(t)
     const Links = ['files', 'removed'].map((Name, at) => ({ Name, Hash: parseCid(testCid(2 + at)) }))
-    holder.ipfs.getBlock = async () => Uint8Array.from(encode({ Links }))
+    Object.assign(holder.ipfs, { getBlock: async () => encode({ Links }) })
     holder.current = testPin(4, { allocations: [SELF], timestampMs: 2000, metadata: { [LINEAGE]: 'outer' } })
     await holder.change('pin', holder.current)
     assert.deepEqual(await Array.fromAsync(holder.tracker.versions.complete({})), [

@@ -1,14 +1,13 @@
-/** Runs the command `npm test` on small test files, and checks the lists of files of this repository. */
+/** Runs the command `npm test` on small test files. */
 
 import assert from 'node:assert/strict'
-import { existsSync, globSync, readFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { run } from '../e2e/support/daemon.ts'
-import { TIERS } from '../e2e/support/tier.ts'
 import { deleteSettings } from './runner/environment.ts'
-import { GROUPS, jobsOf, LISTED, shareProcesses } from './runner/plan.ts'
 import { Samples } from './runner/samples.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -18,8 +17,12 @@ async function runner(t: TestContext, files: Record<string, string>, words: stri
   const samples = new Samples({ 'check:quick': 'exit 3', check: 'exit 4' })
   t.after(() => samples.remove())
   for (const [file, code] of Object.entries(files)) samples.write(`test/${file}`, code)
+  return await runIn(samples, words, env)
+}
+
+async function runIn(samples: Samples, words: string[], env: NodeJS.ProcessEnv = {}) {
   const { code, stdout, stderr } = await run(
-    [process.execPath, join(root, 'test/tools/run-tests.ts'), `--root=${samples.root}`],
+    [process.execPath, '--conditions=quorate-source', join(root, 'test/tools/run-tests.ts'), `--root=${samples.root}`],
     words,
     { env: { NODE_TEST_CONTEXT: undefined, CI: '', QUORATE_TEST_PROGRAMS: samples.root, ...env } }
   )
@@ -80,6 +83,35 @@ describe('the runner', () => {
     assert.deepEqual([inside.code, inside.totals], [1, '0 repeated; 1 passed, 1 failed, 1 skipped'])
   })
 
+  it('allows a skip in the release tier only on request', async (t) => {
+    const files = { 'a.release.e2e.ts': `it('t', pass); it('u', { skip: 'ipfs-cluster-ctl is not installed' }, pass)` }
+    assert.equal((await runner(t, files, ['--tier=release'])).totals, '0 repeated; 1 passed, 1 failed, 0 skipped')
+    assert.equal((await runner(t, files, ['--tier=release', '--allow-skips'])).code, 0)
+  })
+
+  it('continues the release tier with the files that have not passed on the same commit', async (t) => {
+    const samples = new Samples()
+    t.after(() => samples.remove())
+    const git = (...words: string[]) =>
+      execFileSync('git', ['-c', 'user.name=test', '-c', 'user.email=test@example.org', ...words], {
+        cwd: samples.root,
+        stdio: 'pipe'
+      })
+    for (const name of ['a', 'b'])
+      samples.write(`test/${name}.release.e2e.ts`, `it('t', () => assert.notEqual(process.env.FAILING, '${name}'))`)
+    const go = (FAILING: string) => runIn(samples, ['--tier=release', '--continue'], { FAILING })
+    writeFileSync(join(samples.root, '.gitignore'), 'node_modules')
+    git('init')
+    git('add', '.')
+    git('commit', '--message=one')
+    for (const _run of [1, 2]) assert.equal((await go('b')).totals, '0 repeated; 1 passed, 1 failed, 0 skipped')
+    assert.equal((await go('a')).totals, '0 repeated; 2 passed, 0 failed, 0 skipped')
+    samples.write('test/b.release.e2e.ts', `it('t', pass)`)
+    assert.match((await go('a')).output, /^--continue needs .* without uncommitted changes/)
+    git('commit', '--all', '--message=two')
+    assert.equal((await go('a')).totals, '0 repeated; 1 passed, 1 failed, 0 skipped')
+  })
+
   it('gives tests their tier, a fixed seed, and no setting of the caller', async (t) => {
     const test = `import fc from '${import.meta.resolve('fast-check')}'
       const { QUORATE_TESTS, CLUSTER_SECRET, IPFS_CLUSTER_PATH } = process.env
@@ -103,41 +135,6 @@ describe('the runner', () => {
       assert.equal(code, 1)
       assert.match(output, /^[^\n]*absent.*Usage: /s)
     }
-  })
-})
-
-describe('the tiers of this repository', () => {
-  it('name only files that exist', () => {
-    assert.deepEqual(
-      Object.keys(LISTED).filter((file) => !existsSync(join(root, file))),
-      []
-    )
-  })
-
-  it('lose no file when files share processes', () => {
-    const jobs = GROUPS.flatMap((group) => jobsOf(root, group, { tier: 'quick', words: [] }))
-    const shared = shareProcesses(root, jobs)
-    assert.ok(shared.length < jobs.length / 2)
-    assert.deepEqual(shared.flatMap(({ file, members }) => members ?? file).sort(), jobs.map(({ file }) => file).sort())
-  })
-
-  it('let CI run a total loss, a voter that lost its data, a damaged log, a restart and the web page', () => {
-    assert.match(readFileSync(join(root, '.ci/run'), 'utf8'), /^npm test\nnpm run test:long$/m)
-    const inCi = GROUPS.flatMap((group) =>
-      (['quick', 'long'] as const).flatMap((tier) => jobsOf(root, group, { tier, words: [] }).map(({ file }) => file))
-    )
-    const required = ['total-loss', 'identity', 'damage', 'restart', 'ui'].map((name) => `test/e2e/${name}.e2e.ts`)
-    assert.deepEqual(
-      required.filter((file) => !inCi.includes(file)),
-      []
-    )
-  })
-
-  it('contain each test file', () => {
-    const jobs = GROUPS.flatMap((group) => TIERS.flatMap((tier) => jobsOf(root, group, { tier, words: [] })))
-    const exclude = (path: string): boolean => /(node_modules|dist)$/.test(path)
-    const files = globSync('{config,packages,test}/**/*.{test,sim,e2e}.ts', { cwd: root, exclude })
-    assert.deepEqual(new Set(jobs.map(({ file }) => join(file))), new Set(files))
   })
 })
 

@@ -1,4 +1,7 @@
-/** A cluster with ten million pins: it counts them at once, fits into little memory, and takes in a new peer while clients write. */
+/**
+ * A cluster with many pins counts them at once, fits into little memory, and takes in a new peer while clients write.
+ * The benchmark `ten-million-pins` sets `QUORATE_PINS`.
+ */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -7,9 +10,8 @@ import { absentCid } from './support/content.ts'
 import { cleanUp, type Daemon, initPeers, until } from './support/daemon.ts'
 import { importPins, withoutRepair } from './support/many-pins.ts'
 
-const MILLIONS = 10
-const PINS = MILLIONS * 1_000_000
-const PATIENCE_MS = MILLIONS * 240_000
+const PINS = Number(process.env.QUORATE_PINS ?? 20_000)
+const PATIENCE_MS = Math.ceil(PINS / 1_000_000) * 240_000
 
 describe(`a cluster with ${PINS.toLocaleString('en')} pins`, () => {
   let daemons: readonly Daemon[] = []

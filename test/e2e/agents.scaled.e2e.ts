@@ -7,8 +7,9 @@ import { once } from 'node:events'
 import { copyFile, readFile, rm, writeFile } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
-import { after, describe, it } from 'node:test'
+import * as real from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { after, describe, it } from '../platform/suite.ts'
 import { cleanUp, type Daemon, freePort, initPeers, run, until } from './support/daemon.ts'
 import { tier } from './support/tier.ts'
 
@@ -254,7 +255,8 @@ it('an agent reloads its configuration on SIGHUP, also while it starts, and goes
   }
 })
 
-it('the script of config/two-agents starts, joins, stops and kills two agents', async () => {
+// The simulation has no shell.
+real.it('the script of config/two-agents starts, joins, stops and kills two agents', async () => {
   const script = fileURLToPath(new URL('../../config/two-agents/run.sh', import.meta.url))
   // Another run of the same test on this machine uses other addresses.
   const network = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 100) % 256}`

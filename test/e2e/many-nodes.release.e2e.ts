@@ -1,4 +1,4 @@
-/** Three servers and 47 clients, each in a process of its own. It needs several GB of memory, so it runs only before a release. */
+/** Three servers and a chain of clients, each in a process of its own. The benchmark `fifty-nodes` sets `QUORATE_NODES`. */
 
 import assert from 'node:assert/strict'
 import { availableParallelism } from 'node:os'
@@ -8,14 +8,17 @@ import { cpuMsOf } from '../bench/support/process.ts'
 import { readContent, untilStatus } from './support/content.ts'
 import { bootstrapCluster, cleanUp, Daemon, secret, until } from './support/daemon.ts'
 
-const NODES = 50
+const NODES = Number(process.env.QUORATE_NODES ?? 7)
+const KILLED = Math.ceil(NODES / 10)
 const SERVERS = 3
 const PATIENCE_MS = 180_000
 /** The next step begins when the daemons have used at most `CALM_SHARE` of the processors for `CALM_MS`. */
 const CALM_SHARE = 0.85
 const CALM_MS = 3_000
+/** Fewer daemons need no pauses. */
+const CROWD = 10
 
-describe('fifty nodes', () => {
+describe(`${NODES} nodes`, () => {
   const env = { CLUSTER_SECRET: secret(), CLUSTER_MONITORPINGINTERVAL: '15s' }
   const daemons: Daemon[] = []
   before(async () => {
@@ -38,6 +41,7 @@ describe('fifty nodes', () => {
     until(
       `${daemons.length} daemons leave some processor time free`,
       async () => {
+        if (daemons.length < CROWD) return true
         const pids = daemons.map(({ pid }) => pid!)
         const [startMs, usedMs] = [performance.now(), await cpuMsOf(pids)]
         await pause(CALM_MS)
@@ -61,7 +65,7 @@ describe('fifty nodes', () => {
 
   it('all store a file that one client adds', async () => {
     await untilCalm()
-    const content = 'for fifty nodes'
+    const content = 'for all nodes'
     const form = new FormData()
     form.append('file', new File([content], 'file.txt'))
     const answer = await fetch(`${daemons.at(-1)!.api}/add`, { method: 'POST', body: form })
@@ -70,9 +74,9 @@ describe('fifty nodes', () => {
     for (const daemon of daemons) assert.equal((await readContent(daemon, cid)).toString(), content, daemon.name)
   })
 
-  it('notice that five clients were killed', async () => {
+  it('notice that clients were killed', async () => {
     await untilCalm()
-    await Promise.all(daemons.slice(-5).map((daemon) => daemon.stop('SIGKILL')))
-    for (const daemon of daemons.slice(0, -5)) await untilListed(daemon, 'failed', 5)
+    await Promise.all(daemons.slice(-KILLED).map((daemon) => daemon.stop('SIGKILL')))
+    for (const daemon of daemons.slice(0, -KILLED)) await untilListed(daemon, 'failed', KILLED)
   })
 })

@@ -1,6 +1,6 @@
 /**
  * Runs `npm start` as the README has it, and the manual's installation with npm from the last commit and its start with Kubo. One more machine uses the
- * tarball of `npm run pack`. `layouts/lan.e2e.ts` runs the commands for three machines. `install/release.e2e.ts` builds the Debian package and
+ * tarball of `npm run pack`. `layouts/lan.quick.e2e.ts` runs the commands for three machines. `install/archive.release.e2e.ts` builds the Debian package and
  * checks its file name. Installing the package needs systemd, so no test does that.
  *
  * The machines are folders on this one. Only what depends on the machine is replaced in a command: addresses and ports.

@@ -1,4 +1,4 @@
-/** The libraries as they are published: packed, installed into an empty folder, and used from there as built JavaScript. `readme.e2e.ts` does the same with the programs. */
+/** The libraries as they are published: packed, installed into an empty folder, and used from there as built JavaScript. `readme.scaled.e2e.ts` does the same with the programs. */
 
 import assert from 'node:assert/strict'
 import { copyFile, glob, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
