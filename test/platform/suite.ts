@@ -8,7 +8,7 @@ import { real } from './disk.ts'
 import type { Loose } from './patch.ts'
 import { beginSimulation } from './simulate.ts'
 
-export { describe, type TestContext } from 'node:test'
+export { describe } from 'node:test'
 
 const simulation = process.env.QUORATE_REAL ? undefined : await beginSimulation(Number(process.env.QUORATE_SEED ?? 1))
 // No hook can be made to run after all those of the file.
