@@ -150,7 +150,7 @@ const elections: readonly Rule[] = [
     ['no-check-quorum']
   ),
   rule(
-    'A pre-vote changes no state, and its refusal contains the current term. A leadership transfer needs no pre-vote',
+    'A pre-vote changes neither the term nor the vote, and its refusal contains the current term. A leadership transfer needs no pre-vote',
     ['core/election.ts onPreVoteRequest onTimeoutNow'],
     ['refused-pre-vote-tells-the-term.txt', 'pre-vote-restarts-no-timer.txt', 'transfer.txt'],
     ['pre-vote-restarts-timer', 'pre-vote-hides-term']
