@@ -86,8 +86,10 @@ export class Holding {
 
   /** Ends the pin, after the owner has got a newer version. */
   replaceBy(holding: Holding, lackedBytes: number): void {
-    // If the owner has uploaded the new version beforehand, the cluster may never learn which blocks they share.
-    const isPlain = [this.removed, this.upload, holding.upload, holding.#successor].every((it) => it === undefined)
+    // If the owner has the new version as an upload or in its trash, the cluster may never learn which blocks they share.
+    const isPlain = [this.removed, this.upload, holding.upload, holding.removed, holding.#successor].every(
+      (it) => it === undefined
+    )
     this.#successor = { holding, pin: isPlain ? holding.pin : undefined, lackedBytes }
     this.release('replace')
   }
