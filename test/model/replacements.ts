@@ -74,7 +74,8 @@ export async function settleReplacements(world: World): Promise<void> {
       world.takedown === undefined &&
       cluster.takers.length === cluster.peers.length &&
       (awaited.pin.copies === Infinity || awaited.pin.copies <= cluster.peers.length) &&
-      (await isObtainable(world, awaited, awaited.pin.extent))
+      // A peer has one copy for all claims, so a direct pin is complete only together with a superseded recursive one.
+      (await isObtainable(world, awaited, Math.max(awaited.pin.extent, awaited.superseded?.claim.extent ?? NOTHING)))
     if (isCompleting) await untilStored(world, awaited)
     // An older version of a chain follows the newest one only while the versions between them are incomplete.
     const isDirect = entry.superseded!.successor === awaited
