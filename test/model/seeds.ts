@@ -24,6 +24,9 @@ export interface SeedRun {
   readonly onResult: (seed: number, result: Result, runner: AnyRunner) => Promise<void> | void
 }
 
+/** It has no common factor with the number of seeds after which the layouts repeat, so that a search meets them all. */
+const VARIED_STRIDE = 5
+
 export async function runSeeds(run: SeedRun): Promise<void> {
   const { runners, firstSeed, setup, adapt = (script) => script, endMs, signal, onResult } = run
   let nextSeed = firstSeed
@@ -33,7 +36,7 @@ export async function runSeeds(run: SeedRun): Promise<void> {
       // The seeds with the same setup stay on one cluster.
       const first = nextSeed
       const end = run.isVaried ? first + 1 : SEEDS_PER_SETUP * (Math.floor(first / SEEDS_PER_SETUP) + 1)
-      nextSeed = run.isVaried ? end + SEEDS_PER_SETUP : end
+      nextSeed = run.isVaried ? first + VARIED_STRIDE : end
       for (let seed = first; seed < end && goesOn(seed); seed++) {
         const script = adapt(draw(seed, setup), seed)
         const result = await runner.run(script, signal).catch((error: unknown): Result => {

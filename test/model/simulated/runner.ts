@@ -1,5 +1,7 @@
 /** Runs each script in a simulation of its own, so that the same script always takes the same course. */
 
+import { Session } from 'node:inspector/promises'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { simulate } from '../../platform/simulate.ts'
 import { INPUTS, learnItems, UNFETCHABLE, unknownItems, VERSIONS } from '../items.ts'
 import { type Result, Runner } from '../runner.ts'
@@ -8,6 +10,21 @@ import { amidFaults } from './faults.ts'
 import { checkHealth } from './health.ts'
 
 const PLATFORM = { around: amidFaults, afterwards: checkHealth }
+
+const LARGE_HEAP_BYTES = 2 ** 30
+
+/** V8's caches keep ended simulations alive through ordinary collections, until a long search runs out of memory. */
+async function freeEndedSimulations(): Promise<void> {
+  if (process.memoryUsage().heapUsed < LARGE_HEAP_BYTES) return
+  const session = new Session()
+  session.connect()
+  // The request alone does not keep the process running.
+  using _alive = setInterval(() => undefined, 1000)
+  await session.post('HeapProfiler.collectGarbage')
+  // Disconnecting inside the inspector's callback would block the thread.
+  await nextTurn()
+  session.disconnect()
+}
 
 export class SimulatedRunner {
   readonly #patienceMs: number
@@ -28,6 +45,7 @@ export class SimulatedRunner {
     const run = () => new Runner(this.#patienceMs, this.#trace, PLATFORM).run(script)
     const { value, trace } = await simulate(Number(script[0]?.args.seed ?? 0), run)
     this.#trace?.(`the trace of the simulation is ${trace}`)
+    await freeEndedSimulations()
     return { ...value, trace }
   }
 
