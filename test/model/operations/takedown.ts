@@ -110,7 +110,9 @@ export const takedownOperations: Operations = {
           cluster.isWhole && !world.hadFault ? wiped : [root],
           cluster.peers.filter(({ daemon }) => erasedAt.includes(daemon.id))
         )
-        demand(world.hadFault || outstanding.length === 0, 'not-erased', JSON.stringify(outstanding))
+        // The cluster still lists a client that `rebuild` has killed.
+        const late = outstanding.filter(({ peer }) => cluster.members.some(({ daemon }) => daemon.id === peer))
+        demand(world.hadFault || late.length === 0, 'not-erased', JSON.stringify(outstanding))
       }
       await checkRefused(world, entry)
       if (args.again && cluster.isWhole) await addAgain(world, entry, args)
