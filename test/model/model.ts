@@ -165,6 +165,10 @@ export class Entry {
   }
 
   endSuperseded(): void {
+    const [own, ended] = [this.claims.get('operator'), this.superseded?.claim]
+    // Protected content stays whole, so a direct pin takes over the recursive claim.
+    if (own && ended && this.pin.isProtected && ended.extent > this.pin.extent)
+      this.claim('operator', merge([own, { ...ended, expiresAtMs: Infinity }]))
     this.superseded = this.#earlier.pop()
     this.doubtSuperseded()
   }
