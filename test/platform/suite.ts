@@ -11,7 +11,7 @@ import { beginSimulation } from './simulate.ts'
 export { describe } from 'node:test'
 
 const simulation = process.env.QUORATE_REAL ? undefined : await beginSimulation(Number(process.env.QUORATE_SEED ?? 1))
-// No hook can be made to run after all those of the file.
+// Delete the files when the process exits. An `after` hook here would run before the hooks of the test file.
 if (simulation) process.once('exit', () => real.rmSync(simulation.kernel.folder, { recursive: true, force: true }))
 
 let previous: Promise<unknown> = Promise.resolve()

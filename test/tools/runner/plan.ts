@@ -23,7 +23,7 @@ export const GROUPS: readonly Group[] = [
 
 const RELEASE_TIMEOUT_MS = 2 * 3_600_000
 
-/** A word before the ending of a file, as in `tracker.slow.test.ts`, gives it other tiers than that of its group. */
+/** A file's name can override the tier of its group. For example, `slow` puts `tracker.slow.test.ts` into `long`. */
 const TIERS_BY_WORD: Readonly<Record<string, readonly Tier[]>> = {
   quick: ['quick'],
   slow: ['long'],
