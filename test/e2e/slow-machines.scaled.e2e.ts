@@ -110,7 +110,13 @@ describe('three servers', () => {
         for (const daemon of newer) await daemon.start(['--bootstrap', older.address]).ready()
         assert.equal(await leaderOf([older, ...newer]), older)
         slowDown([older, ...newer], conditions)
+        const leads = ({ log }: Daemon) => log.match(/role=\S+ term/g)!.at(-1) === 'role=leader term'
         // The commands of the earlier release keep their fixed timeouts, so only the other peers are used.
+        const works = () => useAll(newer).then(() => newer.some(leads))
+        await Promise.all([
+          until('a newer peer leads', () => newer.some(leads), SETTLE_MS),
+          until('the newer peers work', works, SETTLE_MS, 2000)
+        ])
         await assertSettles(newer)
         const terms = newer.map(termOf)
         for (const endMs = performance.now() + SETTLE_MS; performance.now() < endMs; await delay(5000))

@@ -79,10 +79,9 @@ async function uploadAndFill(t: TestContext, bytes: number, older?: (bed: Bed) =
   await founder.run('quorate-service init')
   await founder.start('quorate-service daemon').ready()
   for (const host of hosts) if (host !== founder) await joinCluster(host, founder)
-  // An earlier release fills its own link with copies. Its fixed timeouts then end its leadership and its own commands.
-  if (founder !== first)
-    await until('a later release leads', () => first.run('quorate-ctl peers transfer'), 60_000, 1000)
+  // An earlier release fills its own link with copies, and its own commands then fail at their fixed timeouts.
   const users = founder === first ? hosts : hosts.slice(0, -1)
+  await until('this release leads', () => users.some(({ daemon }) => daemon.log.includes('role=leader')), 120_000)
 
   let cid = ''
   await beside(t, hosts, users, 2 * bytes, async () => {
@@ -102,7 +101,7 @@ describe('peers behind home links', { skip: skipWithoutHosts }, () => {
     uploadAndFill(t, tier === 'release' ? 100e6 : 12e6))
 
   if (tier === 'release')
-    it('do so with a follower of an earlier release', (t) =>
+    it('do so in a cluster that an earlier release has begun', (t) =>
       uploadAndFill(t, 30e6, async (bed) => {
         await mkdir(join(bed.folder, 'release'))
         return buildRelease(join(bed.folder, 'release'), 'eeab3a66')
