@@ -1,8 +1,8 @@
 /** Helpers for caught values, which may be something other than an `Error`. */
 
 /**
- * The message of a caught value, for a log line or another error. For an `AggregateError`, returns the messages of its
- * errors.
+ * The message of a caught value, for a log line or another error. For an `AggregateError`, or an error that a
+ * failed disposal has suppressed, returns the messages of all errors.
  */
 export const errorMessage = (thrown: unknown): string => [...new Set(messagesOf(thrown))].join('; ')
 
@@ -12,6 +12,8 @@ export const errorMessage = (thrown: unknown): string => [...new Set(messagesOf(
  */
 function messagesOf(thrown: unknown): string[] {
   if (thrown instanceof AggregateError && thrown.errors.length > 0) return thrown.errors.flatMap(messagesOf)
+  if (thrown instanceof Error && 'suppressed' in thrown && 'error' in thrown)
+    return [thrown.suppressed, thrown.error].flatMap(messagesOf)
   const message = thrown instanceof Error ? thrown.message : String(thrown)
   if (OWN_ADDRESS.test(message)) return ['the only known address is that of this peer itself']
   if (NO_ANSWER.test(message)) return ['no answer in time']
