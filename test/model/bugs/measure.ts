@@ -7,11 +7,13 @@ import { sharedItems, stopItems } from '../items.ts'
 import { isFailure, type Result, Runner } from '../runner.ts'
 import { formatScript, parseScript } from '../script.ts'
 import { runSeeds } from '../seeds.ts'
+import { KNOWN_SCRIPTS } from './known-scripts.ts'
 import { BUGS } from './patches.ts'
 import { buildWith } from './plant.ts'
 
 /** A busy machine can cause these verdicts without any bug, so they never count. */
 const INCONCLUSIVE = ['error', 'no-cluster', 'refused', 'stuck', 'not-fetched', 'not-followed', 'mirror-behind']
+const isBrokenPromise = (result: Result): boolean => isFailure(result) && !INCONCLUSIVE.includes(result.verdict)
 const PATIENCE_MS = 30_000
 
 const { values } = parseArgs({
@@ -20,6 +22,7 @@ const { values } = parseArgs({
     jobs: { type: 'string', default: '3' },
     only: { type: 'string' },
     script: { type: 'string' },
+    known: { type: 'boolean', default: false },
     verbose: { type: 'boolean', default: false }
   }
 })
@@ -46,7 +49,7 @@ async function withRunners<T>(programs: string, count: number, work: (runners: R
 }
 
 interface Finding {
-  readonly seed: number
+  readonly seed: number | 'known'
   readonly result: Result
   readonly afterMs: number
 }
@@ -62,7 +65,7 @@ function search(programs: string, limitMs: number): Promise<Finding | undefined>
       if (signal.aborted) return
       if (values.verbose || isFailure(result))
         console.log(`  seed ${seed}: ${result.verdict}. ${result.message.split('\n')[0]}`)
-      if (!isFailure(result) || INCONCLUSIVE.includes(result.verdict)) return
+      if (!isBrokenPromise(result)) return
       finding = { seed, result, afterMs: Date.now() - startMs }
       found.abort()
     }
@@ -71,12 +74,20 @@ function search(programs: string, limitMs: number): Promise<Finding | undefined>
   })
 }
 
+/** Like `search`, with the known script of a bug. */
+async function runKnown(programs: string, name: string): Promise<Finding | undefined> {
+  const startMs = Date.now()
+  const result = await withRunners(programs, 1, ([runner]) => runner!.run(parseScript(KNOWN_SCRIPTS[name]!)))
+  console.log(`  ${result.verdict}. ${result.message.split('\n')[0]}`)
+  return isBrokenPromise(result) ? { seed: 'known', result, afterMs: Date.now() - startMs } : undefined
+}
+
 /** A finding counts only if its steps do not fail without the bug too. Otherwise the search goes on for the rest of its time. */
 async function measure(name: string, soundPrograms: string): Promise<Finding | undefined> {
   const programs = buildWith(BUGS[name]!)
   const limitMs = 60_000 * Number(values.minutes)
   for (let usedMs = 0; usedMs < limitMs; ) {
-    const finding = await search(programs, limitMs - usedMs)
+    const finding = await (values.known ? runKnown(programs, name) : search(programs, limitMs - usedMs))
     if (finding === undefined) break
     usedMs += finding.afterMs
     const { script } = finding.result
@@ -85,6 +96,7 @@ async function measure(name: string, soundPrograms: string): Promise<Finding | u
     if (!isFailure(control)) return { ...finding, afterMs: usedMs }
     console.log(`  These steps also fail without the bug: ${control.verdict}. ${control.message}`)
     process.exitCode = 1
+    if (values.known) break
   }
   return undefined
 }
@@ -129,6 +141,6 @@ if (values.script === undefined) {
     ['', '| Bug | Kind | Found after | Seed and verdict |', '| --- | --- | --- | --- |', ...rows, ''].join('\n')
   )
   console.log(`${foundCount} of ${names.length} are found.`)
-  // The goal is 13 of 15.
-  if (15 * foundCount < 13 * names.length) process.exitCode = 1
+  // The goal of a search is 13 of 15.
+  if (15 * foundCount < (values.known ? 15 : 13) * names.length) process.exitCode = 1
 }

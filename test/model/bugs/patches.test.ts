@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { it } from 'node:test'
+import { KNOWN_SCRIPTS } from './known-scripts.ts'
 import { applyBug, BUGS } from './patches.ts'
 
 for (const [name, bug] of Object.entries(BUGS))
@@ -12,6 +13,8 @@ for (const [name, bug] of Object.entries(BUGS))
     assert.equal(after.length, before.length)
     assert.equal(after.filter((line, at) => line !== before[at]).length, 1)
   })
+
+it('has a script for each bug', () => assert.deepEqual(Object.keys(KNOWN_SCRIPTS), Object.keys(BUGS)))
 
 it('has at least 15 bugs in all five areas, and five races among them', () => {
   const bugs = Object.values(BUGS)

@@ -1,11 +1,11 @@
 /**
  * Plants the bug that `QUORATE_PLANTED_BUG` describes while `packages/quorate/build.ts` runs. `plant.ts` preloads this file into that process, where it
- * stands in for the package `esbuild`, and adds a plugin that patches one source file.
+ * stands in for the package `esbuild`, and adds a plugin that patches one source file. With `QUORATE_COVERAGE`, it takes the sources with probes from that folder.
  */
 
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { createRequire, registerHooks } from 'node:module'
-import { fileURLToPath } from 'node:url'
+import { join, relative } from 'node:path'
 import { applyBug, type Patch } from './patches.ts'
 
 const BUILD = new URL('../../../packages/quorate/build.ts', import.meta.url).href
@@ -22,17 +22,21 @@ registerHooks({
 })
 
 export async function build(options: { readonly plugins: readonly object[] }): Promise<unknown> {
-  const bug = JSON.parse(process.env.QUORATE_PLANTED_BUG!) as Patch
-  const patched = fileURLToPath(new URL(`../../../${bug.file}`, import.meta.url))
+  const { QUORATE_PLANTED_BUG: planted, QUORATE_COVERAGE: probed } = process.env
+  const bug = planted === undefined ? undefined : (JSON.parse(planted) as Patch)
   let isPlanted = false
   const setup = ({ onLoad }: PluginBuild): void =>
     onLoad({ filter: /\.ts$/ }, ({ path }) => {
-      if (path !== patched) return undefined
-      isPlanted = true
-      return { contents: applyBug(readFileSync(path, 'utf8'), bug), loader: 'ts' }
+      const file = relative(join(import.meta.dirname, '../../..'), path)
+      if (file === bug?.file) {
+        isPlanted = true
+        return { contents: applyBug(readFileSync(path, 'utf8'), bug), loader: 'ts' }
+      }
+      if (probed === undefined || !existsSync(join(probed, file))) return undefined
+      return { contents: readFileSync(join(probed, file)), loader: 'ts' }
     })
   const esbuild = createRequire(BUILD)(createRequire(new URL('.', BUILD)).resolve('esbuild'))
   const result = await esbuild.build({ ...options, plugins: [{ name: 'planted-bug', setup }, ...options.plugins] })
-  if (!isPlanted) throw new Error(`${bug.file} is not a part of the programs`)
+  if (bug !== undefined && !isPlanted) throw new Error(`${bug.file} is not a part of the programs`)
   return result
 }
