@@ -5,14 +5,15 @@ import { runFile } from '../tools/runner/run-file.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const RUNS = {
-  'fifty-nodes': ['test/e2e/many-nodes.release.e2e.ts', { QUORATE_NODES: '50' }],
-  'ten-million-pins': ['test/e2e/many-pins.release.e2e.ts', { QUORATE_PINS: '10000000' }],
+  'fifty-nodes': ['test/e2e/many-nodes.e2e.ts', { QUORATE_NODES: '50' }],
+  'ten-million-pins': ['test/e2e/many-pins.e2e.ts', { QUORATE_PINS: '10000000' }],
   'killed-uploads': ['test/e2e/uploads.e2e.ts', { QUORATE_UPLOAD_MB: '5000' }]
 } as const
 
 export const scaleNames = Object.keys(RUNS)
 
 export async function runScaleBench(names: readonly string[], short: boolean): Promise<void> {
+  process.env.QUORATE_REAL = '1'
   for (const [name, [file, size]] of Object.entries(RUNS)) {
     if (!names.includes(name)) continue
     if (!short) Object.assign(process.env, size)

@@ -8,7 +8,7 @@ const byTag = 'test/e2e/guides/joining-by-tag.e2e.ts'
 const starting = 'test/e2e/guides/starting-a-cluster.e2e.ts'
 const twoAgents = 'test/e2e/guides/two-agents.e2e.ts'
 const datacenters = 'test/e2e/guides/datacenters.e2e.ts'
-const agents = 'test/e2e/agents.scaled.e2e.ts'
+const agents = 'test/e2e/agents.e2e.ts'
 const start = 'test/e2e/start.e2e.ts'
 const firstStart = 'test/e2e/first-start.e2e.ts'
 const unit = (name: string): string => `packages/service/test/${name}.test.ts`
@@ -32,7 +32,7 @@ export const shownBy = {
   byTag: [byTag, 'form a cluster by a tag of AWS instances, and a client joins by a command'],
   byName: [byTag, 'keep two clusters with one secret apart by the name of --auto-join'],
   dev: [
-    'test/e2e/consul-options.release.e2e.ts',
+    'test/e2e/consul-options.e2e.ts',
     '-dev needs no secret, stays on loopback, and leaves nothing on disk, even after a kill'
   ],
 
@@ -62,7 +62,7 @@ export const shownBy = {
     'test/e2e/layouts/two-interfaces.e2e.ts',
     'run agents on the interface that -bind or -advertise chooses'
   ],
-  dns6: ['test/e2e/layouts/ipv6.release.e2e.ts', 'and are found by a /dns6 name in a peerstore'],
+  dns6: ['test/e2e/layouts/ipv6.e2e.ts', 'and are found by a /dns6 name in a peerstore'],
   nat: ['test/e2e/layouts/two-datacenters.e2e.ts', 'two datacenters behind NAT know each other, and copy content'],
 
   eitherSide: [agents, 'grows by a join from either side'],
@@ -82,20 +82,20 @@ export const shownBy = {
   ],
   changedList: [firstStart, 'is over: a list that is changed afterwards has no effect, and the log says so'],
   lateComer: [firstStart, 'is over for a fourth whose init_peerset names them: it is told how to join'],
-  allPins: [firstStart, 'lets that one join with all pins there, and its old pins are a command away'],
+  allPins: [firstStart, 'a peer that ran alone joins with all pins there, and its old pins are a command away'],
   minority: [firstStart, 'does not hide that a majority is missing'],
   timeout: [firstStart, 'leaves nothing behind that outlasts a corrected init_peerset'],
   killedStart: [firstStart, 'succeeds in the end'],
   kuboDown: [firstStart, 'says so when it is READY, in peers ls, and in place of "added"'],
   consulInfo: [
-    'test/e2e/consul-tools.release.e2e.ts',
+    'test/e2e/consul-tools.e2e.ts',
     'consul info shows one leader, and the end of the log that quorate-ctl shows'
   ],
   leave: ['test/e2e/restart.e2e.ts', 'start with an invitation that is used up, but not with one of another cluster'],
   handOver: ['test/e2e/transfer.e2e.ts', 'is handed over by a leader that is stopped, before it goes'],
   unknownDatacenter: ['test/e2e/datacenters.e2e.ts', "find each other's nodes through Consul's API and DNS"],
   goneDatacenter: ['test/e2e/datacenters.e2e.ts', 'go on alone when the other one is gone, and say so'],
-  manyNodes: ['test/e2e/many-nodes.release.e2e.ts', 'join through any node, and each lists all others'],
+  manyNodes: ['test/e2e/many-nodes.e2e.ts', 'join through any node, and each lists all others'],
 
   faults: [simulation, 'form one cluster, whatever partitions, restarts and losses there are meanwhile'],
   oneMissing: [simulation, 'form no cluster while one is missing, and one when it comes'],

@@ -4,8 +4,9 @@ import assert from 'node:assert/strict'
 import { appendFile, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { after, describe, it } from 'node:test'
+import * as real from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
+import { after, describe, it } from '../platform/suite.ts'
 import { cleanUp, Daemon, defaultPrograms, freePort, initPeers, run, until } from './support/daemon.ts'
 
 const READY = 'READY **'
@@ -87,29 +88,11 @@ describe('the first start of three peers that know of each other', () => {
     )
   })
 
-  it('lets that one join with all pins there, and its old pins are a command away', async () => {
+  it('lets that one join', async () => {
     const [first, , , fourth] = daemons as [Daemon, Daemon, Daemon, Daemon]
     await configure(fourth, [], [])
-    await fourth.start().ready()
-    const { stdout: old } = await fourth.ctl(
-      'add',
-      '--quieter',
-      '--name',
-      `it's "mine" \\ now`,
-      join(fourth.folder, 'service.json')
-    )
-    await fourth.stop()
-    const { stdout: added } = await first.ctl('add', '--quieter', join(first.folder, 'service.json'))
-
     await fourth.start(['--bootstrap', first.address]).ready()
-    assert.match((await fourth.ctl('pin', 'ls')).stdout, new RegExp(added.trim()))
-    const [, command] = /not in the new one: 1\. .*To pin them in the new cluster: (.*)/.exec(fourth.log) ?? []
-    assert.ok(command !== undefined, fourth.log)
-    const bin = await programFolder(fourth)
-    const { code, stderr } = await run(['sh', '-c', command], [], { env: { PATH: `${bin}:${process.env.PATH}` } })
-    assert.equal(code, 0, stderr)
-    const { pin } = await first.client.allocation(old.trim())
-    assert.equal(pin.name, `it's "mine" \\ now`)
+    await until('all see three others', async () => (await membersSeenBy(first)).join() === '3,3,3,3')
   })
 
   it('does not hide that a majority is missing', async () => {
@@ -136,6 +119,31 @@ describe('the first start of three peers that know of each other', () => {
     )
     assert.deepEqual(await readdir(join(fifth.folder, 'ipfs')), ['formats.json'])
   })
+})
+
+real.it('a peer that ran alone joins with all pins there, and its old pins are a command away', async (t) => {
+  const [first, second] = (await initPeers(2)) as [Daemon, Daemon]
+  t.after(() => cleanUp([first, second]))
+  await Promise.all([first.start().ready(), second.start().ready()])
+  const { stdout: old } = await second.ctl(
+    'add',
+    '--quieter',
+    '--name',
+    `it's "mine" \\ now`,
+    join(second.folder, 'service.json')
+  )
+  await second.stop()
+  const { stdout: added } = await first.ctl('add', '--quieter', join(first.folder, 'service.json'))
+
+  await second.start(['--bootstrap', first.address]).ready()
+  assert.match((await second.ctl('pin', 'ls')).stdout, new RegExp(added.trim()))
+  const [, command] = /not in the new one: 1\. .*To pin them in the new cluster: (.*)/.exec(second.log) ?? []
+  assert.ok(command !== undefined, second.log)
+  const bin = await programFolder(second)
+  const { code, stderr } = await run(['sh', '-c', command], [], { env: { PATH: `${bin}:${process.env.PATH}` } })
+  assert.equal(code, 0, stderr)
+  const { pin } = await first.client.allocation(old.trim())
+  assert.equal(pin.name, `it's "mine" \\ now`)
 })
 
 describe('a first start that failed', () => {
@@ -192,9 +200,9 @@ describe('a peer without init_peerset whose peerstore names others', () => {
 
 describe('a first start that is killed again and again', () => {
   let daemons: readonly Daemon[] = []
-  after(() => cleanUp(daemons))
+  real.after(() => cleanUp(daemons))
 
-  it('succeeds in the end', async () => {
+  real.it('succeeds in the end', async () => {
     daemons = await initPeers(3)
     for (const daemon of daemons) await configure(daemon, daemons, daemons)
     for (const waitMs of [1000, 1600, 2200]) {

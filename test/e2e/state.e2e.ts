@@ -10,8 +10,9 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { after, before, describe, it } from 'node:test'
+import * as real from 'node:test'
 import { createClient } from '@quorate/client'
+import { after, before, describe, it } from '../platform/suite.ts'
 import { absentCid, allocationsOf } from './support/content.ts'
 import { bootstrapCluster, cleanUp, Daemon, type Finished, freePort, run, until } from './support/daemon.ts'
 import { ipfsClusterFolder } from './support/ipfs-cluster-folder.ts'
@@ -39,7 +40,8 @@ async function exported(daemon: Daemon): Promise<Set<string>> {
 const pinLine = (cid: string, name = ''): string =>
   `${JSON.stringify({ replication_factor_min: -1, replication_factor_max: -1, name, mode: 'recursive', cid, type: 'pin', max_depth: -1 })}\n`
 
-it('commands find a peer whose API --client-addr has moved, and never take another peer for it', async (t) => {
+// The simulated network does not tell two addresses with the same port apart.
+real.it('commands find a peer whose API --client-addr has moved, and never take another peer for it', async (t) => {
   const moved = await Daemon.init({ name: 'moved' })
   const configured = `/ip4/127.0.0.1/tcp/${moved.apiPort}`
   const other = await Daemon.init({ name: 'other', env: { CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: configured } })
@@ -260,11 +262,11 @@ const theirs = outsideProgram('ipfs-cluster-service')
 describe('ipfs-cluster-service', { skip: theirs.skip }, () => {
   let daemon: Daemon
   let folder: string
-  before(async () => {
+  real.before(async () => {
     daemon = await Daemon.init({ name: 'peer1' })
     folder = await mkdtemp(join(tmpdir(), 'quorate-e2e-exchange-'))
   })
-  after(async () => {
+  real.after(async () => {
     await cleanUp([daemon])
     await rm(folder, { recursive: true, force: true })
   })
@@ -291,7 +293,7 @@ describe('ipfs-cluster-service', { skip: theirs.skip }, () => {
     for (const [cid, pin] of expected) assert.deepEqual(actual.get(cid), pin)
   }
 
-  it('reads the export of a peer, and the peer reads its export, with every option of a pin', async () => {
+  real.it('reads the export of a peer, and the peer reads its export, with every option of a pin', async () => {
     const [other, cid] = [daemon.id, absentCid()]
     await daemon.start().ready()
     const { client } = daemon
@@ -319,7 +321,7 @@ describe('ipfs-cluster-service', { skip: theirs.skip }, () => {
     assertSame(pinsIn(await succeeds(state(daemon, 'export'))), pinsIn(ours))
   })
 
-  it('leaves a folder from which a peer exports the same pins', async () => {
+  real.it('leaves a folder from which a peer exports the same pins', async () => {
     const path = join(folder, 'cluster')
     const { code, stdout, stderr } = await run(daemon.programs.service, ['--config', path, 'state', 'export'])
     assert.equal(code, 0, stderr)

@@ -58,8 +58,8 @@ class FileHandle {
   readonly sync: Call = () => later('fsync', this.fd)
   readonly datasync: Call = () => later('fdatasync', this.fd)
   readonly createReadStream: Call = (options) => {
-    const stream = fs.createReadStream('', { ...options, fd: this.fd, autoClose: false })
-    return options?.autoClose === false ? stream : stream.once('end', () => void this.close())
+    const calls = { read: fs.read, close: withCallback(() => this.close()) }
+    return fs.createReadStream('', { ...options, fd: this.fd, fs: calls })
   }
 
   async close(): Promise<void> {

@@ -1,6 +1,7 @@
 /**
  * A test file imports this in place of `node:test` to run on the simulated platform. All its tests and hooks run in one
- * simulation, so they can share a cluster. With `QUORATE_REAL=1`, the same file starts real processes.
+ * simulation, so they can share a cluster. With `QUORATE_REAL=1`, the same file starts real processes. A test
+ * that the file declares through `node:test` always does, while the simulation stands still.
  */
 
 import * as test from 'node:test'

@@ -9,7 +9,7 @@ import { parseArgs } from 'node:util'
 import { TIERS } from '../e2e/support/tier.ts'
 import { buildPrograms } from './build-programs.ts'
 import { deleteSettings, WITHOUT_AWS } from './runner/environment.ts'
-import { GROUPS, type Job, jobsOf, type Selection, shareProcesses } from './runner/plan.ts'
+import { GROUPS, inLanes, type Job, jobsOf, type Selection, shareProcesses } from './runner/plan.ts'
 import { runInPool } from './runner/pool.ts'
 import { openProgress } from './runner/progress.ts'
 import { type FileResult, mayRepeat, runFile } from './runner/run-file.ts'
@@ -103,8 +103,9 @@ async function runJobs(jobs: readonly Job[]): Promise<void> {
       again.push(job)
     } else results.push(result)
   }
-  if (command.tier === 'release') for (const job of jobs) await runOnce(job)
-  else await runInPool(jobs, runOnce)
+  await runInPool(inLanes(jobs), async (lane) => {
+    for (const job of lane) await runOnce(job)
+  })
   for (const job of again) {
     console.log(`\n── ${job.file} runs again, alone, because its cluster could not be set up`)
     results.push(await runJob(job))

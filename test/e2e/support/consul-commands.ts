@@ -1,4 +1,4 @@
-/** The commands that `consul-tools.release.e2e.ts` gives to Consul and to Quorate, in their order, and which parts of their output are compared. */
+/** The commands that `consul-tools.e2e.ts` gives to Consul and to Quorate, in their order, and which parts of their output are compared. */
 
 /** Three servers and a client. */
 export const NODES = ['one', 'two', 'three', 'four'] as const

@@ -1,5 +1,5 @@
 /**
- * Another program fills the disks of all peers, and keeps them full. `full-disk.release.e2e.ts` runs this in namespaces of its own. The arguments are the number
+ * Another program fills the disks of all peers, and keeps them full. `full-disk.e2e.ts` runs this in namespaces of its own. The arguments are the number
  * of peers, and the pause of the other program in ms.
  */
 

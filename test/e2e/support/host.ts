@@ -64,8 +64,9 @@ export class Host {
     this.addresses = addresses
     this.#enter = enter
     this.env = { PATH: path, HOME: this.home, CLUSTER_EMBEDDED_NETWORK: 'private' }
-    // Otherwise each new home folder gets its own copy of the compiled code.
-    if (process.env.NODE_COMPILE_CACHE !== undefined) this.env.NODE_COMPILE_CACHE = process.env.NODE_COMPILE_CACHE
+    // All hosts share the compiled code, and the record of the lines that ran.
+    for (const name of ['NODE_COMPILE_CACHE', 'QUORATE_HITS'])
+      if (name in process.env) this.env[name] = process.env[name]
   }
 
   get address(): string {

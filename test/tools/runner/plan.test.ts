@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { globSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { guides } from '../../conformance/promises-data.ts'
@@ -19,6 +19,18 @@ const files = globSync('{config,packages,test}/**/*.{test,sim,e2e}.ts', { cwd: r
 describe('the tiers', () => {
   it('contain each test file', () => {
     assert.deepEqual(new Set(jobsIn(...TIERS).map(({ file }) => join(file))), new Set(files))
+  })
+
+  it('keep for a release only what needs a bed, a package, an older release or a large search', () => {
+    const only = files.filter((file) => file.includes('.release.') && !file.startsWith('packages/simulator/'))
+    assert.deepEqual(only.map((file) => basename(file, '.release.e2e.ts')).sort(), [
+      'archive',
+      'compose',
+      'kubernetes',
+      'package',
+      'systemd',
+      'upgrade-datacenters'
+    ])
   })
 
   it('lose no file when files share processes', () => {

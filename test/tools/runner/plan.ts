@@ -79,3 +79,8 @@ export function shareProcesses(root: string, jobs: readonly Job[]): Job[] {
     shared.length === 1 ? shared[0]! : { ...shared[0]!, file: folder, members: shared.map(({ file }) => file) }
   )
 }
+
+/** The jobs of a lane run one after the other. The tests of packages and beds share one, because they build in the checkout. */
+export function inLanes(jobs: readonly Job[]): Job[][] {
+  return [...Map.groupBy(jobs, ({ file }) => /(\.release|readme\.scaled)\.e2e\.ts$/.test(file) || file).values()]
+}

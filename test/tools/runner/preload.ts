@@ -6,3 +6,4 @@ import { configureGlobal } from 'fast-check'
 configureGlobal({ seed: Number(process.env.QUORATE_SEED ?? 1) })
 
 if (process.env.QUORATE_PLANTED_BUG !== undefined) await import('../../model/bugs/planting-source.ts')
+if (process.env.QUORATE_COVERAGE !== undefined) await import('../coverage/preload.ts')

@@ -168,7 +168,7 @@ const disks: readonly Rule[] = [
     [
       'packages/simulator/test/simulation/determinism.slow.test.ts',
       'packages/simulator/test/simulation/mutations.sim.ts',
-      'core/interaction.slow.test.ts'
+      'core/interaction.test.ts'
     ],
     'it is a property of the simulator'
   )

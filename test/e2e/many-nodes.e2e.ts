@@ -1,10 +1,10 @@
-/** Three servers and a chain of clients, each in a process of its own. The benchmark `fifty-nodes` sets `QUORATE_NODES`. */
+/** Three servers and a chain of clients. The benchmark `fifty-nodes` sets `QUORATE_NODES`, and runs them as real processes. */
 
 import assert from 'node:assert/strict'
 import { availableParallelism } from 'node:os'
-import { after, before, describe, it } from 'node:test'
 import { pause } from '@quorate/base'
 import { cpuMsOf } from '../bench/support/process.ts'
+import { after, before, describe, it } from '../platform/suite.ts'
 import { readContent, untilStatus } from './support/content.ts'
 import { bootstrapCluster, cleanUp, Daemon, secret, until } from './support/daemon.ts'
 

@@ -17,7 +17,6 @@ import { absentCid } from '../support/content.ts'
 import { cleanUp, Daemon, freePort, run, secret, until } from '../support/daemon.ts'
 import { Kubo, withoutKubo } from '../support/kubo.ts'
 import { outsideProgram } from '../support/outside-programs.ts'
-import { tier } from '../support/tier.ts'
 import {
   type Caller,
   commandCases,
@@ -143,8 +142,7 @@ it('has a case for each command and each route', () => {
   assert.deepEqual(Object.keys(routeCases), Object.keys(pinningRoutes))
 })
 
-// The peer with Kubo is a server too.
-const places = tier === 'release' ? (['server', 'client', 'kubo'] as const) : (['client', 'kubo'] as const)
+const places = ['server', 'client', 'kubo'] as const
 
 for (const where of places) {
   describe(`at the peer "${where}"`, { skip: where === 'kubo' && withoutKubo }, () => {

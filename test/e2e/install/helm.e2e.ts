@@ -18,7 +18,6 @@ import { run, secret } from '../support/daemon.ts'
 import { Bed, skipWithoutHosts } from '../support/hosts.ts'
 import { outsideProgram } from '../support/outside-programs.ts'
 import { quote } from '../support/running.ts'
-import { tier } from '../support/tier.ts'
 
 const [helm, etcd, apiServer] = [outsideProgram('helm'), outsideProgram('etcd'), outsideProgram('kube-apiserver')]
 const CHART = fileURLToPath(new URL('../../../config/helm', import.meta.url))
@@ -148,7 +147,7 @@ describe('the Helm chart', { skip: skipWithoutHosts || helm.skip }, () => {
       assert.deepEqual(body.match(/^quorate_peers.*/gm), ['quorate_peers 4', 'quorate_peers_connected 4'])
     })
 
-    if (tier === 'release') await loseMajorityAndRecover(pods)
+    await loseMajorityAndRecover(pods)
 
     // A peer that has left stays out, and passes the liveness probe.
     await client.host.run(`${CTL} leave`)

@@ -16,7 +16,6 @@ import {
 } from '../support/containers.ts'
 import { secret } from '../support/daemon.ts'
 import { Bed, skipWithoutHosts } from '../support/hosts.ts'
-import { tier } from '../support/tier.ts'
 
 interface ComposeService {
   readonly hostname: string
@@ -77,8 +76,6 @@ describe('the container', { skip: skipWithoutHosts }, () => {
     await start(first).logged('waiting for 2 more servers')
     await first.host.run('health-check.mjs')
     await assert.rejects(first.host.run(isReady), /status 503[\s\S]*waiting for 2 more servers/)
-    // In every tier, the test of the Helm chart forms and restarts a cluster in the same way.
-    if (tier !== 'release') return
     await Promise.all(peers.slice(1).map((peer) => start(peer).ready()))
 
     await restartWithOtherAddresses(bed, peers)

@@ -11,7 +11,6 @@ import * as real from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { after, describe, it } from '../platform/suite.ts'
 import { cleanUp, type Daemon, freePort, initPeers, run, until } from './support/daemon.ts'
-import { tier } from './support/tier.ts'
 
 /** As an operator names a node. */
 const placeOf = (daemon: Daemon): string => `127.0.0.1:${daemon.swarmPort}`
@@ -141,7 +140,7 @@ describe('a cluster that three servers form together', () => {
     [1, 0, 2],
     [1, 2, 0],
     [2, 0, 1]
-  ].slice(0, tier === 'release' ? undefined : 2)
+  ]
   for (const [at, order] of orders.entries()) {
     it(`is the same for all when they start in the order ${order.map((index) => index + 1).join(', ')}, and one of them twice`, async () => {
       if (daemons.length === 0) daemons = await initPeers(3)
