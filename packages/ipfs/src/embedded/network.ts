@@ -454,7 +454,9 @@ export class Network {
     return async (cid, signal) => {
       do {
         if (!isDenied(denyList(), cid) || (await needsSupply())) return await supply?.(cid, signal)
-        if ((await this.#isNowhere(cid)) && !signal.aborted) this.exchange.fail(cid, new DeniedBlockError(cid))
+        // The placeholder list of a starting node denies everything, and a pin that fails here is not retried.
+        const isLost = !denyList().data.isPending && (await this.#isNowhere(cid)) && isDenied(denyList(), cid)
+        if (isLost && !signal.aborted) this.exchange.fail(cid, new DeniedBlockError(cid))
       } while (await pause(DENIED_LOOK_MS, signal))
     }
   }

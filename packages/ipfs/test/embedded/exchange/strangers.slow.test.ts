@@ -170,6 +170,18 @@ describe('a denied block', { timeout: 60_000 }, () => {
   })
 })
 
+it('a node that does not know its deny list yet waits for a block, and does not call it denied', async (t) => {
+  const block = randomBlock()
+  const node = await start(t)
+  node.setDenyList(DenyList.pending)
+  await node.network.connectSwarm([], never, complete)
+  const pinned = pin(node, block.cid, [])
+  await assert.rejects(node.loader.getBlock(block.cid, false, AbortSignal.timeout(1500)), { name: 'TimeoutError' })
+  node.setDenyList(DenyList.empty)
+  await node.uploads.put(streamOf([block]), 2, never)
+  await pinned
+})
+
 describe('a private node', { timeout: 60_000 }, () => {
   it('answers trusted nodes and readers, and neither strangers, remote nodes nor formerly trusted nodes', async (t) => {
     const [first, second] = [randomBlock(), randomBlock()]
