@@ -5,8 +5,8 @@ const times = (count: number, steps: string): string => `; ${steps}`.repeat(coun
 export const KNOWN_SCRIPTS: Readonly<Record<string, string>> = {
   'unpin-ends-owners': 'cluster; add item=a; owner-add item=a; rm item=a',
   'version-ends-all-claims': 'cluster; add item=a; publish item=a keep=1; publish item=tiny keep=1',
-  'expiry-ignores-renewal': `cluster${times(10, 'renew-many')}`,
-  'conflict-counts-as-published': `cluster; add item=a; add item=ab${times(3, 'publish-both item=a other=ab')}`,
+  'expiry-ignores-renewal': `cluster peers=3${times(5, 'renew-many at=2; renew-many at=1')}`,
+  'conflict-counts-as-published': 'cluster; publish-both item=a other=ab',
   'move-drops-copy-early': 'cluster peers=2 client; move-stalled item=a',
   'chain-releases-oldest': 'cluster; add item=a; replace from=a item=a2; replace from=a2 item=a3; gc',
   'superseded-outlives-successor': 'cluster; add item=a; replace from=a item=a2; rm item=a2',

@@ -1,6 +1,7 @@
 /** The versions of the name `site`, and a follow of the name `feed`. */
 
 import type { NameVersions } from '@quorate/client'
+import { CID } from 'multiformats/cid'
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
 import { isObtainable, readCopies, untilStored } from '../copies.ts'
 import { checkContent } from '../judge.ts'
@@ -23,13 +24,18 @@ export async function pathOf(world: World, label: string): Promise<string> {
 const holding = ({ entries }: World, holder: 'version' | 'follow'): Entry[] =>
   entries.filter(({ claims }) => claims.has(holder))
 
+/** A name that points to a CID also keeps the pin of its other version. */
+const isSameRoot = ({ item }: Entry, cid: string | undefined): boolean =>
+  cid !== undefined && CID.parse(cid).toV1().equals(CID.parse(item.cid).toV1())
+
 /** A pin that a name points to is not removed by `publish`. */
 function dropVersions(world: World, { versions, keep }: NameVersions): void {
   demand(versions.length <= keep, 'surplus', `the name has ${versions.length} versions, and keeps ${keep}`)
   for (const entry of holding(world, 'version')) {
     if (versions.some(({ cid }) => cid === entry.item.cid)) continue
     demand(versions.length === keep, 'unpinned', `the version ${entry.item.name} has left a list that is not full`)
-    entry.mayStay ||= world.feed === entry
+    const named = [world.feed?.item.cid, versions.find(({ isCurrent }) => isCurrent)?.cid]
+    entry.mayStay ||= named.some((cid) => isSameRoot(entry, cid))
     entry.release('version')
   }
 }
@@ -180,6 +186,8 @@ export const nameOperations: Operations = {
       world.followOptions = wanted
       entry.claim('follow', await claimOn(world, entry, wanted))
       await untilStored(world, entry)
+      const named = [entry, ...holding(world, 'version')].filter((other) => other !== old)
+      if (old !== undefined) old.mayStay ||= named.some(({ item }) => isSameRoot(old, item.cid))
       old?.release('follow')
       return true
     }
