@@ -137,7 +137,7 @@ real.it('a peer that ran alone joins with all pins there, and its old pins are a
 
   await second.start(['--bootstrap', first.address]).ready()
   assert.match((await second.ctl('pin', 'ls')).stdout, new RegExp(added.trim()))
-  const [, command] = /not in the new one: 1\. .*To pin them in the new cluster: (.*)/.exec(second.log) ?? []
+  const [, command] = /the new one may lack: 1\. .*To pin them in the new cluster: (.*)/.exec(second.log) ?? []
   assert.ok(command !== undefined, second.log)
   const bin = await programFolder(second)
   const { code, stderr } = await run(['sh', '-c', command], [], { env: { PATH: `${bin}:${process.env.PATH}` } })

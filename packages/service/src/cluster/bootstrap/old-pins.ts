@@ -53,7 +53,7 @@ export async function listOldPins(backup: string, log: Logger, options: AbortOpt
       const file = join(backup, OWNERS_FILE_NAME)
       await write(file, ownersCommands(state, options))
       log.warn(
-        `owners of this peer's old cluster that are not in the new one: ${state.owners.all.size}. They are listed with their pins in ${file}. ` +
+        `owners of this peer's old cluster that the new one may lack: ${state.owners.all.size}. They are listed with their pins in ${file}. ` +
           `To create them in the new cluster, without their tokens: xargs -L 1 quorate-ctl < ${file}`
       )
     }
@@ -69,7 +69,7 @@ export async function listOldPins(backup: string, log: Logger, options: AbortOpt
     await write(file, ofOperators())
     if (count === 0) return
     log.warn(
-      `pins of this peer's old cluster that are not in the new one: ${count}. They are listed in ${file}. ` +
+      `pins of this peer's old cluster that the new one may lack: ${count}. They are listed in ${file}. ` +
         `To pin them in the new cluster: xargs -L 1 quorate-ctl pin add < ${file}`
     )
   } finally {
