@@ -44,6 +44,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster peers=2; add item=a at=2 copies=1 shard; gc; owner-add owner=x item=a at=1 copies=2',
   'goes on following a name after the clock was set back':
     'cluster; follow item=a; gc amid=clock-jump for=7000; follow item=a3',
+  'allocates to a server as soon as it is READY':
+    'cluster peers=2 keep-removed; add item=a copies=2; rm item=a; recover lose=raft; restore item=a',
   'never depends on a storing member':
     'cluster peers=2 storing; add item=a copies=1-2; tree-write; drain peer=1; restart-storing lose=ipfs',
   'keeps pins and the trash while the clock of a lone server jumps':

@@ -10,13 +10,15 @@ import type { RunningRole } from './start-role.ts'
  */
 export async function becomeReady(
   { network, endpoints, logger }: OpenNode,
-  { parts, ipfs }: RunningRole,
+  { parts, ipfs, metrics }: RunningRole,
   signal: AbortSignal
 ): Promise<void> {
   const log = logger('cluster')
   log.info({ api: endpoints.apiAddresses, swarm: network.libp2p.getMultiaddrs().map(String) }, 'listening')
   try {
     const fields = await parts.waitReady(signal)
+    await metrics.introduce(signal)
+    signal.throwIfAborted()
     const failure = ipfs.swarm.failure()
     const pinsWait =
       failure === undefined ? '' : `, but its IPFS node does not answer, and pins wait for it: ${failure}`

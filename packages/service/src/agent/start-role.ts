@@ -16,7 +16,7 @@ import type { RoleParts } from './role.ts'
 import type { PeerComponents } from './shared/components.ts'
 import { type IpfsNode, type ResolvingIpfsNode, startIpfsNode } from './shared/ipfs-node.ts'
 import { serveMetrics } from './shared/metrics.ts'
-import { createPeer, unopenedFeatures } from './shared/peer.ts'
+import { createPeer, type Peer, unopenedFeatures } from './shared/peer.ts'
 import { publicNodes } from './shared/public-nodes.ts'
 
 /** What this step needs from the open node. */
@@ -30,6 +30,7 @@ export interface StartRoleComponents extends PeerComponents {
 export interface RunningRole extends AsyncDisposable {
   readonly parts: RoleParts
   readonly api: ClusterPeer
+  readonly metrics: Peer['metrics']
   readonly ipfs: IpfsNode
   readonly features: OpenFeatures
 }
@@ -99,5 +100,12 @@ export async function startRole(
   parts.use(await peer.start())
   await role.start(peer)
   const running = parts.move()
-  return { parts: role, api: peer.api, ipfs, features, [Symbol.asyncDispose]: () => running.disposeAsync() }
+  return {
+    parts: role,
+    api: peer.api,
+    metrics: peer.metrics,
+    ipfs,
+    features,
+    [Symbol.asyncDispose]: () => running.disposeAsync()
+  }
 }

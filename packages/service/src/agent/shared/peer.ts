@@ -28,6 +28,7 @@ export interface Peer extends Holder {
   readonly events: ClusterEvents
   /** Starts background workers, and lists them for `quorate-ctl workers`. */
   readonly workers: Workers
+  readonly metrics: Pick<MetricsExchange, 'introduce'>
   /**
    * Starts the pin tracker, the metrics exchange and the features.
    *
@@ -102,6 +103,7 @@ export async function createPeer(
     tracker,
     calls,
     workers,
+    metrics,
     async start() {
       await using parts = new AsyncDisposableStack()
       parts.defer(knowNames(() => members.list().map(({ id, peername }) => ({ id, name: peername }))))

@@ -90,6 +90,21 @@ export class MetricsExchange implements Startable {
     this.#waiting.get(informer)?.wake()
   }
 
+  /**
+   * Sends all current metrics to the connected servers, and waits briefly until they have them. Until then they
+   * allocate nothing to this peer.
+   */
+  async introduce(signal: AbortSignal): Promise<void> {
+    const sent = new Wakeup()
+    void this.#pushToAll(this.#current()).then(() => sent.wake())
+    this.#storeOwn()
+    await sent.wait(NEWCOMER_INTERVAL_MS, signal)
+  }
+
+  #storeOwn(): void {
+    this.#hasOwnMetrics ||= this.#current().every((metric) => this.#components.put(this.#id, metric))
+  }
+
   async #measureLoop(informer: Informer, signal: AbortSignal): Promise<void> {
     const wakeup = new Wakeup()
     this.#waiting.set(informer.name, wakeup)
@@ -105,7 +120,7 @@ export class MetricsExchange implements Startable {
           this.#latest.set(metric.name, { metric, expireAtMs: performance.now() + metric.ttlMs })
           if (!this.#components.put(this.#id, metric)) this.#hasOwnMetrics = false
         }
-        if (isUrgent || informer.ttlMs < 10 * GATHER_MS) this.#pushToAll(metrics)
+        if (isUrgent || informer.ttlMs < 10 * GATHER_MS) void this.#pushToAll(metrics)
         else for (const { name } of metrics) this.#gather(name)
       } catch (error) {
         failed = true
@@ -129,7 +144,7 @@ export class MetricsExchange implements Startable {
       if (!(await pause(GATHER_MS, signal, { ref: false }))) return
       const metrics = this.#current().filter((metric) => this.#gathered.has(metric.name))
       this.#gathered.clear()
-      this.#pushToAll(metrics)
+      void this.#pushToAll(metrics)
     })
   }
 
@@ -142,7 +157,7 @@ export class MetricsExchange implements Startable {
       const here = this.#components.connected()
       for (const peer of this.#informed) if (!here.has(peer)) this.#informed.delete(peer)
       for (const peer of this.#components.servers()) if (here.has(peer)) this.#inform(peer)
-      this.#hasOwnMetrics ||= this.#current().every((metric) => this.#components.put(this.#id, metric))
+      this.#storeOwn()
       await nextBeat(NEWCOMER_INTERVAL_MS, signal)
     }
   }
@@ -150,7 +165,7 @@ export class MetricsExchange implements Startable {
   #inform(server: PeerIdString): void {
     if (server === this.#id || this.#informed.has(server) || this.#latest.size === 0) return
     this.#informed.add(server)
-    this.#push(server, this.#current())
+    void this.#push(server, this.#current())
   }
 
   /**
@@ -164,20 +179,22 @@ export class MetricsExchange implements Startable {
       .filter(({ ttlMs }) => ttlMs > 0)
   }
 
-  #pushToAll(metrics: PushedMetric[]): void {
+  async #pushToAll(metrics: PushedMetric[]): Promise<void> {
     if (metrics.length === 0) return
     const here = this.#components.connected()
-    for (const peer of this.#components.servers()) if (peer !== this.#id && here.has(peer)) this.#push(peer, metrics)
+    const servers = this.#components.servers().filter((peer) => peer !== this.#id && here.has(peer))
+    await Promise.all(servers.map((peer) => this.#push(peer, metrics)))
   }
 
-  #push(peer: PeerIdString, all: PushedMetric[]): void {
+  async #push(peer: PeerIdString, all: PushedMetric[]): Promise<void> {
     const metrics = all.slice(0, METRICS_PER_PUSH)
-    this.#components.rpc
+    const sent = this.#components.rpc
       .call(peer, rpcMethods.monitor.push, { metrics }, { signal: this.#tasks.signal, timeoutMs: PUSH_TIMEOUT_MS })
       .catch((error: unknown) => {
         this.#informed.delete(peer)
         this.#components.logger.debug({ peer, error: errorMessage(error) }, 'cannot send metrics to a member')
       })
-    if (all.length > METRICS_PER_PUSH) this.#push(peer, all.slice(METRICS_PER_PUSH))
+    if (all.length > METRICS_PER_PUSH) await this.#push(peer, all.slice(METRICS_PER_PUSH))
+    await sent
   }
 }
