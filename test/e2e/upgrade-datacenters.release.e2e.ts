@@ -46,7 +46,10 @@ it(`mirrors and clients of ${RELEASE} keep following and lose nothing while all 
   /** Adds two files through the client and removes one. The client and the mirror must follow both changes. */
   async function assertFollowed(): Promise<void> {
     const [kept, removed] = [await addFile(client), await addFile(client)]
-    for (const { cid } of [kept, removed]) await untilStatus(followers, cid, 'pinned')
+    for (const { cid } of [kept, removed])
+      await untilStatus(followers, cid, 'pinned').catch((error: unknown) =>
+        assert.fail([error, ...[...dc1.servers, ...followers].map(({ name, log }) => `--- ${name}\n${log}`)].join('\n'))
+      )
     await client.client.unpin(removed.cid)
     await untilStatus(followers, removed.cid, 'unpinned')
     files.push(kept)

@@ -5,14 +5,14 @@ const times = (count: number, steps: string): string => `; ${steps}`.repeat(coun
 export const KNOWN_SCRIPTS: Readonly<Record<string, string>> = {
   'unpin-ends-owners': 'cluster; add item=a; owner-add item=a; rm item=a',
   'version-ends-all-claims': 'cluster; add item=a; publish item=a keep=1; publish item=tiny keep=1',
-  'expiry-ignores-renewal': `cluster peers=3${times(5, 'renew-many at=2; renew-many at=1')}`,
+  'expiry-ignores-renewal': `cluster; add item=tiny${times(10, 'renew-many')}`,
   'conflict-counts-as-published': 'cluster; publish-both item=a other=ab',
   'move-drops-copy-early': 'cluster peers=2 client; move-stalled item=a',
   'chain-releases-oldest': 'cluster; add item=a; replace from=a item=a2; replace from=a2 item=a3; gc',
   'superseded-outlives-successor': 'cluster; add item=a; replace from=a item=a2; rm item=a2',
   'mirror-trusts-rebuilt-source': 'cluster mirror; add item=a; rebuild',
   'comparison-skips-removals': 'cluster mirror; add item=a; mirror-stop; rm item=a; mirror-start',
-  'mirror-forgets-changes': `cluster mirror${times(5, 'renew-many')}`,
+  'mirror-forgets-changes': `cluster mirror; add item=tiny${times(3, 'renew-many')}`,
   'kept-by-own-clock': 'cluster peers=3 clock=fast keep-removed; add item=a; rm item=a; gc',
   'direct-pin-narrows-entry':
     'cluster keep-removed; add item=a; rm item=a; pin item=a direct; rm item=a; restore item=a',
