@@ -46,6 +46,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster; follow item=a; gc amid=clock-jump for=7000; follow item=a3',
   'allocates to a server as soon as it is READY':
     'cluster peers=2 keep-removed; add item=a copies=2; rm item=a; recover lose=raft; restore item=a',
+  'counts one block for a direct pin from a backup':
+    'cluster keep-removed; owner-add item=a; owner-unpin item=a; owner-pin item=a direct; backup; owner-rm purge-trash',
   'never depends on a storing member':
     'cluster peers=2 storing; add item=a copies=1-2; tree-write; drain peer=1; restart-storing lose=ipfs',
   'keeps pins and the trash while the clock of a lone server jumps':

@@ -62,6 +62,7 @@ interface Entry extends SavedPin {
   readonly at: number
   /** At first the saved pin. After the commit, the pin that the cluster has. */
   pin: Pin
+  bytes?: number | undefined
   exists: boolean
   /** The reason why the pin's content is incomplete. Undefined if it is complete. */
   gap?: string | undefined
@@ -268,6 +269,10 @@ async function findGaps(
         entry.gap = entry.isErased
           ? `it contains ${missing}, which the operators have erased`
           : missing && `its content is not complete: block ${missing} is missing`
+        if (missing !== undefined || entry.owner === undefined || entry.pin.mode !== 'direct') continue
+        // The saved size is that of the whole DAG if the owner also had that, for example in its trash.
+        const root = await parts.connector.getBlock(entry.pin.cid, { signal, isLocal: true }).catch(() => undefined)
+        entry.bytes = root?.length ?? entry.bytes
       } catch (error) {
         signal.throwIfAborted()
         if (asError(error).name === 'IpfsUnavailableError') throw error
