@@ -68,7 +68,8 @@ function excess({ world, owner, entry }: Acting, bytes: number, isPin: boolean):
   const exceeds = (before: number, added: number): boolean => quotaBytes > 0 && added > 0 && before + added > quotaBytes
   const must =
     exceeds(used.least, bytes - holding.bytes) || (isPin && holding.pins === 0 && maxPins > 0 && used.pins >= maxPins)
-  return { must, may: must || exceeds(used.most, bytes) }
+  // A replaced version that is claimed again counts in full, also if the new claim is direct.
+  return { must, may: must || exceeds(used.most, Math.max(bytes, holding.bytes - holding.counted.least)) }
 }
 
 /** What is refused must not depend on other holders. @returns whether it was accepted */
