@@ -69,7 +69,8 @@ export class MetricsExchange implements Startable {
       if (stored.length === 0 && metrics.length > 0) throw new Error(`${peer} is not known as a member here yet`)
       // Reply with this peer's metrics immediately, because a new server needs the addresses of the other IPFS nodes
       // before it can fetch anything.
-      if (!this.#informed.has(peer) && components.servers().includes(peer)) this.#inform(peer)
+      if (metrics.length === 0 && components.servers().includes(peer)) await this.#pushToAll(this.#current(), [peer])
+      else if (!this.#informed.has(peer) && components.servers().includes(peer)) this.#inform(peer)
       return null
     })
   }
@@ -92,11 +93,15 @@ export class MetricsExchange implements Startable {
 
   /**
    * Sends all current metrics to the connected servers, and waits briefly until they have them. Until then they
-   * allocate nothing to this peer.
+   * allocate nothing to this peer. A server also asks for the others' metrics, with an empty push, because they may
+   * not have noticed its restart.
    */
   async introduce(signal: AbortSignal): Promise<void> {
     const sent = new Wakeup()
-    void this.#pushToAll(this.#current()).then(() => sent.wake())
+    const { servers, connected } = this.#components
+    const asked = servers().includes(this.#id) ? [...connected()].filter((peer) => peer !== this.#id) : []
+    const pushes = [this.#pushToAll(this.#current()), ...asked.map((peer) => this.#push(peer, []))]
+    void Promise.all(pushes).then(() => sent.wake())
     this.#storeOwn()
     await sent.wait(NEWCOMER_INTERVAL_MS, signal)
   }
@@ -179,10 +184,10 @@ export class MetricsExchange implements Startable {
       .filter(({ ttlMs }) => ttlMs > 0)
   }
 
-  async #pushToAll(metrics: PushedMetric[]): Promise<void> {
+  async #pushToAll(metrics: PushedMetric[], to = this.#components.servers()): Promise<void> {
     if (metrics.length === 0) return
     const here = this.#components.connected()
-    const servers = this.#components.servers().filter((peer) => peer !== this.#id && here.has(peer))
+    const servers = to.filter((peer) => peer !== this.#id && here.has(peer))
     await Promise.all(servers.map((peer) => this.#push(peer, metrics)))
   }
 
