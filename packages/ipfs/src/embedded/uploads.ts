@@ -62,14 +62,19 @@ export class Uploads implements BlockSink {
     const hold = this.hold()
     const pusher = this.#components.pushTo(copyTo.nodes, uploadId, whenFull === 'reserve')
     this.#uploads.set(uploadId, { hold, pusher })
-    const since = this.#components.blocks.mark
+    const { blocks } = this.#components
+    let since = blocks.mark
+    const reserved: CID[] = []
     const running = new Set<Promise<void>>()
     let failure: { error: unknown } | undefined
     try {
       for await (const block of source) {
         signal.throwIfAborted()
         if (failure !== undefined) break
-        const putting: Promise<void> = this.#putBlock(block, hold, pusher, whenFull)
+        const cid = block.packedCid === undefined ? parseCid(block.cid) : unpackCid(block.packedCid)
+        if (inlineBytes(cid) !== undefined) continue
+        if (whenFull === 'reserve') reserved.push(cid)
+        const putting: Promise<void> = this.#putBlock(cid, block, hold, pusher, whenFull)
           .catch((error) => {
             failure ??= { error }
           })
@@ -81,7 +86,10 @@ export class Uploads implements BlockSink {
       await Promise.all(running)
       if (failure !== undefined) throw failure.error
       signal.throwIfAborted()
-      await Promise.all([this.#components.blocks.commit([], since), pusher.finish(copyTo.count, signal)])
+      // A write from the reserve is repeated if another program takes the space first, so its failure has lost nothing.
+      if (whenFull === 'reserve' && since !== blocks.mark && reserved.every((cid) => blocks.has(cid)))
+        since = blocks.mark
+      await Promise.all([blocks.commit([], since), pusher.finish(copyTo.count, signal)])
       signal.throwIfAborted()
     } catch (error) {
       await Promise.all(running)
@@ -91,13 +99,12 @@ export class Uploads implements BlockSink {
   }
 
   async #putBlock(
+    cid: CID,
     block: IpfsBlock,
     hold: Hold,
     pusher: BlockPusher,
     whenFull: UploadOptions['whenFull']
   ): Promise<void> {
-    const cid = block.packedCid === undefined ? parseCid(block.cid) : unpackCid(block.packedCid)
-    if (inlineBytes(cid) !== undefined) return
     try {
       await this.keep(cid, block.bytes, hold, { isHashed: block.isHashed, usesReserve: whenFull === 'reserve' })
     } catch (error) {
