@@ -24,7 +24,7 @@ export async function pathOf(world: World, label: string): Promise<string> {
 const holding = ({ entries }: World, holder: 'version' | 'follow'): Entry[] =>
   entries.filter(({ claims }) => claims.has(holder))
 
-/** A name that points to a CID also keeps the pin of its other version. */
+/** A name keeps the pins of both the CIDv0 and the CIDv1 of the content to which it points. */
 const isSameRoot = ({ item }: Entry, cid: string | undefined): boolean =>
   cid !== undefined && CID.parse(cid).toV1().equals(CID.parse(item.cid).toV1())
 

@@ -23,7 +23,12 @@ export interface OlderLeaderComponents {
   readonly logger: Logger
 }
 
-/** This server takes over at most once after each start, so it does not keep undoing an operator's choice. */
+/**
+ * Watches the leader's version. This server takes over at most once after each start, so it does not keep undoing an
+ * operator's choice.
+ *
+ * @returns a function that stops the watch
+ */
 export function relieveOlderLeader(components: OlderLeaderComponents): () => Promise<void> {
   const { askToHandOver, logger } = components
   const tasks = new Tasks()

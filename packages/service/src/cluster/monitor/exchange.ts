@@ -67,10 +67,11 @@ export class MetricsExchange implements Startable {
       const stored = metrics.filter((metric) => components.put(peer, metric))
       // A peer that has just joined does not know the members yet. This error makes the sender send its metrics again.
       if (stored.length === 0 && metrics.length > 0) throw new Error(`${peer} is not known as a member here yet`)
+      if ((metrics.length > 0 && this.#informed.has(peer)) || !components.servers().includes(peer)) return null
       // Reply with this peer's metrics immediately, because a new server needs the addresses of the other IPFS nodes
-      // before it can fetch anything.
-      if (metrics.length === 0 && components.servers().includes(peer)) await this.#pushToAll(this.#current(), [peer])
-      else if (!this.#informed.has(peer) && components.servers().includes(peer)) this.#inform(peer)
+      // before it can fetch anything. An empty push comes from `introduce`, which waits for the reply.
+      if (metrics.length === 0) await this.#pushToAll(this.#current(), [peer])
+      else this.#inform(peer)
       return null
     })
   }

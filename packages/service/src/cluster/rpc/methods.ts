@@ -263,7 +263,7 @@ export const rpcMethods = {
     recoverAll: stream('Tracker.recoverAll', 'member', nothing, listedPinInfo)
   },
   monitor: {
-    /** Delivers the metrics of the calling peer. */
+    /** Delivers the metrics of the calling peer. With an empty list, a server asks for the called peer's metrics. */
     push: unary('Monitor.push', 'member', { metrics: z.array(metric).max(64) }, nothing)
   },
   health: {

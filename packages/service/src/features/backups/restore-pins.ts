@@ -252,6 +252,7 @@ async function* noted(
   }
 }
 
+/** Notes which entries lack content, and corrects the sizes of the owners' direct pins. */
 async function findGaps(
   parts: RestorePinsComponents,
   entries: readonly Entry[],
@@ -270,7 +271,8 @@ async function findGaps(
           ? `it contains ${missing}, which the operators have erased`
           : missing && `its content is not complete: block ${missing} is missing`
         if (missing !== undefined || entry.owner === undefined || entry.pin.mode !== 'direct') continue
-        // The saved size is that of the whole DAG if the owner also had that, for example in its trash.
+        // A direct pin counts only its root block towards the quota. The backup may state the size of the whole DAG,
+        // for example if the owner's trash had a recursive pin of the same CID.
         const root = await parts.connector.getBlock(entry.pin.cid, { signal, isLocal: true }).catch(() => undefined)
         entry.bytes = root?.length ?? entry.bytes
       } catch (error) {
