@@ -97,6 +97,17 @@ export interface WaitOptions extends WaitTarget {
   readonly signal?: AbortSignal
 }
 
+/** A peer that has just joined, or is restarting, cannot be asked for a moment. It gets this long to answer. */
+const SILENCE_MS = 10_000
+
+/** Whether the target would still be reachable if the peers that did not answer were at work. */
+function dependsOnSilentPeer(info: GlobalPinInfo, target: WaitTarget): boolean {
+  const peerMap = { ...info.peerMap }
+  for (const [peer, copy] of Object.entries(peerMap))
+    if (copy.status === 'cluster_error') peerMap[peer] = { ...copy, status: 'pinning' }
+  return judgeProgress({ ...info, peerMap }, target).type !== 'failed'
+}
+
 /**
  * Polls the status of a CID until enough peers have reached the target status.
  *
@@ -107,11 +118,13 @@ export interface WaitOptions extends WaitTarget {
 export async function waitForStatus(client: QuorateClient, cid: string, options: WaitOptions): Promise<GlobalPinInfo> {
   const { signal, intervalMs = 1000 } = options
   const canonical = parseCid(cid)
-  for (;;) {
+  for (let hopefulAtMs = performance.now(); ; ) {
     const info = await client.status(canonical, signal === undefined ? {} : { signal })
     const verdict = judgeProgress(info, options)
     if (verdict.type === 'reached') return info
-    if (verdict.type === 'failed') throw new WaitFailedError(verdict.reason, info)
+    if (verdict.type === 'waiting') hopefulAtMs = performance.now()
+    else if (performance.now() - hopefulAtMs > SILENCE_MS || !dependsOnSilentPeer(info, options))
+      throw new WaitFailedError(verdict.reason, info)
     await pause(intervalMs, signal)
     signal?.throwIfAborted()
   }

@@ -100,6 +100,17 @@ describe('waitForStatus', () => {
     await assert.rejects(waitForStatus(client, cidV0, { status: 'pinned', limit: 2, intervalMs: 1 }), WaitFailedError)
   })
 
+  it('gives a peer that cannot be asked ten seconds to answer', async (t) => {
+    const [silent, done] = [peers('pinned', 'cluster_error'), peers('pinned', 'pinned')]
+    await using fake = await serve([silent, silent, done, silent])
+    t.mock.method(performance, 'now', () => 3000 * fake.requests.length)
+    const client = createClient({ baseUrl: fake.baseUrl })
+    const wait = () => waitForStatus(client, cidV0, { status: 'pinned', limit: 2, intervalMs: 1 })
+    await wait()
+    await assert.rejects(wait(), /is in cluster_error/)
+    assert.equal(fake.requests.length, 3 + 4)
+  })
+
   it('ends with the reason of its signal between two requests', async () => {
     await using fake = await serve([peers('pinned', 'pinning')])
     const client = createClient({ baseUrl: fake.baseUrl })
