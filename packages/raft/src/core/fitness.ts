@@ -9,7 +9,7 @@
  * tick, and `transfer.ts` asks for the best successor. hashicorp/raft #503, #612, #614 and #666 show what happens without these rules.
  */
 
-import { timeoutMs } from './pace.ts'
+import { adapts, MEMORY_MS, timeoutMs } from './pace.ts'
 import type { Progress } from './progress.ts'
 import { hasCommittedInTerm } from './reads.ts'
 import type { CoreState, Leading } from './state.ts'
@@ -43,6 +43,12 @@ export function onHealth(s: CoreState, health: Health): void {
   if (health === s.health) return
   s.health = health
   s.healthSinceMs = s.nowMs
+}
+
+/** A slow disk looks healthy in every pause between writes, so the leader remembers that a peer was unfit. */
+export function notePeerHealth(s: CoreState, peer: Progress, health: Health): void {
+  peer.health = health
+  if (health === 'unfit' && adapts(s.options)) peer.doubtedUntilMs = s.nowMs + MEMORY_MS
 }
 
 /**
@@ -94,6 +100,7 @@ export function betterLeader(s: CoreState, leading: Leading): Progress | undefin
   if (settledMs < (unfit ? UNFIT_STAY_TIMEOUTS : SETTLED_TIMEOUTS) * electionTimeoutMs) return undefined
   const ready = (peer: Progress): boolean =>
     isClearlyWell(peer) &&
+    s.nowMs >= peer.doubtedUntilMs &&
     peer.state === 'replicate' &&
     peer.matchIndex >= s.log.commitIndex &&
     s.nowMs - peer.contactAtMs < electionTimeoutMs / 2

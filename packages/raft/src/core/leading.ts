@@ -3,7 +3,7 @@
  * `replication.ts` sends the messages.
  */
 
-import { betterLeader, noteHandOver } from './fitness.ts'
+import { bestSuccessor, betterLeader, noteHandOver, notePeerHealth } from './fitness.ts'
 import { settleLevel } from './levels.ts'
 import { forgetRemovedPeers, leaveIfRemoved, settleMembership, trackPeers } from './membership.ts'
 import type { AppendEntriesResponse } from './messages.ts'
@@ -97,7 +97,7 @@ export function propose(s: CoreState, ticket: number, payloads: readonly Uint8Ar
 
 /** A peer answered AppendEntries. The caller has already noted that the peer is alive. */
 export function onAppendEntriesResponse(s: CoreState, peer: Progress, message: AppendEntriesResponse): void {
-  peer.health = message.health
+  notePeerHealth(s, peer, message.health)
   peer.priority = message.priority
   if (message.index > s.log.lastIndex) {
     s.alarm('bad-answer', `${peer.id} answered for ${message.index}, past the last entry ${s.log.lastIndex}`, peer.id)
@@ -154,8 +154,11 @@ function noteOwnDisk({ log, nowMs }: CoreState, leading: Leading): void {
  * Says why this leader must step down because of its disk; undefined if it need not. It must if its disk hangs and those of the others do not. If
  * all disks hang, for example because they share a machine, no other node would lead better. If this is the only voter, no other node can lead.
  */
-function diskStepDownReason(s: CoreState, { diskBehind }: Leading): string | undefined {
-  const limitMs = Math.max(timeoutMs(s), silenceMs(s))
+function diskStepDownReason(s: CoreState, leading: Leading): string | undefined {
+  const { diskBehind } = leading
+  // If the other disks are slow too, an election takes longer than one very slow write, and finds no better leader.
+  const hasNoBetter = diskBehind && !bestSuccessor(s, leading, (peer) => s.nowMs >= peer.doubtedUntilMs)
+  const limitMs = Math.max(timeoutMs(s), silenceMs(s), hasNoBetter ? (s.options.longestTimeoutMs ?? 0) : 0)
   if (diskBehind === undefined || s.nowMs - diskBehind.sinceMs <= limitMs) return undefined
   return `the others have held entry ${diskBehind.index} for longer than ${Math.round(limitMs)} ms, and the disk here does not`
 }

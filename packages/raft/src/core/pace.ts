@@ -10,7 +10,7 @@ import type { Prng } from './prng.ts'
 import type { CoreOptions, NodeId, Role, Term } from './types.ts'
 
 /** A measurement loses its weight evenly over this time. Milliseconds. */
-const MEMORY_MS = 60_000
+export const MEMORY_MS = 60_000
 const MAX_DOUBLINGS = 6
 
 /** The slowest recent measurement, and when it was taken. */

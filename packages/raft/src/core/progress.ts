@@ -122,6 +122,8 @@ export class Progress {
   readonly knownSinceMs: number
   /** The health that the peer last reported. */
   health: Health = 'good'
+  /** The peer gets no leadership without a request before this time, because it was unfit lately. Milliseconds. */
+  doubtedUntilMs = Number.NEGATIVE_INFINITY
   priority = 0
   /** The highest read position that the peer confirmed. */
   readPosition = 0

@@ -97,6 +97,17 @@ describe('health', () => {
     assert.equal(silenceUntilCampaign(recovered, 'b'), good)
   })
 
+  it('of a successor must not have been bad in the last minute, because an idle disk looks fast', () => {
+    const stage = group({ longestTimeoutMs: 30_000 })
+    for (const id of 'abc') feel(stage, id, 'unfit')
+    stage.wait(1000)
+    feel(stage, 'b', 'good')
+    stage.wait(55_000)
+    assert.equal(stage.leader(), 'a')
+    stage.wait(10_000)
+    assert.equal(stage.leader(), 'b')
+  })
+
   it('of a follower never makes its leader step down', () => {
     const stage = group()
     feel(stage, 'b', 'unfit')
