@@ -45,6 +45,8 @@ class Conduct {
   readonly answeredMs = new Map<NodeId, number>()
   /** The health that peers reported in their answers to this leader. */
   readonly answeredHealth = new Map<NodeId, Health>()
+  /** When each peer last answered that it is unfit. */
+  readonly unfitMs = new Map<NodeId, number>()
   /** The nodes that a transfer request to this node named as the target. */
   readonly transferTargets = new Set<NodeId>()
   /** Since when the node has had its current health. */
@@ -217,6 +219,7 @@ export class ElectionConduct {
         if (message.term !== term) return
         conduct.answeredMs.set(from, nowMs)
         if (message.type === 'append-entries-response') conduct.answeredHealth.set(from, message.health)
+        if (conduct.answeredHealth.get(from) === 'unfit') conduct.unfitMs.set(from, nowMs)
         return
       default:
         return
@@ -271,6 +274,7 @@ export class ElectionConduct {
       conduct.diskBehind = undefined
       conduct.answeredMs.clear()
       conduct.answeredHealth.clear()
+      conduct.unfitMs.clear()
       this.#leads(view, term)
     }
     if (role === 'pre-candidate' || role === 'candidate') conduct.requestedVotes(nowMs)
@@ -381,6 +385,13 @@ export class ElectionConduct {
     if (!this.#diskHangs(view, nowMs)) return
     if (conduct.diskBehind === undefined && known() > durable) conduct.diskBehind = { index: known(), sinceMs: nowMs }
     if (conduct.diskBehind !== undefined && nowMs - conduct.diskBehind.sinceMs > 2 * this.#longestMs(view)) {
+      // With adaptive timeouts, it waits for 30 s if all other voters were unfit in the last minute.
+      const isNoBetter = (id: NodeId): boolean =>
+        id === view.id ||
+        conduct.answeredHealth.get(id) === 'unfit' ||
+        nowMs - (conduct.unfitMs.get(id) ?? -Infinity) <= 60_000
+      const mayWait = conduct.adaptedMs > 0 && this.#config(view).voters.every(isNoBetter)
+      if (mayWait && nowMs - conduct.diskBehind.sinceMs <= 30_000 + this.#longestMs(view)) return
       throw this.#broken(view, 'stays leader although its disk hangs and those of the others do not')
     }
   }
