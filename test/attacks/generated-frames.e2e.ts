@@ -142,6 +142,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Trees.plan': { tree: '', after: 1 },
     'Trees.claim': { claim: { tree: 'nobody', cid, bytes: 1, durationMs: 1000, placed: [] }, after: 1 },
     'Trees.release': { tree: '', cid, after: 1 },
+    'Trees.keep': { tree: 'nobody', keepMs: 1000, after: 1 },
     'Trees.incomplete': { root: cid },
     'Trees.lacking': { blocks: [cid] },
     'Trees.purged': { tree: '', after: 0 },

@@ -107,6 +107,7 @@ it('keeps ctl at 14 outside packages, none of which belongs to an IPFS node', ()
       'age-encryption',
       'aws4fetch',
       'cli-progress',
+      'ignore',
       'libp2p',
       'multiformats',
       'yargs'

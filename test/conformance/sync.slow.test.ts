@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict'
 import { createCipheriv, hash } from 'node:crypto'
 import * as fs from 'node:fs'
+import { createRequire, syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, describe, it } from 'node:test'
@@ -15,6 +16,7 @@ import {
   type BlockFrame,
   type DifferenceTarget,
   defaultAddOptions,
+  encodeFrames,
   textFrame
 } from '@quorate/client'
 import type { AddEntry } from '@quorate/ipfs'
@@ -57,6 +59,8 @@ class Destination {
   read: string[] = []
   warnings: string[] = []
   beforeStoring: () => unknown = () => {}
+  maxRequestBytes = Infinity
+  ask: Io['ask']
   readonly folder = fs.mkdtempSync(join(scratch, 'case-'))
   readonly source = join(this.folder, 'source')
 
@@ -97,7 +101,10 @@ class Destination {
   }
 
   async store(base: string | undefined, frames: Frames): Promise<Difference> {
-    const difference = this.differenceOf(base, frames)
+    const all = await Array.fromAsync(frames)
+    if (Buffer.concat(await Array.fromAsync(encodeFrames(all))).length > this.maxRequestBytes)
+      throw new ApiError('too-large', 'the proxy refuses it')
+    const difference = this.differenceOf(base, all)
     for (const { cid, bytes } of await Array.fromAsync(difference.read())) {
       this.blocks.set(cid, bytes)
       this.sent.push(cid)
@@ -111,6 +118,7 @@ class Destination {
       return base
     }
     const differences = {
+      status: async () => ({ isPublic: true, isWorking: true }),
       base: async (_path: string, parts: readonly string[]) => ({
         ...(this.root && { cid: this.root }),
         parts: this.parts.filter((part) => parts.includes(part))
@@ -118,8 +126,8 @@ class Destination {
       open: async (target: DifferenceTarget, frames: Frames) => await this.differenceOf(checked(target), frames).open(),
       part: async (frames: Frames) => {
         await this.beforeStoring()
-        const { root } = await this.store(undefined, frames)
-        this.parts.push(root)
+        const { root, parts } = await this.store(undefined, frames)
+        this.parts = [...this.parts.filter((part) => !parts.includes(part)), root]
         return { cid: root, problems: [] }
       },
       send: async (target: DifferenceTarget, frames: Frames) => {
@@ -133,7 +141,7 @@ class Destination {
     }
     this.sent = []
     this.read = []
-    const io = { env: { XDG_CACHE_HOME: join(this.folder, 'cache') } } as unknown as Io
+    const io = { ask: this.ask, env: { XDG_CACHE_HOME: join(this.folder, 'cache') } } as unknown as Io
     const context = { client: { differences }, io, signal, warn: async (text: string) => void this.warnings.push(text) }
     return syncFolder(context, { source: this.source, path: '/mirror', options: SMALL, tree: [], ...request })
   }
@@ -257,9 +265,12 @@ describe('sync', () => {
     Object.assign(peer, { root: undefined, blocks: new Map() })
     assert.partialDeepStrictEqual(await peer.sync(), { cid: root, readFiles: 61 })
     const folder = join(peer.folder, 'cache/quorate/sync')
-    const [cache, ...others] = fs.readdirSync(folder).map((name) => join(folder, name))
-    assert.deepEqual([fs.statSync(cache!).mode & 0o777, others], [0o600, []])
-    fs.writeFileSync(cache!, 'x', { flag: 'a' })
+    const caches = fs.readdirSync(folder).map((name) => join(folder, name))
+    assert.deepEqual(
+      caches.map((cache) => fs.statSync(cache).mode & 0o777),
+      [0o600, 0o600]
+    )
+    for (const cache of caches) fs.writeFileSync(cache, 'x', { flag: 'a' })
     assert.partialDeepStrictEqual(await peer.sync(), { cid: root, readFiles: 61, sentBlocks: 0 })
   })
 
@@ -277,7 +288,7 @@ describe('sync', () => {
   it('continues inside a file after an interruption', async () => {
     const peer = new Destination()
     peer.write('huge', seeded('huge').bytes(200_000))
-    peer.beforeStoring = () => assert.ok(peer.parts.length < 5, 'interrupted')
+    peer.beforeStoring = () => assert.ok(peer.parts.length < 6, 'interrupted')
     await assert.rejects(peer.sync({ partBytes: 16_384 }), /interrupted/)
     const first = new Set(peer.sent)
     peer.beforeStoring = () => {}
@@ -311,15 +322,105 @@ describe('sync', () => {
     assert.equal((await peer.sync()).cid, await added(peer.source))
   })
 
-  it('deletes nothing because of an empty source or an unreadable folder', async () => {
+  it('keeps excluded files as they were, also in folders that are gone, until they are to be deleted', async () => {
+    const [peer, expected] = [await synced(), await synced()]
+    const excludes = (path: string) => /file\d*7$/.test(path)
+    for (const one of [peer, expected]) {
+      one.write('folder0/file0', 'changed')
+      one.write('new', 'added')
+      fs.rmSync(join(one.source, 'folder2'), { recursive: true })
+    }
+    peer.write('folder1/file7', 'excluded')
+    peer.write('folder1/file777', 'excluded')
+    fs.rmSync(join(peer.source, 'folder0/file27'))
+    for (const at of [17, 47]) expected.write(`folder2/file${at}`, `content ${at}`)
+    await peer.settle()
+    const [previous, cid] = [peer.root, await added(expected.source)]
+    assert.partialDeepStrictEqual(await peer.sync({ excludes }), { cid, previous, added: 1, changed: 1, deleted: 18 })
+    assert.deepEqual((await peer.sync({ excludes, dryRun: true })).changes, [])
+    assert.partialDeepStrictEqual(await peer.sync({ excludes, checksum: true }), { cid, sentBlocks: 0 })
+    assert.equal((await peer.sync({ excludes, deleteExcluded: true })).deleted, 6)
+    assert.equal((await peer.sync()).cid, await added(peer.source))
+  })
+
+  for (const failing of [1, 2, 3, 4, 5, 6, 7, 8])
+    it(`keeps the stored version of a file if read number ${failing} fails`, async (t) => {
+      const [peer, expected] = [await synced(), await synced()]
+      // Each file is read to its end twice: for its hash, and to be sent.
+      const [old, fresh] = ['folder1/file1', 'new']
+      for (const path of [old, fresh]) peer.write(path, seeded(path).bytes(9000))
+      const [failed, stored] = [1, 2, 5, 6].includes(failing) ? [old, fresh] : [fresh, old]
+      expected.write(stored, seeded(stored).bytes(9000))
+      await peer.settle()
+      const { readSync } = fs
+      let count = 0
+      t.mock.method(createRequire(import.meta.url)('node:fs'), 'readSync', (...args: Parameters<typeof readSync>) => {
+        if (args.length === 2 && ++count === failing) throw Object.assign(new Error('I/O error'), { code: 'EIO' })
+        return readSync(...args)
+      })
+      syncBuiltinESMExports()
+      const outcome = await peer.sync().finally(() => {
+        t.mock.restoreAll()
+        syncBuiltinESMExports()
+      })
+      assert.deepEqual(
+        [outcome.cid, outcome.scan.skipped.get(failed)?.why],
+        [await added(expected.source), 'unreadable']
+      )
+      assert.deepEqual([outcome.added, outcome.changed], failed === old ? [1, 0] : [0, 1])
+      assert.equal((await peer.sync()).cid, await added(peer.source))
+    })
+
+  it('gets through small requests with too many parts, and with folders that fit into none', async () => {
+    const peer = new Destination()
+    const options = { ...SMALL, chunker: 'size-131072', maxDirectoryLinks: 1000 }
+    peer.maxRequestBytes = 140_000
+    peer.write('huge', seeded('huge').bytes(400 * 131_072))
+    for (let at = 0; at < 900; at++) peer.write(`many/${String(at).padEnd(200, 'x')}`, String(at))
+    let requests = 0
+    peer.beforeStoring = () => assert.ok(++requests !== 330, 'interrupted')
+    await assert.rejects(peer.sync({ options }), /interrupted/)
+    const { cid, sentBytes } = await peer.sync({ options })
+    assert.deepEqual([cid, peer.parts, sentBytes < 20e6], [await added(peer.source, options), [], true])
+    await assert.rejects(peer.sync({ options: { ...options, chunker: 'size-262144' } }), /cannot be split/)
+  })
+
+  for (const newer of ['newest', 'content 0'])
+    it(`does not undo a newer run that stores "${newer}"`, async () => {
+      const peer = await synced()
+      peer.write('folder0/file0', 'older')
+      peer.beforeStoring = async () => {
+        peer.beforeStoring = () => {}
+        peer.write('folder0/file0', newer)
+        await peer.sync()
+      }
+      await peer.sync()
+      assert.equal(peer.root, await added(peer.source))
+    })
+
+  it('asks before it deletes more than half, and obeys a limit on deletions', async () => {
     const peer = await synced()
     const { root } = peer
-    // The superuser can read every folder.
-    if (process.getuid?.() !== 0) {
-      fs.chmodSync(join(peer.source, 'folder1'), 0)
-      await assert.rejects(peer.sync(), /cannot read ".*folder1": EACCES/)
-      fs.chmodSync(join(peer.source, 'folder1'), 0o700)
-    }
+    for (const name of ['folder0', 'folder1']) fs.rmSync(join(peer.source, name), { recursive: true })
+    await assert.rejects(peer.sync({ maxDelete: 39, force: true }), /would delete 40 files/)
+    peer.ask = async (question) => (question.includes('40 of 61 files') ? 'no' : 'yes')
+    await assert.rejects(peer.sync(), /nothing was changed/)
+    assert.equal(peer.root, root)
+    peer.ask = async () => 'y'
+    assert.equal((await peer.sync({ maxDelete: 40 })).deleted, 40)
+  })
+
+  it('warns of secrets on a public cluster', async () => {
+    const peer = new Destination()
+    for (const path of ['.env', '.env.example', 'a/.git/config', 'id_rsa', 'id_rsa.pub', 'tls.key'])
+      peer.write(path, 'x')
+    await peer.sync()
+    assert.match(peer.warnings.join(), /is public.*: \.env, a\/\.git, id_rsa, tls\.key\. /)
+  })
+
+  it('deletes nothing because of an empty source', async () => {
+    const peer = await synced()
+    const { root } = peer
     fs.rmSync(peer.source, { recursive: true })
     await assert.rejects(peer.sync(), /cannot read ".*source": ENOENT/)
     fs.mkdirSync(peer.source)
@@ -398,6 +499,13 @@ describe('the check of a difference', () => {
       else throw outcome
     }
     assert.ok(refused > 0 && refused < 200)
+  })
+
+  it('reads each spooled block once, and only those of the sender', async () => {
+    const { sender, root, frames } = await framesOf({ a: 'no frames' })
+    const [spooled, leaf] = [note({ spooled: true }), { ...frames[0]!, bytes: undefined }]
+    await assert.rejects(sender.store(undefined, [spooled, leaf]), { code: 'forbidden' })
+    await assert.rejects(sender.store(root, [open(root), spooled, leaf]), /is not the spooled block number 0/)
   })
 
   it('does not return the content of a file', async () => {

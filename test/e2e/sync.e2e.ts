@@ -50,7 +50,7 @@ it('continues a killed sync, and then sends only what has changed', async () => 
   let log = ''
   child.stderr.on('data', (text) => {
     log += text
-    if (log.includes('/sync/part: 200')) child.kill('SIGKILL')
+    if (/\/sync\/part\S*: 200/.test(log)) child.kill('SIGKILL')
   })
   assert.deepEqual(await once(child, 'exit'), [null, 'SIGKILL'], log)
   await assert.rejects(peers[1]!.client.files.stat('/a'), { code: 'content-not-found' })
@@ -58,7 +58,7 @@ it('continues a killed sync, and then sends only what has changed', async () => 
   const continued = await sync(1, join(folder, 'link'), '/a/mirror')
   assert.ok(continued.sentBytes < 64e6, String(continued.sentBytes))
   assert.equal(continued.cid, await hashOf(source))
-  assert.deepEqual([await pinCount(), (await readdir(join(folder, 'cache/quorate/sync'))).length], [1, 1])
+  assert.deepEqual([await pinCount(), (await readdir(join(folder, 'cache/quorate/sync'))).length], [1, 2])
 
   await rename(join(source, 'huge'), join(source, 'sub/moved'))
   await writeFile(join(source, 'sub/.hidden'), 'two')

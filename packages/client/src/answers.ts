@@ -44,7 +44,9 @@ export async function readText(response: TransportResponse, maxBytes: number): P
 export async function readErrorAnswer(response: TransportResponse): Promise<ApiError> {
   const { status } = response
   const text = await readText(response, maxErrorBytes)
-  let answered = { code: status, message: text.trim() }
+  const title = /^\s*</.test(text) ? /<title>([^<]{1,200})<\/title>/i.exec(text)?.[1] : undefined
+  let answered = { code: status, message: title ? `a web server or proxy has answered: ${title.trim()}` : text.trim() }
+  const isOfProxy = response.header(errorCodeHeader) === undefined
   try {
     const body = errorBodyCodec.decode(JSON.parse(text))
     if (body.message !== '') answered = { code: body.code === 0 ? status : body.code, message: body.message }
@@ -56,7 +58,7 @@ export async function readErrorAnswer(response: TransportResponse): Promise<ApiE
   const seconds = response.header('Retry-After') ?? ''
   const retryAfterMs = /^\d{1,6}$/.test(seconds) ? Number(seconds) * 1000 : undefined
   const reason = (response.header(errorReasonHeader) as ErrorReason | undefined) ?? reasonOf(code, message)
-  return createApiError(code, message, { status: answered.code, retryAfterMs, reason })
+  return createApiError(code, message, { status: answered.code, retryAfterMs, reason, isOfProxy })
 }
 
 /**

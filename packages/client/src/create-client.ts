@@ -7,6 +7,7 @@ import { ownerHeader, parseOwnerName } from './api/owner-codec.ts'
 import { QuorateClient } from './client.ts'
 import { ClientConfigError, endpointFromMultiaddr, endpointFromUrl } from './endpoint.ts'
 import { createFetchTransport } from './fetch-transport.ts'
+import type { Endpoint, Transport } from './transport.ts'
 
 export interface ClientOptions {
   /**
@@ -65,6 +66,10 @@ export interface ClientOptions {
    * @default none
    */
   readonly connectLibp2p?: (multiaddr: string) => Promise<unknown>
+  /** Replaces `request` of `node:http` and `node:https`, for example to go through a proxy. Node.js only. */
+  readonly openRequest?: Endpoint['openRequest']
+  /** Wraps the function that sends each request. */
+  readonly wrapTransport?: ((transport: Transport) => Transport) | undefined
   /**
    * A `fetch` function to use instead of the default transport. `fetch` cannot read HTTP trailers, so a list that fails
    * partway may look complete.
@@ -100,9 +105,15 @@ export function createClient(options: ClientOptions): QuorateClient {
   if (!(timeoutMs >= 0 && timeoutMs < 2 ** 31)) {
     throw new ClientConfigError(`cannot wait for ${timeoutMs} ms: timeoutMs must be from 0 to ${2 ** 31 - 1}`)
   }
+  const { openRequest } = options
+  if (openRequest && (options.fetch || endpoints.some(({ socketPath, connect }) => socketPath ?? connect)))
+    throw new ClientConfigError(
+      'a proxy needs an address with a host and a port, and not a Unix socket or a libp2p address'
+    )
+  const transport = options.fetch === undefined ? createDefaultTransport() : createFetchTransport(options.fetch)
   return new QuorateClient({
-    endpoints,
-    transport: options.fetch === undefined ? createDefaultTransport() : createFetchTransport(options.fetch),
+    endpoints: openRequest ? endpoints.map((endpoint) => ({ ...endpoint, openRequest })) : endpoints,
+    transport: options.wrapTransport?.(transport) ?? transport,
     headers,
     datacenter: options.datacenter,
     timeoutMs,

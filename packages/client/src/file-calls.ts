@@ -9,6 +9,7 @@ import type {
   PurgedFiles,
   RemovedFile,
   RestoredFile,
+  SyncedVersion,
   TreeRepair,
   TreeRollback,
   TreeStatus,
@@ -153,6 +154,19 @@ export class FileCalls {
   /** Takes a tree that `lost` lists back to its older version. Without `to`, it only describes the rollback. */
   async rollback(options: AbortOptions & RollbackFilesOptions = {}): Promise<TreeRollback> {
     return await this.#send.object(routes.filesRollback, {}, options, options)
+  }
+
+  /** Sets the retention period of the operators' tree or of an owner's, in milliseconds. It needs the role `admin`. */
+  async keep(
+    period: number | 'default',
+    options: AbortOptions & { readonly owner?: string | undefined } = {}
+  ): Promise<TreeStatus> {
+    return await this.#send.object(routes.filesKeep, {}, { ...options, period }, options)
+  }
+
+  /** Finds the last sync up to a time whose destination contains a path. */
+  async synced(path: string, atMs: number, options: AbortOptions = {}): Promise<SyncedVersion> {
+    return await this.#send.object(routes.filesSynced, {}, { path, atMs }, options)
   }
 
   /** Lists the deleted and overwritten files at or below a path that can still be restored. */

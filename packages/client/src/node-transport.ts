@@ -40,7 +40,11 @@ function open(request: TransportRequest): ClientRequest {
   const options: RequestOptions = { method, path: target, headers: { ...headers, TE: 'trailers' } }
   // This file uses `getBuiltinModule`, because importing `node:http` would evaluate all of its exports. The export
   // `WebSocket` loads Node's `fetch`, which would add 40 ms to each start of the command line.
-  const { connect } = endpoint
+  const { connect, openRequest } = endpoint
+  if (openRequest !== undefined) {
+    if (protocol === 'https:') options.rejectUnauthorized = endpoint.verifyCertificate
+    return openRequest(new URL(endpoint.origin + target), options) as ClientRequest
+  }
   if (connect !== undefined) {
     options.createConnection = (_options, done) => {
       connect().then(

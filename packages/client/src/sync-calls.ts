@@ -5,7 +5,13 @@ import { type BlockFrame, blockFramesType, decodeFrames, encodeFrames } from './
 import type { PinOptions } from './api/pin-codec.ts'
 import { defaultPinOptions } from './api/pin-options.ts'
 import { routes } from './api/routes.ts'
-import { type StoredDifference, type SyncBase, storedDifferenceCodec } from './api/sync-codec.ts'
+import {
+  type StoredDifference,
+  type SyncBase,
+  type SyncStatus,
+  storedDifferenceCodec,
+  syncRequestHeader
+} from './api/sync-codec.ts'
 import type { Payload } from './payloads.ts'
 import type { AbortOptions, Requester } from './requester.ts'
 
@@ -18,12 +24,27 @@ export type DifferenceTarget = { readonly base: string | undefined } & (
       /** Makes the holders verify and repair their copies. @default false */
       readonly check?: boolean
     }
-  | { readonly name: string; readonly pin?: Partial<PinOptions> }
+  | {
+      readonly name: string
+      readonly pin?: Partial<PinOptions>
+      /** As for the publication that follows. It decides by how much an owner may exceed its quota until then. */
+      readonly keep?: number
+    }
 )
 
-function payloadOf(frames: Frames): Payload {
+export interface DifferenceOptions extends AbortOptions {
+  /** A random ID for the request, which `status` takes. */
+  readonly id?: string
+  /** Called whenever bytes have left or arrived. */
+  readonly onProgress?: () => void
+}
+
+/** Returns the last arguments of `Requester.exchange`. */
+function sending(frames: Frames, options: DifferenceOptions): [AbortOptions, Payload, Record<string, string>] {
+  const { id, onProgress: onSent } = options
   const again = () => encodeFrames(frames)
-  return { contentType: blockFramesType, stream: again(), ...(Array.isArray(frames) && { again }) }
+  const payload = { contentType: blockFramesType, stream: again(), onSent, ...(Array.isArray(frames) && { again }) }
+  return [options, payload, id === undefined ? {} : { [syncRequestHeader]: id }]
 }
 
 /**
@@ -43,37 +64,54 @@ export class DifferenceCalls {
     return await this.#send.object(routes.syncBase, {}, { path }, options, { parts })
   }
 
+  /** Tells a slow peer from a dead connection. It needs release 0.19.0. @param request - the ID of a running request */
+  async status(request?: string, options: AbortOptions = {}): Promise<SyncStatus> {
+    return await this.#send.object(routes.syncStatus, {}, { request }, options)
+  }
+
   /** Reads blocks of the base. The answer may cover only some of the blocks that the frames ask for. */
-  async open(target: DifferenceTarget, frames: Frames, options: AbortOptions = {}): Promise<BlockFrame[]> {
+  async open(target: DifferenceTarget, frames: Frames, options: DifferenceOptions = {}): Promise<BlockFrame[]> {
     const exchange = await ('path' in target
-      ? this.#send.exchange(routes.syncOpen, {}, target, options, payloadOf(frames))
-      : this.#send.exchange(routes.openVersion, target, target, options, payloadOf(frames)))
+      ? this.#send.exchange(routes.syncOpen, {}, target, ...sending(frames, options))
+      : this.#send.exchange(routes.openVersion, target, target, ...sending(frames, options)))
     try {
       const answers: BlockFrame[] = []
-      for await (const some of decodeFrames(exchange.response.body)) answers.push(...some)
+      for await (const some of decodeFrames(exchange.response.body)) {
+        options.onProgress?.()
+        answers.push(...some)
+      }
       return answers
     } finally {
       exchange.close()
     }
   }
 
-  /** Stores a complete DAG for a limited time, so that a later difference for a path can link to it. */
-  async part(frames: Frames, options: AbortOptions = {}): Promise<StoredDifference> {
-    const exchange = await this.#send.exchange(routes.syncPart, {}, {}, options, payloadOf(frames))
+  /**
+   * Stores a complete DAG for a limited time, so that a later difference can link to it.
+   *
+   * @param options - `target` is required for a name. For a path, it lets an owner exceed the quota by what it replaces
+   */
+  async part(
+    frames: Frames,
+    options: DifferenceOptions & { readonly target?: DifferenceTarget } = {}
+  ): Promise<StoredDifference> {
+    const { target } = options
+    const exchange = await (target === undefined || 'path' in target
+      ? this.#send.exchange(routes.syncPart, {}, { path: target?.path }, ...sending(frames, options))
+      : this.#send.exchange(routes.versionPart, target, {}, ...sending(frames, options)))
     return await readObjectAnswer(exchange, storedDifferenceCodec)
   }
 
   /** Sends a difference. A path is switched to its root. For a name, the root becomes a pending version. */
-  async send(target: DifferenceTarget, frames: Frames, options: AbortOptions = {}): Promise<StoredDifference> {
-    const payload = payloadOf(frames)
+  async send(target: DifferenceTarget, frames: Frames, options: DifferenceOptions = {}): Promise<StoredDifference> {
+    const rest = sending(frames, options)
     const exchange = await ('path' in target
-      ? this.#send.exchange(routes.sync, {}, { check: false, ...target }, options, payload)
+      ? this.#send.exchange(routes.sync, {}, { check: false, ...target }, ...rest)
       : this.#send.exchange(
           routes.uploadDifference,
           target,
-          { base: target.base, pin: { ...defaultPinOptions, ...target.pin } },
-          options,
-          payload
+          { ...target, pin: { ...defaultPinOptions, ...target.pin } },
+          ...rest
         ))
     return await readObjectAnswer(exchange, storedDifferenceCodec)
   }

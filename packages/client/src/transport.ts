@@ -60,6 +60,8 @@ export interface Endpoint {
   readonly socketPath: string | undefined
   /** Opens a custom connection that is used instead of a socket, and resolves with a Node.js `Duplex`. Node.js only. */
   readonly connect?: () => Promise<unknown>
+  /** See `ClientOptions.openRequest`. */
+  readonly openRequest?: ((url: URL, options: object) => unknown) | undefined
   /** Whether to verify the TLS certificate. If false, any certificate is accepted. Node.js only. */
   readonly verifyCertificate: boolean
 }

@@ -131,8 +131,11 @@ async function connect(
   const token = (args.text('token') || io.env.QUORATE_TOKEN || '').trim()
   const isSecret = basicAuth !== '' || (token !== '' && !hosts.every(isOnThisMachine))
   const owner = args.has('owner') ? args.parsed('owner', parseOwnerName) : undefined
+  const link =
+    args.has('proxy') || args.has('limit-rate') ? (await import('./link-options.ts')).readLinkOptions(args) : {}
   try {
     return createClient({
+      ...link,
       ...(actsAsOwner && owner !== undefined && { owner }),
       ...(urls.length > 0 ? { baseUrl: urls } : { multiaddr: hosts }),
       ...(basicAuth === '' ? {} : { basicAuth }),

@@ -41,6 +41,8 @@ const globals: Readonly<Record<string, GlobalOption>> = {
     describe:
       'Time limit for a request, including uploads, such as 90s or 5m. A plain number means seconds. 0: no limit'
   },
+  proxy: { type: 'string', describe: 'Reach the peer through the HTTP or HTTPS proxy at this URL' },
+  'limit-rate': { type: 'string', describe: 'Send at most this many bytes per second to the peer, such as 2MB' },
   dc: {
     alias: ['datacenter'],
     type: 'string',

@@ -37,7 +37,7 @@ export interface Io {
   readonly signal: AbortSignal
 }
 
-/** The same exit codes as in `ipfs-cluster-ctl`, plus `incomplete` and `damaged` for backups. */
+/** The same exit codes as in `ipfs-cluster-ctl`, plus `incomplete` and `damaged`. */
 export const exitCodes = {
   ok: 0,
   /** The peer did not respond, the arguments are invalid, or a local operation failed. */
@@ -45,7 +45,7 @@ export const exitCodes = {
   /** The peer answered with an error. */
   refused: 2,
   unknownCommand: 3,
-  /** A backup or a restore is missing some pins or their content. */
+  /** A backup or a restore is missing some pins or their content, or `sync` or `get` some files. */
   incomplete: 4,
   /** A file of a backup is damaged. */
   damaged: 5,

@@ -5,6 +5,12 @@ import { printable } from './layout.ts'
 
 const MAX_NAMED = 10
 
+/** Names the first few paths for a message. */
+export function listPaths(paths: readonly string[]): string {
+  const more = paths.length > MAX_NAMED ? ` and ${paths.length - MAX_NAMED} more` : ''
+  return printable(paths.slice(0, MAX_NAMED).join(', ').toWellFormed()) + more
+}
+
 export class SkippedFiles {
   /** The first path of each file name, so that a thousand `.DS_Store` files do not crowd out the other names. */
   readonly #paths = new Map<string, string>()

@@ -22,6 +22,7 @@ import { setImmediate } from 'node:timers/promises'
 import { bytesOfName, nameOfBytes, unescapeName } from '@quorate/base/byte-names'
 import type { AddSource } from '@quorate/client'
 import { CtlError } from './io.ts'
+import { isSecret } from './secrets.ts'
 
 export interface WalkOptions {
   readonly recursive: boolean
@@ -29,6 +30,10 @@ export interface WalkOptions {
   readonly hidden: boolean
   /** Receives the path within the upload of each hidden file or directory that is left out. */
   readonly skipped?: { add(path: string): void }
+  /** Whether to leave out a path, which is relative to the folder on the command line. */
+  readonly excludes?: ((path: string, isFolder: boolean) => boolean) | undefined
+  /** Receives the path of each entry whose name suggests a secret. */
+  readonly secrets?: string[]
   /** Send each entry's permissions and modification time, which costs an extra system call per entry. */
   readonly withStats?: boolean
   readonly signal: AbortSignal
@@ -93,14 +98,17 @@ interface Entry {
  */
 function* walk(top: string, options: WalkOptions): Generator<Entry> {
   const stack: Entry[] = [{ path: top, name: nameOf(top), kind: statPath(top) }]
+  const start = stack[0]!.name.length + 1
   for (let entry = stack.pop(); entry !== undefined; entry = stack.pop()) {
     options.signal.throwIfAborted()
+    if (options.secrets && isSecret(basename(entry.name))) options.secrets.push(entry.name)
     yield entry
     if (!entry.kind.isDirectory()) continue
     if (!options.recursive) throw new CtlError(`${entry.path} is a directory, but Recursive option is not set`)
     const folder = join(entry.path, sep)
     const children = listFolder(entry.path)
-      .filter(({ name }) => {
+      .filter(({ name, kind }) => {
+        if (options.excludes?.(`${entry.name}/${name}`.slice(start), kind.isDirectory())) return false
         const isSkipped = !options.hidden && name.startsWith('.')
         if (isSkipped) options.skipped?.add(`${entry.name}/${name}`)
         return !isSkipped

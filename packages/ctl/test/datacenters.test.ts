@@ -70,6 +70,7 @@ it('mirrors shows how far the pins of other datacenters are copied', async () =>
   const mirror = '{"from":"dc1","state":"following","lag_ms":120,"copied":7,"removed":2,"refused":0}'
   await using peer = await FakePeer.start({ 'GET /mirrors': stream([mirror]) })
   assertRun(await run(peer, ['mirrors']), {
+    err: /trees of files and synced folders are not covered/,
     out: `From  State      Lag   Copied  Removed  Refused  Error
 dc1   following  0.1s  7       2        0        ${''}
 `

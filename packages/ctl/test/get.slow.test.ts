@@ -45,8 +45,8 @@ const names = (path: string): string[] => fs.readdirSync(path, { recursive: true
 const modeOf = (name: string): number => fs.lstatSync(join(out, name)).mode & 0o7777
 const succeeded = ({ code, out, err }: Run): void => assert.equal(code, 0, out + err)
 
-function failed({ code, out, err }: Run, reason: RegExp): void {
-  assert.equal(code, 1, out + err)
+function failed({ code, out, err }: Run, reason: RegExp, expected = 1): void {
+  assert.equal(code, expected, out + err)
   assert.match(out + err, reason)
 }
 
@@ -107,9 +107,10 @@ describe('get', () => {
 
     it('writes none through a symbolic link of the same name', async () => {
       const link = symlink(join(outside, 'hit'))
-      failed(await get(folder([...many, ['x', link], ['x', raw('1')]])), /"x" occurs twice/)
-      failed(await get(folder([...many, ['x', raw('1')], ['x', link]])), /"x" occurs twice/)
-      assert.deepEqual(names(scratch), ['outside'])
+      failed(await get(folder([...many, ['x', link], ['x', raw('1')]])), /"x" is missing.* twice/, 4)
+      remove(Buffer.from(out))
+      failed(await get(folder([...many, ['x', raw('1')], ['x', link], ['y', raw('2')]])), /"x" is missing.* twice/, 4)
+      assert.deepEqual([names(outside), text('y')], [[], '2'])
     })
   })
 
@@ -140,12 +141,7 @@ describe('get', () => {
       ])
     ),
     'the name .. in a shard': [[['s', shard([['00..', folder([['x', evil]])]])]], /unsafe name/],
-    'a name twice': [twice(raw('1'), raw('2')), /occurs twice/],
-    'a link and then a folder': [twice(symlink('../../../outside'), folder([['x', evil]])), /occurs twice/],
-    'a link and then a file': [twice(symlink('../../../outside/x'), evil), /occurs twice/],
     'a link without a target': [[['a', symlink('')]], /no valid target/],
-    'a long name': [[['n'.repeat(300), evil]], /too long/],
-    'deep folders': [[['a', nested(300, evil, (inner) => folder([['n'.repeat(20), inner]]))]], /too long/],
     'the name of the work folder': [[['.quorate-partial', folder([['x', evil]])]], /work folder/],
     'a wrong size': [[['a', file('', [{ ...evil, size: 3 }])]], /not the part of a file/],
     'a folder inside a file': [[['a', file('', [folder([])])]], /not the part of a file/],
@@ -161,6 +157,25 @@ describe('get', () => {
       failed(await get(folder([['0', raw('fine')], ...entries]), '--force'), reason)
       assert.deepEqual(names(scratch), ['outside'])
     })
+
+  const impossible: typeof hostile = {
+    'a name twice': [twice(raw('1'), raw('2')), /occurs twice/],
+    'a link and then a folder': [twice(symlink('../../../outside'), folder([['x', evil]])), /occurs twice/],
+    'a link and then a file': [twice(symlink('../../../outside/x'), evil), /occurs twice/],
+    'a long name': [[['n'.repeat(300), evil]], /too long/],
+    'deep folders': [[['a', nested(300, evil, (inner) => folder([['n'.repeat(20), inner]]))]], /too long/]
+  }
+  for (const [what, [entries, reason]] of Object.entries(impossible))
+    it(`saves the rest of a folder with ${what}, and nothing outside`, async () => {
+      failed(await get(folder([['0', raw('fine')], ...entries, ['z', raw('last')]]), '--force'), reason, 4)
+      assert.deepEqual([names(outside), text('0'), text('z')], [[], 'fine', 'last'])
+    })
+
+  it('reports a time that the file system cannot store', async () => {
+    const root = folder([['late', file('x', [], { mtime: [2 ** 50, 0] })]])
+    failed(await get(root), /"late" has a wrong modification time/, 4)
+    assert.equal(text('late'), 'x')
+  })
 
   it('refuses a file that is larger than the disk before it writes it', async () => {
     const huge = nested(5, raw('x'), (inner) => file('', Array(1000).fill(inner)))
@@ -230,7 +245,7 @@ describe('get', () => {
     succeeded(await get(root, '--force'))
     assert.deepEqual([text('a'), modeOf('a'), text('b')], ['new', 0o600, 'new'])
     imitate('symlinkSync', refusing('ENOSYS'))
-    failed(await get(folder([['c', symlink('a')]])), /"c" is a symbolic link, which this file system does not allow/)
+    failed(await get(folder([['c', symlink('a')]])), /"c" is missing, because it is a symbolic link/, 4)
   })
 
   it('never follows a symbolic link in the target', async () => {
@@ -405,7 +420,7 @@ describe('an interrupted get', () => {
       ['a', second]
     ])
     await attempt(twice, second)
-    failed(await get(twice), /occurs twice/)
+    failed(await get(twice), /occurs twice/, 4)
     assert.deepEqual(names(outside), [])
   })
 

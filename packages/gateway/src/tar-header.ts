@@ -7,8 +7,8 @@ import { bytesOfName } from '@quorate/base/byte-names'
 import { Header, Pax } from 'tar/core/raw'
 
 /**
- * The latest time that fits in the 11 octal digits of a TAR header. Later times are clamped, because UnixFS allows
- * times that even a `Date` cannot represent.
+ * The latest time that fits in the 11 octal digits of a TAR header. Later times, and those before 1970, need an
+ * extended header.
  */
 const MAX_MTIME_SECONDS = 8 ** 11 - 1
 
@@ -48,7 +48,10 @@ export function* tarHeader({
   const block = new Uint8Array(512)
   // The mask removes setuid, setgid and the sticky bit.
   const needsPax = new Header({ ...extensible, type, mode: mode & 0o777, uid: 0, gid: 0, mtime }).encode(block)
-  if (needsPax) yield new Pax(extended).encode()
+  const isUnusual = mtimeSeconds < 0 || mtimeSeconds > MAX_MTIME_SECONDS
+  // The library writes a value that is no `Date` as it is, and UnixFS allows times that a `Date` cannot represent.
+  const exact = isUnusual && { mtime: String(BigInt(mtimeSeconds)) as unknown as Date }
+  if (needsPax || isUnusual) yield new Pax({ ...extended, ...exact }).encode()
   yield block
 }
 

@@ -34,6 +34,12 @@ export interface ContentDifference {
   read(): AsyncIterable<IpfsBlock>
   /** Reads a block of the base from another member, without storing it. */
   readonly elsewhere: NonNullable<CatCall['elsewhere']>
+  /** The parts that were sent ahead. They are known once `read` has begun. */
+  readonly parts: readonly CidString[]
+  /** How many versions the name will keep. 0 leaves its setting unchanged. */
+  readonly keep: number
+  /** This much may arrive beyond an owner's quota. */
+  readonly replacedBytes: number
 }
 
 export interface AddCall extends WarnOptions {
@@ -106,7 +112,7 @@ export interface OwnedContent {
    *
    * @param replacedBytes - this much may arrive beyond the quota, because it may replace content that the owner has
    */
-  upload(replacedBytes: number, call?: AbortOptions): Promise<OwnedUpload>
+  upload(replacedBytes: number, call?: AbortOptions & { readonly isPart?: boolean }): Promise<OwnedUpload>
   /**
    * Fetches a DAG and measures its size. It then calls `claim`, which must commit a claim with that size. `sharedBytes`
    * is the part of the size that the DAG shares with the pin that it replaces.

@@ -12,6 +12,7 @@ import type {
   PeerIdString,
   PinOptions,
   RestoredPin,
+  SyncedVersion,
   TreeRollback
 } from '@quorate/client/api'
 import type { AddEntry, ImportOutput, IpfsBlock, TreeEdit, WriteOptions } from '@quorate/ipfs'
@@ -30,9 +31,11 @@ export interface TreeState extends TreeVersion, TreeCopies {
   readonly holders: readonly PeerIdString[]
   /** The size of the distinct blocks, including those of removed files. Undefined if no holder has measured it yet. */
   readonly bytes: number | undefined
+  /** The retention period. Undefined if the server that was asked runs an earlier release. */
+  readonly keepMs?: number | undefined
 }
 
-/** A file or folder that was deleted or overwritten, and that `cluster.keep_removed` still keeps. */
+/** A file or folder that was deleted or overwritten, and that the tree still keeps. */
 export interface RemovedFile {
   readonly path: string
   readonly cid: CidString
@@ -42,7 +45,7 @@ export interface RemovedFile {
 }
 
 export interface RestoreFileOptions {
-  /** Selects a version. @default the newest version of the path */
+  /** Selects a version. @default the newest version that differs from the present one */
   readonly removedAtMs?: number | undefined
   /** @default the path that the file had */
   readonly to?: string | undefined
@@ -63,8 +66,12 @@ export interface TreeUpload extends Disposable {
   /**
    * Gives a DAG a temporary claim on the tree's holders, and waits for its copies. The claim lasts for a day, or until
    * `commit` releases it. The DAG must be complete on this peer. For an owner it is measured, and counts for the quota.
+   *
+   * @param merged - kept DAGs to which `root` links. They need not be on this peer, and their claims end
    */
-  keep(root: CidString): Promise<void>
+  keep(root: CidString, merged?: readonly CidString[]): Promise<void>
+  /** Ends temporary claims, even if the request was aborted. A claim that cannot be ended now expires later. */
+  release(roots: readonly CidString[]): Promise<void>
   /** Whether this tree's user has a temporary claim on `root`, for example from an upload that was interrupted. */
   isKept(root: CidString): Promise<boolean>
   /**
@@ -72,8 +79,21 @@ export interface TreeUpload extends Disposable {
    * this upload, in a kept DAG, or in the tree.
    *
    * @param releases - roots whose temporary claims end with the change. Those of `keep` in this upload end anyway
+   * @param synced - the destination, if the edits are those of a sync
    */
-  commit(edits: readonly TreeEdit[], releases?: readonly CidString[]): Promise<TreeVersion>
+  commit(edits: readonly TreeEdit[], releases?: readonly CidString[], synced?: string): Promise<TreeVersion>
+}
+
+export interface TreeUploadOptions extends AbortOptions {
+  /**
+   * The size of the content that the upload replaces. That much may arrive beyond an owner's quota. Without `name`, it
+   * is limited to the measured size of the tree.
+   */
+  readonly replacedBytes?: number
+  /** Whether the upload shares that allowance with earlier parts. */
+  readonly isPart?: boolean
+  /** Set if the parts are for a version of this IPNS name. The upload then sees only that name's parts. */
+  readonly name?: string
 }
 
 /**
@@ -118,13 +138,8 @@ export interface FilesApi {
     editsFor: (top: readonly { readonly name: string; readonly cid: CidString }[]) => readonly TreeEdit[],
     call?: Pick<AddCall, 'signal' | 'warn' | 'onBlock'>
   ): AsyncIterable<AddedOutput & Pick<ImportOutput, 'place'>>
-  /**
-   * Opens an upload of raw blocks. `call.signal` applies to all its methods.
-   *
-   * @param call - `replacedBytes` is the size of the content that the upload replaces. That much may arrive beyond an
-   *   owner's quota, but never more than the measured size of the tree
-   */
-  upload(call?: AbortOptions & { readonly replacedBytes?: number }): Promise<TreeUpload>
+  /** Opens an upload of raw blocks. `call.signal` applies to all its methods. */
+  upload(call?: TreeUploadOptions): Promise<TreeUpload>
   /** Sets the replication factors, and resolves when the new minimum exists. 0 selects the cluster's default. */
   setCopies(copies: TreeCopies, call?: AbortOptions): Promise<TreeVersion>
   /**
@@ -134,7 +149,11 @@ export interface FilesApi {
    * @returns a sentence for each such file, or else for each holder that has no intact copy afterwards
    */
   repair(call?: AbortOptions & { readonly removeLost?: boolean | undefined }): Promise<readonly string[]>
-  /** Lists the removed files at or below `path`, grouped by their expiry. */
+  /** Returns `TreeState.keepMs`, without a read barrier. */
+  keepMs(call?: AbortOptions): Promise<number | undefined>
+  /** Finds the last sync up to a time whose destination contains `path`. */
+  syncedAt(path: string, atMs: number, call?: AbortOptions): Promise<SyncedVersion>
+  /** Lists the removed files at or below `path`. */
   removed(path: string, call?: AbortOptions): AsyncIterable<RemovedFile>
   /** Moves a removed file back into the tree, and creates missing parent folders. */
   restore(path: string, options: RestoreFileOptions, call?: AbortOptions): Promise<RemovedFile>
@@ -157,6 +176,7 @@ export interface SavedTree {
   readonly cid: CidString
   readonly isOuter: boolean
   readonly copies: TreeCopies
+  readonly keepMs?: number | undefined
 }
 
 export interface RollbackOptions extends AbortOptions {
@@ -170,6 +190,10 @@ export interface TreesApi {
   list(call?: AbortOptions): Promise<readonly TreeRoots[]>
   /** Lists the trees whose current version no reachable peer can complete, and of which a peer has an older version. */
   lost(call?: AbortOptions): AsyncIterable<LostTree>
+  /** Sets the retention period for later removals. Undefined selects `cluster.keep_removed`. */
+  setRetention(tree: string, keepMs: number | undefined, call: AbortOptions): Promise<TreeState>
+  /** Whether strangers can fetch content from this peer, as far as it knows. */
+  readonly isPublic: boolean
   /** Takes a tree that `lost` lists back to its older version, without the files that were purged or erased since. */
   rollBack(tree: string, options: RollbackOptions): Promise<TreeRollback>
   /**

@@ -21,8 +21,14 @@ import type { AddCall } from './content.ts'
 /** `by` names who requests the change. It is recorded in the list of versions and in the trash. */
 export type ChangeOptions = AbortOptions & { readonly by?: string | undefined }
 
-/** `bytes` is the measured size of the content. It is required if the name belongs to an owner. */
-export type StageOptions = ChangeOptions & { readonly bytes?: number | undefined }
+export interface StageOptions extends ChangeOptions {
+  /** The measured size of the content. It is required if the name belongs to an owner. */
+  readonly bytes?: number | undefined
+  /** As in `VersionSwitch`. If it is set, an owner may exceed its quota by the versions that the switch will unpin. */
+  readonly keep?: number | undefined
+  /** The uploads that contain the content, and whose claims are about to end. */
+  readonly parts?: readonly CidString[] | undefined
+}
 
 /** `isLimited` caps the TTL and lifetime of the new IPNS record, as in `PublishOptions`. */
 export type SwitchOptions = ChangeOptions & { readonly isLimited?: boolean | undefined }

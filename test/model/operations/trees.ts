@@ -2,6 +2,7 @@
 
 import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { ApiError, type QuorateClient } from '@quorate/client'
 import { run } from '../../e2e/support/daemon.ts'
 import { isObtainable } from '../copies.ts'
@@ -162,7 +163,8 @@ export const treeOperations: Operations = {
   /** Brings back the newest removed version of a path. */
   'tree-restore': ofTree({ args: { path: PATH } }, (_world, tree, args) => {
     const path = existing(tree.removed, args.path)
-    if (path === undefined) return undefined
+    // The model knows only the newest version, and a restore passes over that if it equals the present one.
+    if (path === undefined || isDeepStrictEqual(tree.removed.get(path), tree.contents.get(path))) return undefined
     return {
       bytes: 0,
       send: (files) => files.restore(path, { force: true }),
@@ -171,6 +173,28 @@ export const treeOperations: Operations = {
         tree.removed.delete(path)
         tree.put(path, content)
       }
+    }
+  }),
+
+  /** Restores one file out of a folder that a sync has replaced. With `purge`, it purges only that file. */
+  'tree-history': ofTree({ args: { path: PATH }, options: { purge: FLAG } }, (_world, tree, args) => {
+    const path = existing(tree.removed, args.path) ?? ''
+    const [saved, file] = [tree.removed.get(path), `${path}/.hidden`]
+    const bytes = saved?.get('/.hidden')
+    if (bytes === undefined || tree.files.get(file)?.equals(bytes)) return undefined
+    if (!args.purge)
+      return {
+        bytes: 0,
+        send: (files) => files.restore(file, { to: '/restored', force: true }),
+        apply: () => tree.put('/restored', new Map([['', bytes]]))
+      }
+    return {
+      bytes: undefined,
+      async send(files) {
+        await files.purge(file)
+        demandNow((await Array.fromAsync(files.removed(file))).length === 0, 'surplus', `${file} was not purged`)
+      },
+      apply: () => tree.removed.set(path, new Map([...saved!].filter(([rest]) => rest !== '/.hidden')))
     }
   }),
 

@@ -68,6 +68,8 @@ const nodeCheck = {
   hasFaultyDenylist: s.optional(s.boolean),
   /** The configuration sections of the APIs that the node could not open. */
   failedApis: s.optional(s.strings()),
+  /** The settings that should be equal on all servers, by their keys. */
+  settings: s.optional(s.map(s.text)),
   /** How long a synced write in the node's data folder has just taken. */
   syncMs: s.optional(s.integer),
   /** The round trips to other members, as measured during recent calls. */

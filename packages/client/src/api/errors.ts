@@ -15,6 +15,7 @@ export interface ApiErrorOptions extends ErrorOptions {
   /** How long to wait before the request is repeated. */
   readonly retryAfterMs?: number | undefined
   readonly reason?: ErrorReason | undefined
+  readonly isOfProxy?: boolean
 }
 
 /** An error response from the API of a peer. `code` identifies the kind of error. */
@@ -29,6 +30,8 @@ export class ApiError extends Error {
   readonly retryAfterMs?: number | undefined
   /** A more specific cause, for error codes that have several causes. */
   readonly reason?: ErrorReason | undefined
+  /** True if the response lacks Quorate's error code, as the response of a proxy does. */
+  readonly isOfProxy?: boolean | undefined
 
   constructor(code: ErrorCode, message: string, options: ApiErrorOptions = {}) {
     super(message, options)
@@ -38,6 +41,7 @@ export class ApiError extends Error {
     this.retryable = errorCodes[code].retryable
     this.retryAfterMs = options.retryAfterMs
     this.reason = options.reason
+    this.isOfProxy = options.isOfProxy
   }
 }
 

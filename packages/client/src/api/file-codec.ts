@@ -36,7 +36,9 @@ const treeStatus = {
   /** The peers that should have a copy. */
   holders: s.strings(s.peerId),
   /** The size of the distinct blocks, including those of removed files. Undefined if it has not been measured yet. */
-  bytes: s.orUndefined(s.integer)
+  bytes: s.orUndefined(s.integer),
+  /** How long removed files are kept. Absent before release 0.19.0. */
+  keepMs: s.optional(s.orUndefined(s.integer))
 }
 export interface TreeStatus extends s.Shape<typeof treeStatus> {}
 export const treeStatusCodec: Codec<TreeStatus> = s.object('tree', treeStatus)
@@ -52,6 +54,18 @@ const removedFile = {
 /** A file or folder that was deleted or overwritten, and that can still be restored. */
 export interface RemovedFile extends s.Shape<typeof removedFile> {}
 export const removedFileCodec: Codec<RemovedFile> = s.object('removed file', removedFile)
+
+const syncedVersion = {
+  /** The destination of the sync. */
+  folder: s.text,
+  /** What the sync has stored, without the files that were purged or erased since. */
+  cid: s.cid,
+  storedAtMs: s.named('stored_at', s.time),
+  /** The `/ipfs/` path that the requested path has in this version. It need not exist. */
+  path: s.text
+}
+export interface SyncedVersion extends s.Shape<typeof syncedVersion> {}
+export const syncedVersionCodec: Codec<SyncedVersion> = s.object('synced version', syncedVersion)
 
 const restoredFile = { ...treeVersion, restored: removedFileCodec }
 export interface RestoredFile extends s.Shape<typeof restoredFile> {}

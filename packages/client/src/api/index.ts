@@ -74,6 +74,7 @@ export {
   type MoveFileOptions,
   type PlaceFileOptions,
   parseFileMode,
+  parseRetention,
   type RemoveFileOptions,
   type RepairFilesOptions,
   type RestoreFileOptions,

@@ -12,8 +12,22 @@ export const syncLimits = {
   /** Maximum number of blocks that one difference may contain, open or reach through the links of opened blocks. */
   blocks: 3_000_000,
   /** An answer with blocks of the base ends once it has this many bytes. The caller then asks again for the rest. */
-  answerBytes: 4 * 1024 * 1024
+  answerBytes: 4 * 1024 * 1024,
+  /** Maximum number of bytes of frames in one spooled block. */
+  spoolBytes: 128 * 1024
 } as const
+
+/** Gives a request with frames a random ID, with which `/sync/status` can be asked about it. */
+export const syncRequestHeader = 'X-Quorate-Sync-Request'
+
+const syncStatus = {
+  /** False if the peer's network is private. */
+  isPublic: s.named('public', s.boolean),
+  /** Whether the peer is at work on the request, and is not waiting for more of its body. */
+  isWorking: s.named('working', s.boolean)
+}
+export interface SyncStatus extends s.Shape<typeof syncStatus> {}
+export const syncStatusCodec: Codec<SyncStatus> = s.object('the status', syncStatus)
 
 const syncBase = {
   /** The content of the destination. Absent if the destination does not exist. */
@@ -21,7 +35,9 @@ const syncBase = {
   /** Those parts of the request that the peer still keeps for the caller. */
   parts: s.strings(s.cid),
   /** How many bytes further parts may have within an owner's quota. Absent if there is no limit. */
-  roomBytes: s.optional(s.integer)
+  roomBytes: s.optional(s.integer),
+  /** How long the tree keeps removed files. Absent before release 0.19.0. */
+  keepMs: s.optional(s.integer)
 }
 /** What a new difference may build on. */
 export interface SyncBase extends s.Shape<typeof syncBase> {}
@@ -33,7 +49,9 @@ const syncNote = {
   /** The file to which the following blocks belong. It is used only in error messages. */
   file: s.optional(s.text),
   /** The root of the new version. It ends the request. */
-  root: s.optional(s.cid)
+  root: s.optional(s.cid),
+  /** The following frames name the blocks that contain the rest of the request. */
+  spooled: s.optional(s.boolean)
 }
 /** The JSON in a text frame of a difference. */
 export interface SyncNote extends s.Shape<typeof syncNote> {}
@@ -54,6 +72,12 @@ const syncReport = {
   readFiles: s.integer,
   sentBlocks: s.integer,
   sentBytes: s.integer,
+  /** What the destination had before. Absent if it did not exist. */
+  previous: s.optional(s.cid),
+  /** The numbers of files and symbolic links that the run has added, changed and deleted. */
+  added: s.optional(s.integer),
+  changed: s.optional(s.integer),
+  deleted: s.optional(s.integer),
   /** Only in a dry run. The path of a folder ends with a slash. */
   changes: s.optional(s.list(s.object('a change', { change: s.oneOf(['added', 'changed', 'deleted']), path: s.text })))
 }

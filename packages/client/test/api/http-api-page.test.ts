@@ -70,11 +70,13 @@ describe('docs/reference/http-api.md', () => {
     await assertPrinted('reference/http-api.md', routeTable())
   })
 
-  const requiredInTree = { path: '/a', from: '/a', to: '/a' }
+  const requiredInTree = { path: '/a', from: '/a', to: '/a', period: 'default', at: '2025-01-01T00:00:00Z' }
   const treeSamples: Readonly<Record<string, string>> = {
     path: '/b',
     from: '/b',
     to: '/b',
+    period: '1h',
+    at: '2026-01-01T00:00:00Z',
     mode: '600',
     offset: '1',
     overwrite: 'any',

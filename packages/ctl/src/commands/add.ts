@@ -18,11 +18,13 @@ import type { Arguments } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import { onNewPeer } from '../content/address.ts'
 import type { Context } from '../context.ts'
+import { excludeFlags, readExclusions } from '../exclusions.ts'
 import { CtlError } from '../io.ts'
 import { layoutAdded, printable } from '../layout.ts'
 import { parseMtime } from '../moments.ts'
 import { pinFlags, readPinFlags, readWaitTimeout, waitFlags, waitForCopies } from '../pin-flags.ts'
 import { type ProgressBar, showLines, showProgress } from '../progress.ts'
+import { warnOfSecrets } from '../secrets.ts'
 import { SkippedFiles } from '../skipped-files.ts'
 import { isOpenFile, measureSources, openSources } from '../sources.ts'
 
@@ -35,6 +37,7 @@ const newerShapeFlags: Record<string, Options> = {
   'max-directory-links': { type: 'string', describe: 'Shard the directories that have more entries' },
   'max-hamt-fanout': { type: 'string', describe: 'Links of a shard of a directory. Default: 256' },
   'empty-dirs': { type: 'boolean', describe: 'Include empty directories, unless it is --empty-dirs=false' },
+  preserve: { alias: 'a', type: 'boolean', describe: 'Both --preserve-mode and --preserve-mtime' },
   'preserve-mode': { type: 'boolean', describe: 'Store the permissions of each file and directory' },
   'preserve-mtime': { type: 'boolean', describe: 'Store the modification time of each entry' },
   mode: { type: 'string', describe: 'Store these octal permissions, such as 644, with all entries' },
@@ -137,8 +140,8 @@ function readNewerFlags(args: Arguments): Partial<AddOptions> {
     maxDirectoryLinks: integer('max-directory-links'),
     maxHamtFanout: integer('max-hamt-fanout'),
     emptyDirs: flag('empty-dirs'),
-    preserveMode: flag('preserve-mode'),
-    preserveMtime: flag('preserve-mtime'),
+    preserveMode: flag('preserve-mode') ?? flag('preserve'),
+    preserveMtime: flag('preserve-mtime') ?? flag('preserve'),
     fileMode: mode === '' ? undefined : Number.parseInt(mode, 8),
     mtime: args.has('mtime') ? args.parsed('mtime', parseMtime) : undefined,
     mtimeNsecs: integer('mtime-nsecs')
@@ -174,6 +177,7 @@ export const command: Command = {
     'wrap-with-directory': { alias: 'w', type: 'boolean', describe: 'Wrap the added files in a directory' },
     format: { type: 'string', default: 'unixfs', describe: 'unixfs for files, or car for the blocks of a CAR file' },
     hidden: { alias: 'H', type: 'boolean', describe: 'Include hidden files in directories' },
+    ...excludeFlags,
     ...shapeFlags,
     ...newerFlags,
     shard: {
@@ -200,13 +204,22 @@ export const command: Command = {
     const unpinned = ['no-pin', 'only-hash'].find((name) => args.flag(name))
     if (waits && unpinned !== undefined)
       throw new CtlError(`--wait cannot be combined with --${unpinned}, because there is no pin to wait for`)
-    const withStats = args.flag('preserve-mode') || args.flag('preserve-mtime')
-    const walk = { recursive: args.flag('recursive'), hidden: args.flag('hidden'), withStats, signal: context.signal }
+    const withStats = options.preserveMode === true || options.preserveMtime === true
+    const excludes = await readExclusions(args)
+    if (excludes && options.format === 'car') throw new CtlError('files cannot be excluded from a CAR file')
+    const walk = {
+      recursive: args.flag('recursive'),
+      hidden: args.flag('hidden'),
+      withStats,
+      excludes,
+      signal: context.signal
+    }
     // Check all paths before the upload starts, so that a missing path does not leave an incomplete upload behind.
-    const skipped = new SkippedFiles()
-    const totalBytes = await measureSources(args.operands, { ...walk, skipped }, showsProgress(args))
+    const [skipped, secrets] = [new SkippedFiles(), []]
+    const totalBytes = await measureSources(args.operands, { ...walk, skipped, secrets }, showsProgress(args))
     // Scripts written for `ipfs-cluster-ctl` expect no such warning, so only a terminal gets it.
     if (context.io.stderrIsTty) await skipped.warn(context)
+    if (options.onlyHash !== true) await warnOfSecrets(context, secrets)
     const bar = showsProgress(args) ? await openBar(context, totalBytes) : undefined
     let root: AddedOutput | undefined
     try {

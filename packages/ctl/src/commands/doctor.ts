@@ -19,6 +19,7 @@ import { closedApis, slowMachines } from '../doctor/machines.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
 import { publicNetwork } from '../doctor/public-network.ts'
 import { replacedMembers } from '../doctor/replaced-members.ts'
+import { unequalSettings, unmirroredTrees } from '../doctor/settings.ts'
 import { sharedHosts } from '../doctor/shared-hosts.ts'
 import { exitCodes, QuietExit } from '../io.ts'
 import { printable } from '../layout.ts'
@@ -110,6 +111,8 @@ export function diagnose(facts: Facts): readonly Finding[] {
     ...denylists(facts),
     ...slowMachines(facts),
     ...closedApis(facts),
+    ...unequalSettings(facts),
+    ...unmirroredTrees(facts),
     ...openApis(facts),
     ...sharedHosts(facts)
   ]

@@ -1,12 +1,12 @@
 /** `get`: downloads a file or folder, verifies it, and restores its symbolic links, modes and times. */
 
 import { lstatSync, realpathSync } from 'node:fs'
-import { join, resolve, sep } from 'node:path'
+import { join, posix, resolve, sep } from 'node:path'
 import { errorCode } from '@quorate/base'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { ApiError, encodeJson, TransportError } from '@quorate/client'
 import type { Command } from '../command.ts'
-import { contentOperand, readAddress } from '../content/address.ts'
+import { atFlag, contentOperand, readAddressAt } from '../content/address.ts'
 import { Download } from '../content/download.ts'
 import { quoted, requireSpace } from '../content/files.ts'
 import { ConflictError, Target } from '../content/target.ts'
@@ -14,7 +14,7 @@ import { BadContentError } from '../content/unixfs.ts'
 import { Unpacker } from '../content/unpacker.ts'
 import { walk } from '../content/walk.ts'
 import { type Context, jsonIndentSpaces } from '../context.ts'
-import { CtlError, errorMessage } from '../io.ts'
+import { CtlError, errorMessage, exitCodes } from '../io.ts'
 import { counted, printable } from '../layout.ts'
 import { showLines, showProgress } from '../progress.ts'
 
@@ -37,6 +37,7 @@ export const command: Command = {
       type: 'string',
       describe: 'The file or folder to write. By default the last part of the argument, in the current folder'
     },
+    ...atFlag,
     force: { type: 'boolean', describe: 'Replace files and symbolic links that are in the way' },
     'ignore-space': { type: 'boolean', describe: 'Download even if the disk seems to have too little free space' },
     quiet: { alias: 'q', type: 'boolean', describe: 'Show no progress and no summary' }
@@ -45,9 +46,11 @@ export const command: Command = {
   run: async (args, context) => {
     const text = args.operands[0]!
     if (args.has('output') && args.text('output') === '') throw new CtlError('option --output is empty')
-    const address = await readAddress(text, context)
+    const address = await readAddressAt(args, context)
     // A bare label names the download, which is easier to read than the key behind it.
-    const name = /^\w[\w.-]*\/*$/.test(text) ? text.replace(/\/+$/, '') : address.slice(address.lastIndexOf('/') + 1)
+    const name = /^\w[\w.-]*\/*$/.test(text)
+      ? text.replace(/\/+$/, '')
+      : (args.has('at') && posix.basename(posix.normalize(text))) || posix.basename(address)
     try {
       await using download = await Download.open(address, context)
       const path = targetPath(args.text('output'), name, download.root.type === 'folder')
@@ -59,6 +62,12 @@ export const command: Command = {
         context
       )
       if (context.json || !args.flag('quiet')) await printSummary(String(download.cid), path, counts, context)
+      const { reasons, count } = target.missing
+      for (const reason of reasons) await context.warn(reason)
+      if (count > 0)
+        throw new CtlError(`${counted(count, 'path')} could not be saved as stored. Everything else was saved`, {
+          exitCode: exitCodes.incomplete
+        })
     } catch (cause) {
       if (cause instanceof ApiError || cause instanceof TransportError || cause instanceof CtlError) throw cause
       const isFull = errorCode(cause) === 'ENOSPC' || errorCode(cause) === 'EDQUOT'

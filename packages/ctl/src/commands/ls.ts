@@ -2,16 +2,19 @@
 
 import { type ContentEntry, contentEntryCodec, formatTime } from '@quorate/client'
 import type { Command } from '../command.ts'
-import { contentOperand, pagesOf, readAddress } from '../content/address.ts'
+import { atFlag, contentOperand, pagesOf, readAddressAt } from '../content/address.ts'
 import { printable } from '../layout.ts'
 
 export const command: Command = {
-  examples: ['ls $CID', 'ls --long blog/images', 'ls /photos'],
-  options: { long: { type: 'boolean', describe: 'Also show the mode and the modification time, if they were stored' } },
+  examples: ['ls $CID', 'ls --long blog/images', 'ls /photos', 'ls --at 1d /mirror'],
+  options: {
+    long: { type: 'boolean', describe: 'Also show the mode and the modification time, if they were stored' },
+    ...atFlag
+  },
   operands: contentOperand,
   run: async (args, context) => {
     const layout = (entry: ContentEntry): string => layoutEntry(entry, args.flag('long'))
-    for await (const entries of pagesOf(await readAddress(args.operands[0]!, context), context)) {
+    for await (const entries of pagesOf(await readAddressAt(args, context), context)) {
       if (context.json) for (const entry of entries) await context.print(contentEntryCodec, entry, layout)
       else if (entries.length > 0) await context.io.writeOut(`${entries.map(layout).join('\n')}\n`)
     }

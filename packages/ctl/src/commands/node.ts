@@ -14,6 +14,7 @@ import {
 } from '@quorate/client'
 import { type CommandEntry, lazy } from '../command.ts'
 import { likeConsul, printColumns } from '../consul.ts'
+import { MIRROR_A_TREE, TREES_NOT_MIRRORED } from '../doctor/settings.ts'
 import { CtlError, exitCodes, QuietExit } from '../io.ts'
 import { layoutPeer, printable } from '../layout.ts'
 
@@ -107,6 +108,7 @@ export const commands: readonly CommandEntry[] = [
       const found = await Array.fromAsync(context.client.mirrors({ signal: context.signal }))
       const header = ['From', 'State', 'Lag', 'Copied', 'Removed', 'Refused', 'Error']
       await printColumns(context, mirrorCodec, found, header, mirrorRow)
+      if (found.length > 0) await context.warn(`${TREES_NOT_MIRRORED}. To copy one, ${MIRROR_A_TREE}`)
       for (const { from, orphaned, decision } of context.json ? [] : found)
         if (decision !== undefined)
           await context.io.writeOut(`The orphaned copies of ${printable(from)} (${orphaned}) ${FATES[decision]}.\n`)

@@ -3,24 +3,16 @@
  * `ipfs-cluster-ctl` has no equivalent.
  */
 
-import { readdirSync, realpathSync } from 'node:fs'
-import {
-  ApiError,
-  defaultAddOptions,
-  formatTime,
-  type NameVersions,
-  nameVersionsCodec,
-  type PinOptions,
-  versionLimits
-} from '@quorate/client'
+import { realpathSync } from 'node:fs'
+import { formatTime, type NameVersions, nameVersionsCodec, versionLimits } from '@quorate/client'
 import type { Command } from '../command.ts'
-import type { Context } from '../context.ts'
+import { excludeFlags, readExclusions } from '../exclusions.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'
 import { pinFlags, readPinFlags, readWaitTimeout } from '../pin-flags.ts'
-import type { ProgressBar } from '../progress.ts'
+import { warnOfSecrets } from '../secrets.ts'
 import { SkippedFiles } from '../skipped-files.ts'
-import { measureSources, openSources } from '../sources.ts'
+import { listFolder, measureSources, type WalkOptions } from '../sources.ts'
 import { openBar } from './add.ts'
 
 const { name: _name, 'expire-in': _expiry, protect: _protect, ...placementFlags } = pinFlags
@@ -35,6 +27,7 @@ export const command: Command = {
     },
     hidden: { alias: 'H', type: 'boolean', describe: 'Include hidden files, such as .well-known' },
     quiet: { alias: 'q', type: 'boolean', describe: 'Print only the CID' },
+    ...excludeFlags,
     ...placementFlags,
     'wait-timeout': {
       alias: 'wt',
@@ -54,23 +47,15 @@ export const command: Command = {
     const pin = readPinFlags(args)
     const timeoutMs = readWaitTimeout(args)
     const quiet = args.flag('quiet')
-    const walk = { recursive: true, hidden: args.flag('hidden'), signal }
-    const folder = siteFolder(args.operands[0] ?? '', walk.hidden)
-    const skipped = new SkippedFiles()
-    const totalBytes = await measureSources([folder], { ...walk, skipped }, !quiet)
+    const walk = { recursive: true, hidden: args.flag('hidden'), excludes: await readExclusions(args), signal }
+    const folder = siteFolder(args.operands[0] ?? '', walk)
+    const [skipped, secrets] = [new SkippedFiles(), []]
+    const totalBytes = await measureSources([folder], { ...walk, skipped, secrets }, !quiet)
     await skipped.warn(context)
+    await warnOfSecrets(context, secrets)
     const bar = quiet ? undefined : await openBar(context, totalBytes)
-    let cid = ''
-    try {
-      const call = { signal, onUpload: (sentBytes: number) => bar?.update(sentBytes) }
-      const add = { ...pin, recursive: true, cidVersion: 1 } as const
-      cid = await sendChanges(context, { source: folder, name, pin, hidden: walk.hidden, bar })
-      if (cid === '')
-        for await (const output of client.versions.upload(name, openSources([folder], walk), add, call))
-          cid = output.cid ?? cid
-    } finally {
-      bar?.clear()
-    }
+    const { uploadVersion } = await import('../sync/upload-version.ts')
+    const cid = await uploadVersion(context, { source: folder, name, pin, keep, walk, bar }).finally(() => bar?.clear())
     const timeout = timeoutMs > 0 ? [AbortSignal.timeout(timeoutMs)] : []
     const options = { keep, pin, signal: AbortSignal.any([signal, ...timeout]) }
     const versions = await client.versions.publish(name, cid, options).catch((cause: unknown) => {
@@ -83,62 +68,26 @@ export const command: Command = {
 }
 
 /**
- * The errors after which the whole folder is uploaded. An older peer does not know the routes, and says `forbidden` to
- * a token that is limited to names. The others mean that the current version is gone or incomplete.
- */
-const NEEDS_WHOLE: readonly string[] = [
-  'route-not-found',
-  'forbidden',
-  'name-changed',
-  'content-not-found',
-  'not-enough-allocations'
-]
-
-/**
- * Sends what differs from the current version of a name, as a pending version.
- *
- * @returns its CID, or an empty string if the whole folder must be uploaded
- */
-async function sendChanges(
-  context: Context,
-  {
-    hidden,
-    ...request
-  }: { source: string; name: string; pin: Partial<PinOptions>; hidden: boolean; bar: ProgressBar | undefined }
-): Promise<string> {
-  try {
-    const { versions } = await context.client.versions.list(request.name, { signal: context.signal })
-    const base = (versions.find(({ isCurrent }) => isCurrent) ?? versions[0])?.cid
-    if (base === undefined) return ''
-    const { sendVersion } = await import('../sync/sync-folder.ts')
-    const options = { ...defaultAddOptions, cidVersion: 1, rawLeaves: true, hidden } as const
-    const { cid, problems } = await sendVersion(context, { ...request, base, options })
-    return problems.length === 0 ? cid : ''
-  } catch (error) {
-    if (error instanceof ApiError && NEEDS_WHOLE.includes(error.code)) return ''
-    throw error
-  }
-}
-
-/**
  * Checks the folder to publish, and returns its real path. A symbolic link, such as `dist` pointing to a release
  * folder, is resolved, because otherwise the link itself would be uploaded.
  *
  * @throws {CtlError} if the path is not a readable folder, or has no files to publish
  */
-function siteFolder(path: string, hidden: boolean): string {
+function siteFolder(path: string, { hidden, excludes }: WalkOptions): string {
   const refusal = (reason: string, cause?: unknown) =>
     new CtlError(`cannot publish ${JSON.stringify(path)}: ${reason}`, { cause })
-  let names: string[]
+  let entries: ReturnType<typeof listFolder>
   try {
-    names = readdirSync(path)
+    entries = listFolder(path)
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     throw refusal(code === 'ENOTDIR' ? 'it is not a folder' : message, error)
   }
   // Reject an empty folder, so that a failed build does not replace the site.
-  if (!names.some((name) => hidden || !name.startsWith('.')))
-    throw refusal(names.length === 0 ? 'the folder is empty' : 'it has only hidden files, which need --hidden')
+  const shown = entries.filter(({ name }) => hidden || !name.startsWith('.'))
+  if (shown.length === 0)
+    throw refusal(entries.length === 0 ? 'the folder is empty' : 'it has only hidden files, which need --hidden')
+  if (shown.every(({ name, kind }) => excludes?.(name, kind.isDirectory()))) throw refusal('all its files are excluded')
   return realpathSync(path)
 }
 

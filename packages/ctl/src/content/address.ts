@@ -4,22 +4,25 @@ import {
   ApiError,
   type ContentEntry,
   type ContentListing,
+  formatTime,
   type ListOptions,
   listingLimits,
   parseContentAddress,
   parseTreePath,
   TransportError
 } from '@quorate/client'
-import { parseOption } from '../arguments.ts'
+import { type Arguments, parseOption } from '../arguments.ts'
 import type { Context } from '../context.ts'
 import { BrokenPipeError, CtlError, errorMessage, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'
+import { parseMoment } from '../moments.ts'
 import { withAdvice } from '../report-failure.ts'
 
 export const contentOperand = { usage: '<CID, path, URL or label>', min: 1, max: 1 } as const
 
 /** The first word of an argument, if it has the form of a label and does not look like a CID. */
 const LABEL = /^(?!Qm\w{44}(?:\/|$)|baf\w{20})([\w.-]{1,128})(\/.*)?$/s
+const IN_TREE = /^\/(?!ip(?:fs|ns|ld)\/)/
 
 /**
  * Returns the `/ipfs/` or `/ipns/` path for a CID, a path, a URL, or the label of one of the cluster's names. A path
@@ -29,8 +32,7 @@ const LABEL = /^(?!Qm\w{44}(?:\/|$)|baf\w{20})([\w.-]{1,128})(\/.*)?$/s
  */
 export async function readAddress(text: string, context: Context): Promise<string> {
   const { client, signal } = context
-  if (/^\/(?!ip(?:fs|ns|ld)\/)/.test(text))
-    return (await locateInTree(parseOption('path', text, parseTreePath), context)).path
+  if (IN_TREE.test(text)) return (await locateInTree(parseOption('path', text, parseTreePath), context)).path
   const parse = (address: string): string => parseOption('CID or path', address, parseContentAddress)
   const [, label, rest = ''] = LABEL.exec(text) ?? []
   if (label === undefined) return parse(text).replace(/^\/ipld\//, '/ipfs/')
@@ -56,13 +58,35 @@ export async function readAddress(text: string, context: Context): Promise<strin
   )
 }
 
+export const atFlag = {
+  at: {
+    type: 'string',
+    describe: 'Read a synced folder as it was at this time, such as 1d (ago) or "2026-01-31 14:00"'
+  }
+} as const
+
+/** Like `readAddress`, for the operand of a command that has `atFlag`. It says which version it has chosen. */
+export async function readAddressAt(args: Arguments, context: Context): Promise<string> {
+  const text = args.operands[0]!
+  if (!args.has('at')) return await readAddress(text, context)
+  if (!IN_TREE.test(text)) throw new CtlError(`option --at needs a path in the tree, not ${JSON.stringify(text)}`)
+  const [asked, atMs] = [
+    parseOption('path', text, parseTreePath),
+    args.parsed('at', (at) => parseMoment(at, Date.now()))
+  ]
+  const { client, io, signal } = context
+  const { folder, cid, storedAtMs, path } = await onNewPeer(client.files.synced(asked, atMs, { signal }), '0.19.0')
+  await io.writeErr(`Reading ${printable(folder)} as it was synced at ${formatTime(storedAtMs)}: ${cid}\n`)
+  return path
+}
+
 /** Names the release that a command needs, if the peer does not know the route of a request. */
-export async function onNewPeer<T>(request: Promise<T>): Promise<T> {
+export async function onNewPeer<T>(request: Promise<T>, release = '0.14.0'): Promise<T> {
   try {
     return await request
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 'route-not-found') throw error
-    throw new CtlError('this command needs a peer of release 0.14.0 or later', { exitCode: exitCodes.refused })
+    throw new CtlError(`this command needs a peer of release ${release} or later`, { exitCode: exitCodes.refused })
   }
 }
 

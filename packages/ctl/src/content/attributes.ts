@@ -10,6 +10,10 @@ import type { UnixfsNode } from './unixfs.ts'
 const RESTORED_BITS = 0o1777
 /** Times outside the range of a `Date` are not restored. */
 const MAX_SECONDS = 8.64e12
+/** Every file system stores the times from 1981 to 2037. Other times are silently clamped by some. */
+const USUAL_SECONDS = { least: 3.5e8, most: 2.1e9 } as const
+/** An error code. */
+export const NO_SUCH_TIME = 'NO_SUCH_TIME'
 /** File systems differ in how they refuse what they lack. EINVAL is also the answer to an ID that is not mapped. */
 const REFUSALS: ReadonlySet<unknown> = new Set(['EPERM', 'ENOSYS', 'ENOTSUP', 'EINVAL', 'EROFS'])
 
@@ -27,14 +31,20 @@ export const setMode = (path: Buffer, mode: number): void => ifAllowed(() => chm
 
 export type Attributes = Pick<UnixfsNode, 'mode' | 'mtimeSeconds'>
 
-/** Sets the mode and the modification time, where they are given. Do not pass a mode for a symbolic link. */
-export function setAttributes(path: Buffer, { mode, mtimeSeconds }: Attributes): void {
+/**
+ * Sets the mode and the modification time, where they are given. Do not pass a mode for a symbolic link.
+ *
+ * @returns false if the time is beyond the range of the file system
+ */
+export function setAttributes(path: Buffer, { mode, mtimeSeconds }: Attributes): boolean {
   if (mode !== undefined) setMode(path, mode & RESTORED_BITS)
-  if (mtimeSeconds === undefined || Math.abs(mtimeSeconds) > MAX_SECONDS) return
+  if (mtimeSeconds === undefined || Math.abs(mtimeSeconds) > MAX_SECONDS) return mtimeSeconds === undefined
   // Node cuts a time off at the microsecond, so half of one is added to make up for rounding in the fraction. The time
   // is passed as text, because Node replaces a negative number with the current time.
   const time = String(Number.isInteger(mtimeSeconds) ? mtimeSeconds : mtimeSeconds + 5e-7)
   ifAllowed(() => lutimesSync(path, time, time))
+  const isUsual = mtimeSeconds > USUAL_SECONDS.least && mtimeSeconds < USUAL_SECONDS.most
+  return isUsual || Math.abs(lstatSync(path).mtimeMs / 1000 - mtimeSeconds) <= 2
 }
 
 /**

@@ -27,7 +27,7 @@ export interface Batch {
 
 /** The thread's answer to a batch. It gives the buffer back for reuse. */
 export interface Outcome extends Pick<Batch, 'bytes'> {
-  readonly failure?: { readonly path: string; readonly code: string | undefined; readonly message: string }
+  readonly failures: { readonly path: string; readonly code: string | undefined; readonly message: string }[]
 }
 
 export class FileWriter implements AsyncDisposable {
@@ -40,16 +40,20 @@ export class FileWriter implements AsyncDisposable {
   #waiting = 0
   #failure: unknown
 
-  /** @param explain - turns the error of a job into the error that this class throws */
-  constructor(explain: (error: Error, path: Buffer) => unknown) {
+  /** @param onError - gets the error of a job. What it throws, this class throws too */
+  constructor(onError: (error: Error, path: Buffer) => void) {
     // The thread's entry file has the same extension as this file: .ts in the source tree and .js in the build.
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
     this.#worker = new Worker(new URL(`./writer-thread.${extension}`, import.meta.url))
-    this.#worker.on('message', ({ bytes, failure }: Outcome) => {
+    this.#worker.on('message', ({ bytes, failures }: Outcome) => {
       this.#waiting--
       this.#spare.push(bytes)
-      if (failure !== undefined)
-        this.#failure ??= explain(Object.assign(new Error(), failure), Buffer.from(failure.path, 'latin1'))
+      try {
+        for (const failure of failures)
+          onError(Object.assign(new Error(), failure), Buffer.from(failure.path, 'latin1'))
+      } catch (error) {
+        this.#failure ??= error
+      }
       this.#answered.wake()
     })
     this.#worker.on('error', (error) => {

@@ -5,6 +5,7 @@
 
 import {
   type BigIntStats,
+  ftruncateSync,
   lstatSync,
   opendirSync,
   rmdirSync,
@@ -93,13 +94,17 @@ export function drain(folder: Buffer, take: (name: Buffer) => void): void {
   rmdirSync(folder)
 }
 
+/** An error code. */
+export const NO_LINKS = 'NO_LINKS'
+
 /** Creates a symbolic link. @param shown - returns the name of the link for a message */
 export function createLink(to: Buffer, path: Buffer, shown: () => string): void {
   try {
     symlinkSync(to, path)
   } catch (cause) {
     if (!isRefusal(cause)) throw cause
-    throw new Error(`${shown()} is a symbolic link, which this file system does not allow`, { cause })
+    const message = `${shown()} is a symbolic link, which this file system does not allow`
+    throw Object.assign(new Error(message, { cause }), { code: NO_LINKS })
   }
 }
 
@@ -123,4 +128,18 @@ const ENTRY_BYTES = 256
 
 export function writeAt(file: number, bytes: Uint8Array, position: number): void {
   for (let done = 0; done < bytes.length; ) done += writeSync(file, bytes, done, bytes.length - done, position + done)
+}
+
+const ZEROS = Buffer.alloc(32 * 1024)
+
+/** Like `writeAt`, but leaves a hole for each long run of zeros. The file must have no bytes there yet. */
+export function writeSparse(file: number, bytes: Uint8Array, position: number): void {
+  let from = 0
+  for (let at = 0; at + ZEROS.length <= bytes.length; at += ZEROS.length) {
+    if (bytes[at] !== 0 || !ZEROS.equals(bytes.subarray(at, at + ZEROS.length))) continue
+    writeAt(file, bytes.subarray(from, at), position + from)
+    from = at + ZEROS.length
+  }
+  if (from < bytes.length) writeAt(file, bytes.subarray(from), position + from)
+  else ftruncateSync(file, position + from)
 }

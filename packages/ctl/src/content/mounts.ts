@@ -23,8 +23,20 @@ import {
 } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
 import { errorCode, orUndefined } from '@quorate/base'
-import { setAttributes } from './attributes.ts'
-import { createLink, inside, namesIn, quoted, remove, statOf, unlock, whileUnlocked, writeAt } from './files.ts'
+import { NO_SUCH_TIME, setAttributes } from './attributes.ts'
+import {
+  createLink,
+  inside,
+  namesIn,
+  quoted,
+  remove,
+  statOf,
+  unlock,
+  whileUnlocked,
+  writeAt,
+  writeSparse
+} from './files.ts'
+import type { Missing } from './missing.ts'
 
 const COPIED_BYTES = 1024 * 1024
 const NUL = Buffer.alloc(1)
@@ -87,25 +99,36 @@ export class Staging {
 
   /**
    * Copies an entry of the work folder with everything below it. Each entry is created exclusively, so names that the
-   * other file system cannot tell apart fail with EEXIST.
+   * other file system cannot tell apart are noticed.
    *
    * @param shown - the final path of the entry, for a message
+   * @returns false if the entry cannot be created, and was added to `missing`
    */
-  async copy(from: Buffer, to: Buffer, shown: Buffer, signal: AbortSignal): Promise<void> {
+  async copy(from: Buffer, to: Buffer, shown: Buffer, missing: Missing, signal: AbortSignal): Promise<boolean> {
+    try {
+      await this.#copy(from, to, shown, missing, signal)
+      return true
+    } catch (error) {
+      missing.add(error, quoted(shown))
+      return false
+    }
+  }
+
+  async #copy(from: Buffer, to: Buffer, shown: Buffer, missing: Missing, signal: AbortSignal): Promise<void> {
     const stat = statOf(from)!
     if (stat.isSymbolicLink()) createLink(readlinkSync(from, 'buffer'), to, () => quoted(shown))
     else if (stat.isDirectory()) {
       unlock(from, stat)
       mkdirSync(to)
       for (const name of namesIn(from))
-        await this.copy(inside(from, name), inside(to, name), inside(shown, name), signal)
+        await this.copy(inside(from, name), inside(to, name), inside(shown, name), missing, signal)
     } else
-      for (const _ of copyBytes(from, stat, openSync(to, 'wx'))) {
+      for (const _ of copyBytes(from, stat, openSync(to, 'wx'), writeSparse)) {
         await setImmediate()
         signal.throwIfAborted()
       }
     const mode = this.#hasModes && !stat.isSymbolicLink() ? Number(stat.mode) : undefined
-    setAttributes(to, { mode, mtimeSeconds: secondsOf(stat) })
+    if (!setAttributes(to, { mode, mtimeSeconds: secondsOf(stat) })) missing.add({ code: NO_SUCH_TIME }, quoted(shown))
   }
 
   /** Removes the staging folders of all attempts, and their lists. */
@@ -128,11 +151,16 @@ export class Staging {
   }
 }
 
-/** Returns a function that tells whether a path is a mount point. It knows only the mounts of Linux. */
-export function mountPointTest(): (path: Buffer) => boolean {
+/** Returns the paths of the mount points in Latin-1. It knows only the mounts of Linux. */
+export function mountPoints(): ReadonlySet<string | undefined> {
   const lines = orUndefined(() => readFileSync('/proc/self/mountinfo', 'latin1').split('\n')) ?? []
   const unescaped = (_: string, octal: string): string => String.fromCharCode(Number.parseInt(octal, 8))
-  const points = new Set(lines.map((line) => line.split(' ')[4]?.replace(/\\(\d{3})/g, unescaped)))
+  return new Set(lines.map((line) => line.split(' ')[4]?.replace(/\\(\d{3})/g, unescaped)))
+}
+
+/** Returns a function that tells whether a path is a mount point. */
+export function mountPointTest(): (path: Buffer) => boolean {
+  const points = mountPoints()
   return (path) => points.size > 0 && points.has(realpathSync.native(path, 'latin1'))
 }
 
@@ -152,7 +180,7 @@ const secondsOf = ({ mtimeNs }: BigIntStats): number => Number(mtimeNs / 1000n) 
  * Makes `to` a copy of `from`, and closes it. It yields after each part, so that the caller can notice Ctrl-C. Node's
  * own `copyFile` is not used, because it fails on file systems without permissions.
  */
-function* copyBytes(from: Buffer, stat: BigIntStats, to: number): Generator<void> {
+function* copyBytes(from: Buffer, stat: BigIntStats, to: number, write = writeAt): Generator<void> {
   using files = new DisposableStack()
   files.adopt(to, closeSync)
   // The content may have a mode that does not even let the owner read it.
@@ -161,7 +189,7 @@ function* copyBytes(from: Buffer, stat: BigIntStats, to: number): Generator<void
   const buffer = Buffer.allocUnsafe(Math.min(Number(stat.size), COPIED_BYTES))
   let done = 0
   for (let length = readSync(source, buffer); length > 0; length = readSync(source, buffer)) {
-    writeAt(to, buffer.subarray(0, length), done)
+    write(to, buffer.subarray(0, length), done)
     done += length
     yield
   }

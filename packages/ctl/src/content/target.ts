@@ -38,6 +38,7 @@ import {
   unlock,
   whileUnlocked
 } from './files.ts'
+import { Missing } from './missing.ts'
 import { mountPointTest, overwrite, Staging } from './mounts.ts'
 import { BadContentError, type UnixfsNode } from './unixfs.ts'
 
@@ -49,8 +50,7 @@ const COMPARED_BYTES = 1024 * 1024
 const REASONS: ReadonlyMap<unknown, string> = new Map([
   ['ENOSPC', 'the disk is full'],
   ['EDQUOT', 'the disk is full'],
-  ['EROFS', 'the file system is read-only'],
-  ['EEXIST', 'the file system cannot tell two names of the content apart']
+  ['EROFS', 'the file system is read-only']
 ])
 
 /** Something in the target is in the way, and may not be replaced. */
@@ -73,10 +73,11 @@ interface Move {
   readonly from: string
   readonly to: string
   /** An entry is replaced by a rename. A file is overwritten in place only if a rename cannot do the job. */
-  how: 'add' | 'replace' | 'overwrite'
+  how: 'add' | 'replace' | 'overwrite' | 'skip'
 }
 
 export class Target {
+  readonly missing = new Missing()
   readonly workFolder: Buffer
   /** Where the root is unpacked. */
   readonly unpacked: Buffer
@@ -243,7 +244,8 @@ export class Target {
         const from = child(merge.from, move.from)
         const ready = child(merge.staged ?? merge.from, move.from)
         const [ours, theirs] = [statOf(from)!, statOf(to)]
-        if (move.how !== 'overwrite' && merge.staged !== undefined) await this.#staging.copy(from, ready, to, signal)
+        const isCopied = move.how !== 'overwrite' && merge.staged !== undefined
+        if (isCopied && !(await this.#staging.copy(from, ready, to, this.missing, signal))) move.how = 'skip'
         const inherits = move.how === 'replace' && ours.isFile()
         if (inherits && theirs?.isFile() && !inherit(ready, theirs, this.#attributesOf(to).mode)) {
           // Writing in place keeps the permissions, but would also change the file under its other names.
@@ -261,6 +263,7 @@ export class Target {
 
   #move(merge: Merge): void {
     for (const move of merge.moves) {
+      if (move.how === 'skip') continue
       const to = child(merge.to, move.to)
       if (move.how === 'overwrite') {
         overwrite(child(merge.from, move.from), to, this.#attributesOf(to).mode)

@@ -14,9 +14,21 @@
 import { closeSync, constants, ftruncateSync, mkdirSync, openSync, readSync, renameSync } from 'node:fs'
 import { errorCode, orUndefined } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import { type Attributes, setAttributes, setMode } from './attributes.ts'
+import { type Attributes, NO_SUCH_TIME, setAttributes, setMode } from './attributes.ts'
 import { FileWriter } from './file-writer.ts'
-import { createLink, drain, inside, quoted, remove, requireSpace, statOf, typeOf, unlock, writeAt } from './files.ts'
+import {
+  createLink,
+  drain,
+  inside,
+  quoted,
+  remove,
+  requireSpace,
+  statOf,
+  typeOf,
+  unlock,
+  writeAt,
+  writeSparse
+} from './files.ts'
 import { Journal } from './journal.ts'
 import type { Target } from './target.ts'
 import { BadContentError, type UnixfsNode } from './unixfs.ts'
@@ -58,6 +70,10 @@ export class Unpacker implements Visitor, AsyncDisposable {
   /** The descriptor of the current file, and the number of its bytes that are complete. */
   #file: number | undefined
   #offset = 0
+  /** How many bytes an earlier attempt has left in the current file. */
+  #oldBytes = 0
+  /** The number of open entries that are, or are in, an entry that could not be created. */
+  #skipped = 0
   /** Whether the bytes of the current block are in the file already. */
   #isRecalled = false
   #writer: FileWriter | undefined
@@ -74,6 +90,7 @@ export class Unpacker implements Visitor, AsyncDisposable {
   recall(cid: CID, name: string | undefined): Uint8Array | undefined {
     const block = this.#journal.recall(cid, (into) => {
       this.#isRecalled = true
+      if (this.#skipped > 0) return false
       if (name === undefined)
         return this.#file !== undefined && readSync(this.#file, into, 0, into.length, this.#offset) === into.length
       const path = this.#earlierPathOf(name)
@@ -94,6 +111,7 @@ export class Unpacker implements Visitor, AsyncDisposable {
   }
 
   enter(node: UnixfsNode, name: string | undefined): void {
+    if (this.#skipped > 0) return void this.#skipped++
     const { type } = node
     const parent = this.#entries.at(-1)
     const path = name === undefined ? this.#target.unpacked : this.#pathOf(name)
@@ -104,35 +122,47 @@ export class Unpacker implements Visitor, AsyncDisposable {
       const fits = old !== undefined && typeOf(old) === type
       const isReused = fits && type === 'file'
       const earlier = fits && type === 'folder' ? oldPath : undefined
-      if (isReused) this.#take(oldPath!, path, name)
+      if (isReused) this.#take(oldPath!, path)
       else if (earlier !== undefined) unlock(earlier, old!)
       else if (old !== undefined) remove(oldPath!, old)
       const deferred = type === 'file' && !node.links && this.#writer?.takes(node.data) ? node.data : undefined
+      this.#oldBytes = isReused ? Number(old.size) : 0
       if (type === 'symlink') this.#link(node.data, path, name)
       else if (type === 'folder') mkdirSync(path)
-      else if (!deferred) this.#open(path, node.size - (isReused ? Number(old.size) : 0), isReused)
+      else if (!deferred) this.#open(path, node.size - this.#oldBytes, isReused)
       const mode = type === 'symlink' ? undefined : node.mode
       const mtimeSeconds = node.mtimeSeconds ?? (isReused ? Date.now() / 1000 : undefined)
       this.#entries.push({ type, name, path, isReused, earlier, counterpart, deferred, mode, mtimeSeconds })
       // The thread can only create files, so a continued download, which also reuses files, writes all of them itself.
       if (++this.counts[type] === FILES_BEFORE_THREAD && type === 'file' && !this.#target.isContinued) {
         const start = this.#target.unpacked.length + 1
-        this.#writer = new FileWriter((error, failed) => explained(error, quoted(failed.subarray(start))))
+        this.#writer ??= new FileWriter((error, failed) => {
+          this.#target.missing.add(error, quoted(failed.subarray(start)))
+          if (errorCode(error) !== NO_SUCH_TIME) this.counts.file--
+        })
       }
     } catch (error) {
-      throw explained(error, this.#shown(name))
+      if (name === undefined) throw error
+      this.#target.missing.add(error, this.#shown(name))
+      this.#skipped = 1
     }
   }
 
   write(bytes: Uint8Array): void {
+    if (this.#skipped > 0) {
+      this.#isRecalled = false
+      return
+    }
+    const write = this.#offset < this.#oldBytes ? writeAt : writeSparse
     if (this.#isRecalled) this.counts.reusedBytes += bytes.length
-    else if (this.#file !== undefined) writeAt(this.#file, bytes, this.#offset)
+    else if (this.#file !== undefined) write(this.#file, bytes, this.#offset)
     this.#isRecalled = false
     this.#offset += bytes.length
     this.counts.bytes += bytes.length
   }
 
   leave(): Promise<void> | undefined {
+    if (this.#skipped > 0) return void this.#skipped--
     const entry = this.#entries.pop()!
     const { path, earlier } = entry
     if (entry.isReused) ftruncateSync(this.#file!, this.#offset)
@@ -142,7 +172,7 @@ export class Unpacker implements Visitor, AsyncDisposable {
     // A folder gets its time and its mode, which may be read-only, only after the thread has created its files.
     const mustWait = entry.type === 'folder' && (entry.mode ?? entry.mtimeSeconds) !== undefined
     if (this.#writer !== undefined && (entry.deferred || mustWait)) return this.#writer.add(path, entry.deferred, entry)
-    setAttributes(path, entry)
+    if (!setAttributes(path, entry)) this.#target.missing.add({ code: NO_SUCH_TIME }, this.#shown(entry.name))
     return undefined
   }
 
@@ -158,9 +188,9 @@ export class Unpacker implements Visitor, AsyncDisposable {
   }
 
   /** Moves a file of an earlier attempt into the tree of this attempt. */
-  #take(from: Buffer, to: Buffer, name: string | undefined): void {
+  #take(from: Buffer, to: Buffer): void {
     // A rename would silently replace an entry of the same name.
-    if (statOf(to) !== undefined) throw duplicate(this.#shown(name))
+    if (statOf(to) !== undefined) throw Object.assign(new Error(`${quoted(to)} exists`), { code: 'EEXIST' })
     setMode(from, this.#target.defaultMode & 0o666)
     renameSync(from, to)
   }
@@ -222,14 +252,4 @@ function mergeInto(from: Buffer, to: Buffer): void {
     }
   }
   drain(from, (name) => mergeInto(inside(from, name), inside(to, name)))
-}
-
-const duplicate = (shown: string): BadContentError =>
-  new BadContentError(`${shown} occurs twice, or this file system cannot tell it apart from another name in its folder`)
-
-/** Turns an error from creating an entry into a `BadContentError`, if the entry's name is the cause. */
-function explained(error: unknown, shown: string): unknown {
-  if (errorCode(error) === 'EEXIST') return duplicate(shown)
-  if (errorCode(error) !== 'ENAMETOOLONG' && errorCode(error) !== 'EILSEQ') return error
-  return new BadContentError(`${shown} is too long or not allowed on this file system`, { cause: error })
 }

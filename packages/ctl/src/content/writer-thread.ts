@@ -2,24 +2,23 @@
 
 import { writeFileSync } from 'node:fs'
 import { parentPort } from 'node:worker_threads'
-import { setAttributes } from './attributes.ts'
+import { NO_SUCH_TIME, setAttributes } from './attributes.ts'
 import type { Batch, Outcome } from './file-writer.ts'
 
 parentPort!.on('message', ({ jobs, bytes }: Batch) => {
-  let outcome: Outcome = { bytes }
+  const outcome: Outcome = { bytes, failures: [] }
   let at = 0
   for (const job of jobs) {
     const path = Buffer.from(job.path, 'latin1')
     try {
       // Creating the file exclusively fails on a name that exists already, and never follows a symbolic link.
       if (job.length !== undefined) writeFileSync(path, bytes.subarray(at, at + job.length), { flag: 'wx' })
-      at += job.length ?? 0
-      setAttributes(path, job)
+      if (!setAttributes(path, job)) outcome.failures.push({ path: job.path, code: NO_SUCH_TIME, message: '' })
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException
-      outcome = { bytes, failure: { path: job.path, code, message } }
-      break
+      outcome.failures.push({ path: job.path, code, message })
     }
+    at += job.length ?? 0
   }
   parentPort!.postMessage(outcome, [bytes.buffer])
 })

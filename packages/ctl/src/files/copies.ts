@@ -1,12 +1,25 @@
-/** The `files` commands that show, set and repair the copies of the tree. */
+/** The `files` commands that show, set and repair the copies of the tree, and set its retention period. */
 
 import { formatBytes } from '@quorate/base/format-bytes'
-import { type TreeStatus, treeRepairCodec, treeStatusCodec } from '@quorate/client'
+import {
+  formatDuration,
+  parseOwnerName,
+  parseRetention,
+  type TreeStatus,
+  treeRepairCodec,
+  treeStatusCodec
+} from '@quorate/client'
+import { parseOption } from '../arguments.ts'
+import { onNewPeer } from '../content/address.ts'
 import type { Context } from '../context.ts'
 import { CtlError, exitCodes, QuietExit } from '../io.ts'
 import { printable } from '../layout.ts'
 import { wantedCopies } from '../views.ts'
 import type { FilesCommand } from './operands.ts'
+
+const DAY_MS = 86_400_000
+const layoutPeriod = (ms: number): string =>
+  ms === 0 ? 'none' : ms % DAY_MS === 0 ? `${ms / DAY_MS}d` : formatDuration(ms)
 
 const layoutStatus = (status: TreeStatus): string =>
   [
@@ -14,6 +27,7 @@ const layoutStatus = (status: TreeStatus): string =>
     `Revision:  ${status.revision}`,
     `Size:      ${status.bytes === undefined ? 'not measured yet' : formatBytes(status.bytes)}`,
     `Copies:    ${wantedCopies(status)}`,
+    ...(status.keepMs === undefined ? [] : [`History:   ${layoutPeriod(status.keepMs)}`]),
     ...status.holders.map((peer, at) => `${at === 0 ? 'Holders:' : ''}`.padEnd(11) + peer)
   ].join('\n')
 
@@ -43,6 +57,22 @@ export const copiesCommands: readonly FilesCommand[] = [
       const [min, max] = operands.map(readFactor)
       await context.client.files.setCopies(min!, max, { signal: context.signal })
       await printStatus(context)
+    }
+  },
+  {
+    name: 'files keep',
+    describe: 'Set how long the tree keeps the files that are removed from now on',
+    examples: ['files keep 30d', 'files keep --owner alice default'],
+    operands: { usage: '<duration, 0 or default>', min: 1, max: 1 },
+    readsOwner: true,
+    run: async (args, { client, signal, print }) => {
+      const period = parseOption('the retention period', args.operands[0]!, parseRetention)
+      const owner = args.has('owner') ? args.parsed('owner', parseOwnerName) : undefined
+      await print(
+        treeStatusCodec,
+        await onNewPeer(client.files.keep(period, { owner, signal }), '0.19.0'),
+        layoutStatus
+      )
     }
   },
   {

@@ -29,7 +29,7 @@ export const removedCommands: readonly FilesCommand[] = [
       const { client, io, signal } = context
       const count = await printRemoved(context, client.files.removed(readPath(operands[0]), { signal }))
       if (count === 0 && io.stderrIsTty)
-        await io.writeErr('no removed files. They are kept only if cluster.keep_removed is set\n')
+        await io.writeErr('no removed files. They are kept only if the tree has a retention period. See "files keep"\n')
     }
   },
   {
@@ -40,7 +40,10 @@ export const removedCommands: readonly FilesCommand[] = [
       'files restore --to /notes.old --removed-at 2026-01-31T14:00:07.25Z /notes.txt'
     ],
     options: {
-      'removed-at': { type: 'string', describe: 'The version, as "files removed" shows it. Default: the newest' },
+      'removed-at': {
+        type: 'string',
+        describe: 'The version, as "files removed" shows it. Default: the newest that differs'
+      },
       to: { type: 'string', describe: 'Restore to this path instead' },
       force: { type: 'boolean', describe: 'Replace what is there, which then becomes a removed file itself' }
     },
@@ -66,8 +69,13 @@ export const removedCommands: readonly FilesCommand[] = [
     describe: 'Permanently delete the removed files at or below a path',
     examples: ['files purge /photos', 'files purge /'],
     operands: onePath,
-    run: async ({ operands }, { client, signal, print }) => {
-      const result = await client.files.purge(readPath(operands[0]), { signal })
+    run: async ({ operands }, { client, signal, print, warn }) => {
+      const path = readPath(operands[0])
+      const result = await client.files.purge(path, { signal })
+      if ((await client.files.stat(path, { signal }).catch(() => undefined))?.type === 'file')
+        await warn(
+          `${printable(path)} is still in the tree. To delete that version too, remove the file, and purge again`
+        )
       await print(purgedFilesCodec, result, ({ purged }) => `${counted(purged, 'removed file')} purged`)
     }
   }

@@ -1,5 +1,5 @@
 /**
- * The files in which `sync` remembers the CIDs of a source and the parts that it has sent. They only save time: a file
+ * The files in which `sync` remembers the CIDs of a source, the parts that it has sent, and its last run. A file
  * that is missing, damaged or somebody else's is treated as empty, and what it says is compared with the cluster.
  */
 
@@ -17,12 +17,13 @@ import { errorMessage } from '../io.ts'
 /** Increase this when the content of the files changes, or when the importer computes other CIDs. */
 const FORMAT = 1
 const CHECKSUM_BYTES = 32
+/** The contexts of the commands that have reported a failure. */
+const warned = new WeakSet<object>()
 
 export class CacheFile<T> {
   readonly #context: Pick<Context, 'warn'>
   readonly #path: string | undefined
   readonly #key: string
-  #hasWarned = false
 
   /** @param key - everything on which the content depends. Different keys have different files */
   constructor(context: Pick<Context, 'warn' | 'io'>, key: readonly unknown[]) {
@@ -58,9 +59,11 @@ export class CacheFile<T> {
       mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 })
       await replaceFile(this.#path, Buffer.concat([hash('sha256', content, 'buffer'), content]), { mode: 0o600 })
     } catch (error) {
-      if (this.#hasWarned) return
-      this.#hasWarned = true
-      await this.#context.warn(`cannot write the cache, so the next sync takes longer: ${errorMessage(error)}`)
+      if (warned.has(this.#context)) return
+      warned.add(this.#context)
+      await this.#context.warn(
+        `cannot write the cache, so the next sync takes longer and cannot notice a missing mount: ${errorMessage(error)}`
+      )
     }
   }
 

@@ -14,7 +14,16 @@ import type { AddOptions } from '@quorate/client'
 import { decodeNode } from '../content/unixfs.ts'
 import { CtlError } from '../io.ts'
 import { onDisk, readError, splitTime } from '../sources.ts'
-import { type Folder, isSameStamp, type Listing, MODE, MTIME, type Scan, STAMP_LENGTH, setStamp } from './scan.ts'
+import {
+  type Folder,
+  folderOf,
+  isSameStamp,
+  type Listing,
+  readStamp,
+  type Scan,
+  STAMP_LENGTH,
+  setStamp
+} from './scan.ts'
 
 export type Encoder = Awaited<ReturnType<typeof loadEncoder>>
 
@@ -26,10 +35,13 @@ export interface Block {
   readonly file?: string
 }
 
-/** The blocks of one folder, children first. Only a sharded folder has more than one. */
-export interface FolderBlocks {
+export interface Link {
   readonly cid: string
   readonly size: number
+}
+
+/** The blocks of one folder, children first. Only a sharded folder has more than one. */
+export interface FolderBlocks extends Link {
   readonly blocks: ReadonlyMap<string, Uint8Array>
 }
 
@@ -38,6 +50,7 @@ type Put = (block: Block) => Promise<void>
 const READ_BYTES = 1024 * 1024
 /** Reading is synchronous, so it pauses this often to let a signal or an answer of the peer arrive. */
 const TURN_MS = 20
+const UNKNOWN: Link = { cid: '', size: 0 }
 const SECOND = 1_000_000_000n
 
 /**
@@ -56,6 +69,10 @@ export class LocalFolder {
   /** The paths of the files that were read, and of those that changed while they were last read. */
   readonly read = new Set<string>()
   readonly changing = new Set<string>()
+  /** What the destination has in the place of each changed file, by its path. It stays if `send` cannot read the file. */
+  readonly replaced = new Map<string, Link>()
+  /** How many new and changed files `send` could not read. */
+  readonly unsent = { added: 0, changed: 0 }
   /** Called with the number of further bytes of the source that `send` has dealt with. */
   onProgress: (bytes: number) => void = () => {}
   readonly #encoder: Encoder
@@ -93,7 +110,8 @@ export class LocalFolder {
 
   /** Returns the positions of a folder's entries, without the empty folders if the options leave them out. */
   entriesOf(folder: Folder): number[] {
-    const all = [...folder.names.keys()]
+    const { names, cids, unread } = folder
+    const all = [...names.keys()].filter((at) => unread === undefined || cids[at] !== '' || !unread.has(at))
     return this.#options.emptyDirs === false ? all.filter((at) => folder.folders.get(at)?.names.length !== 0) : all
   }
 
@@ -114,9 +132,9 @@ export class LocalFolder {
   /** Computes every CID that is not known yet. */
   async hash(folder: Folder = this.scan.top): Promise<void> {
     for (let at = 0; at < folder.names.length; at++) {
-      if (folder.cids[at] !== '') continue
+      if (folder.cids[at] !== '' || folder.unread?.has(at)) continue
       const inner = folder.folders.get(at)
-      if (inner === undefined) await this.#readFile(folder, at)
+      if (inner === undefined) await this.#readFile(folder, at).catch((error: unknown) => this.#skip(folder, at, error))
       else {
         await this.hash(inner)
         this.#setCid(folder, at, await this.encode(folder, at))
@@ -130,9 +148,15 @@ export class LocalFolder {
    * @param has - whether the destination has a CID. Nothing below such a CID is read
    */
   async send(has: (cid: string) => boolean, put: Put, parent: Folder = this.scan.top, at = 0): Promise<void> {
+    if (parent.unread?.has(at)) return
     if (has(parent.cids[at]!)) return this.onProgress(parent.sizes[at]!)
     const folder = parent.folders.get(at)
-    if (folder === undefined) return await this.#readFile(parent, at, put)
+    if (folder === undefined)
+      return await this.#readFile(parent, at, put).catch((error: unknown) => {
+        const old = this.replaced.get(this.pathOf(parent, parent.names[at]!))
+        this.#skip(parent, at, error, old)
+        this.unsent[old === undefined ? 'added' : 'changed']++
+      })
     /** The shards of this folder that the destination has. */
     const kept = new Set<string>()
     let entries = this.entriesOf(folder)
@@ -178,21 +202,56 @@ export class LocalFolder {
     return encoded
   }
 
-  #setCid(folder: Folder, at: number, { cid, size }: Pick<FolderBlocks, 'cid' | 'size'>): void {
+  /** Adds an entry of the destination that must stay. */
+  adopt(folder: Folder, name: string, link: Link): void {
+    this.#setUnread(folder, this.#append(folder, name), link)
+  }
+
+  /** Adds a folder that the source lacks, for entries that must stay. */
+  adoptFolder(parent: Folder, name: string): Folder {
+    const at = this.#append(parent, name)
+    const folder = folderOf(`${parent.path}${name}/`, [], [parent, at])
+    parent.folders.set(at, folder)
+    return folder
+  }
+
+  #append(folder: Folder, name: string): number {
+    this.#forget(folder)
+    folder.cids.push('')
+    folder.sizes.push(0)
+    return folder.names.push(name) - 1
+  }
+
+  #skip(folder: Folder, at: number, error: unknown, instead: Link = UNKNOWN): void {
+    this.scan.skip(folder.path + folder.names[at], error)
+    this.#setUnread(folder, at, instead)
+  }
+
+  #setUnread(folder: Folder, at: number, link: Link): void {
+    folder.unread = (folder.unread ?? new Set()).add(at)
+    this.#unsettled.add(folder.path + folder.names[at])
+    this.#setCid(folder, at, link)
+  }
+
+  #setCid(folder: Folder, at: number, { cid, size }: Link): void {
     if (folder.cids[at] === cid) return
     folder.cids[at] = cid
     folder.sizes[at] = size
+    this.#forget(folder)
+  }
+
+  #forget(folder: Folder): void {
     this.#encoded.delete(folder)
     this.#hasNews = true
     // The CIDs above are unknown until they are computed again, also if this run fails and a new attempt begins.
-    if (folder.above !== undefined) this.#setCid(...folder.above, { cid: '', size: 0 })
+    if (folder.above !== undefined) this.#setCid(...folder.above, UNKNOWN)
   }
 
   /** Returns the mode and time to store with an entry. The mode has the format of Go, as in an upload. */
   #statOf({ stamps }: Folder, at: number) {
-    const mode = Number(stamps[at * STAMP_LENGTH + MODE])
+    const { mode, mtimeNs } = readStamp(stamps, at)
     const inGo = (mode & 0o777) | ((mode & 0o6000) << 12) | ((mode & 0o1000) << 11)
-    return this.#encoder.storedStat(this.#options, { mode: inGo, ...splitTime(stamps[at * STAMP_LENGTH + MTIME]!) })
+    return this.#encoder.storedStat(this.#options, mode === 0 ? {} : { mode: inGo, ...splitTime(mtimeNs) })
   }
 
   async #giveWay(): Promise<void> {
@@ -219,7 +278,7 @@ export class LocalFolder {
       cid = packedCid!
       await put?.({ cid, bytes, file })
     }
-    const isLink = (Number(folder.stamps[at * STAMP_LENGTH + MODE]) & constants.S_IFMT) === constants.S_IFLNK
+    const isLink = (readStamp(folder.stamps, at).mode & constants.S_IFMT) === constants.S_IFLNK
     // The flags matter if the file was replaced after the scan: a link is not followed, and a pipe does not block.
     const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
     const handle = isLink ? undefined : attempt(() => openSync(onDisk(path), flags))

@@ -6,19 +6,25 @@
 import { type BigIntStats, lstatSync } from 'node:fs'
 import { sep } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
+import { errorCode } from '@quorate/base'
+import { bytesOfName } from '@quorate/base/byte-names'
+import { mountPoints } from '../content/mounts.ts'
 import { CtlError } from '../io.ts'
+import { isSecret } from '../secrets.ts'
 import { listFolder, onDisk, readError, type WalkOptions } from '../sources.ts'
 
 /** The numbers in the *stamp* of an entry, by their position. An entry is unchanged only if all of them are. */
-const [SIZE, CTIME, INODE] = [0, 1, 2]
-export const [MTIME, MODE, STAMP_LENGTH] = [3, 4, 5]
+const [SIZE, CTIME, INODE, MTIME, MODE] = [0, 1, 2, 3, 4]
+export const STAMP_LENGTH = 5
+/** The nanoseconds of a time after 2262 or before 1678 need more than 64 bits. The rest is stored above the mode. */
+const MODE_BITS = 16n
 /** The same limit as in `add`. */
 const MAX_LEVELS = 256
 const ENTRIES_PER_TURN = 4096
 
 /** The entries of one folder, in the order of their names. All arrays have the same order. */
 export interface Listing {
-  readonly names: readonly string[]
+  readonly names: string[]
   readonly stamps: BigInt64Array
   /** The CIDs in the encoding of `packCid`. An empty string means that the CID has to be computed. */
   readonly cids: string[]
@@ -33,6 +39,8 @@ export interface Folder extends Listing {
   readonly folders: Map<number, Folder>
   /** The folder that contains this one, and the position in it. */
   readonly above: readonly [Folder, number] | undefined
+  /** The entries that do not come from the disk. Each has the destination's CID, or is left out if it has none. */
+  unread?: Set<number>
 }
 
 export interface Scan {
@@ -40,9 +48,26 @@ export interface Scan {
   readonly top: Folder
   /** All folders, including `top`. */
   readonly folders: Folder[]
+  /** What was left out, by its path within the source. The destination keeps its version of these paths. */
+  readonly skipped: Map<string, Skipped>
+  /** The paths within the source whose names suggest secrets. */
+  readonly secrets: string[]
+  readonly mounts: Folder[]
+  /** Leaves out a path that cannot be read. @throws the error, unless the scan is lenient */
+  skip(path: string, error: unknown, why?: Skipped['why']): void
+  /** The path of a file that is executable, or that not everybody may read. */
+  unusualMode?: string
   files: number
   bytes: number
 }
+
+interface Skipped {
+  readonly why: 'special' | 'vanished' | 'unreadable'
+  readonly error: CtlError
+}
+
+/** `isLenient` skips what cannot be read, instead of failing. */
+export type ScanOptions = Pick<WalkOptions, 'hidden' | 'excludes' | 'signal'> & { readonly isLenient?: boolean }
 
 export function setStamp(stamps: BigInt64Array, at: number, stats: BigIntStats): void {
   const start = at * STAMP_LENGTH
@@ -51,6 +76,14 @@ export function setStamp(stamps: BigInt64Array, at: number, stats: BigIntStats):
   stamps[start + CTIME] = stats.ctimeNs
   stamps[start + INODE] = stats.ino
   stamps[start + MODE] = stats.mode
+  if (stamps[start + MTIME] !== stats.mtimeNs)
+    stamps[start + MODE] = stats.mode | (((stats.mtimeNs - stamps[start + MTIME]!) >> 64n) << MODE_BITS)
+}
+
+/** The mode is 0 for an entry that has no stamp. */
+export function readStamp(stamps: BigInt64Array, at: number): { readonly mode: number; readonly mtimeNs: bigint } {
+  const [mode = 0n, mtime = 0n] = [stamps[at * STAMP_LENGTH + MODE], stamps[at * STAMP_LENGTH + MTIME]]
+  return { mode: Number(BigInt.asUintN(Number(MODE_BITS), mode)), mtimeNs: mtime + ((mode >> MODE_BITS) << 64n) }
 }
 
 export function isSameStamp(a: BigInt64Array, atA: number, b: BigInt64Array, atB: number): boolean {
@@ -59,7 +92,7 @@ export function isSameStamp(a: BigInt64Array, atA: number, b: BigInt64Array, atB
   return true
 }
 
-const folderOf = (path: string, names: readonly string[], above?: Folder['above']): Folder => ({
+export const folderOf = (path: string, names: string[], above?: Folder['above']): Folder => ({
   above,
   path,
   names,
@@ -82,54 +115,96 @@ function reading<T>(path: string, read: () => T): T {
  *
  * @param source - the real path of the folder
  * @param cached - the listings of an earlier run, by `Folder.path`
- * @throws {CtlError} if anything cannot be listed. It must not be left out, because that would delete its copy
+ * @throws {CtlError} if anything cannot be listed, and may not be skipped
  */
 export async function scan(
   source: string,
   cached: ReadonlyMap<string, Listing>,
-  { hidden, signal }: Pick<WalkOptions, 'hidden' | 'signal'>
+  { hidden, excludes, isLenient = false, signal }: ScanOptions
 ): Promise<Scan> {
-  const result: Scan = { top: folderOf('', [source]), folders: [], files: 0, bytes: 0 }
+  const start = source.endsWith(sep) ? source.length : source.length + 1
+  const within = (path: string): string => path.slice(start)
+  const skip: Scan['skip'] = (path, error, why) => {
+    if (!isLenient || path === source || !(error instanceof CtlError)) throw error
+    const isGone = error.cause === undefined || ['ENOENT', 'ENOTDIR', 'ELOOP'].includes(String(errorCode(error.cause)))
+    result.skipped.set(within(path), { why: why ?? (isGone ? 'vanished' : 'unreadable'), error })
+  }
+  const result: Scan = {
+    top: folderOf('', [source]),
+    folders: [],
+    skipped: new Map(),
+    secrets: [],
+    mounts: [],
+    skip,
+    files: 0,
+    bytes: 0
+  }
+  const points = mountPoints()
   let count = 0
 
+  /** Returns the state of an entry, and the names in it if it is a folder. Returns undefined if it is skipped. */
+  function look(path: string): readonly [BigIntStats, string[]?] | undefined {
+    try {
+      const stats = reading(path, () => lstatSync(onDisk(path), { bigint: true }))
+      if (stats.isFile() || stats.isSymbolicLink()) return [stats]
+      if (stats.isDirectory()) {
+        const prefix = path === source ? '' : `${within(path)}/`
+        const entries = reading(path, () => listFolder(path)).filter(
+          ({ name, kind }) => (hidden || !name.startsWith('.')) && !excludes?.(prefix + name, kind.isDirectory())
+        )
+        return [stats, entries.map(({ name }) => name)]
+      }
+      const message = `cannot add ${JSON.stringify(path)}: it is neither a file, a directory nor a symbolic link`
+      skip(path, new CtlError(message), 'special')
+    } catch (error) {
+      skip(path, error)
+    }
+    return undefined
+  }
+
   /** Returns whether the folder has exactly the entries that it has in the cache, with the same CIDs. */
-  async function fill(folder: Folder, level: number): Promise<boolean> {
+  async function fill(folder: Folder, level: number, device?: bigint): Promise<boolean> {
     const { names, stamps } = folder
     const old = cached.get(folder.path)
     let positions: Map<string, number> | undefined
-    let isSame = old?.names.length === names.length
+    let isSame = true
     result.folders.push(folder)
     for (let at = 0; at < names.length; at++) {
       if (++count % ENTRIES_PER_TURN === 0) await setImmediate(undefined, { signal })
       const name = names[at]!
       const path = folder.path + name
       if (level > MAX_LEVELS) throw new CtlError(`cannot add ${JSON.stringify(path)}: it is more than 255 levels deep`)
-      const stats = reading(path, () => lstatSync(onDisk(path), { bigint: true }))
+      const [stats, listed] = look(path) ?? []
+      if (stats === undefined) {
+        for (const list of [names, folder.cids, folder.sizes]) list.splice(at, 1)
+        at--
+        continue
+      }
       setStamp(stamps, at, stats)
+      if (level > 1 && isSecret(name)) result.secrets.push(within(path))
       if (old !== undefined && old.names[at] !== name) positions ??= new Map(old.names.map((one, at) => [one, at]))
       const was = positions === undefined ? at : positions.get(name)
       let isKnown = old !== undefined && was !== undefined && isSameStamp(stamps, at, old.stamps, was)
-      if (stats.isFile() || stats.isSymbolicLink()) {
+      if (listed === undefined) {
         result.files++
         result.bytes += Number(stats.size)
-      } else if (stats.isDirectory()) {
-        const listed = reading(path, () => listFolder(path)).map(({ name }) => name)
-        const inner = folderOf(
-          path.endsWith(sep) ? path : path + sep,
-          hidden ? listed : listed.filter((name) => !name.startsWith('.')),
-          [folder, at]
-        )
+        const mode = Number(stats.mode)
+        if (((mode & 0o111) !== 0 || (mode & 0o004) === 0) && stats.isFile()) result.unusualMode ??= within(path)
+      } else {
+        const inner = folderOf(path.endsWith(sep) ? path : path + sep, listed, [folder, at])
         folder.folders.set(at, inner)
-        isKnown = (await fill(inner, level + 1)) && isKnown
-      } else
-        throw new CtlError(`cannot add ${JSON.stringify(path)}: it is neither a file, a directory nor a symbolic link`)
+        // Device numbers do not reveal bind mounts, so they serve only where the system has no list.
+        const isMount = points.size > 0 ? points.has(bytesOfName(path).toString('latin1')) : stats.dev !== device
+        if (isMount && level > 1) result.mounts.push(inner)
+        isKnown = (await fill(inner, level + 1, stats.dev)) && isKnown
+      }
       if (isKnown) {
         folder.cids[at] = old!.cids[was!]!
         folder.sizes[at] = old!.sizes[was!]!
       }
       isSame &&= folder.cids[at] !== ''
     }
-    return isSame
+    return isSame && old?.names.length === names.length
   }
 
   await fill(result.top, 1)

@@ -1,38 +1,34 @@
-/** The steps of `sync` and of the upload of `publish`: scan, hash, compare, and send the difference. */
+/** The steps of `sync`: scan, hash, compare, and send the difference. `publish` shares some of them. */
 
+import { randomUUID } from 'node:crypto'
+import { realpathSync } from 'node:fs'
 import { loadEncoder } from '@quorate/backup/blocks'
+import { errorCode, orUndefined } from '@quorate/base'
 import {
   type AddOptions,
   ApiError,
-  type DifferenceCalls,
-  type PinOptions,
   type StoredDifference,
   type SyncBase,
   type SyncReport,
   syncLimits
 } from '@quorate/client'
-import type { Context } from '../context.ts'
 import { CtlError, errorMessage } from '../io.ts'
-import { printable } from '../layout.ts'
 import type { ProgressBar } from '../progress.ts'
+import { warnOfSecrets } from '../secrets.ts'
+import { listPaths } from '../skipped-files.ts'
 import { CacheFile } from './cache.ts'
+import { type Counts, compare } from './compare.ts'
 import { Difference, textOf } from './difference.ts'
+import { checkMaxDelete, checkMounts, confirmDeletions, isBlank, refusal } from './guards.ts'
 import { type Encoder, LocalFolder } from './local-folder.ts'
-import { type Listing, scan } from './scan.ts'
-
-/** A folder that has only these entries counts as empty, because the system puts them on a blank disk by itself. */
-const LEFT_BY_SYSTEM: ReadonlySet<string> = new Set(['lost+found', '.DS_Store'])
+import { Requests, type SyncContext } from './requests.ts'
+import { type Listing, type Scan, type ScanOptions, scan } from './scan.ts'
 
 /** How often a sync starts over because somebody else has changed the destination. */
 const MAX_ATTEMPTS = 8
-const MAX_NAMED = 10
 
-type SyncContext = Pick<Context, 'io' | 'warn' | 'signal'> & {
-  readonly client: { readonly differences: Pick<DifferenceCalls, 'base' | 'open' | 'part' | 'send'> }
-}
-
-export interface SyncRequest {
-  /** The real path of the folder. */
+export interface SyncRequest extends Pick<ScanOptions, 'excludes'> {
+  /** The absolute path of the folder. It may be a symbolic link. */
   readonly source: string
   readonly path: string
   readonly options: AddOptions
@@ -41,153 +37,185 @@ export interface SyncRequest {
   readonly checksum?: boolean
   readonly dryRun?: boolean
   readonly force?: boolean
+  readonly deleteExcluded?: boolean
+  readonly maxDelete?: number | undefined
   readonly partBytes?: number
   readonly openBar?: ((totalBytes: number) => Promise<ProgressBar>) | undefined
 }
 
-async function openFolder(
+export interface SyncOutcome extends Omit<SyncReport, keyof Counts>, Counts {
+  readonly scan: Pick<Scan, 'skipped' | 'unusualMode'>
+  readonly keepMs: number | undefined
+  readonly problems?: readonly string[]
+}
+
+/** What the runs with the same source and destination tell each other. */
+interface LastRun {
+  /** A random ID of the run that has begun last. */
+  readonly id: string
+  readonly mounts: readonly string[]
+}
+
+export async function openFolder(
   source: string,
   options: AddOptions,
   cached: ReadonlyMap<string, Listing>,
-  signal: AbortSignal
-) {
+  walk: ScanOptions
+): Promise<{ readonly encoder: Encoder; readonly local: LocalFolder }> {
   const encoder: Encoder = await loadEncoder()
-  const scanned = await scan(source, cached, { hidden: options.hidden, signal })
+  const scanned = await scan(source, cached, walk)
   try {
-    return { encoder, local: new LocalFolder(scanned, encoder, options, signal) }
+    return { encoder, local: new LocalFolder(scanned, encoder, options, walk.signal) }
   } catch (cause) {
     throw new CtlError(errorMessage(cause), { cause })
   }
 }
 
 /** Sends a difference, shows its progress, and warns of files that were being written. */
-async function send(context: SyncContext, difference: Difference, local: LocalFolder, bar: ProgressBar | undefined) {
+export async function send(
+  context: SyncContext,
+  difference: Difference,
+  local: LocalFolder,
+  bar: ProgressBar | undefined
+): Promise<StoredDifference> {
   let bytes = 0
-  local.onProgress = (more) => {
+  const onProgress = (more: number): void => {
     bytes += more
     bar?.update(Math.min(bytes, local.scan.bytes))
   }
-  const stored = await difference.send().finally(() => bar?.clear())
-  if (local.changing.size > 0) {
-    const more = local.changing.size > MAX_NAMED ? ` and ${local.changing.size - MAX_NAMED} more` : ''
-    const names = printable([...local.changing].slice(0, MAX_NAMED).join(', ').toWellFormed())
-    await context.warn(`changed while being read, so the stored copy may mix old and new bytes: ${names}${more}`)
-  }
+  const stored = await difference.send(onProgress).finally(() => bar?.clear())
+  if (local.changing.size > 0)
+    await context.warn(
+      `changed while being read, so the stored copy may mix old and new bytes: ${listPaths([...local.changing])}`
+    )
   return stored
 }
 
-/** Makes a path in the tree equal to a folder. */
-export async function syncFolder(
-  context: SyncContext,
-  request: SyncRequest
-): Promise<SyncReport & { readonly problems?: readonly string[] }> {
-  const { signal } = context
-  const { source, path, options, checksum = false, dryRun = false } = request
-  const calls = context.client.differences
-  const cache = new CacheFile<Map<string, Listing>>(context, ['source', source, options])
-  const journal = new CacheFile<readonly string[]>(context, ['parts', source, path, ...request.tree])
+/**
+ * Makes a path in the tree equal to a folder. Every attempt scans the folder after it has read the destination, and
+ * fails if the destination has changed since. So a run never replaces a newer state of the folder with an older one.
+ */
+export async function syncFolder(context: SyncContext, request: SyncRequest): Promise<SyncOutcome> {
+  const { path, options, excludes, checksum = false, dryRun = false, force = false, partBytes } = request
+  const requests = new Requests(context)
+  const realSource = (): string => orUndefined(() => realpathSync(request.source)) ?? request.source
+  const key = [realSource(), path.replace(/(?<=.)\/+$/, ''), ...request.tree]
+  const journal = new CacheFile<readonly string[]>(context, ['parts', ...key])
+  const lastRun = new CacheFile<LastRun>(context, ['run', ...key])
   let parts = journal.read() ?? []
-  const askBase = (): Promise<SyncBase> => calls.base(path, parts.slice(-syncLimits.parts), { signal })
-  // Ask first, so that a wrong address or destination is reported before a long scan.
-  let base = await askBase()
-  const { encoder, local } = await openFolder(
-    source,
-    options,
-    (checksum ? undefined : cache.read()) ?? new Map(),
-    signal
-  )
-  let saving: Promise<void> | undefined
-  const saveCache = async (): Promise<void> => {
-    await saving
-    const listings = local.takeListings()
-    saving = listings && cache.write(listings)
-  }
-  const sent = { sentBlocks: 0, sentBytes: 0 }
-  const report = () => ({ cid: textOf(local.cid), files: local.scan.files, readFiles: local.read.size, ...sent })
   const save = (cids: readonly string[]): Promise<void> => {
-    parts = [...cids]
+    parts = cids
     return journal.write(parts)
   }
+  const askBase = (attempts?: number): Promise<SyncBase> =>
+    requests.run((call) => requests.calls.base(path, parts.slice(-syncLimits.parts), call), attempts)
+  const sent = { sentBlocks: 0, sentBytes: 0 }
+  const earlierMounts = lastRun.read()?.mounts ?? []
+  let saving: Promise<unknown> | undefined
+  // Ask first, so that a wrong address or destination is reported before a long scan.
+  let base = await askBase(1)
+  if (!dryRun) await lastRun.write({ id: randomUUID(), mounts: earlierMounts })
 
-  async function attempt(): ReturnType<typeof syncFolder> {
+  /** Returns undefined if the sync must start over. */
+  async function attempt(count: number): Promise<SyncOutcome | undefined> {
+    const [source, runId, { cid: previous, keepMs }] = [realSource(), lastRun.read()?.id, base]
+    const cache = new CacheFile<Map<string, Listing>>(context, ['source', source, options])
+    const walk = { hidden: options.hidden, excludes, isLenient: true, signal: context.signal }
+    const { encoder, local } = await openFolder(
+      source,
+      options,
+      (checksum ? undefined : cache.read()) ?? new Map(),
+      walk
+    )
+    const saveCache = async (): Promise<void> => {
+      await saving
+      const listings = local.takeListings()
+      saving = listings && cache.write(listings)
+    }
+    let hasSentAll = false
+    // A newer run that finds nothing to do leaves no trace in the destination.
+    const beforeSwitch = (): void => {
+      if (lastRun.read()?.id !== runId)
+        throw new ApiError('file-changed', `newer syncs of ${source} keep overtaking this one`)
+      hasSentAll = true
+    }
+    const target = { path, base: previous, check: checksum }
     const difference = new Difference({
-      calls,
-      target: { path, base: base.cid, check: checksum },
+      requests,
+      target,
       local,
       encoder,
-      signal,
-      parts: {
-        cids: base.parts,
-        roomBytes: base.roomBytes ?? Number.POSITIVE_INFINITY,
-        save,
-        ...(request.partBytes && { partBytes: request.partBytes })
-      }
+      parts: base.parts,
+      save,
+      partBytes,
+      beforeSwitch
     })
-    const { previous, base: root } = difference
-    const old = root === undefined ? undefined : await previous.open(root)
-    const hasContent = root !== undefined && (old?.type !== 'folder' || old.links !== undefined)
-    if (hasContent && request.force !== true) {
-      const refusal = (reason: string) =>
-        new CtlError(`${reason}. Nothing was changed. Use --force to replace it anyway`)
-      if (local.entriesOf(local.root).every((at) => LEFT_BY_SYSTEM.has(local.root.names[at]!)))
-        throw refusal(
-          `${JSON.stringify(source)} is empty, as if a disk were not mounted, but ${JSON.stringify(path)} is not`
-        )
-      if (old?.type !== 'folder' && !previous.lost.has(root))
-        throw refusal(`${JSON.stringify(path)} is in the way: it is not a folder, or it is denied`)
-    }
-    // Without a previous version there is nothing to compare with, and each file is read only once.
-    if (hasContent || dryRun) {
-      await local.hash()
-      await saveCache()
-      const changes = await difference.compare(dryRun)
-      if (dryRun) return { ...report(), changes }
-    }
-    if (checksum) await difference.verify()
-    const bar = await request.openBar?.(local.scan.bytes)
-    const { problems } = await send(context, difference, local, bar).finally(() => {
+    const { gone, mounts } = checkMounts(local, earlierMounts, excludes)
+    let counts: Counts = { added: local.scan.files, changed: 0, deleted: 0 }
+    let problems: readonly string[] = []
+    const outcome = (): SyncOutcome => ({
+      ...{ cid: textOf(local.cid), files: local.scan.files, readFiles: local.read.size, ...sent },
+      ...(previous && { previous }),
+      added: Math.max(0, counts.added - local.unsent.added),
+      changed: Math.max(0, counts.changed - local.unsent.changed),
+      ...{ deleted: counts.deleted, scan: local.scan, keepMs, problems }
+    })
+    try {
+      if (count === 1) await warnOfSecrets(context, local.scan.secrets)
+      // Without a previous version there is nothing to compare with, and each file is read only once.
+      if ((await checkDestination(request, difference, local, gone)) || dryRun) {
+        await local.hash()
+        await saveCache()
+        const keeps = request.deleteExcluded ? undefined : excludes
+        const found = await compare(local, difference, { wants: dryRun ? 'list' : 'counts', keeps })
+        counts = found.counts
+        if (dryRun) return { ...outcome(), changes: found.changes }
+        checkMaxDelete(counts.deleted, request.maxDelete)
+        if (!force) await confirmDeletions(context.io, path, counts, local.scan.files)
+      }
+      if (checksum) await difference.verify()
+      problems = (await send(context, difference, local, await request.openBar?.(local.scan.bytes))).problems
+    } catch (error) {
+      if (errorCode(error) === 'over-quota') await difference.releaseParts()
+      if (errorCode(error) !== 'file-changed' || count === MAX_ATTEMPTS) throw error
+      base = await askBase()
+      // If only the answer was lost, the destination has what this attempt has sent.
+      if (!hasSentAll || checksum || base.cid !== textOf(local.cid)) return undefined
+    } finally {
       sent.sentBlocks += difference.sentBlocks
       sent.sentBytes += difference.sentBytes
-    })
-    await saveCache()
-    if (parts.length > 0) await journal.remove()
-    return { ...report(), problems }
-  }
-
-  try {
-    for (let count = 1; ; count++) {
-      try {
-        return await attempt()
-      } catch (error) {
-        if (!(error instanceof ApiError && error.code === 'file-changed') || count === MAX_ATTEMPTS) throw error
-        base = await askBase()
-      }
+      await saveCache()
     }
-  } finally {
-    await saving
+    if (parts.length > 0) await journal.remove()
+    if (String(mounts) !== String(earlierMounts)) await lastRun.write({ id: lastRun.read()?.id ?? '', mounts })
+    return outcome()
+  }
+
+  for (let count = 1; ; count++) {
+    const outcome = await attempt(count).finally(() => saving)
+    if (outcome !== undefined) return outcome
   }
 }
 
-export interface VersionRequest {
-  readonly source: string
-  readonly name: string
-  /** The CID of the name's current version. */
-  readonly base: string
-  readonly options: AddOptions
-  readonly pin: Partial<PinOptions>
-  readonly bar: ProgressBar | undefined
-}
-
-/** Hashes every file of a folder, and sends what the current version of a name lacks as a pending version. */
-export async function sendVersion(context: SyncContext, request: VersionRequest): Promise<StoredDifference> {
-  const { signal } = context
-  const { source, name, base, options, pin, bar } = request
-  const { encoder, local } = await openFolder(source, options, new Map(), signal)
-  const calls = context.client.differences
-  const difference = new Difference({ calls, target: { name, base, pin }, local, encoder, signal })
-  // This fails with an older peer, before the time for hashing is spent.
-  await difference.previous.open(difference.base!)
-  await local.hash()
-  await difference.compare()
-  return await send(context, difference, local, bar)
+/** Returns whether the destination has content, and refuses to replace it by accident. */
+async function checkDestination(
+  { source, path, force, excludes }: SyncRequest,
+  { previous, base }: Difference,
+  local: LocalFolder,
+  unmounted: readonly string[]
+): Promise<boolean> {
+  const old = base === undefined ? undefined : await previous.open(base)
+  if (base === undefined || (old?.type === 'folder' && old.links === undefined)) return false
+  if (force) return true
+  const [from, to] = [source, path].map((text) => JSON.stringify(text))
+  const hasUnread = local.scan.skipped.entries().some(([one, { why }]) => why !== 'special' && one !== 'lost+found')
+  if (isBlank(local, local.root) && !hasUnread)
+    throw refusal(
+      `${from} is empty${excludes ? ' apart from excluded files' : ''}, as if a disk were not mounted, but ${to} is not`
+    )
+  if (unmounted.length > 0)
+    throw refusal(`in ${from}, a mount of the last run is now empty or missing: ${listPaths(unmounted)}`)
+  if (old?.type !== 'folder' && !previous.lost.has(base))
+    throw refusal(`${to} is in the way: it is not a folder, or it is denied`)
+  return true
 }

@@ -16,7 +16,7 @@ import type { TreeEditor, TreeEditorInit } from './tree-editor.ts'
 /** A thread without editors ends after this time, which frees its memory. */
 const IDLE_MS = 60_000
 
-type Method = 'apply' | 'linkAt' | 'namesAt' | 'writeFormat' | 'finish'
+type Method = 'apply' | 'linkAt' | 'namesAt' | 'replaced' | 'writeFormat' | 'finish'
 type Limits = Pick<TreeEditorInit, 'maxPathBytes'>
 
 /** Has the methods of `TreeEditor`. Disposing of an editor also ends all editors that are connected to it by `fork`. */
@@ -173,6 +173,7 @@ export function editInThread(root: CidString, init: TreeEditorInit, lane: string
       apply: async (edits) => (edits.length === 0 ? [] : await session.call(fork, 'apply', edits)),
       linkAt: (path) => session.call(fork, 'linkAt', path),
       namesAt: (path) => session.call(fork, 'namesAt', path),
+      replaced: (versions) => session.call(fork, 'replaced', versions),
       writeFormat: (options) => session.call(fork, 'writeFormat', options),
       finish: () => session.call(fork, 'finish'),
       [Symbol.dispose]: session.end

@@ -22,6 +22,7 @@ import { checkOffset, emptyFile, FileEditor, type FileNode, hasRawLeaves, sizeOf
 import { Folder, type FolderContext, linkOf, type Slot } from './folder.ts'
 import { joinPath, splitPath } from './paths.ts'
 import { Pruner } from './pruner.ts'
+import { type Replaced, replacedEntries } from './replaced-entries.ts'
 import type { WriteFormat } from './write-data.ts'
 
 export interface TreeEditorInit {
@@ -101,6 +102,12 @@ export class TreeEditor {
   async namesAt(path: string): Promise<string[]> {
     await this.#begin()
     return await (await this.#folders(this.#split(path))).at(-1)!.names()
+  }
+
+  /** Lists what one version of a file or folder has, and a newer one lacks. They need not be in this tree. */
+  async replaced([older, newer]: readonly [CidString, CidString]): Promise<Replaced> {
+    await this.#begin()
+    return await replacedEntries(this.#context.blocks, linkTo(older, 0), linkTo(newer, 0))
   }
 
   /** Returns the format in which to import the data of a write. @throws {TreeEditError} if the write cannot succeed */

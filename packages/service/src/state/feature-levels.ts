@@ -20,7 +20,8 @@ export const FEATURE_LEVELS = {
   supersededClaims: 10,
   foundingId: 10,
   trees: 11,
-  lastVersions: 12
+  lastVersions: 12,
+  syncHistory: 13
 } as const
 
 /**
@@ -40,7 +41,9 @@ export const TREES_ARE_OFF =
   'files cannot be changed yet: upgrade all servers to 0.14.0 or later, and start those that are down'
 export const ROLLBACKS_ARE_OFF =
   'a tree cannot be rolled back yet: upgrade all servers to 0.17.0 or later, and start or remove those that are down'
+export const RETENTION_IS_OFF =
+  'the retention period of a tree cannot be set yet: upgrade all servers to 0.19.0 or later, and start or remove those that are down'
 export const DENIALS_ARE_OFF = 'content cannot be denied yet: upgrade all servers, and start those that are down'
 
 /** The highest feature level that this release supports. */
-export const SUPPORTED_LEVEL = 12
+export const SUPPORTED_LEVEL = 13

@@ -43,6 +43,9 @@ export const PARTS_UNTIL = 'car-parts-until'
  */
 export const LINEAGE = 'quorate-tree'
 
+/** In a backup, gives the retention period of a tree that has its own, in milliseconds. */
+export const TREE_RETENTION = 'quorate-tree-keep'
+
 export const lineageFor = (tree: string, isOuter: boolean): string =>
   `${isOuter ? 'outer' : 'files'}${tree === '' ? '' : `:${createHash('sha256').update(tree).digest('hex').slice(0, 24)}`}`
 

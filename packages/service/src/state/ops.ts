@@ -55,6 +55,8 @@ export interface ClaimScope {
    * with the current content. Requires feature level 10.
    */
   readonly sharedBytes?: number | undefined
+  /** Set together with `bytes` when a version is staged. See `NewClaim.spareBytes`. */
+  readonly spareBytes?: number | undefined
 }
 
 interface WithScope {
@@ -319,7 +321,9 @@ export const KIND = {
   'tree-stage': 52,
   'tree-switch': 53,
   'tree-remove': 54,
-  'tree-purged': 55
+  'tree-purged': 55,
+  'tree-keep': 56,
+  withSpareScope: 57
 } as const
 
 /**
@@ -421,6 +425,7 @@ function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
     case 'tree-switch':
     case 'tree-remove':
     case 'tree-purged':
+    case 'tree-keep':
       return writeTreeOperation(writer.u8(KIND[operation.kind]), operation)
   }
 }
@@ -438,8 +443,9 @@ function writeList(writer: ByteWriter, list: readonly Uint8Array[]): ByteWriter 
 }
 
 function writeScope(writer: ByteWriter, scope: ClaimScope): void {
-  const { claimant, replaces = claimant, reference = '', bytes, sharedBytes } = scope
+  const { claimant, replaces = claimant, reference = '', bytes, sharedBytes, spareBytes } = scope
   if (bytes === undefined) writer.u8(KIND.withScope)
+  else if (spareBytes) writer.u8(KIND.withSpareScope).varint(bytes).varint(spareBytes)
   else if (sharedBytes === undefined) writer.u8(KIND.withMeasuredScope).varint(bytes)
   else writer.u8(KIND.withSharedScope).varint(bytes).varint(sharedBytes)
   for (const text of [claimant, replaces, reference]) writer.string(text)

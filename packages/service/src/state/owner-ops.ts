@@ -26,6 +26,11 @@ export interface NewClaim {
    * must have room for both pins.
    */
   readonly sharedBytes?: number | undefined
+  /**
+   * By how much the owner's usage may exceed the quota after this claim, because a sync or publish is about to free
+   * that much. Only for an upload or a staged version. Requires feature level 13.
+   */
+  readonly spareBytes?: number | undefined
 }
 
 export type OwnerOperation = { readonly owner: string } & (
@@ -75,6 +80,7 @@ export type OwnerErrorCode =
 /** The flags of an encoded claim. They never occur together, because an upload without a pin replaces nothing. */
 const UNPINNED = 1
 const WITH_SHARED_BYTES = 2
+const UNPINNED_WITH_SPARE = 3
 
 /**
  * Maximum length of the error of a failed pin. Longer errors are truncated, because the state stores one for each
@@ -103,10 +109,12 @@ export function writeOwnerOperation(writer: ByteWriter, operation: OwnerOperatio
     writer.varint(operation.swept.length)
     for (const { cid, index, remains } of operation.swept) writeCid(writer, cid).varint(index).u8(Number(remains))
   }
-  for (const { pin, bytes, isUnpinned, replaces, sharedBytes } of claimsIn(operation)) {
-    const flags = isUnpinned === true ? UNPINNED : sharedBytes === undefined ? 0 : WITH_SHARED_BYTES
+  for (const { pin, bytes, isUnpinned, replaces, sharedBytes, spareBytes } of claimsIn(operation)) {
+    const unpinned = spareBytes ? UNPINNED_WITH_SPARE : UNPINNED
+    const flags = isUnpinned === true ? unpinned : sharedBytes === undefined ? 0 : WITH_SHARED_BYTES
     writeCid(writeOptional(writer.bytes(encodePin(pin)), bytes).u8(flags), replaces)
     if (flags === WITH_SHARED_BYTES) writer.varint(sharedBytes!)
+    if (flags === UNPINNED_WITH_SPARE) writer.varint(spareBytes!)
   }
   return writer
 }
@@ -147,5 +155,6 @@ function readLimits(reader: ByteReader): OwnerChanges {
 function readClaim(reader: ByteReader): NewClaim {
   const [{ pin }, bytes, flags] = [decodePin(reader.bytes()), readOptional(reader), reader.u8()]
   const claim = { pin, bytes, isUnpinned: flags === UNPINNED, replaces: readCid(reader) }
+  if (flags === UNPINNED_WITH_SPARE) return { ...claim, isUnpinned: true, spareBytes: reader.varint() }
   return flags === WITH_SHARED_BYTES ? { ...claim, sharedBytes: reader.varint() } : claim
 }

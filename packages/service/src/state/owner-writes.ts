@@ -243,7 +243,7 @@ export class OwnerWrites {
     const grown = withUsage(rest, usageOf(before), usageOf(after))
     let old = replaced && (isPin ? this.#replacing(step, replaced, claim) : replaced)
     if (replaced === undefined || old === undefined || sharedBytes === undefined)
-      return attempt(after, excessOf(limited, { ...grown, pins: grown.pins - replacedPins }, 0), old)
+      return attempt(after, excessOf(limited, { ...grown, pins: grown.pins - replacedPins }, 0, claim.spareBytes), old)
     if (old.claims.length > 0 && sharedBytes > 0) [old, after] = linked(old, after, Math.min(sharedBytes, size))
     // A follow keeps its current content only until the successor has its copies. The quota is checked against the
     // usage that remains after that.

@@ -207,6 +207,7 @@ export class PinBatch {
       case 'tree-switch':
       case 'tree-remove':
       case 'tree-purged':
+      case 'tree-keep':
         return this.pins.trees.perform(index, operation)
       case 'deny-add':
       case 'deny-remove':

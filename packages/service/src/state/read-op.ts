@@ -155,10 +155,12 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
   switch (kind) {
     case KIND.withScope:
     case KIND.withMeasuredScope:
+    case KIND.withSpareScope:
     case KIND.withSharedScope: {
       const scope = {
         ...(kind !== KIND.withScope && { bytes: reader.varint() }),
         ...(kind === KIND.withSharedScope && { sharedBytes: reader.varint() }),
+        ...(kind === KIND.withSpareScope && { spareBytes: reader.varint() }),
         ...readScope(reader)
       }
       const inner = reader.u8()

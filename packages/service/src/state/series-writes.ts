@@ -134,7 +134,7 @@ export class SeriesWrites {
     scope: ClaimScope,
     { series, pin, name }: SeriesWrite
   ): CommandOutcome {
-    const { claimant, bytes, sharedBytes, replaces: takesOver } = scope
+    const { claimant, bytes, sharedBytes, spareBytes, replaces: takesOver } = scope
     const before = this.all.get(series.id)
     if ((before?.revision ?? 0) !== series.revision)
       return this.#pins.failed(step, 'SERIES_CHANGED', `${series.id} was changed at the same time`)
@@ -144,7 +144,8 @@ export class SeriesWrites {
     // Check the claim before updating the name, so that the name never points to content whose claim is refused.
     const replaces = sharedBytes === undefined ? undefined : series.versions[0]?.cid
     const planned =
-      pin && this.#owners.planClaim(step, owner, claimant, { pin, bytes, replaces, sharedBytes }, { takesOver })
+      pin &&
+      this.#owners.planClaim(step, owner, claimant, { pin, bytes, replaces, sharedBytes, spareBytes }, { takesOver })
     if (planned !== undefined && 'code' in planned) return this.#pins.failed(step, planned.code, planned.message)
     const renamed = name && this.#batch.changeName(step.index, { kind: 'name-update', name }).result
     if (renamed?.ok === false) return this.#pins.failed(step, renamed.code, renamed.message)

@@ -55,6 +55,8 @@ export interface StoredTree {
   readonly bytes: number
   /** The earliest time at which removed files expire. */
   readonly expiresAtMs?: number | undefined
+  /** How long removed files are kept. @default `cluster.keep_removed` */
+  readonly keepMs?: number | undefined
   /** The most recent edits, oldest first. Use `wasApplied` to look one up. */
   readonly edits: Uint8Array
 }
@@ -62,6 +64,8 @@ export interface StoredTree {
 export type StoredTrees = ReadonlyMap<string, StoredTree>
 
 const RECORD_VERSION = 1
+/** The version of a record that ends with `keepMs`. */
+const WITH_RETENTION = 2
 /** An entry of `edits` is the beginning of the hash of the edit's ID, followed by the revision that it produced. */
 const HASH_BYTES = 10
 const REVISION_BYTES = 6
@@ -105,24 +109,37 @@ export function wasApplied(tree: StoredTree, editId: string, sinceRevision: numb
   return isFull && edits.readUIntBE(HASH_BYTES, REVISION_BYTES) > sinceRevision ? undefined : false
 }
 
-export function encodeTree({ id, revision, current, staged, bytes, expiresAtMs, edits }: StoredTree): Uint8Array {
-  const writer = writeTreeId(new ByteWriter().u8(RECORD_VERSION), id).varint(revision).varint(bytes)
+export function encodeTree({
+  id,
+  revision,
+  current,
+  staged,
+  bytes,
+  expiresAtMs,
+  edits,
+  keepMs
+}: StoredTree): Uint8Array {
+  const version = keepMs === undefined ? RECORD_VERSION : WITH_RETENTION
+  const writer = writeTreeId(new ByteWriter().u8(version), id).varint(revision).varint(bytes)
   writeOptional(writer, expiresAtMs).u8(Number(current !== undefined))
   if (current !== undefined) writeVersion(writer, current)
-  return writeStaged(writer, staged).bytes(edits).finish()
+  writeStaged(writer, staged).bytes(edits)
+  return (keepMs === undefined ? writer : writer.varint(keepMs)).finish()
 }
 
 /** @throws {MalformedError} if the bytes are not exactly one record */
 export function decodeTree(record: Uint8Array): StoredTree {
   const reader = new ByteReader(record)
   const version = reader.u8()
-  if (version !== RECORD_VERSION) throw new MalformedError(`the record of a tree has the unknown version ${version}`)
+  if (version !== RECORD_VERSION && version !== WITH_RETENTION)
+    throw new MalformedError(`the record of a tree has the unknown version ${version}`)
   const head = { id: readTreeId(reader), revision: reader.varint(), bytes: reader.varint() }
   const [expiresAtMs, current] = [readOptional(reader), readFlag(reader) ? readVersion(reader) : undefined]
   const [staged, edits] = [readStaged(reader), new Uint8Array(reader.bytes())]
+  const keepMs = version === WITH_RETENTION ? reader.varint() : undefined
   reader.end()
   if (edits.length % EDIT_BYTES !== 0) throw new MalformedError(`the edits of a tree have ${edits.length} bytes`)
-  return { ...head, expiresAtMs, current, staged, edits }
+  return { ...head, expiresAtMs, current, staged, edits, keepMs }
 }
 
 /**

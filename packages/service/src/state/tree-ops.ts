@@ -1,6 +1,6 @@
 /**
  * Defines the commands that change trees (`stored-tree.ts`), and encodes the bytes that follow the kind byte
- * (`ops.ts`). These commands require feature level 11, and `tree-purged` requires level 12.
+ * (`ops.ts`). These commands require feature level 11, `tree-purged` level 12, and `tree-keep` level 13.
  *
  * A change takes two commands. `tree-stage` claims the new roots, so that the holders fetch them. Once they have their
  * copies, `tree-switch` makes them current. Both are refused unless the tree still has the given `revision`.
@@ -58,14 +58,17 @@ export type TreeOperation = { readonly tree: string } & (
   | { readonly kind: 'tree-remove'; readonly revision: number }
   /** Replaces the list of the files that were purged from a tree. It precedes the switch that purges them. */
   | { readonly kind: 'tree-purged'; readonly revision: number; readonly purged: Uint8Array }
+  /** Sets the retention period. It does not depend on the revision. */
+  | { readonly kind: 'tree-keep'; readonly revision: number; readonly keepMs: number | undefined }
 )
 
-export const TREE_KINDS = ['tree-stage', 'tree-switch', 'tree-remove', 'tree-purged'] as const
+export const TREE_KINDS = ['tree-stage', 'tree-switch', 'tree-remove', 'tree-purged', 'tree-keep'] as const
 
 export function writeTreeOperation(writer: ByteWriter, operation: TreeOperation): ByteWriter {
   writeTreeId(writer, operation.tree).varint(operation.revision)
   if (operation.kind === 'tree-remove') return writer
   if (operation.kind === 'tree-purged') return writer.bytes(operation.purged)
+  if (operation.kind === 'tree-keep') return writeOptional(writer, operation.keepMs)
   if (operation.kind === 'tree-stage') return writeStaged(writer, operation.staged)
   const { bytes, freedBytes = 0, expiresAtMs, editIds, releases, isUnlimited } = operation
   writeOptional(writeRoots(writer, operation).varint(bytes).varint(freedBytes), expiresAtMs).u8(Number(isUnlimited))
@@ -81,6 +84,7 @@ export function readTreeOperation(kind: TreeOperation['kind'], reader: ByteReade
   const [tree, revision] = [readTreeId(reader), reader.varint()]
   if (kind === 'tree-remove') return { kind, tree, revision }
   if (kind === 'tree-purged') return { kind, tree, revision, purged: readPurged(reader) }
+  if (kind === 'tree-keep') return { kind, tree, revision, keepMs: readOptional(reader) }
   if (kind === 'tree-stage') return { kind, tree, revision, staged: readStaged(reader) }
   const readList = <T>(what: keyof typeof switchLimits, read: () => T): T[] => {
     const length = reader.count(1)

@@ -104,6 +104,7 @@ export class TreeWrites {
   #perform(index: number, command: TreeOperation): Refused | undefined {
     const tree = this.get(command.tree)
     if (tree.id !== '' && this.#owners.get(tree.id) === undefined) return missing(tree.id)
+    if (command.kind === 'tree-keep') return void this.#put(index, { ...tree, keepMs: command.keepMs })
     if (command.revision !== tree.revision)
       return { code: 'TREE_CHANGED', message: `the tree has the revision ${tree.revision}, not ${command.revision}` }
     if (command.kind === 'tree-remove') return void this.remove(index, tree.id)
@@ -169,7 +170,7 @@ export class TreeWrites {
     } else for (const cid of releases) this.#release(index, UPLOAD, cid)
     const revision = before.revision + 1
     const edits = withEdits(before.edits, command.editIds, revision)
-    const tree = { id, revision, current, bytes, expiresAtMs: command.expiresAtMs, edits }
+    const tree = { id, revision, current, bytes, expiresAtMs: command.expiresAtMs, edits, keepMs: before.keepMs }
     const moved = this.#movedTo(old, staged)
     for (const cid of rootsOf(current))
       if (moved !== undefined || rootsOf(old).includes(cid)) this.#claim(index, tree, cid, moved ?? allocations)
@@ -234,7 +235,7 @@ export class TreeWrites {
   }
 
   #put(index: number, tree: StoredTree): void {
-    const isGone = tree.current === undefined && tree.staged === undefined
+    const isGone = tree.current === undefined && tree.staged === undefined && tree.keepMs === undefined
     const record = isGone ? undefined : encodeTree(tree)
     this.changed.set(tree.id, isGone ? undefined : tree)
     this.#batch.set(treeKey(tree.id), record)

@@ -8,6 +8,7 @@ import https from 'node:https'
 import { isIP } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { connect } from 'node:tls'
+import { errorMessage } from '@quorate/base'
 import { bareHost, type ProxyServer, portOf } from './proxy.ts'
 
 const POOL = { keepAlive: true, maxSockets: 16 }
@@ -23,7 +24,9 @@ export class TunnelError extends Error {
   readonly status: number | undefined
 
   constructor(status: number | undefined, cause?: unknown) {
-    super('the proxy has not opened a tunnel', { cause })
+    super(`the proxy has not opened a tunnel: ${status === undefined ? errorMessage(cause) : `status ${status}`}`, {
+      cause
+    })
     this.status = status
   }
 }
@@ -53,7 +56,7 @@ class TunnelAgent extends https.Agent {
   }
 
   override createConnection(
-    { servername, timeout = 0 }: https.RequestOptions,
+    { servername, timeout = 0, rejectUnauthorized }: https.RequestOptions,
     done: (error: Error | null, socket: Duplex) => void
   ): undefined {
     const fail = done as (error: Error) => void
@@ -67,7 +70,15 @@ class TunnelAgent extends https.Agent {
     request.on('connect', ({ statusCode = 0 }, socket) => {
       socket.setTimeout(0)
       if (statusCode >= 200 && statusCode < 300)
-        return done(null, connect({ socket, host: bareHost(this.#url.hostname), servername }))
+        return done(
+          null,
+          connect({
+            socket,
+            host: bareHost(this.#url.hostname),
+            servername,
+            ...(rejectUnauthorized === false && { rejectUnauthorized })
+          })
+        )
       socket.destroy()
       fail(new TunnelError(statusCode))
     })

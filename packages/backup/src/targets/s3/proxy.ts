@@ -39,6 +39,11 @@ export function proxyFor(target: URL, env: Env = {}): ProxyServer | undefined {
   const text = env[variable]?.trim()
   const exceptions = env[variableOf(env, 'no_proxy')]?.toLowerCase().match(/[^\s,]+/g) ?? []
   if (!text || exceptions.some((entry) => matches(entry, target))) return undefined
+  return parseProxy(text, variable)
+}
+
+/** @param variable - the variable or option that has this value. @throws {TargetError} */
+export function parseProxy(text: string, variable: string): ProxyServer {
   const url = URL.parse(text.includes('://') ? text : `http://${text}`)
   // Reject a URL with a path, query or fragment. An unencoded / or # in the password produces one, and makes the user
   // name parse as the host.

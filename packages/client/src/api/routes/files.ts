@@ -2,6 +2,7 @@
 
 import { type AddOptions, readAddOptions, writeAddOptions } from '../add-options.ts'
 import { contentListingCodec, fileStatCodec } from '../content-codec.ts'
+import { formatDuration, parseHumanDuration } from '../durations.ts'
 import { BadRequestError } from '../errors.ts'
 import {
   lostTreeCodec,
@@ -9,6 +10,7 @@ import {
   purgedFilesCodec,
   removedFileCodec,
   restoredFileCodec,
+  syncedVersionCodec,
   treeRepairCodec,
   treeRollbackCodec,
   treeStatusCodec,
@@ -87,7 +89,7 @@ export interface TouchFileOptions extends FileCondition {
 }
 
 export interface RestoreFileOptions {
-  /** Selects a version. @default the newest version */
+  /** Selects a version. @default the newest version that differs from the present one */
   readonly removedAtMs?: number | undefined
   /** @default the path that the file had */
   readonly to?: string | undefined
@@ -124,6 +126,14 @@ const integer = (name: string, min: number, max = Number.MAX_SAFE_INTEGER): Para
 export function parseFileMode(text: string): number {
   if (/^0?[0-7]{1,4}$/.test(text)) return Number.parseInt(text, 8)
   throw new SyntaxError(`${JSON.stringify(text.slice(0, 80))} is not an octal number up to 7777`)
+}
+
+/** Parses the retention period of a tree into milliseconds. @throws {SyntaxError} */
+export function parseRetention(text: string): number | 'default' {
+  if (text === 'default') return text
+  const ms = parseHumanDuration(text)
+  if (ms === 0 || (ms >= 1000 && ms <= 36_500 * 86_400_000)) return Math.ceil(ms)
+  throw new SyntaxError(`a retention period must be 0, or from 1s to 36500d, not ${JSON.stringify(text.slice(0, 80))}`)
 }
 
 const [path, from, to] = [treePath('path'), treePath('from'), treePath('to')]
@@ -291,6 +301,28 @@ export const fileRoutes = {
     answer: objectOf(treeRollbackCodec),
     meaning:
       'Takes a lost tree [back to the newest version that still exists](../start/files.md#if-the-current-version-is-lost). `to` must be the root of that version. Without `to`, the response describes the rollback, and nothing is changed.'
+  }),
+  filesKeep: route('POST', '/files/keep', {
+    role: 'admin',
+    query: queryOf<{ readonly owner?: string | undefined; readonly period: number | 'default' }>({
+      owner: queryOptional('owner', parseOwnerName),
+      period: queryText('period', 'parameter period invalid', parseRetention, (ms) =>
+        ms === 'default' ? ms : formatDuration(ms)
+      )
+    }),
+    answer: objectOf(treeStatusCodec),
+    meaning:
+      'Sets how long a tree keeps the files that are [removed](../start/files.md#recover-a-removed-file) from now on. `period` is a duration such as `720h`, or `default` for `cluster.keep_removed`.'
+  }),
+  filesSynced: route('GET', '/files/synced', {
+    ...reading,
+    query: queryOf<FileQuery & { readonly atMs: number }>({
+      path,
+      atMs: queryText('at', 'parameter at invalid', (text) => parseTime(text) ?? 0, formatTime)
+    }),
+    answer: objectOf(syncedVersionCodec),
+    meaning:
+      'Finds the [last sync](../start/sync.md#get-an-earlier-version-back) up to the time `at` whose destination contains `path`. The response has the `/ipfs/` path from which that version can be read.'
   }),
   filesRemoved: route('GET', '/files/removed', {
     ...reading,

@@ -8,11 +8,12 @@ import { parseCid } from '../identifiers.ts'
 import type { PinOptions } from '../pin-codec.ts'
 import { pinOptionsQuery } from '../pin-options.ts'
 import type { QueryCodec } from '../query.ts'
-import { storedDifferenceCodec, syncBaseCodec, syncNoteCodec } from '../sync-codec.ts'
+import { storedDifferenceCodec, syncBaseCodec, syncNoteCodec, syncStatusCodec } from '../sync-codec.ts'
 import type { CidString } from '../types.ts'
+import { versionLimits } from '../version-codec.ts'
 import { bytes, objectOf, route } from './declare.ts'
 import { nameParams, pinParameters } from './parameters.ts'
-import { queryFlag, queryOf, queryText } from './query-of.ts'
+import { queryFlag, queryInteger, queryOf, queryOptional, queryText, unlessAbsent } from './query-of.ts'
 
 const path = queryText('path', 'parameter path invalid', parseTreePath, String)
 const base = queryText<CidString | undefined>(
@@ -23,9 +24,18 @@ const base = queryText<CidString | undefined>(
 )
 const baseQuery = queryOf({ base })
 
-const versionQuery: QueryCodec<{ readonly base: CidString | undefined; readonly pin: PinOptions }> = {
-  read: (query) => ({ ...baseQuery.read(query), pin: pinOptionsQuery.read(query) }),
-  write: (value) => new URLSearchParams([...baseQuery.write(value), ...pinOptionsQuery.write(value.pin)])
+const keepQuery = queryOf<{ readonly keep?: number | undefined }>({
+  keep: unlessAbsent(queryInteger('keep', 0, 0, versionLimits.keep))
+})
+
+const versionQuery: QueryCodec<{
+  readonly base: CidString | undefined
+  readonly pin: PinOptions
+  readonly keep?: number | undefined
+}> = {
+  read: (query) => ({ ...baseQuery.read(query), ...keepQuery.read(query), pin: pinOptionsQuery.read(query) }),
+  write: (value) =>
+    new URLSearchParams([...baseQuery.write(value), ...keepQuery.write(value), ...pinOptionsQuery.write(value.pin)])
 }
 
 const forReaders = { role: 'read', ownerRole: 'read' } as const
@@ -52,9 +62,10 @@ export const syncRoutes = {
   }),
   syncPart: route('POST', '/sync/part', {
     ...forWriters,
+    query: queryOf<{ readonly path?: string | undefined }>({ path: unlessAbsent(path) }),
     answer: stored,
     meaning:
-      'Stores one part of a large [incremental upload](#sending-a-difference), ahead of the final `POST /sync`. The peer responds when the part has been replicated.'
+      'Stores one part of a large [incremental upload](#sending-a-difference), ahead of the final `POST /sync`. The peer responds when the part has been replicated. With `path`, an owner’s parts may exceed its quota by the size of that destination.'
   }),
   sync: route('POST', '/sync', {
     ...forWriters,
@@ -62,6 +73,20 @@ export const syncRoutes = {
     answer: stored,
     meaning:
       'Completes an [incremental upload](#sending-a-difference). The peer stores the new blocks, waits for their copies, and replaces the content at `path` in the tree with the new version.'
+  }),
+  syncStatus: route('GET', '/sync/status', {
+    ...forReaders,
+    forNames: true,
+    query: queryOf<{ readonly request?: string | undefined }>({ request: queryOptional('request', String) }),
+    answer: objectOf(syncStatusCodec),
+    meaning:
+      'Says whether the peer’s content is public, and whether the peer is at work on a `request` of an [incremental upload](#sending-a-difference).'
+  }),
+  versionPart: route('POST', '/versions/:name/difference/part', {
+    ...forNames,
+    answer: stored,
+    meaning:
+      'Stores one part of a large [incremental upload](#sending-a-difference) for an IPNS name. It works like `/sync/part`.'
   }),
   openVersion: route('POST', '/versions/:name/difference/open', {
     ...forNames,
@@ -73,7 +98,11 @@ export const syncRoutes = {
   uploadDifference: route('POST', '/versions/:name/difference/upload', {
     ...forNames,
     query: versionQuery,
-    parameters: ['base', ...pinParameters.filter((name) => !/^(?:expire-|protected|mode|pin-update)/.test(name))],
+    parameters: [
+      'base',
+      'keep',
+      ...pinParameters.filter((name) => !/^(?:expire-|protected|mode|pin-update)/.test(name))
+    ],
     answer: stored,
     meaning:
       'Completes an [incremental upload](#sending-a-difference) for an IPNS name. The body has the blocks that the previous version (`base`) lacks. The peer pins the new root as an unpublished version, which you then publish with `POST /versions/:name/:cid`.'

@@ -3,7 +3,9 @@
  * other members.
  */
 
-import { browserHosts } from '@quorate/config'
+import { hash } from 'node:crypto'
+import { formatDuration } from '@quorate/client/api'
+import { browserHosts, type ServiceConfig } from '@quorate/config'
 import { anonymousApis } from '@quorate/http'
 import { Checks } from '../../cluster/monitor/checks.ts'
 import { PortChecks } from '../../cluster/monitor/port-checks.ts'
@@ -13,6 +15,22 @@ import { REMOTE_NODES_METRIC, readRemoteMetric } from '../../cluster/swarm/remot
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import type { PeerComponents, RoleComponents } from './components.ts'
 import type { IpfsNode } from './ipfs-node.ts'
+
+/** With these settings, a result depends on which server leads or is asked, unless all have the same value. */
+const sharedSettings = ({ cluster, ipfsConnector }: ServiceConfig): Record<string, string> => ({
+  'cluster.keep_removed': formatDuration(cluster.keepRemovedMs),
+  'cluster.replication_factor_min': String(cluster.replicationFactorMin),
+  'cluster.replication_factor_max': String(cluster.replicationFactorMax),
+  'cluster.disable_repinning': String(cluster.disableRepinning),
+  'cluster.repin_grace_period': formatDuration(cluster.repinGracePeriodMs),
+  'cluster.count_storing_peers': String(cluster.countStoringPeers),
+  'cluster.invite_only': String(cluster.inviteOnly),
+  'cluster.mirrors':
+    cluster.mirrors.length === 0
+      ? 'none'
+      : `rules with the hash ${hash('sha256', JSON.stringify(cluster.mirrors)).slice(0, 8)}`,
+  ...(ipfsConnector.kind === 'embedded' && { 'ipfs_connector.embedded.network': ipfsConnector.network })
+})
 
 export function createChecks(
   { network: { id, rpc }, agent, config, endpoints }: PeerComponents,
@@ -41,6 +59,7 @@ export function createChecks(
     anonymousApis: anonymousApis(config.api),
     browserHosts: browserHosts(config),
     failedApis: endpoints.failedApis,
+    settings: sharedSettings(config),
     timeSync: syncTimer(config.folder),
     hasFaultyDenylist: () => endpoints.denyFiles.statuses().some(({ state }) => state === 'failing')
   })

@@ -12,7 +12,8 @@ import {
   encodeLine,
   FrameDecoder,
   type ObjectAnswer,
-  type Route
+  type Route,
+  syncRequestHeader
 } from '@quorate/client/api'
 import {
   type Call,
@@ -41,6 +42,15 @@ export async function* readFrames(request: IncomingMessage, sender: Sender | und
   }
 }
 
+/** The running requests to which their senders have given a random ID. */
+const running = new Map<string, IncomingMessage>()
+
+/** Whether a request waits for this peer, and not for its connection. */
+export function isWorkingOn(id: string): boolean {
+  const request = running.get(id)
+  return request !== undefined && (request.complete || request.readableLength > 0)
+}
+
 /** Registers a route that reads frames, and answers with one JSON object or with a short list of frames. */
 export function framesRoute<P, Q, A extends BytesAnswer | ObjectAnswer<unknown>>(
   server: RouteServer,
@@ -58,6 +68,8 @@ export function framesRoute<P, Q, A extends BytesAnswer | ObjectAnswer<unknown>>
       yield* readFrames(request, sender)
       if (answer.kind === 'object') await confirmAdmitted(sender, signal)
     }
+    const id = String(request.headers[syncRequestHeader.toLowerCase()] ?? '')
+    if (id !== '') running.set(id, request)
     try {
       const result = await handler(frames(), call)
       const [type, body] =
@@ -66,6 +78,7 @@ export function framesRoute<P, Q, A extends BytesAnswer | ObjectAnswer<unknown>>
           : [blockFramesType, Buffer.concat(await Array.fromAsync(encodeFrames(result as readonly BlockFrame[])))]
       reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': type, 'Content-Length': body.length }).end(body)
     } finally {
+      running.delete(id)
       // Discard the rest of the body, because the caller would otherwise block while sending it.
       request.resume()
     }

@@ -293,7 +293,7 @@ export class RaftConsensus {
    */
   async logSeries(
     write: SeriesWrite,
-    options: RemovalOptions & Pick<ClaimScope, 'bytes' | 'sharedBytes' | 'replaces'> = {}
+    options: RemovalOptions & Pick<ClaimScope, 'bytes' | 'sharedBytes' | 'spareBytes' | 'replaces'> = {}
   ): Promise<OpResult> {
     if (!this.#knows('names'))
       throw new ApiError('not-ready', 'names cannot be followed yet: a server runs an older version, or is down')
@@ -325,6 +325,11 @@ export class RaftConsensus {
   /** Whether all servers can record the purged files of a tree, and take a tree back to an older version. */
   hasLastVersions(): boolean {
     return this.#knows('lastVersions')
+  }
+
+  /** Whether all servers know a tree's own retention period, the results of syncs, and claims beyond a quota. */
+  hasSyncHistory(): boolean {
+    return this.#knows('syncHistory')
   }
 
   /** @throws {ApiError} `not-ready` unless all servers support trees */
@@ -367,11 +372,18 @@ export class RaftConsensus {
     replaces,
     reference,
     bytes,
-    sharedBytes
+    sharedBytes,
+    spareBytes
   }: Partial<ClaimScope>): ClaimScope | undefined {
     if (isOfOwner({ claimant })) {
       this.requireOwners()
-      return { claimant, replaces, bytes, ...(this.hasSuperseded() && { sharedBytes }) }
+      return {
+        claimant,
+        replaces,
+        bytes,
+        ...(this.hasSuperseded() && { sharedBytes }),
+        ...(this.hasSyncHistory() && { spareBytes })
+      }
     }
     return this.hasClaims() ? { claimant, replaces, reference } : undefined
   }

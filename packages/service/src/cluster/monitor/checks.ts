@@ -50,6 +50,8 @@ export interface ChecksComponents {
   readonly browserHosts?: { readonly pageHosts: string[]; readonly contentHosts: string[] }
   readonly hasFaultyDenylist?: () => boolean
   readonly failedApis?: readonly string[]
+  /** The settings that should be equal on all servers. */
+  readonly settings?: Readonly<Record<string, string>>
   readonly timeSync?: () => Promise<number | undefined>
 }
 
@@ -62,6 +64,7 @@ type Observed = Pick<
   | 'contentHosts'
   | 'hasFaultyDenylist'
   | 'failedApis'
+  | 'settings'
   | 'syncMs'
   | 'roundTrips'
 >
@@ -86,6 +89,7 @@ export class Checks {
         ...components.browserHosts,
         hasFaultyDenylist,
         failedApis: [...failedApis],
+        settings: components.settings,
         ...(syncMs !== undefined && { syncMs }),
         roundTrips: [...roundTrips]
       }
@@ -147,7 +151,7 @@ export class Checks {
   }
 
   async #observe(peers: readonly PeerIdString[], withDatacenters: boolean, signal: AbortSignal): Promise<Observed> {
-    const { ports, stalledPins, anonymousApis, failedApis = [], timeSync, rpc } = this.#parts
+    const { ports, stalledPins, anonymousApis, failedApis = [], settings, timeSync, rpc } = this.#parts
     const [syncMs, ...found] = await Promise.all([
       timeSync?.(),
       ports.members(peers, signal),
@@ -158,6 +162,7 @@ export class Checks {
       ...(failedApis.length > 0 && { failedApis }),
       ...(syncMs !== undefined && { syncMs }),
       ...(roundTrips.length > 0 && { roundTrips }),
+      ...(settings && { settings }),
       ports: found.flat(),
       stalledPins: stalledPins().slice(0, MAX_STALLED_PINS),
       ...(anonymousApis && { anonymousApis }),
@@ -208,12 +213,14 @@ export class Checks {
       contentHosts = [],
       hasFaultyDenylist,
       failedApis = [],
+      settings,
       syncMs,
       roundTrips = [],
       ...found
     } = await rpc.call(peer, rpcMethods.health.check, { peers, withDatacenters }, options)
     return {
       ...found,
+      ...(settings && { settings }),
       ...(pageHosts.length > 0 && { pageHosts }),
       ...(contentHosts.length > 0 && { contentHosts }),
       ...(anonymousApis.length > 0 && { anonymousApis }),
@@ -240,6 +247,7 @@ export class Checks {
           pageHosts: _page,
           contentHosts: _content,
           failedApis: _failed,
+          settings: _settings,
           syncMs: _sync,
           roundTrips: _roundTrips,
           ...own

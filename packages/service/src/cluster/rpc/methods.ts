@@ -290,6 +290,7 @@ export const rpcMethods = {
         pageHosts: z.array(z.string().max(253)).max(64).optional(),
         contentHosts: z.array(z.string().max(253)).max(64).optional(),
         hasFaultyDenylist: z.boolean().optional(),
+        settings: z.record(z.string().max(64), z.string().max(64)).optional(),
         failedApis: z.array(z.string().max(32)).max(8).optional(),
         syncMs: count.optional(),
         roundTrips: z

@@ -16,6 +16,7 @@ import {
   BadRequestError,
   type BlockFrame,
   type CidString,
+  FrameDecoder,
   parseJson,
   type SyncNote,
   syncLimits,
@@ -162,7 +163,7 @@ export class Difference {
   async *#frames(): AsyncGenerator<SyncNote | { readonly cid: CID; readonly bytes: Uint8Array | undefined }> {
     let isFirst = true
     let notes = 0
-    for await (const { cid, bytes } of this.#init.frames) {
+    for await (const { cid, bytes } of this.#unspooled()) {
       await this.#step()
       notes = cid.length === 0 ? notes + 1 : 0
       if (notes > 2) throw new BadRequestError('more than two text frames follow each other')
@@ -173,6 +174,28 @@ export class Difference {
       else await this.#useParts(frame.parts)
       isFirst = false
     }
+  }
+
+  /** Yields the frames of the body. After the note `spooled`, it names the blocks that contain the remaining frames. */
+  async *#unspooled(): AsyncGenerator<BlockFrame> {
+    let decoder: FrameDecoder | undefined
+    let count = 0
+    for await (const frame of this.#init.frames) {
+      if (decoder === undefined) {
+        if (frame.cid.length === 0 && noteOf(frame.bytes).spooled) decoder = new FrameDecoder()
+        else yield frame
+        continue
+      }
+      const cid = await this.#ifOld(cidOf(frame.cid))
+      const [piece] = await Array.fromAsync(this.#read([cid]), ({ bytes }) => bytes && Buffer.from(bytes))
+      if (piece === undefined) throw new ApiError('content-not-found', `no peer has the spooled block ${cid}`)
+      // The numbers keep a short request from naming the same large block again and again.
+      if (piece.length < 4 || piece.length > 4 + syncLimits.spoolBytes || piece.readUInt32BE() !== count)
+        throw new BadRequestError(`${cid} is not the spooled block number ${count}`)
+      count++
+      yield* asRequest(() => decoder!.push(piece.subarray(4)))
+    }
+    asRequest(() => decoder?.end())
   }
 
   async #useParts(parts: readonly CidString[]): Promise<void> {
@@ -254,8 +277,12 @@ function cidOf(bytes: Uint8Array): CID {
 
 function noteOf(bytes: Uint8Array = NO_BYTES): SyncNote {
   if (bytes.length > MAX_NOTE_BYTES) throw new ApiError('too-large', `a text frame may have ${MAX_NOTE_BYTES} bytes`)
+  return asRequest(() => syncNoteCodec.decode(parseJson(new TextDecoder().decode(bytes), 'a text frame')))
+}
+
+function asRequest<T>(decode: () => T): T {
   try {
-    return syncNoteCodec.decode(parseJson(new TextDecoder().decode(bytes), 'a text frame'))
+    return decode()
   } catch (cause) {
     throw new BadRequestError((cause as Error).message, { cause })
   }

@@ -22,7 +22,7 @@ import type { ShardClaims } from '../../pins/shards/shard-claims.ts'
 import { type ClaimedPin, claimOf, merge, OPERATORS, withoutOwners } from '../../state/claims.ts'
 import { FEATURE_LEVELS } from '../../state/feature-levels.ts'
 import type { MayImport } from '../../state/imported-pins.ts'
-import { LINEAGE, SHARD_OF, withoutLineage } from '../../state/marks.ts'
+import { LINEAGE, SHARD_OF, TREE_RETENTION, withoutLineage } from '../../state/marks.ts'
 import type { OpResult } from '../../state/ops.ts'
 import { decodePin, encodePin } from '../../state/pin-codec.ts'
 import type { PinsetState, StateView } from '../../state/pinset-state.ts'
@@ -301,10 +301,11 @@ async function* recordsOf(view: StateView, signal: AbortSignal): AsyncGenerator<
     if (claims.length > 0) yield claims.map((claim) => ({ ...claim, pin: withoutLineage(claim.pin) }))
   }
   for await (const page of view.treePages({ signal })) {
-    const trees = page.flatMap(({ id, current, bytes }): (Uint8Array | SavedClaim)[] => {
+    const trees = page.flatMap(({ id, current, bytes, keepMs }): (Uint8Array | SavedClaim)[] => {
       // An empty tree must not count as a pin, or a backup of an emptied cluster could displace the last useful one.
       if (current === undefined || isEmptyVersion(current)) return []
       const pin = { ...pinOfTree(id, current, current.outer ?? current.root), name: `files${id && ` of ${id}`}` }
+      if (keepMs !== undefined) pin.metadata = { ...pin.metadata, [TREE_RETENTION]: String(keepMs) }
       return [id === '' ? encodePin(pin) : { owner: id, pin, bytes }]
     })
     if (trees.length > 0) yield trees

@@ -22,7 +22,7 @@ import { UploadedDag } from '../../content/upload/uploaded-dag.ts'
 import { holderIds, holdersOf } from '../../pins/holders.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { erasedMessage } from '../../state/erase-ops.ts'
-import { isOuterLineage, lineageOf, SHARD_OF, withoutLineage } from '../../state/marks.ts'
+import { isOuterLineage, lineageOf, SHARD_OF, TREE_RETENTION, withoutLineage } from '../../state/marks.ts'
 import { type CopyCount, hasCopy, type ManyCopies } from './many-copies.ts'
 import { commitSaved, findSaved, readLine, type SavedPin } from './saved-pins.ts'
 
@@ -167,8 +167,10 @@ async function restoreTree(
 ): Promise<RestoredPin> {
   const { cid, replicationFactorMin, replicationFactorMax } = pin
   const copies = { replicationFactorMin, replicationFactorMax }
+  const period = pin.metadata[TREE_RETENTION] ?? ''
+  const keepMs = /^\d{1,13}$/.test(period) ? Number(period) : undefined
   try {
-    return await trees.restore({ tree: owner, cid, isOuter: isOuterLineage(lineageOf(pin)), copies }, signal)
+    return await trees.restore({ tree: owner, cid, keepMs, isOuter: isOuterLineage(lineageOf(pin)), copies }, signal)
   } catch (error) {
     signal.throwIfAborted()
     return refused(`cannot restore the tree of files: ${errorMessage(error)}`)

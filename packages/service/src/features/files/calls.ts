@@ -3,6 +3,7 @@
  * them on a client, and a server makes `change` to the leader.
  */
 
+import { syncLimits } from '@quorate/client/api'
 import * as z from 'zod'
 import { stream, unary } from '../../cluster/rpc/method.ts'
 import { cid, count, encoded, nothing, peerId } from '../../cluster/rpc/schemas.ts'
@@ -13,9 +14,25 @@ import { MAX_CHANGE_LENGTH, verdict } from './change.ts'
 const tree = z.string().regex(/^(?:[a-z0-9][a-z0-9_.-]{0,63})?$/)
 const peers = z.array(peerId).readonly()
 const factors = { replicationFactorMin: z.int(), replicationFactorMax: z.int() }
-const record = z.object({ tree, root: cid, outerRoot: cid.optional(), revision: count, bytes: count, ...factors })
+const record = z.object({
+  tree,
+  root: cid,
+  outerRoot: cid.optional(),
+  revision: count,
+  bytes: count,
+  ...factors,
+  keepMs: count.optional()
+})
 const placement = z.object({ holders: peers, minimum: count })
-const claim = z.object({ tree, cid, bytes: count, durationMs: count, placed: peers })
+/** Describes a part of a sync or publish. See `TreeUploadOptions` and `TreeUpload.keep`. */
+const part = z.object({
+  spareBytes: count,
+  merged: z.array(cid).max(syncLimits.parts).readonly(),
+  name: z.string().max(256).optional()
+})
+const claim = z.object({ tree, cid, bytes: count, durationMs: count, placed: peers, part: part.optional() })
+
+export const claimNameFor = (name: string | undefined): string => (name === undefined ? 'upload' : `upload for ${name}`)
 
 /** What a server knows about the current version of a tree. */
 export type TreeRecord = z.infer<typeof record>
@@ -39,6 +56,7 @@ export const treeMethods = {
   plan: unary('Trees.plan', 'member', { tree, after: count }, placement),
   claim: unary('Trees.claim', 'member', { claim, after: count }, { placement, index: count }),
   release: unary('Trees.release', 'member', { tree, cid, after: count }, nothing),
+  keep: unary('Trees.keep', 'member', { tree, keepMs: count.max(1e13).optional(), after: count }, nothing),
   /** Holders answer these two in `lost-files.ts`. `files` is JSON, for the reason given in `change.ts`. */
   incomplete: unary('Trees.incomplete', 'member', { root: cid, outer: cid.optional() }, { files: z.string() }),
   lacking: unary('Trees.lacking', 'member', { blocks }, { blocks }),

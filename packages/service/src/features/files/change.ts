@@ -39,6 +39,10 @@ export interface Change {
   readonly arrivedBytes?: number | undefined
   /** Set for the cluster's own changes, which keep no removed file and ignore the quota and the deny list. */
   readonly isRewrite?: boolean | undefined
+  /** Set if `removed` deletes the buckets whose time has passed. */
+  readonly isExpiry?: boolean | undefined
+  /** The destination, if the edits are those of a sync. */
+  readonly synced?: string | undefined
 }
 
 /** A change on its way to the leader. */
@@ -100,7 +104,9 @@ const change = z.object({
   placed: z.array(peerId).optional(),
   maxFreedBytes: count.optional(),
   arrivedBytes: count.optional(),
-  isRewrite: flag
+  isRewrite: flag,
+  isExpiry: flag,
+  synced: z.string().optional()
 })
 
 /** @throws {ApiError} `too-large` */

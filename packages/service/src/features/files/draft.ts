@@ -11,14 +11,17 @@ import type { StoredTree } from '../../state/stored-tree.ts'
 import type { Change } from './change.ts'
 import { entriesOfPurge, type PurgedEntry, parseRemovedPath } from './purged-files.ts'
 import type { BatchMemory, Built, Draft } from './queue.ts'
-import { forkRemoved, pruneAfter, removedRootOf, saveVersion } from './removed-files.ts'
+import { forkRemoved, isOfResults, removedRootOf } from './removed-files.ts'
+import { pruneAfter, renewResults, type SaveTimes, saveResult, saveVersion } from './save-versions.ts'
 import { openEditor, readBlock } from './tree-reader.ts'
 
 export interface DraftComponents {
   readonly connector: IpfsConnector
   readonly denyList: DenyListSource
-  /** How long deleted and overwritten files are kept, from `cluster.keep_removed`. */
+  /** How long deleted and overwritten files are kept. */
   readonly keepMs: number
+  /** Whether the results of syncs are saved. A leader of an earlier release would not let them expire. */
+  readonly savesResults?: boolean
 }
 
 /** How long a purge waits for a block that it only needs for the list of purged files. */
@@ -62,9 +65,10 @@ export async function openDraft(
   async function notePurged(gone: readonly RemovedEntry[]): Promise<void> {
     const versions = []
     for (const { path: place, cid } of gone) {
-      const { path, removedAtMs } = parseRemovedPath(place)
-      const live = await files.linkAt(path).catch(() => undefined)
-      if (Number.isSafeInteger(removedAtMs)) versions.push({ path, removedAtMs, cid, live: live?.cid })
+      const version = parseRemovedPath(place)
+      // Whatever a result of a sync has and the tree lacks is also among the removed files.
+      const live = isOfResults(version.untilMs) ? { cid } : await files.linkAt(version.inner).catch(() => undefined)
+      if (Number.isSafeInteger(version.removedAtMs)) versions.push({ ...version, cid, live: live?.cid })
     }
     const read = (cid: CidString) => readBlock(connector, cid, signal, PURGE_READ_MS)
     for (const entry of await entriesOfPurge(read, versions, signal)) purged.push(entry)
@@ -75,23 +79,32 @@ export async function openDraft(
     removed = forkRemoved(files, at.removed)
   }
 
+  async function timesOf(batch: BatchMemory): Promise<SaveTimes> {
+    await clusterClock.whenKnown(signal)
+    batch.times ??= { nowMs: clusterClock.now(), untilMs: clusterClock.after(keepMs) }
+    return { ...batch.times, keepMs }
+  }
+
   /** @returns the entries that are permanently gone */
   async function edit(
-    { edits = [], removed: ofRemoved = [], isRewrite = false }: Change,
+    { edits = [], removed: ofRemoved = [], isRewrite = false, isExpiry, synced }: Change,
     batch: BatchMemory
   ): Promise<RemovedEntry[]> {
+    // A bucket must expire even if it is too large to be listed.
+    for (const { path } of isExpiry && keepMs > 0 ? ofRemoved : [])
+      if (isOfResults(Number(path.slice(1))))
+        await renewResults(removed, files, path, await timesOf(batch)).catch(() => {})
     const gone = await removed.apply(ofRemoved)
     await pruneAfter(removed, ofRemoved)
     mayReadDenied = isRewrite
     const replaced = await files.apply(edits).finally(() => {
       mayReadDenied = true
     })
-    if (keepMs === 0 || isRewrite || replaced.length === 0) return [...gone, ...replaced]
-    await clusterClock.whenKnown(signal)
-    batch.times ??= { nowMs: clusterClock.now(), untilMs: clusterClock.after(keepMs) }
-    const times = { ...batch.times, keepMs }
+    if (keepMs === 0 || isRewrite) return [...gone, ...replaced]
+    const stored = parts.savesResults && synced && (await files.linkAt(synced))
+    if (stored) await saveResult(removed, { ...stored, path: synced }, replaced[0]?.cid, await timesOf(batch))
     for (const entry of replaced)
-      if (entry.cid !== EMPTY_FOLDER) gone.push(...(await saveVersion(removed, entry, times)))
+      if (entry.cid !== EMPTY_FOLDER) gone.push(...(await saveVersion(removed, entry, await timesOf(batch))))
     return gone
   }
 
@@ -134,7 +147,7 @@ export async function openDraft(
         { op: 'put', path: '/files', ...root },
         { op: 'put', path: '/removed', ...(await removed.linkAt('/'))! }
       ])
-      const expiries = (await removed.namesAt('/')).map(Number).filter(Number.isSafeInteger)
+      const expiries = (await removed.namesAt('/')).map(Number).map(Math.ceil).filter(Number.isSafeInteger)
       const expiresAtMs = expiries.length === 0 ? undefined : Math.min(...expiries)
       const { root: top, blocks } = await outer.finish()
       return { root: root.cid, outer: top.cid, blocks, expiresAtMs, freedBytes, purged }

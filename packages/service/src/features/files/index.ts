@@ -4,12 +4,13 @@
  * - `tree-files.ts` has the operations, and `upload.ts` brings their content to the holders.
  * - `local-trees.ts` and `remote-trees.ts` take each change to the leader.
  * - `queue.ts` commits the changes there. `draft.ts` applies their edits, and `holders.ts` chooses the holders.
- * - `removed-files.ts` keeps deleted and overwritten files, and `upkeep.ts` deletes them when their time is up.
+ * - `save-versions.ts` keeps deleted and overwritten files, `history.ts` finds them, and `upkeep.ts` lets them expire.
  * - `rollback.ts` takes a lost tree back to an older version, without the files that `purged-files.ts` lists.
  */
 
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import type { Feature, FeatureParts, PeerParts, ServerParts } from '../feature.ts'
+import { refuseExcess } from '../owners/index.ts'
 import { treeMethods } from './calls.ts'
 import { broughtBy } from './change.ts'
 import { awaitMinimum, sendBlocks } from './copies.ts'
@@ -75,9 +76,16 @@ function createQueue(peer: PeerParts, server: ServerParts, holders: TreeHolders)
       add: (...stray) => peer.features.hooks.strays!.add(...stray),
       whenSwept: (owner, signal) => peer.features.hooks.strays!.whenSwept(owner, signal),
       quotaOf: (owner) => server.state.owners.all.get(owner)?.quotaBytes ?? 0,
-      claimedBytes: async (owner, cid) => (await server.state.owners.content(owner, cid))?.bytes ?? 0
+      claimedBytes: async (owner, cid) => (await server.state.owners.content(owner, cid))?.bytes ?? 0,
+      refuseExcess(owner, addedBytes) {
+        // The state machine judges a change that raises the usage.
+        if (addedBytes <= 0) refuseExcess(server.state.owners.all.get(owner), addedBytes)
+      }
     }),
-    draft: (tree, signal) => openDraft({ connector, denyList, keepMs: config.cluster.keepRemovedMs }, tree, signal),
+    draft(tree, signal) {
+      const keepMs = tree.keepMs ?? config.cluster.keepRemovedMs
+      return openDraft({ connector, denyList, keepMs, savesResults: server.consensus.hasSyncHistory() }, tree, signal)
+    },
     refuseDenied({ edits, isRewrite }) {
       if (isRewrite !== true) for (const cid of broughtBy(edits)) refuseDenied(denyList, cid)
     },
@@ -94,6 +102,7 @@ function createQueue(peer: PeerParts, server: ServerParts, holders: TreeHolders)
 /** @param answer - registers the handlers of the calls that depend on the role */
 function onEveryPeer(peer: PeerParts, link: TreeLink, answer: () => void): FeatureParts {
   const parts = { ...peer, link }
+  const { ipfsConnector } = peer.config
   const rollbacks = new Rollbacks(parts)
   return {
     start() {
@@ -107,6 +116,12 @@ function onEveryPeer(peer: PeerParts, link: TreeLink, answer: () => void): Featu
         lost: ({ signal = new AbortController().signal } = {}) => rollbacks.lost(signal),
         rollBack: (tree, { to, signal = new AbortController().signal }) =>
           rollbacks.rollBack(tree, { to, signal }, (change) => new TreeFiles(parts, tree).send(change, { signal })),
+        isPublic: ipfsConnector.kind !== 'embedded' || ipfsConnector.network === 'public',
+        async setRetention(tree, keepMs, call) {
+          peer.refuseIfReadOnly()
+          await link.keep(tree, keepMs, call)
+          return await new TreeFiles(parts, tree).state(call)
+        },
         restore(saved, signal) {
           const tree = new TreeFiles(parts, saved.tree)
           const repair = () => tree.repair({ signal })

@@ -13,6 +13,8 @@ export interface TreeLink {
   /** Returns the holders that the next version of the tree would get. */
   plan(tree: string, call: AbortOptions): Promise<Placement>
   claim(claim: TemporaryClaim, call: AbortOptions): Promise<Placement>
+  /** Sets the retention period. */
+  keep(tree: string, keepMs: number | undefined, call: AbortOptions): Promise<void>
   /** Ends a temporary claim, if it exists. */
   release(tree: string, cid: CidString, call: AbortOptions): Promise<void>
   /**

@@ -4,20 +4,20 @@
  */
 
 import { type AbortOptions, Deadline, errorCode, errorMessage, pause } from '@quorate/base'
-import { type CidString, defaultPinOptions, type PeerIdString } from '@quorate/client/api'
+import { ApiError, type CidString, defaultPinOptions, type PeerIdString } from '@quorate/client/api'
 import { clusterClock } from '@quorate/ports'
 import { NotLeaderError } from '@quorate/raft'
 import { asApiError } from '../../client-role/server-link.ts'
 import { classifyFailure, LeaderReplacedError } from '../../cluster/consensus/failures.ts'
 import { isEverywhere, preparePin } from '../../pins/requests/pin-request.ts'
 import { ownerClaimant, UPLOAD } from '../../state/claims.ts'
-import { FeatureOffError, ROLLBACKS_ARE_OFF } from '../../state/feature-levels.ts'
+import { FeatureOffError, RETENTION_IS_OFF, ROLLBACKS_ARE_OFF } from '../../state/feature-levels.ts'
 import { LINEAGE } from '../../state/marks.ts'
 import { encodePin } from '../../state/pin-codec.ts'
 import { EMPTY_ROOT, treeIn } from '../../state/stored-tree.ts'
 import type { PeerParts, ServerParts } from '../feature.ts'
-import { OwnerLog } from '../owners/index.ts'
-import { treeMethods as methods, type Placement, type TemporaryClaim, type TreeRecord } from './calls.ts'
+import { OwnerLog, uploadedBytes } from '../owners/index.ts'
+import { claimNameFor, treeMethods as methods, type Placement, type TemporaryClaim, type TreeRecord } from './calls.ts'
 import { type ChangeRequest, unknownOutcome, type Verdict } from './change.ts'
 import type { TreeHolders } from './holders.ts'
 import { Admission, HEARTBEAT_MS, sendChange, type TreeLink } from './link.ts'
@@ -27,7 +27,7 @@ import type { TreeQueue } from './queue.ts'
 const BARRIER_MS = 15_000
 
 export interface LocalTreesComponents
-  extends Pick<PeerParts, 'id' | 'rpc' | 'connector'>,
+  extends Pick<PeerParts, 'id' | 'rpc' | 'connector' | 'config'>,
     Pick<ServerParts, 'raft' | 'consensus' | 'state' | 'checks'> {
   readonly holders: TreeHolders
   readonly queue: TreeQueue
@@ -60,6 +60,7 @@ export class LocalTrees implements TreeLink {
       withIndex({ placement: await this.claim(claim, { signal }) })
     )
     handle(methods.release, ({ tree, cid }, { signal }) => this.release(tree, cid, { signal }))
+    handle(methods.keep, ({ tree, keepMs }, { signal }) => this.keep(tree, keepMs, { signal }))
     handle(methods.purged, async ({ tree }) => ({ purged: await this.purged(tree) }))
     rpc.handleStream(methods.change, (request, { signal }) => this.#answerChange(request, signal), 0)
   }
@@ -105,9 +106,9 @@ export class LocalTrees implements TreeLink {
   #recordOf(tree: string): TreeRecord {
     const { state, holders } = this.#parts
     const stored = treeIn(state.trees(), tree)
-    const { current, revision, bytes } = stored
+    const { current, revision, bytes, keepMs = Math.ceil(this.#parts.config.cluster.keepRemovedMs) } = stored
     const roots = { root: current?.root ?? EMPTY_ROOT, outerRoot: current?.outer }
-    return { tree, ...roots, revision, bytes, ...holders.copiesOf(stored) }
+    return { tree, ...roots, revision, bytes, keepMs, ...holders.copiesOf(stored) }
   }
 
   async plan(tree: string): Promise<Placement> {
@@ -118,7 +119,7 @@ export class LocalTrees implements TreeLink {
     return { holders: peers, minimum }
   }
 
-  async claim({ tree, cid, bytes, durationMs, placed }: TemporaryClaim, call: AbortOptions): Promise<Placement> {
+  async claim({ tree, cid, bytes, durationMs, placed, part }: TemporaryClaim, call: AbortOptions): Promise<Placement> {
     const { state, holders, consensus } = this.#parts
     consensus.requireTrees()
     const stored = treeIn(state.trees(), tree)
@@ -128,7 +129,7 @@ export class LocalTrees implements TreeLink {
     const options = {
       ...defaultPinOptions,
       ...copies,
-      name: 'upload',
+      name: claimNameFor(part?.name),
       metadata: { [LINEAGE]: 'upload' },
       expireAtMs: clusterClock.after(durationMs)
     }
@@ -140,7 +141,12 @@ export class LocalTrees implements TreeLink {
     }
     if (tree === '') await consensus.logPins([encodePin(pin)], { ...call, claimant: UPLOAD })
     else {
-      const [refusal] = await new OwnerLog(this.#parts).claim(tree, [{ pin, bytes, isUnpinned: true }], call)
+      const mergedBytes = await uploadedBytes(state.owners, tree, part?.merged ?? [])
+      if (mergedBytes === undefined) throw new ApiError('file-changed', `a part of ${cid} is no longer kept`)
+      const replacedBytes = Math.min(part?.spareBytes ?? 0, state.owners.all.get(tree)?.quotaBytes ?? 0)
+      const spareBytes = consensus.hasSyncHistory() ? replacedBytes + mergedBytes : 0
+      const claim = { pin, bytes: bytes + mergedBytes, isUnpinned: true, spareBytes }
+      const [refusal] = await new OwnerLog(this.#parts).claim(tree, [claim], call)
       if (refusal !== undefined) throw refusal
     }
     return { holders: peers, minimum }
@@ -149,6 +155,11 @@ export class LocalTrees implements TreeLink {
   release(tree: string, cid: CidString, call: AbortOptions): Promise<void> {
     const claimant = tree === '' ? UPLOAD : ownerClaimant(tree, 'upload')
     return this.#parts.consensus.logUnpins([cid], { ...call, claimant, by: 'upload' })
+  }
+
+  async keep(tree: string, keepMs: number | undefined, call: AbortOptions): Promise<void> {
+    if (!this.#parts.consensus.hasSyncHistory()) throw new FeatureOffError(RETENTION_IS_OFF)
+    await this.#parts.consensus.logTree({ kind: 'tree-keep', tree, revision: 0, keepMs }, call)
   }
 
   async purged(tree: string): Promise<Uint8Array | undefined> {

@@ -89,11 +89,15 @@ async function contentOf(read: ReadBlock, cid: CidString, signal: AbortSignal, b
  * Returns the entries that record a purge. A purged folder can share most of its files with the tree, as the old
  * destination of a `sync` does. Files that the tree still has at the same path are therefore not recorded.
  *
- * @param versions - the purged versions. `live` is the CID that the tree has at the same path
+ * @param versions - the purged versions. If only a part of one is purged, `inner` and `cid` are those of that part.
+ *   `live` is the CID that the tree has at the same path
  */
 export async function entriesOfPurge(
   read: ReadBlock,
-  versions: readonly (Omit<RemovedFile, 'untilMs'> & { readonly live: CidString | undefined })[],
+  versions: readonly (Omit<RemovedFile, 'untilMs'> & {
+    readonly inner?: string
+    readonly live: CidString | undefined
+  })[],
   signal: AbortSignal
 ): Promise<PurgedEntry[]> {
   const budget: Record<keyof typeof LIMITS, number> = { ...LIMITS }
@@ -110,7 +114,7 @@ export async function entriesOfPurge(
   const entries = versions.map(
     ({ path, removedAtMs }): PurgedEntry => [keys.removed(path, removedAtMs), 0, removedAtMs]
   )
-  const queue = versions.filter(({ cid, live }) => cid !== live)
+  const queue = versions.filter(({ cid, live }) => cid !== live).map((one) => ({ ...one, path: one.inner ?? one.path }))
   // The loop also visits the entries that it adds to the queue.
   for (const { path, cid, live, removedAtMs } of queue) {
     const content = await open(cid)
@@ -174,8 +178,10 @@ export function isPurgedBy({ forgottenMs, entries }: PurgedFiles): (file: Remove
   return ({ path, removedAtMs }) => removedAtMs <= forgottenMs || known.has(keys.removed(path, removedAtMs))
 }
 
-/** Reads the path of a version within the folder of removed files (`removed-files.ts`). */
-export function parseRemovedPath(place: string): Pick<RemovedFile, 'path' | 'removedAtMs'> {
-  const [, , escaped = '', time] = place.split('/')
-  return { path: unescapeName(escaped), removedAtMs: Number(time) }
+/** Reads a path in the folder of removed files. It may lead into a version, and `inner` includes that rest. */
+export function parseRemovedPath(place: string): Omit<RemovedFile, 'cid'> & { readonly inner: string } {
+  const [, bucket, escaped = '', time, ...rest] = place.split('/')
+  const path = unescapeName(escaped)
+  const inner = [path, ...rest].join('/').replace(/^\/\//, '/')
+  return { path, inner, removedAtMs: Number(time), untilMs: Number(bucket) }
 }

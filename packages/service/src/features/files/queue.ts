@@ -324,6 +324,7 @@ export class TreeQueue {
     if (version.purged.length > 0) await this.#parts.logPurged(tree, version.purged, { signal: term }).catch(interrupt)
     const bytes = tree.id === '' ? 0 : await holders.measure(outer ?? root, placement, { signal })
     const broughtBytes = await space.broughtBytes(tree, changes)
+    await space.refuseGrowth(tree, changes, bytes)
 
     // Check the rights again, now that the changes commit. Revoking a token aborts the signals of its requests.
     signal.throwIfAborted()

@@ -4,7 +4,7 @@
 
 import { errorCode, errorMessage } from '@quorate/base'
 import { mayHaveArrived } from '../../client-role/server-link.ts'
-import { ROLLBACKS_ARE_OFF, TREES_ARE_OFF } from '../../state/feature-levels.ts'
+import { RETENTION_IS_OFF, ROLLBACKS_ARE_OFF, TREES_ARE_OFF } from '../../state/feature-levels.ts'
 import type { ClientParts } from '../feature.ts'
 import { treeMethods as methods } from './calls.ts'
 import { unknownOutcome } from './change.ts'
@@ -30,6 +30,10 @@ export function remoteTrees({ rpc, link, seen, writeTimeoutMs }: ClientParts): T
     },
     async release(tree, cid, call) {
       await link.call('release an upload', methods.release, { tree, cid, after: seen.index }, call, writing)
+    },
+    async keep(tree, keepMs, call) {
+      const policy = { ...writing, ifOff: RETENTION_IS_OFF }
+      await link.call('set a retention period', methods.keep, { tree, keepMs, after: seen.index }, call, policy)
     },
     async purged(tree, call) {
       const policy = { ifOff: ROLLBACKS_ARE_OFF }

@@ -2,30 +2,34 @@
  * The removed files of a tree. They are kept in the folder `removed` of the tree's outer root, as
  * `/<expiry>/<escaped path>/<time of removal>`, with both times in milliseconds. The folder of one expiry is a
  * *bucket*, and is deleted as a whole when that time has passed.
+ *
+ * The folders that syncs have stored, their *results*, are kept in the same way in buckets of their own. Their time is
+ * that of the sync (decision 0089).
  */
 
 import { escapeName, unescapeName } from '@quorate/base/byte-names'
 import type { CidString } from '@quorate/client/api'
-import { EMPTY_FOLDER, type IpfsConnector, type RemovedEntry, type TreeEdit } from '@quorate/ipfs'
+import { EMPTY_FOLDER, type IpfsConnector } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
 import { splitPath, type ThreadEditor, TreeEditor } from '@quorate/ipfs/edit'
 import { entriesAfter } from '@quorate/ipfs/unixfs'
 import type { RemovedFile } from '@quorate/ports'
 import { readBlock } from './tree-reader.ts'
 
-/** A file is kept for the retention period, and for at most this fraction of that period longer. */
-const BUCKETS = 8
-const MIN_BUCKET_MS = 1000
-/** In each bucket, a path keeps its first version and this many of its newest versions. */
-const NEWEST_VERSIONS = 15
 /** Escaping can triple the 4,096 bytes of a path. */
-const MAX_PATH_BYTES = 13_000
+export const MAX_PATH_BYTES = 13_000
+
+/** A bucket of the results of syncs has this fraction in its expiry. */
+export const RESULTS_MARK = 0.5
+export const isOfResults = (untilMs: number): boolean => untilMs % 1 === RESULTS_MARK
 
 export const cleanPath = (path: string): string => `/${splitPath(path).join('/')}`
 
 /** Returns the path of the folder with the versions of a path, within the folder of removed files. */
 export const versionsOf = ({ untilMs, path }: Pick<RemovedFile, 'untilMs' | 'path'>): string =>
   `/${untilMs}/${escapeName(path)}`
+
+export const placeOf = (file: RemovedFile): string => `${versionsOf(file)}/${file.removedAtMs}`
 
 /** Returns an editor of the folder of removed files that shares its new blocks with `editor`. */
 export const forkRemoved = (editor: ThreadEditor, root: CidString): ThreadEditor =>
@@ -35,38 +39,6 @@ export const removedRootOf = async (
   editor: ThreadEditor | TreeEditor,
   outer: CidString | undefined
 ): Promise<CidString> => (outer && (await editor.fork(outer).linkAt('/removed'))?.cid) ?? EMPTY_FOLDER
-
-/**
- * Saves a version of a path, and drops older versions if there are too many.
- *
- * @param untilMs - the earliest time at which the version may be deleted
- * @returns the dropped versions
- */
-export async function saveVersion(
-  removed: ThreadEditor,
-  { path, cid, dagBytes }: RemovedEntry,
-  { nowMs, untilMs, keepMs }: { readonly nowMs: number; readonly untilMs: number; readonly keepMs: number }
-): Promise<RemovedEntry[]> {
-  const bucketMs = Math.max(MIN_BUCKET_MS, Math.ceil(keepMs / BUCKETS))
-  const folder = versionsOf({ untilMs: Math.ceil(untilMs / bucketMs) * bucketMs, path })
-  const names = (await removed.linkAt(folder)) === undefined ? [] : await removed.namesAt(folder)
-  const times = names.map(Number).sort((a, b) => a - b)
-  const atMs = Math.max(Math.floor(nowMs), (times.at(-1) ?? 0) + 1)
-  const dropped = [...times, atMs].slice(1, -NEWEST_VERSIONS)
-  return await removed.apply([
-    { op: 'put', path: `${folder}/${atMs}`, cid, dagBytes, parents: true },
-    ...dropped.map((time): TreeEdit => ({ op: 'rm', path: `${folder}/${time}`, force: true }))
-  ])
-}
-
-/** Deletes the folders of versions and the buckets that these edits have left empty. */
-export async function pruneAfter(removed: ThreadEditor, edits: readonly TreeEdit[]): Promise<void> {
-  const paths = edits.map(({ path }) => splitPath(path, MAX_PATH_BYTES))
-  for (const depth of [2, 1])
-    for (const path of new Set(paths.map((names) => `/${names.slice(0, depth).join('/')}`)))
-      if (path !== '/' && (await removed.linkAt(path))?.cid === EMPTY_FOLDER)
-        await removed.apply([{ op: 'rm', path, force: true }])
-}
 
 /** Reads the removed files of one version of a tree. */
 export class RemovedFiles {

@@ -7,12 +7,12 @@ import { errorMessage } from '@quorate/base'
 import type { CidString, RestoredPin } from '@quorate/client/api'
 import { EMPTY_FOLDER, type TreeEdit } from '@quorate/ipfs'
 import type { ThreadEditor } from '@quorate/ipfs/edit'
-import { clusterClock, type RemovedFile, type SavedTree } from '@quorate/ports'
+import { clusterClock, type SavedTree } from '@quorate/ports'
 import type { PeerParts } from '../feature.ts'
 import type { Change } from './change.ts'
 import { awaitMinimum } from './copies.ts'
 import type { TreeLink } from './link.ts'
-import { RemovedFiles, versionsOf } from './removed-files.ts'
+import { placeOf, RemovedFiles } from './removed-files.ts'
 import { openEditor } from './tree-reader.ts'
 
 /** How long the saved content is claimed while the holders fetch it, in case the restore is interrupted. */
@@ -31,7 +31,7 @@ interface RestoreTreeComponents extends Pick<PeerParts, 'connector' | 'copies'> 
 
 export async function restoreTree(
   parts: RestoreTreeComponents,
-  { tree, cid, isOuter, copies }: SavedTree,
+  { tree, cid, isOuter, copies, keepMs }: SavedTree,
   signal: AbortSignal
 ): Promise<RestoredPin> {
   const { connector, link, send } = parts
@@ -54,6 +54,11 @@ export async function restoreTree(
     await send({ copies, isRewrite: true }).catch((error: unknown) => {
       signal.throwIfAborted()
       notes.push(`${name} does not get the copies that it had: ${errorMessage(error)}`)
+    })
+  if (keepMs !== undefined && (isNew || files?.path === '/'))
+    await link.keep(tree, keepMs, { signal }).catch((error: unknown) => {
+      signal.throwIfAborted()
+      notes.push(`${name} does not get the retention period that it had: ${errorMessage(error)}`)
     })
   if (files === undefined && removed.length === 0) {
     // The holders may have lost blocks of the tree. They can fetch them now, while the restore protects its blocks.
@@ -116,11 +121,10 @@ async function removedToAdd(present: RemovedFiles, saved: RemovedFiles): Promise
     else edits.push({ op: 'put', path: `/${untilMs}`, cid })
   }
   if (shared.size === 0) return edits
-  const pathOf = (file: RemovedFile): string => `${versionsOf(file)}/${file.removedAtMs}`
   const lacking = new Map<string, CidString>()
   for await (const versions of saved.below('/'))
-    for (const file of versions) if (shared.has(file.untilMs)) lacking.set(pathOf(file), file.cid)
-  for await (const versions of present.below('/')) for (const file of versions) lacking.delete(pathOf(file))
+    for (const file of versions) if (shared.has(file.untilMs)) lacking.set(placeOf(file), file.cid)
+  for await (const versions of present.below('/')) for (const file of versions) lacking.delete(placeOf(file))
   for (const [path, cid] of lacking) edits.push({ op: 'put', path, cid, parents: true })
   return edits
 }

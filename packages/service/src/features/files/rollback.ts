@@ -21,7 +21,7 @@ import type { Change, Changed } from './change.ts'
 import type { TreeLink } from './link.ts'
 import { findLost, type LostFile, listIncomplete, SEARCH_MS } from './lost-files.ts'
 import { decodePurgedFiles, isPurgedBy, parseRemovedPath, purgedIn } from './purged-files.ts'
-import { RemovedFiles, versionsOf } from './removed-files.ts'
+import { placeOf, RemovedFiles } from './removed-files.ts'
 import { openEditor } from './tree-reader.ts'
 
 /** How long a peer may take to list its versions. `doctor` waits only a little longer. */
@@ -238,7 +238,7 @@ export class Rollbacks {
       const isPurged = isPurgedBy(purged)
       for await (const versions of new RemovedFiles(connector, outer, signal).below('/'))
         for (const file of versions.filter(isPurged))
-          files.push({ path: `${versionsOf(file)}/${file.removedAtMs}`, isRemoved: true, reason: 'purged' })
+          files.push({ path: placeOf(file), isRemoved: true, reason: 'purged' })
     }
     // In this order, the paths inside a folder follow it directly.
     const keyOf = ({ path, isRemoved }: LeftOut): string => `${isRemoved}${path.replaceAll('/', '\0')}`

@@ -167,6 +167,13 @@ export function fileRoutes(
     return await parts.peer.trees.rollBack(owner, { to, signal })
   })
 
+  server.object(routes.filesKeep, async ({ query: { owner = '', period }, signal }) => {
+    if (owner !== '') await parts.peer.owners.get(owner, { signal })
+    return await parts.peer.trees.setRetention(owner, period === 'default' ? undefined : period, { signal })
+  })
+  server.object(routes.filesSynced, (call) =>
+    filesOf(call).syncedAt(call.query.path, call.query.atMs, { signal: call.signal })
+  )
   server.stream(routes.filesRemoved, (call) => filesOf(call).removed(call.query.path, { signal: call.signal }))
   server.object(routes.filesRestore, async (call) => {
     const { path, force, ...options } = call.query

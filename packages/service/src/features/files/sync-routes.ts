@@ -4,9 +4,10 @@ import { ApiError, BadRequestError, type BlockFrame, type CidString, routes, syn
 import { type Call, type DeniedPathsComponents, peerFor, type RouteServer } from '@quorate/http'
 import { cidText, parseCid } from '@quorate/ipfs/dag'
 import { editInThread } from '@quorate/ipfs/edit'
-import { type ClusterPeer, type FilesApi, LOST_TREE_ADVICE, type TreeUpload } from '@quorate/ports'
-import { framesRoute } from '../../api/rest/frames.ts'
+import { type ClusterPeer, type FilesApi, LOST_TREE_ADVICE } from '@quorate/ports'
+import { framesRoute, isWorkingOn } from '../../api/rest/frames.ts'
 import { Difference } from '../../content/upload/difference.ts'
+import { checkParts, keptOf, storePart } from '../../content/upload/parts.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import { cleanPath } from './removed-files.ts'
 
@@ -52,17 +53,6 @@ export function syncRoutes(
     throw new ApiError('file-changed', `${found.path} was changed meanwhile. Compare it again`)
   }
 
-  async function keptOf(upload: TreeUpload, parts: readonly CidString[]): Promise<CidString[]> {
-    const isKept = await Promise.all(parts.map((part) => upload.isKept(part)))
-    return parts.filter((_part, at) => isKept[at])
-  }
-
-  async function checkParts(upload: TreeUpload, parts: readonly CidString[]): Promise<void> {
-    const kept = await keptOf(upload, parts)
-    const missing = parts.find((part) => !kept.includes(part))
-    if (missing !== undefined) throw new ApiError('file-changed', `the part ${missing} is not kept for this tree`)
-  }
-
   const differenceOf = (
     frames: AsyncIterable<BlockFrame>,
     { query: { base }, signal }: AnyCall<Target>,
@@ -77,7 +67,9 @@ export function syncRoutes(
     const { link } = await lookUp(call)
     const owner = sender?.owner === undefined ? undefined : await peer.owners.get(sender.owner, { signal })
     using upload = parts.length === 0 ? undefined : await filesOf(call).upload({ signal })
+    const keepMs = await filesOf(call).keepMs({ signal })
     return {
+      ...(keepMs !== undefined && { keepMs }),
       ...(link && { cid: link.cid }),
       parts: upload === undefined ? [] : await keptOf(upload, parts),
       ...(owner?.quotaBytes ? { roomBytes: Math.max(0, owner.quotaBytes - owner.bytes) } : {})
@@ -93,13 +85,18 @@ export function syncRoutes(
   })
 
   framesRoute(server, routes.syncPart, async (frames, call) => {
-    const { signal } = call
-    using upload = await filesOf(call).upload({ signal })
-    const part = new Difference({ frames, base: undefined, blocks: peer.blocks, denyList, signal })
-    await upload.put(part.read())
-    await upload.keep(part.root)
-    return { cid: part.root, problems: [] }
+    const { query, sender, signal } = call
+    const { path } = query
+    const found =
+      sender?.owner === undefined || path === undefined ? undefined : await lookUp({ ...call, query: { path } })
+    using upload = await filesOf(call).upload({ signal, isPart: true, replacedBytes: found?.link?.dagBytes ?? 0 })
+    return await storePart(upload, { frames, blocks: peer.blocks, denyList, signal })
   })
+
+  server.object(routes.syncStatus, async ({ query: { request = '' } }) => ({
+    isPublic: peer.trees.isPublic,
+    isWorking: isWorkingOn(request)
+  }))
 
   framesRoute(server, routes.sync, async (frames, call) => {
     const { query, signal } = call
@@ -115,7 +112,11 @@ export function syncRoutes(
     await upload.put(difference.read())
     const { root: cid, parts } = difference
     // The condition keeps the proof true: the blocks that were not sent are still in the tree.
-    await upload.commit([{ op: 'put', path, cid, parents: true, overwrite: 'any', ifCid: link?.cid ?? '' }], parts)
+    await upload.commit(
+      [{ op: 'put', path, cid, parents: true, overwrite: 'any', ifCid: link?.cid ?? '' }],
+      parts,
+      path
+    )
     // The upload is still open, so a holder can fetch the blocks that were sent because every copy had lost them.
     return { cid, problems: query.check ? await files.repair({ signal }) : [] }
   })

@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto'
 import type { AbortOptions } from '@quorate/base'
 import { type AddedOutput, type AddOptions, BadRequestError, type CidString } from '@quorate/client/api'
-import { type AddEntry, type TreeEdit, TreeEditError, type WriteOptions } from '@quorate/ipfs'
+import type { AddEntry, TreeEdit, WriteOptions } from '@quorate/ipfs'
 import { DeniedBlockError, inlineBytes, isLeafCodec, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
 import { importWriteData, splitPath, type ThreadEditor } from '@quorate/ipfs/edit'
 import { addFiles, BlockQueue, isTopEntry } from '@quorate/ipfs/import'
@@ -15,6 +15,7 @@ import type {
   RestoreFileOptions,
   TreeCopies,
   TreeState,
+  TreeUploadOptions,
   TreeVersion
 } from '@quorate/ports'
 import { holderIds, holdersOf } from '../../pins/holders.ts'
@@ -25,15 +26,18 @@ import type { TreeRoots } from '../../state/stored-tree.ts'
 
 import type { PeerParts } from '../feature.ts'
 import { broughtBy, type Change, type Changed, encodeChange, resultOf } from './change.ts'
+import { History } from './history.ts'
 import type { TreeLink } from './link.ts'
 import { describeLoss, findLost, type LostFile, LostFilesError, removalsOf, unlessLost } from './lost-files.ts'
-import { cleanPath, RemovedFiles, versionsOf } from './removed-files.ts'
+import { cleanPath, placeOf } from './removed-files.ts'
 import { Rollbacks } from './rollback.ts'
 import { inTurn, openEditor, readBlock } from './tree-reader.ts'
 import { SMALL, Upload } from './upload.ts'
 
 /** The edits of one step of a purge take about this many bytes. */
 const PURGE_BYTES = 100_000
+/** One step rewrites at most this many saved folders, to stay within the budget of a change. */
+const PURGED_FOLDERS = 16
 /** How long the operators' copy waits for a block of its source, which may have to be found on the public network. */
 const SOURCE_MS = 60_000
 /** A look-up that has waited longer reads the root again, because the blocks of a replaced version may be deleted. */
@@ -107,20 +111,23 @@ export class TreeFiles implements FilesApi {
     return versionOf(await this.send({ copies: { replicationFactorMin, replicationFactorMax } }, call))
   }
 
-  upload({ replacedBytes, ...call }: Parameters<FilesApi['upload']>[0] = {}): Promise<Upload> {
-    return this.#upload(this.#owned, call, replacedBytes)
+  upload(call: TreeUploadOptions = {}): Promise<Upload> {
+    return this.#upload(this.#owned, call)
   }
 
   /** @param owned - counts the blocks that are passed to the upload's `put` */
-  async #upload(owned: OwnedContent | undefined, call: AbortOptions, replacedBytes = 0): Promise<Upload> {
+  async #upload(owned: OwnedContent | undefined, call: TreeUploadOptions): Promise<Upload> {
+    const { replacedBytes = 0, isPart = false, name } = call
     const [tree, signal] = [this.#tree, signalOf(call)]
     this.#parts.refuseIfReadOnly()
     const placement = await this.#parts.link.plan(tree, { signal })
     const send = (change: Change): Promise<Changed> => this.send(change, { signal })
     // A small upload may overwrite as much as it adds, so only the switch can tell whether it fits the quota.
     const treeBytes = owned === undefined ? 0 : (await this.#parts.link.read(tree, false, { signal })).bytes
-    const counting = await owned?.upload(Math.min(treeBytes, Math.max(replacedBytes, SMALL.bytes)), { signal })
-    return new Upload(this.#parts, { tree, placement, owned: counting, send, signal })
+    const spareBytes = name === undefined ? Math.min(treeBytes, replacedBytes) : replacedBytes
+    const freeBytes = isPart ? spareBytes : Math.max(spareBytes, Math.min(treeBytes, SMALL.bytes))
+    const counting = await owned?.upload(freeBytes, { signal, isPart })
+    return new Upload(this.#parts, { tree, placement, owned: counting, send, spareBytes, name, signal })
   }
 
   #editor(root: CidString, call: AbortOptions): ThreadEditor {
@@ -296,24 +303,29 @@ export class TreeFiles implements FilesApi {
     }
   }
 
-  async #removedFiles(call: AbortOptions): Promise<RemovedFiles> {
-    const { link, connector } = this.#parts
-    return new RemovedFiles(connector, (await link.read(this.#tree, true, call)).outerRoot, signalOf(call))
+  async #history(call: AbortOptions): Promise<History> {
+    return new History(this.#parts, await this.#parts.link.read(this.#tree, true, call), signalOf(call))
+  }
+
+  async keepMs(call: AbortOptions = {}): Promise<number | undefined> {
+    return (await this.#parts.link.read(this.#tree, false, call)).keepMs
   }
 
   async *removed(path: string, call: AbortOptions = {}): AsyncGenerator<RemovedFile> {
-    const top = cleanPath(path)
-    for await (const versions of (await this.#removedFiles(call)).below(top)) yield* versions
+    yield* (await this.#history(call)).list(cleanPath(path))
+  }
+
+  async syncedAt(path: string, atMs: number, call: AbortOptions = {}): ReturnType<History['syncedAt']> {
+    return await (await this.#history(call)).syncedAt(cleanPath(path), atMs)
   }
 
   async restore(path: string, options: RestoreFileOptions, call: AbortOptions = {}): Promise<RemovedFile> {
     const { removedAtMs, to = path, overwrite } = options
-    const { version, cid } = await inTurn(this.#tree, () => this.#findRemoved(splitPath(path), removedAtMs, call))
-    const saved = { path: `${versionsOf(version)}/${version.removedAtMs}`, ifCid: version.cid }
-    // A removed folder stays if only something in it is restored. Putting it in its own place checks that it still
-    // exists.
+    const { version, cid, isSynced } = await (await this.#history(call)).choose(cleanPath(path), removedAtMs)
+    const saved = { path: placeOf(version), ifCid: version.cid }
+    // A saved folder stays if it has the history of other files. Putting it in its own place checks that it still exists.
     const taken: TreeEdit =
-      version.path === cleanPath(path)
+      version.rest === '' && !isSynced
         ? { op: 'rm', ...saved, force: true }
         : { op: 'put', ...saved, cid: version.cid, overwrite: 'any' }
     const put: TreeEdit = {
@@ -327,37 +339,15 @@ export class TreeFiles implements FilesApi {
     return { ...version, path: cleanPath(path), cid }
   }
 
-  /** Finds the newest removed version of a path, which may lie in a removed folder above it. */
-  async #findRemoved(names: readonly string[], atMs: number | undefined, call: AbortOptions) {
-    const { denyList } = this.#parts
-    const files = await this.#removedFiles(call)
-    const candidates: { readonly depth: number; readonly version: RemovedFile }[] = []
-    for (let depth = names.length; depth >= 0; depth--)
-      for (const version of await files.of(`/${names.slice(0, depth).join('/')}`)) candidates.push({ depth, version })
-    for (const { depth, version } of candidates.sort((a, b) => b.version.removedAtMs - a.version.removedAtMs)) {
-      if (atMs !== undefined && version.removedAtMs !== atMs) continue
-      if (depth === names.length) return { version, cid: version.cid }
-      refuseDenied(denyList, version.cid)
-      using folder = this.#editor(version.cid, call)
-      const link = await folder.linkAt(`/${names.slice(depth).join('/')}`).catch((error: unknown) => {
-        if (!(error instanceof TreeEditError)) throw error
-      })
-      if (link) return { version, cid: link.cid }
-    }
-    const when = atMs === undefined ? '' : ` of the time ${new Date(atMs).toJSON()}`
-    throw new TreeEditError('not-found', `/${names.join('/')} has no removed version${when}`)
-  }
-
   /** It purges in steps, and names each version, so that files which are removed meanwhile are kept. */
   async purge(path: string, call: AbortOptions = {}): Promise<number> {
     this.#parts.refuseIfReadOnly()
     let [count, bytes] = [0, 0]
     const removed: TreeEdit[] = []
-    for await (const version of this.removed(path, call)) {
-      const edit = { op: 'rm', path: `${versionsOf(version)}/${version.removedAtMs}`, force: true } as const
-      removed.push(edit)
-      count++
-      bytes += edit.path.length + 40
+    for await (const { place, isInner, isCounted } of (await this.#history(call)).placesOf(cleanPath(path))) {
+      removed.push({ op: 'rm', path: place, force: true })
+      count += Number(isCounted)
+      bytes += place.length + (isInner ? PURGE_BYTES / PURGED_FOLDERS : 40)
       if (bytes < PURGE_BYTES) continue
       await this.send({ removed: removed.splice(0) }, call)
       bytes = 0

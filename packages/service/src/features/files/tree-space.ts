@@ -21,6 +21,8 @@ export interface TreeSpaceComponents extends NonNullable<Hooks['strays']> {
   readonly quotaOf: (tree: string) => number
   /** Returns what an owner's claim on a CID counts for its quota. */
   readonly claimedBytes: (owner: string, cid: CidString) => Promise<number>
+  /** Throws if an owner that is beyond its quota would stay so after adding this much. */
+  readonly refuseExcess?: (owner: string, addedBytes: number) => void
 }
 
 export class TreeSpace {
@@ -50,6 +52,13 @@ export class TreeSpace {
     if (quota === 0 || builtBytes <= Math.max(quota, tree.bytes) || this.isUnlimited(tree, changes, builtBytes)) return
     const sizes = `has a quota of ${formatBytes(quota, 'si')}, and this change needs ${formatBytes(builtBytes, 'si')}`
     throw new ApiError('over-quota', `${errorCodes['over-quota'].message}: the owner ${tree.id} ${sizes}`)
+  }
+
+  /** Refuses growth that does not fit the quota, although its parts have been accepted (`owners/allowance.ts`). */
+  async refuseGrowth(tree: StoredTree, changes: readonly Change[], bytes: number): Promise<void> {
+    if (tree.id === '' || bytes <= tree.bytes || this.isUnlimited(tree, changes, bytes)) return
+    const releases = [...new Set(changes.flatMap(({ releases = [] }) => releases))]
+    this.#parts.refuseExcess?.(tree.id, bytes - tree.bytes - (await this.broughtBytes(tree, [{ releases }])))
   }
 
   /** Returns the size of the content that was stored for the changes. Call it before their temporary claims end. */

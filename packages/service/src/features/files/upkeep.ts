@@ -54,7 +54,7 @@ export class Upkeep extends LoopWorker {
       const removed = buckets.flatMap(({ untilMs }): TreeEdit[] =>
         untilMs <= nowMs ? [{ op: 'rm', path: `/${untilMs}`, force: true }] : []
       )
-      await send(id, { removed, isRewrite: true }, { signal })
+      await send(id, { removed, isRewrite: true, isExpiry: true }, { signal })
       this.activity.finish()
     } catch (error) {
       this.activity.fail(error)

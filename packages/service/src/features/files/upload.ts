@@ -12,7 +12,7 @@ import { parseCid } from '@quorate/ipfs/dag'
 import type { OwnedUpload, TreeUpload, TreeVersion } from '@quorate/ports'
 import { blockOf } from '../../content/upload/car-parts.ts'
 import type { PeerParts } from '../feature.ts'
-import type { Placement } from './calls.ts'
+import { claimNameFor, type Placement, type TemporaryClaim } from './calls.ts'
 import type { Change, Changed } from './change.ts'
 import { awaitMinimum, sendBlocks } from './copies.ts'
 import type { TreeLink } from './link.ts'
@@ -26,6 +26,7 @@ const DAY_MS = 86_400_000
  */
 const OWNER_CLAIM = { ms: 3_600_000, bytesPerMs: 1000 } as const
 const RELEASE_MS = 5000
+const RELEASES_AT_ONCE = 8
 
 export interface UploadComponents
   extends Pick<PeerParts, 'id' | 'members' | 'ipfsNodeOf' | 'copies' | 'pins' | 'refusing'> {
@@ -38,6 +39,9 @@ export interface UploadInit {
   /** Counts the blocks of an owner. */
   readonly owned: OwnedUpload | undefined
   readonly send: (change: Change) => Promise<Changed>
+  /** By how much the claims of `keep` may exceed an owner's quota. */
+  readonly spareBytes?: number
+  readonly name?: string | undefined
   readonly signal: AbortSignal
 }
 
@@ -87,16 +91,18 @@ export class Upload implements TreeUpload {
     else this.#open.defer(() => held.release())
   }
 
-  async keep(root: CidString): Promise<void> {
-    const bytes = (await this.#init.owned?.measure(root)) ?? 0
-    await this.#asClaimed(() => this.#claim(root, bytes, DAY_MS))
+  async keep(root: CidString, merged: readonly CidString[] = []): Promise<void> {
+    const { owned, spareBytes = 0, name, signal } = this.#init
+    const bytes = merged.length > 0 ? this.#count.bytes : ((await owned?.measure(root)) ?? 0)
+    await this.#asClaimed(() => this.#claim(root, bytes, DAY_MS, { spareBytes, merged, name }))
     this.#kept.push(root)
-    await awaitMinimum(this.#parts, root, this.#placement, { signal: this.#init.signal })
+    await awaitMinimum(this.#parts, root, this.#placement, { signal })
+    await this.release(merged.filter((cid) => cid !== root))
   }
 
-  async #claim(cid: CidString, bytes: number, durationMs: number): Promise<void> {
+  async #claim(cid: CidString, bytes: number, durationMs: number, part?: TemporaryClaim['part']): Promise<void> {
     const { tree, signal } = this.#init
-    const claim = { tree, cid, bytes, durationMs, placed: this.#placement.holders }
+    const claim = { tree, cid, bytes, durationMs, placed: this.#placement.holders, part }
     this.#placement = await this.#parts.link.claim(claim, { signal })
   }
 
@@ -106,24 +112,26 @@ export class Upload implements TreeUpload {
   }
 
   async isKept(root: CidString): Promise<boolean> {
-    const { tree, signal } = this.#init
+    const { tree, name, signal } = this.#init
     const { claims } = await this.#parts.pins.claims(root, { signal }).catch((error: unknown) => {
       if (errorCode(error) !== 'pin-not-found') throw error
       return { claims: [] }
     })
     const holder = tree === '' ? 'upload' : 'owner-upload'
-    return claims.some((claim) => claim.holder === holder && claim.id === tree && claim.pin.mode === 'recursive')
+    const own = claims.filter((claim) => claim.holder === holder && claim.id === tree && claim.pin.mode === 'recursive')
+    // The cluster's pin does not have the names of owners' claims.
+    return own.some(({ pin }) => name === undefined || tree !== '' || pin.name === claimNameFor(name))
   }
 
-  async commit(edits: readonly TreeEdit[], releases: readonly CidString[] = []): Promise<TreeVersion> {
+  async commit(edits: readonly TreeEdit[], releases: readonly CidString[] = [], synced?: string): Promise<TreeVersion> {
     const all = [...new Set([...releases, ...this.#kept])]
     // A small sync replaces a whole folder with one that shares nearly all its blocks.
     const isSync = all.length === 0 && edits.some((edit) => edit.op === 'put' && edit.overwrite === 'any')
     const maxFreedBytes = isSync ? this.#count.bytes : undefined
     const arrivedBytes = this.#count.bytes - this.#claimedBytes
-    const change = { edits, releases: all, placed: this.#placement.holders, maxFreedBytes, arrivedBytes }
+    const change = { edits, releases: all, placed: this.#placement.holders, maxFreedBytes, arrivedBytes, synced }
     const { root, revision, isCommitted } = await this.#asClaimed(() => this.#init.send(change), true)
-    if (!isCommitted) await this.#release(all)
+    if (!isCommitted) await this.release(all)
     return { root, revision }
   }
 
@@ -171,7 +179,7 @@ export class Upload implements TreeUpload {
 
   async #claimList(list: CidString, bytes: number): Promise<AsyncDisposable & { readonly list: CidString }> {
     const { ms, bytesPerMs } = OWNER_CLAIM
-    const release = (): Promise<void> => this.#release(this.#ended.has(list) ? [] : [list])
+    const release = (): Promise<void> => this.release(this.#ended.has(list) ? [] : [list])
     try {
       await this.#claim(list, bytes, this.#init.tree === '' ? DAY_MS : ms + Math.ceil(bytes / bytesPerMs))
     } catch (error) {
@@ -181,11 +189,16 @@ export class Upload implements TreeUpload {
     return { list, [Symbol.asyncDispose]: release }
   }
 
-  /** Ends temporary claims, even if the request was aborted. A claim that cannot be ended now expires later. */
-  async #release(cids: readonly CidString[]): Promise<void> {
-    using deadline = new Deadline(RELEASE_MS, undefined)
-    const { signal } = deadline
-    for (const cid of cids) await this.#parts.link.release(this.#init.tree, cid, { signal }).catch(() => undefined)
+  async release(cids: readonly CidString[]): Promise<void> {
+    for (let at = 0; at < cids.length; at += RELEASES_AT_ONCE) {
+      using deadline = new Deadline(RELEASE_MS, undefined)
+      const { signal } = deadline
+      const some = cids.slice(at, at + RELEASES_AT_ONCE)
+      await Promise.allSettled(
+        some.map(async (cid) => await this.#parts.link.release(this.#init.tree, cid, { signal }))
+      )
+      if (signal.aborted) return
+    }
   }
 
   [Symbol.dispose](): void {

@@ -3,7 +3,7 @@
  * to a server.
  */
 
-import { versionLimits } from '@quorate/client/api'
+import { syncLimits, versionLimits } from '@quorate/client/api'
 import * as z from 'zod'
 import { bytes, id, publication, sequence, settings } from '../../cluster/rpc/followed-names.ts'
 import { stream, unary } from '../../cluster/rpc/method.ts'
@@ -79,7 +79,15 @@ export const seriesMethods = {
   stage: unary(
     'Series.stage',
     'member',
-    { which, cid, options: pinOptions, by: asker, bytes: count.optional() },
+    {
+      which,
+      cid,
+      options: pinOptions,
+      by: asker,
+      bytes: count.optional(),
+      keep: count.optional(),
+      parts: z.array(cid).max(syncLimits.parts).readonly().optional()
+    },
     seriesPin
   ),
   switchTo: unary(

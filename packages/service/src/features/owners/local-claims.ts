@@ -31,6 +31,7 @@ import { weakening } from '../../pins/requests/pin-request.ts'
 import { whyNotReplaced } from '../../pins/requests/why.ts'
 import { failure, isSelected, renewed } from '../../pins/trash/local-trash.ts'
 import { ownerClaimant } from '../../state/claims.ts'
+import { LINEAGE, MANAGED_BY } from '../../state/marks.ts'
 import { splitBatch } from '../../state/ops.ts'
 import {
   listedPin,
@@ -46,6 +47,7 @@ import { encodePin } from '../../state/pin-codec.ts'
 import { approximateBytes } from '../../state/recent-list.ts'
 import { excessOf, NO_USAGE, withUsage } from '../../state/stored-owner.ts'
 import type { ServerParts } from '../feature.ts'
+import { refuseExcess } from './allowance.ts'
 import type { OwnerLog } from './owner-log.ts'
 import type { OwnerRequests, Requester } from './owner-request.ts'
 
@@ -215,6 +217,10 @@ export class LocalOwnerClaims implements OwnerClaims {
     const own = isUnpinned === true ? undefined : (earlier ?? content?.request?.pin ?? pinned)
     if (stated?.length === 0 && replaces === undefined && own !== undefined && own === pinned && !isExpired(own))
       return undefined
+    const mayBeBeyondQuota = content?.claims.some(
+      ({ pin: { metadata } }) => metadata[LINEAGE] === 'upload' || metadata[MANAGED_BY] === 'publish'
+    )
+    if (mayBeBeyondQuota && pinned === undefined) refuseExcess(this.#parts.state.owners.all.get(owner.name), 0)
     // If the CID is only pinned as a version, the new pin inherits that version's options but not its expiry. The
     // operators' pins behave the same way.
     const version = stated === undefined || content === undefined ? undefined : listedPin(content)

@@ -25,9 +25,12 @@ import {
   type VersionSwitch,
   withoutOwner
 } from '@quorate/ports'
+import { ownerClaimant } from '../../../state/claims.ts'
+import { ownClaim } from '../../../state/owned-content.ts'
 import { MAX_BY_LENGTH } from '../../../state/removed-pin.ts'
 import { cidsOf, isNamed, pointsInto, type Series } from '../../../state/series.ts'
 import type { NameOperation } from '../../../state/stored-name.ts'
+import { refuseExcess, uploadedBytes } from '../../owners/index.ts'
 import { ownedId } from '../own/labels.ts'
 import {
   asSuccessor,
@@ -54,8 +57,10 @@ export interface SigningNames extends Pick<OwnNames, 'get'> {
 export class LocalVersions implements VersionStore {
   readonly #writer: SeriesWriter
   readonly #names: SigningNames
+  readonly #keepsRemoved: boolean
 
-  constructor(writer: SeriesWriter, names: SigningNames) {
+  constructor(writer: SeriesWriter, names: SigningNames, keepsRemoved = false) {
+    this.#keepsRemoved = keepsRemoved
     this.#writer = writer
     this.#names = names
   }
@@ -64,7 +69,12 @@ export class LocalVersions implements VersionStore {
     return this.#describe(await this.#names.get(which, call))
   }
 
-  async stage(which: string, cid: CidString, options: PinOptions, { bytes, ...call }: StageOptions = {}): Promise<Pin> {
+  async stage(
+    which: string,
+    cid: CidString,
+    options: PinOptions,
+    { bytes, keep, parts = [], ...call }: StageOptions = {}
+  ): Promise<Pin> {
     checkVersionOptions(options)
     let owner: string | undefined
     await this.#writer.change(async () => {
@@ -84,7 +94,15 @@ export class LocalVersions implements VersionStore {
       )
       const pin = asSuccessor(claim, series)
       const pending = [{ cid, atMs: clusterClock.now() }, ...series.pending.filter((other) => other.cid !== cid)]
-      return { series: replaced(series, { pending: pending.slice(0, MAX_PENDING) }), pin, bytes }
+      const change = { series: replaced(series, { pending: pending.slice(0, MAX_PENDING) }), pin, bytes }
+      if (owner === undefined || keep === undefined) return change
+      const { owners } = this.#writer.state
+      const capped = (spare = 0): number => Math.min(spare, owners.all.get(owner!)?.quotaBytes ?? 0)
+      const [freed, uploaded] = [
+        await this.#freedBy(owner, series, { cid, keep }),
+        await uploadedBytes(owners, owner, parts)
+      ]
+      return { ...change, spareBytes: capped(freed) + capped(uploaded) }
     }, call)
     return await this.#writer.pinOf(cid, owner)
   }
@@ -101,9 +119,29 @@ export class LocalVersions implements VersionStore {
           `${name.label} was not switched, because ${cid} was removed from its versions meanwhile`
         )
       checkLasting(await this.#writer.pinOf(cid, ownerIn(name.label)), { mode: 'recursive', expireAtMs: undefined })
+      await this.#checkQuota(ownerIn(name.label), series, to)
       return { series: to.isRollback ? series : withVersion(series, to, call.by ?? ''), name: update.name }
     }, call)
     return this.#describe(name)
+  }
+
+  /** Returns by how much a switch lowers an owner's usage. */
+  async #freedBy(owner: string, series: Series, { cid, keep }: Omit<VersionSwitch, 'isRollback'>): Promise<number> {
+    const { state } = this.#writer
+    const leaving = series.versions.filter((other) => other.cid !== cid).slice((keep || series.keep) - 1)
+    const contents = this.#keepsRemoved
+      ? []
+      : await Array.fromAsync(leaving, (one) => state.owners.content(owner, one.cid))
+    return contents.reduce((sum, content) => sum + (content?.claims.length === 1 ? content.bytes : 0), 0)
+  }
+
+  /** A staged version may be beyond the quota (`owners/allowance.ts`), so the switch must free what was expected. */
+  async #checkQuota(owner: string | undefined, series: Series, to: VersionSwitch): Promise<void> {
+    if (owner === undefined || series.versions.some(({ cid }) => cid === to.cid)) return
+    const { owners } = this.#writer.state
+    const [content, freed] = [await owners.content(owner, to.cid), await this.#freedBy(owner, series, to)]
+    if (content !== undefined && content.bytes > freed && ownClaim(content, ownerClaimant(owner)) === undefined)
+      refuseExcess(owners.all.get(owner), -freed)
   }
 
   /**

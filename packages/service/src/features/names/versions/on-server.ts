@@ -13,7 +13,7 @@ import { LocalVersions } from './local-versions.ts'
 import { SeriesWriter } from './series-writer.ts'
 
 export function createSeries(
-  { api, features, resolver, refusing, denyList }: PeerParts,
+  { api, features, resolver, refusing, denyList, config }: PeerParts,
   server: ServerParts,
   ownNames: LocalNames
 ) {
@@ -21,7 +21,7 @@ export function createSeries(
   const copiesOf = (cid: CidString, call: AbortOptions, owner: string | undefined) =>
     (owner === undefined ? api : api.ofOwner(owner)).copiesOf(cid, call)
   const { measure, stop } = measuredFollows(api)
-  const versions = new LocalVersions(writer, ownNames)
+  const versions = new LocalVersions(writer, ownNames, config.cluster.keepRemovedMs > 0)
   const follows = new LocalFollows({
     writer,
     names: resolver,

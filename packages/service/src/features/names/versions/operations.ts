@@ -100,7 +100,8 @@ export function versionOperations(components: VersionOperationsComponents): Vers
       if (view !== undefined) return yield* view.upload(key, entries, add, call)
       yield* content.add(entries, add, {
         ...call,
-        pinRoot: (root, options, bytes) => store.stage(key, root, options, { ...change, bytes })
+        pinRoot: (root, options, bytes) =>
+          store.stage(key, root, options, { ...change, bytes, keep: difference?.keep, parts: difference?.parts })
       })
     },
     async publish(which, cid, { keep, pin }, call = {}) {

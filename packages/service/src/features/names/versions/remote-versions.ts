@@ -40,8 +40,8 @@ export function remoteSeries({ link, seen }: ServerCalls, received: NameReceiver
   return {
     versions: {
       list: (which, options = {}) => ask('list the versions', series.list, { which }, options).then(versionsIn),
-      stage: (which, cid, pin, { by, bytes, ...options } = {}) =>
-        ask('pin a version', series.stage, { which, cid, options: pin, by, bytes }, options).then(pinIn),
+      stage: (which, cid, pin, { by, bytes, keep, parts, ...options } = {}) =>
+        ask('pin a version', series.stage, { which, cid, options: pin, by, bytes, keep, parts }, options).then(pinIn),
       async switchTo(which, to, { by, isLimited, ...options } = {}) {
         const answer = await ask('switch a name', series.switchTo, { which, ...to, by, isLimited }, options)
         const versions = versionsIn(answer)
@@ -74,8 +74,8 @@ export function answerSeries(rpc: PeerRpc, local: SeriesParts, { state, checks }
   rpc.handle(series.list, async ({ which }, { signal }) =>
     withIndex({ json: encodeJson(nameVersionsCodec.encode(await ready().versions.list(which, { signal }))) })
   )
-  rpc.handle(series.stage, async ({ which, cid, options, by, bytes }, { signal }) =>
-    withIndex({ pin: encodePin(await ready().versions.stage(which, cid, options, { signal, by, bytes })) })
+  rpc.handle(series.stage, async ({ which, cid, options, ...more }, { signal }) =>
+    withIndex({ pin: encodePin(await ready().versions.stage(which, cid, options, { ...more, signal })) })
   )
   rpc.handle(series.switchTo, async ({ which, by, isLimited, ...to }, { signal }) => {
     const versions = await ready().versions.switchTo(which, to, { signal, by, isLimited })

@@ -6,6 +6,7 @@ import {
   type CidString,
   defaultAddOptions,
   describeShortfall,
+  type NameVersions,
   routes
 } from '@quorate/client/api'
 import {
@@ -17,11 +18,12 @@ import {
   type RouteServer,
   refuseWithTargets
 } from '@quorate/http'
-import type { ClusterPeer, VersionsApi } from '@quorate/ports'
+import type { ClusterPeer, TreeUpload, VersionsApi } from '@quorate/ports'
 import type { ContentReader } from '../../../api/rest/content-reader.ts'
 import { framesRoute } from '../../../api/rest/frames.ts'
 import { uploadRoute } from '../../../api/rest/routes/add.ts'
 import { Difference } from '../../../content/upload/difference.ts'
+import { checkParts, storePart } from '../../../content/upload/parts.ts'
 
 export function versionRoutes(
   server: RouteServer,
@@ -51,27 +53,54 @@ export function versionRoutes(
   })
 
   /** The base may be any version that the name keeps, so that a concurrent publication does not disturb this one. */
-  async function differenceOf(
+  async function targetOf(
     frames: AsyncIterable<BlockFrame>,
     call: Call<{ readonly name: string }, { readonly base: CidString | undefined }, unknown>
   ) {
-    const { query, signal } = call
+    const { query, sender, signal } = call
     const { base } = query
     const [versions, which] = await allowed(call)
-    const checkBase = async (): Promise<void> => {
-      const { name, versions: kept } = await versions.list(which, { signal })
-      if (base !== undefined && !kept.some(({ cid }) => cid === base))
-        throw new ApiError('name-changed', `${base} is not a version of ${name}`)
+    const checkBase = async (): Promise<NameVersions> => {
+      const found = await versions.list(which, { signal })
+      if (base !== undefined && !found.versions.some(({ cid }) => cid === base))
+        throw new ApiError('name-changed', `${base} is not a version of ${found.name}`)
+      return found
     }
-    await checkBase()
-    const difference = new Difference({ frames, base, blocks: peer.blocks, denyList: rules.denyList, signal })
-    return { versions, which, difference, checkBase }
+    const { key: name, versions: kept } = await checkBase()
+    // The oldest version goes first. A server decides what is really replaced when it stages the new one.
+    const oldest = kept.at(-1)?.cid
+    const replaced = sender?.owner && oldest ? await peer.ownerClaims.get(sender.owner, oldest, { signal }) : undefined
+    const replacedBytes = replaced?.bytes ?? 0
+    const openParts = () => peerFor(peer, sender).files.upload({ signal, isPart: true, name, replacedBytes })
+    const init = { frames, base, blocks: peer.blocks, denyList: rules.denyList, signal }
+    return { versions, which, init, checkBase, openParts, replacedBytes }
   }
-  framesRoute(server, routes.openVersion, async (frames, call) => (await differenceOf(frames, call)).difference.open())
+  framesRoute(server, routes.openVersion, async (frames, call) =>
+    new Difference((await targetOf(frames, call)).init).open()
+  )
+  framesRoute(server, routes.versionPart, async (frames, call) => {
+    const { init, openParts } = await targetOf(frames, { ...call, query: { base: undefined } })
+    using upload = await openParts()
+    return await storePart(upload, init)
+  })
   framesRoute(server, routes.uploadDifference, async (frames, call) => {
     const { query, signal, by } = call
-    const { versions, which, difference: proof, checkBase } = await differenceOf(frames, call)
+    const { versions, which, init, checkBase, openParts, replacedBytes } = await targetOf(frames, call)
+    using open = new DisposableStack()
+    let upload: TreeUpload | undefined
+    const proof = new Difference({
+      ...init,
+      async checkParts(parts) {
+        upload = open.use(await openParts())
+        await checkParts(upload, parts)
+      }
+    })
     const difference = {
+      replacedBytes,
+      keep: query.keep ?? 0,
+      get parts() {
+        return proof.parts
+      },
       base: query.base,
       elsewhere: reader.elsewhere,
       get root() {
@@ -88,6 +117,8 @@ export function versionRoutes(
       versions.upload(which, ReadableStream.from([]), options, { signal, by, difference })
     )
     const shortfall = outputs.at(-1)?.shortfall
+    // Until the version has its copies, the parts may have the only ones.
+    if (shortfall?.minimum === undefined) await upload?.release(proof.parts)
     return { cid: proof.root, problems: shortfall?.minimum === undefined ? [] : [describeShortfall(shortfall)] }
   })
   server.object(routes.publishVersion, async (call) => {

@@ -25,10 +25,10 @@ const MAX_ATTEMPTS = 50
 const LONGEST_PAUSE_MS = 50
 
 /** A change to a series. For an owner's series, it also carries the measured size of `pin`. */
-export type SeriesChange = Omit<SeriesWrite, 'kind'> & Pick<ClaimScope, 'bytes' | 'sharedBytes'>
+export type SeriesChange = Omit<SeriesWrite, 'kind'> & Pick<ClaimScope, 'bytes' | 'sharedBytes' | 'spareBytes'>
 
 export interface SeriesWriterComponents {
-  readonly state: Pick<PinsetState, 'series' | 'names' | 'get'>
+  readonly state: Pick<PinsetState, 'series' | 'names' | 'get' | 'owners'>
   readonly consensus: Pick<RaftConsensus, 'logSeries' | 'hasClaims' | 'withLeader' | 'readBarrier'>
   readonly pins: Pick<Pins, 'plan' | 'refresh'>
   readonly shards: { finish(cid: CidString, former: readonly Pin[], call: ChangeOptions): Promise<void> }
@@ -122,8 +122,11 @@ export class SeriesWriter {
     for (let attempt = 1; ; attempt++) {
       const changed = await change()
       if (changed === undefined) return
-      const { bytes, sharedBytes, ...write } = changed
-      const result = await consensus.logSeries({ kind: 'series-write', ...write }, { ...call, bytes, sharedBytes })
+      const { bytes, sharedBytes, spareBytes, ...write } = changed
+      const result = await consensus.logSeries(
+        { kind: 'series-write', ...write },
+        { ...call, bytes, sharedBytes, spareBytes }
+      )
       // If the content is sharded, `finish` gives its shards the replication of the new claim.
       if (result.ok) return write.pin && (await this.#parts.shards.finish(write.pin.cid, [], call))
       if (result.code === 'TOO_MANY_CLAIMS') throw new InvalidPinError(result.message)

@@ -82,6 +82,7 @@ export function ownerContent(
       refuseOptions(options)
       using room = await rooms.open(owner, call)
       refuseCopies(room.owner, options)
+      room.replacedBytes = call.difference?.replacedBytes ?? 0
       const handler = new OwnerUpload(parts, room, options, { ...call, warn })
       // Drop the origins, because the upload itself gives the cluster all blocks.
       yield* peer.content.add(entries, { ...options, origins: [] }, { ...call, handler })
@@ -101,10 +102,12 @@ export function ownerContent(
         }
       },
 
-      async upload(replacedBytes, call = {}) {
+      async upload(replacedBytes, { isPart = false, ...call } = {}) {
         refuseIfReadOnly()
         const room = await rooms.open(owner, call)
-        room.replacedBytes = replacedBytes
+        // Earlier parts may have used up the allowance. A part that only lists other parts always gets in.
+        const usedBytes = Math.max(0, room.owner.bytes - room.owner.quotaBytes)
+        room.replacedBytes = isPart ? Math.max(replacedBytes - usedBytes, SMALL_BLOCK_BYTES) : replacedBytes
         room.isOfTree = true
         const upload = new OwnerUpload(parts, room, { noPin: true, format: 'unixfs' }, call)
         return {

@@ -1,0 +1,35 @@
+/**
+ * The parts of a sync or publish, and a staged version, may exceed an owner's quota by the size of what they replace
+ * (decision 0089). The state machine accepts every change that does not raise the usage. So before such content gets a
+ * lasting claim, a server checks that it fits.
+ */
+
+import { formatBytes } from '@quorate/base/format-bytes'
+import { ApiError, type CidString, errorCodes } from '@quorate/client/api'
+import { ownerClaimant } from '../../state/claims.ts'
+import { ownClaim } from '../../state/owned-content.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
+import type { StoredOwner } from '../../state/stored-owner.ts'
+
+/** Returns the total size of an owner's uploads, or undefined if one of them has no temporary claim. */
+export async function uploadedBytes(
+  owners: PinsetState['owners'],
+  owner: string,
+  cids: readonly CidString[]
+): Promise<number | undefined> {
+  let bytes = 0
+  for (const cid of cids) {
+    const content = await owners.content(owner, cid)
+    if (content === undefined || ownClaim(content, ownerClaimant(owner, 'upload')) === undefined) return undefined
+    bytes += content.bytes
+  }
+  return bytes
+}
+
+/** @throws {ApiError} `over-quota` if the usage exceeds the quota after a change that adds this much, or frees some */
+export function refuseExcess(owner: StoredOwner | undefined, addedBytes: number): void {
+  if (!owner?.quotaBytes || owner.bytes + addedBytes <= owner.quotaBytes) return
+  const [usage, quota] = [owner.bytes + addedBytes, owner.quotaBytes].map((bytes) => formatBytes(bytes, 'si'))
+  const message = `the owner ${owner.name} would use ${usage} of its quota of ${quota}`
+  throw new ApiError('over-quota', `${errorCodes['over-quota'].message}: ${message}`)
+}
