@@ -62,7 +62,7 @@ export interface ClusterPeer {
    * Checks whether a pin has its minimum number of copies. For sharded content, every shard is checked. In an owner's
    * view, the minimum is the number that the owner requested.
    */
-  readonly copiesOf: (cid: CidString, options: AbortOptions) => Promise<Verdict>
+  readonly copiesOf: (cid: CidString, options: AbortOptions) => Promise<CopiesVerdict>
   /**
    * Returns a view of this peer that is restricted to one owner. Operations that owners may not use throw the
    * `ApiError` `forbidden`. Implemented in `service/src/features/owners/view/owner-view.ts`.
@@ -71,3 +71,6 @@ export interface ClusterPeer {
   /** Returns the status of the background workers of this peer and of its embedded IPFS node. */
   workers(options?: AbortOptions): Promise<readonly WorkerStatus[]>
 }
+
+/** While copies are awaited, `attempts` is the lowest number of failed attempts among the holders that are at work. */
+export type CopiesVerdict = Verdict & { readonly attempts?: number }

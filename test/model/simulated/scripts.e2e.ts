@@ -36,6 +36,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster peers=3 disks=2 keep-removed; tree-write item=a full=1; add item=tiny full=all; tree-rm full=all; rm item=tiny full=all; tree-purge full=all',
   'restores and purges one file of a synced folder':
     'cluster keep-removed; sync item=a; sync item=folder; gc; tree-history; tree-history purge; gc; tree-restore; backup',
+  'refuses to roll a name back to a version that is lost':
+    'cluster; publish item=chunk keep=2; publish item=folder keep=2; damage item=chunk; deny item=chunk; rollback',
   'publishes sharded content only when its shards have the further copies':
     'cluster peers=3; add item=folder copies=1 shard; gc; publish item=folder copies=2 by-cid',
   'keeps a direct pin when sharded content is restored whose shards are gone':

@@ -4,9 +4,8 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import type { Verdict } from '@quorate/client'
 import type { CidString } from '@quorate/client/api'
-import type { Members, Pins, PinsApi } from '@quorate/ports'
+import type { CopiesVerdict, Members, Pins, PinsApi } from '@quorate/ports'
 import { holderIds, holdersOf, leastCopies } from '../holders.ts'
 import { type ChainComponents, chainOf } from './shard-chain.ts'
 
@@ -18,7 +17,7 @@ export interface CopyCounters {
 }
 
 /** Checks whether a pin has its minimum number of copies. For sharded content, every shard must have its minimum. */
-export async function copiesOf(counters: CopyCounters, cid: CidString, call: AbortOptions): Promise<Verdict> {
+export async function copiesOf(counters: CopyCounters, cid: CidString, call: AbortOptions): Promise<CopiesVerdict> {
   const { pins, members, status } = counters
   const pin = await pins.get(cid)
   if (pin === undefined) return { type: 'failed', reason: `the pin of ${cid} was removed` }
@@ -32,7 +31,11 @@ export async function copiesOf(counters: CopyCounters, cid: CidString, call: Abo
     const { length } = holdersOf(held, available)
     if (pin.type === 'meta-pin' && length < Math.min(limit, available.length))
       return { type: 'failed', reason: `the shard ${held.cid} is allocated to ${length} of ${limit} peers` }
-    const verdict = judgeProgress(await status(held.cid, { local: false }, call), { status: 'pinned', limit })
+    const info = await status(held.cid, { local: false }, call)
+    const verdict = judgeProgress(info, { status: 'pinned', limit })
+    const busy = Object.values(info.peerMap).filter((copy) => copy.status === 'pinning' || copy.status === 'pin_queued')
+    if (verdict.type === 'waiting' && busy.length > 0)
+      return { ...verdict, attempts: Math.min(...busy.map((copy) => copy.attemptCount)) }
     if (verdict.type !== 'reached') return verdict
   }
   return { type: 'reached' }

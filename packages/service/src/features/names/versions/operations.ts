@@ -31,6 +31,8 @@ const LONGEST_PAUSE_MS = 1000
  * restarting or about to retry.
  */
 const FAILURE_MS = 5000
+/** A holder of lost content is nearly always in the middle of an attempt, so the failed attempts are counted too. */
+const MAX_FAILED_ATTEMPTS = 2
 
 export interface VersionOperationsComponents extends Pick<ClusterPeer, 'copiesOf'> {
   readonly versions: VersionStore
@@ -146,12 +148,20 @@ async function awaitCopies(
   call: AbortOptions
 ): Promise<void> {
   let hopefulAtMs = performance.now()
+  let earlierAttempts = Number.POSITIVE_INFINITY
   for (const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS); ; ) {
     const verdict = await copiesOf(cid, call)
     if (verdict.type === 'reached') return
-    if (verdict.type === 'waiting') hopefulAtMs = performance.now()
-    else if (performance.now() > hopefulAtMs + FAILURE_MS)
-      throw new NotEnoughAllocationsError(`${name} was not switched: ${verdict.reason}`)
+    earlierAttempts = Math.min(earlierAttempts, verdict.attempts ?? earlierAttempts)
+    const isStuck = (verdict.attempts ?? 0) >= earlierAttempts + MAX_FAILED_ATTEMPTS
+    if (verdict.type === 'waiting' && !isStuck) hopefulAtMs = performance.now()
+    else if (performance.now() > hopefulAtMs + FAILURE_MS) {
+      const reason =
+        verdict.type === 'failed'
+          ? verdict.reason
+          : `the attempts to fetch it keep failing. See quorate-ctl status ${cid}`
+      throw new NotEnoughAllocationsError(`${name} was not switched: ${reason}`)
+    }
     await pauseOrThrow(backoff.next(), call.signal)
   }
 }
