@@ -14,13 +14,17 @@ type WarnContext = Pick<Context, 'warn' | 'signal'> & {
   readonly client: { readonly differences: Pick<DifferenceCalls, 'status'> }
 }
 
-export async function warnOfSecrets({ client, signal, warn }: WarnContext, paths: readonly string[]): Promise<void> {
+export async function warnOfSecrets(
+  { client, signal, warn }: WarnContext,
+  paths: readonly string[],
+  flags = '--exclude'
+): Promise<void> {
   if (paths.length === 0) return
   const call = { signal: AbortSignal.any([signal, AbortSignal.timeout(ASK_MS)]) }
   const status = await client.differences.status(undefined, call).catch(() => undefined)
   if (status?.isPublic === false) return
   const risk = status ? 'the cluster is public, so' : 'if the cluster is public,'
   await warn(
-    `${risk} anybody can fetch these files, which may contain secrets: ${listPaths(paths)}. Leave them out with --exclude`
+    `${risk} anybody can fetch these files, which may contain secrets: ${listPaths(paths)}. Leave them out with ${flags}`
   )
 }

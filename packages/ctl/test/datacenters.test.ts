@@ -70,7 +70,7 @@ it('mirrors shows how far the pins of other datacenters are copied', async () =>
   const mirror = '{"from":"dc1","state":"following","lag_ms":120,"copied":7,"removed":2,"refused":0}'
   await using peer = await FakePeer.start({ 'GET /mirrors': stream([mirror]) })
   assertRun(await run(peer, ['mirrors']), {
-    err: /trees of files and synced folders are not covered/,
+    err: 'warning: mirrors copy only pins, so trees of files and synced folders are not covered. To copy one, pin a snapshot of it in its datacenter, as docs/start/sync.md shows\n',
     out: `From  State      Lag   Copied  Removed  Refused  Error
 dc1   following  0.1s  7       2        0        ${''}
 `

@@ -12,6 +12,17 @@ import { Header, Pax } from 'tar/core/raw'
  */
 const MAX_MTIME_SECONDS = 8 ** 11 - 1
 
+/** Adds the time as text, because UnixFS allows times that a `Date` cannot represent. */
+class TimedPax extends Pax {
+  mtimeSeconds = 0
+
+  override encodeBody(): string {
+    const record = ` mtime=${BigInt(this.mtimeSeconds)}\n`
+    // A record begins with its own length, which has two digits here.
+    return `${super.encodeBody()}${record.length + 2}${record}`
+  }
+}
+
 interface TarEntry {
   readonly path: string
   readonly type: 'File' | 'Directory' | 'SymbolicLink'
@@ -48,10 +59,9 @@ export function* tarHeader({
   const block = new Uint8Array(512)
   // The mask removes setuid, setgid and the sticky bit.
   const needsPax = new Header({ ...extensible, type, mode: mode & 0o777, uid: 0, gid: 0, mtime }).encode(block)
-  const isUnusual = mtimeSeconds < 0 || mtimeSeconds > MAX_MTIME_SECONDS
-  // The library writes a value that is no `Date` as it is, and UnixFS allows times that a `Date` cannot represent.
-  const exact = isUnusual && { mtime: String(BigInt(mtimeSeconds)) as unknown as Date }
-  if (needsPax || isUnusual) yield new Pax({ ...extended, ...exact }).encode()
+  if (mtimeSeconds < 0 || mtimeSeconds > MAX_MTIME_SECONDS)
+    yield Object.assign(new TimedPax(extended), { mtimeSeconds }).encode()
+  else if (needsPax) yield new Pax(extended).encode()
   yield block
 }
 

@@ -28,6 +28,7 @@ it('keeps long names, other alphabets and the targets of links, and drops setuid
   assert.equal(status, 0, stderr)
   for (const path of paths) {
     assert.equal(statSync(join(folder.path, path)).mode & 0o7777, 0o700, path)
+    assert.equal(statSync(join(folder.path, path)).mtimeMs, -1000)
     assert.equal(readlinkSync(join(folder.path, `${path}.link`)), path)
   }
 })

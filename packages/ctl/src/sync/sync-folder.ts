@@ -161,7 +161,7 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
       ...{ deleted: counts.deleted, scan: local.scan, keepMs, problems }
     })
     try {
-      if (count === 1) await warnOfSecrets(context, local.scan.secrets)
+      if (count === 1) await warnOfSecrets(context, local.scan.secrets, '--exclude and --delete-excluded')
       // Without a previous version there is nothing to compare with, and each file is read only once.
       if ((await checkDestination(request, difference, local, gone)) || dryRun) {
         await local.hash()
