@@ -69,7 +69,14 @@ async function commandFacts(
 }
 
 /** Valid values for the parameters that some routes require. They are added one by one until the route accepts the query. */
-const REQUIRED = Object.entries({ path: '/ipfs/bafkqaaa', from: '/a', to: '/b', mode: '644' })
+const REQUIRED = Object.entries({
+  path: '/ipfs/bafkqaaa',
+  from: '/a',
+  to: '/b',
+  mode: '644',
+  period: '0',
+  at: '2026-01-01T00:00:00Z'
+})
 
 /** The names of the query parameters that a route reads. */
 function asked(codec: { read(query: URLSearchParams): unknown }, required = 0): string[] {

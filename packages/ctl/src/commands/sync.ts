@@ -89,7 +89,7 @@ export const command: Command = {
   }
 }
 
-/** Returns the number of paths that could not be read. Only the superuser can read `lost+found`, so it does not count. */
+/** Returns the number of unreadable paths. Only the superuser can read `lost+found`, so it does not count. */
 async function warnOfSkipped({ warn }: Context, { scan }: SyncOutcome): Promise<number> {
   const { special, vanished, unreadable = [] } = Object.groupBy(scan.skipped, ([, { why }]) => why)
   if (special) await warn(`skipped sockets, pipes and devices: ${listPaths(special.map(([path]) => path))}`)

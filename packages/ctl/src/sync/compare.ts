@@ -1,6 +1,6 @@
 /**
  * Compares a folder with the previous version of its destination. It descends only where the CIDs differ, and on its
- * way opens the old blocks whose links the new version can reuse. What the destination must keep is added to the folder.
+ * way opens the old blocks whose links the new version can reuse. It adds the entries that must stay to the folder.
  */
 
 import { RAW } from '@quorate/backup/blocks'

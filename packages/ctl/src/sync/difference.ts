@@ -40,7 +40,7 @@ const REQUEST_BYTES = { first: 64 * 1024 * 1024, cut: 600 * 1024, least: 64 * 10
 const PART_BLOCKS = 14_000
 /** Begins the name of a link from a part to another part. */
 const MERGED = 'part'
-/** After these refusals of a part, the rest goes into the last request. Peers of earlier releases cause most of them. */
+/** After these refusals of a part, the rest goes into the last request. Older peers cause most of them. */
 const NO_PARTS: readonly unknown[] = [
   'over-quota',
   'bad-request',
@@ -213,7 +213,7 @@ export class Difference {
     }
   }
 
-  /** Sends a part with `leaves`, or with links to the parts `merged`, in place of `old`. Returns its number of links. */
+  /** Sends a part with `leaves`, or with links to the parts `merged`, in place of `old`. Counts its links. */
   async #replace(
     old: readonly string[],
     merged: readonly string[],

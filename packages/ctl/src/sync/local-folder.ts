@@ -69,7 +69,7 @@ export class LocalFolder {
   /** The paths of the files that were read, and of those that changed while they were last read. */
   readonly read = new Set<string>()
   readonly changing = new Set<string>()
-  /** What the destination has in the place of each changed file, by its path. It stays if `send` cannot read the file. */
+  /** What the destination has in the place of each changed file, by its path. It stays if `send` cannot read it. */
   readonly replaced = new Map<string, Link>()
   /** How many new and changed files `send` could not read. */
   readonly unsent = { added: 0, changed: 0 }

@@ -323,7 +323,7 @@ export class TreeFiles implements FilesApi {
     const { removedAtMs, to = path, overwrite } = options
     const { version, cid, isSynced } = await (await this.#history(call)).choose(cleanPath(path), removedAtMs)
     const saved = { path: placeOf(version), ifCid: version.cid }
-    // A saved folder stays if it has the history of other files. Putting it in its own place checks that it still exists.
+    // A saved folder stays if it has the history of other files. Putting it in its own place checks that it exists.
     const taken: TreeEdit =
       version.rest === '' && !isSynced
         ? { op: 'rm', ...saved, force: true }
