@@ -6,7 +6,7 @@
 import http, { type ClientRequest, type RequestOptions } from 'node:http'
 import https from 'node:https'
 import { isIP } from 'node:net'
-import type { Duplex } from 'node:stream'
+import { Duplex } from 'node:stream'
 import { connect } from 'node:tls'
 import { errorMessage } from '@quorate/base'
 import { bareHost, type ProxyServer, portOf } from './proxy.ts'
@@ -69,16 +69,18 @@ class TunnelAgent extends https.Agent {
     request.on('error', (error) => fail(new TunnelError(undefined, error)))
     request.on('connect', ({ statusCode = 0 }, socket) => {
       socket.setTimeout(0)
-      if (statusCode >= 200 && statusCode < 300)
-        return done(
-          null,
-          connect({
-            socket,
-            host: bareHost(this.#url.hostname),
-            servername,
-            ...(rejectUnauthorized === false && { rejectUnauthorized })
-          })
-        )
+      if (statusCode >= 200 && statusCode < 300) {
+        // Node fails a request whose socket has unread bytes, as it does if the server answers the handshake quickly.
+        // The stream in between hides them.
+        const secure = connect({
+          socket: Duplex.from({ readable: socket, writable: socket }),
+          host: bareHost(this.#url.hostname),
+          servername,
+          ...(rejectUnauthorized === false && { rejectUnauthorized })
+        })
+        // An idle tunnel must not keep the process running.
+        return done(null, Object.assign(secure, { ref: () => socket.ref(), unref: () => socket.unref() }))
+      }
       socket.destroy()
       fail(new TunnelError(statusCode))
     })
