@@ -1,7 +1,7 @@
 /** Installs the Debian package under a real systemd with the README's lines, in a bed without a route out. */
 
 import assert from 'node:assert/strict'
-import { chmod, mkdtemp, rm } from 'node:fs/promises'
+import { chmod, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
@@ -83,6 +83,34 @@ describe('the Debian package under systemd', { skip }, () => {
       async () => /^2$/m.test(await type('sudo quorate-ctl --enc json backup ls /tmp/backups | grep -c \'"id"\'')),
       180_000,
       2000
+    )
+  })
+
+  it('runs the nightly sync of the manual, with its timer and a token', async () => {
+    const guide = await readFile(join(CHECKOUT, 'docs/start/sync.md'), 'utf8')
+    for (const [, path, text] of guide.matchAll(/^Create `(\S+)`:\n\n```ini\n(.*?)```/gms))
+      await bed.run(`printf %s ${quote(text!)} > ${path}`)
+    await type('quorate-ctl files keep 30d')
+    const { token } = JSON.parse(
+      await type('quorate-ctl --enc json token create --role pin --name nightly 2> /dev/null')
+    )
+    await bed.run(`printf 'QUORATE_HOST=http://127.0.0.1:9094\\nQUORATE_TOKEN=${token}\\n' > /etc/quorate-sync.env`)
+    await type('sudo systemctl enable --now quorate-sync.timer')
+    assert.match(await type('systemctl list-timers'), /03:00:00 .* quorate-sync\.service/)
+    const night = (text: string) =>
+      bed.run(`mkdir -p /srv/data && echo ${text} > /srv/data/report && systemctl start quorate-sync`)
+    await night('good')
+    const at = new Date().toJSON()
+    await night('bad')
+    assert.match(await type(`quorate-ctl get --at ${at} /data/report && cat report`), /^good$/m)
+    await until(
+      'the journal has the warning',
+      async () => {
+        await bed.run('touch /srv/data/.env && systemctl start quorate-sync')
+        return /the cluster is public.*: \.env/.test(await type('sudo journalctl -u quorate-sync'))
+      },
+      30_000,
+      3000
     )
   })
 

@@ -118,6 +118,7 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
 
   /** Returns undefined if the sync must start over. */
   async function attempt(count: number): Promise<SyncOutcome | undefined> {
+    await saving
     const [source, runId, { cid: previous, keepMs }] = [realSource(), lastRun.read()?.id, base]
     const cache = new CacheFile<Map<string, Listing>>(context, ['source', source, options])
     const walk = { hidden: options.hidden, excludes, isLenient: true, signal: context.signal }
@@ -191,9 +192,13 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
     return outcome()
   }
 
-  for (let count = 1; ; count++) {
-    const outcome = await attempt(count).finally(() => saving)
-    if (outcome !== undefined) return outcome
+  try {
+    for (let count = 1; ; count++) {
+      const outcome = await attempt(count)
+      if (outcome !== undefined) return outcome
+    }
+  } finally {
+    await saving
   }
 }
 

@@ -1,7 +1,7 @@
 /** Implements the operations on one tree, in the same way on servers and clients. `link.ts` hides the difference. */
 
 import { randomUUID } from 'node:crypto'
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, FairSlots } from '@quorate/base'
 import { type AddedOutput, type AddOptions, BadRequestError, type CidString } from '@quorate/client/api'
 import type { AddEntry, TreeEdit, WriteOptions } from '@quorate/ipfs'
 import { DeniedBlockError, inlineBytes, isLeafCodec, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
@@ -42,6 +42,8 @@ const PURGED_FOLDERS = 16
 const SOURCE_MS = 60_000
 /** A look-up that has waited longer reads the root again, because the blocks of a replaced version may be deleted. */
 const FRESH_MS = 20
+/** A request keeps the list of a folder's versions in memory, so each owner gets only a few at a time. */
+const histories = new FairSlots(Number.POSITIVE_INFINITY, 4)
 
 export interface TreeFilesComponents extends PeerParts {
   readonly link: TreeLink
@@ -303,8 +305,12 @@ export class TreeFiles implements FilesApi {
     }
   }
 
-  async #history(call: AbortOptions): Promise<History> {
-    return new History(this.#parts, await this.#parts.link.read(this.#tree, true, call), signalOf(call))
+  async #history(call: AbortOptions): Promise<History & Disposable> {
+    using turn = new DisposableStack()
+    if (this.#tree !== '') turn.defer(await histories.acquire(this.#tree))
+    const history = new History(this.#parts, await this.#parts.link.read(this.#tree, true, call), signalOf(call))
+    const held = turn.move()
+    return Object.assign(history, { [Symbol.dispose]: () => held.dispose() })
   }
 
   async keepMs(call: AbortOptions = {}): Promise<number | undefined> {
@@ -312,16 +318,19 @@ export class TreeFiles implements FilesApi {
   }
 
   async *removed(path: string, call: AbortOptions = {}): AsyncGenerator<RemovedFile> {
-    yield* (await this.#history(call)).list(cleanPath(path))
+    using history = await this.#history(call)
+    yield* history.list(cleanPath(path))
   }
 
   async syncedAt(path: string, atMs: number, call: AbortOptions = {}): ReturnType<History['syncedAt']> {
-    return await (await this.#history(call)).syncedAt(cleanPath(path), atMs)
+    using history = await this.#history(call)
+    return await history.syncedAt(cleanPath(path), atMs)
   }
 
   async restore(path: string, options: RestoreFileOptions, call: AbortOptions = {}): Promise<RemovedFile> {
     const { removedAtMs, to = path, overwrite } = options
-    const { version, cid, isSynced } = await (await this.#history(call)).choose(cleanPath(path), removedAtMs)
+    using history = await this.#history(call)
+    const { version, cid, isSynced } = await history.choose(cleanPath(path), removedAtMs)
     const saved = { path: placeOf(version), ifCid: version.cid }
     // A saved folder stays if it has the history of other files. Putting it in its own place checks that it exists.
     const taken: TreeEdit =
@@ -344,7 +353,8 @@ export class TreeFiles implements FilesApi {
     this.#parts.refuseIfReadOnly()
     let [count, bytes] = [0, 0]
     const removed: TreeEdit[] = []
-    for await (const { place, isInner, isCounted } of (await this.#history(call)).placesOf(cleanPath(path))) {
+    using history = await this.#history(call)
+    for await (const { place, isInner, isCounted } of history.placesOf(cleanPath(path))) {
       removed.push({ op: 'rm', path: place, force: true })
       count += Number(isCounted)
       bytes += place.length + (isInner ? PURGE_BYTES / PURGED_FOLDERS : 40)
