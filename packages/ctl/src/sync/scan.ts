@@ -7,7 +7,7 @@ import { type BigIntStats, lstatSync } from 'node:fs'
 import { sep } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { errorCode } from '@quorate/base'
-import { bytesOfName } from '@quorate/base/byte-names'
+import { nameOfBytes } from '@quorate/base/byte-names'
 import { mountPoints } from '../content/mounts.ts'
 import { CtlError } from '../io.ts'
 import { isSecret } from '../secrets.ts'
@@ -139,7 +139,7 @@ export async function scan(
     files: 0,
     bytes: 0
   }
-  const points = mountPoints()
+  const points = new Set(Array.from(mountPoints(), (path = '') => nameOfBytes(Buffer.from(path, 'latin1'))))
   let count = 0
 
   /** Returns the state of an entry, and the names in it if it is a folder. Returns undefined if it is skipped. */
@@ -194,7 +194,7 @@ export async function scan(
         const inner = folderOf(path.endsWith(sep) ? path : path + sep, listed, [folder, at])
         folder.folders.set(at, inner)
         // Device numbers do not reveal bind mounts, so they serve only where the system has no list.
-        const isMount = points.size > 0 ? points.has(bytesOfName(path).toString('latin1')) : stats.dev !== device
+        const isMount = points.size > 0 ? points.has(path) : stats.dev !== device
         if (isMount && level > 1) result.mounts.push(inner)
         isKnown = (await fill(inner, level + 1, stats.dev)) && isKnown
       }

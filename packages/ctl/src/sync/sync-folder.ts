@@ -26,6 +26,8 @@ import { type Listing, type Scan, type ScanOptions, scan } from './scan.ts'
 
 /** How often a sync starts over because somebody else has changed the destination. */
 const MAX_ATTEMPTS = 8
+/** Hashes that took longer are cached at once, in case the run is killed. */
+const WORTH_SAVING_MS = 1000
 
 export interface SyncRequest extends Pick<ScanOptions, 'excludes'> {
   /** The absolute path of the folder. It may be a symbolic link. */
@@ -113,8 +115,8 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
   const earlierMounts = lastRun.read()?.mounts ?? []
   let saving: Promise<unknown> | undefined
   // Ask first, so that a wrong address or destination is reported before a long scan.
-  let base = await askBase(1)
-  if (!dryRun) await lastRun.write({ id: randomUUID(), mounts: earlierMounts })
+  const announcing = dryRun ? undefined : lastRun.write({ id: randomUUID(), mounts: earlierMounts })
+  let [base] = await Promise.all([askBase(1), announcing])
 
   /** Returns undefined if the sync must start over. */
   async function attempt(count: number): Promise<SyncOutcome | undefined> {
@@ -165,8 +167,9 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
       if (count === 1) await warnOfSecrets(context, local.scan.secrets, '--exclude and --delete-excluded')
       // Without a previous version there is nothing to compare with, and each file is read only once.
       if ((await checkDestination(request, difference, local, gone)) || dryRun) {
+        const sinceMs = performance.now()
         await local.hash()
-        await saveCache()
+        if (performance.now() - sinceMs > WORTH_SAVING_MS) await saveCache()
         const keeps = request.deleteExcluded ? undefined : excludes
         const found = await compare(local, difference, { wants: dryRun ? 'list' : 'counts', keeps })
         counts = found.counts
