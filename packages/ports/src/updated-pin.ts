@@ -31,11 +31,12 @@ export async function updatingPin<T>(
     // A client cannot read claims from a server of an earlier release.
     (error: unknown): Promise<string[]> | string[] => (listed === undefined ? Promise.reject(error) : [])
   )
-  // A pin that the operators have replaced is still listed if an owner has the same content.
+  // A pin that the operators have replaced is still listed if an owner or a tree has the same content.
   const isOnlyKept =
     listed === undefined
       ? holders.some((holder) => KEEPERS.has(holder))
-      : holders.includes('superseded') && holders.every((holder) => holder === 'owner' || KEEPERS.has(holder))
+      : holders.includes('superseded') &&
+        holders.every((holder) => /^(?:owner|tree)/.test(holder) || KEEPERS.has(holder))
   if (!isOnlyKept) return await update(listed)
   const [restored] = (await Array.fromAsync(trash.restore({ cids: [old] }, call))).flat()
   try {

@@ -38,6 +38,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster keep-removed; sync item=a; sync item=folder; gc; tree-history; tree-history purge; gc; tree-restore; backup',
   'refuses to roll a name back to a version that is lost':
     'cluster; publish item=chunk keep=2; publish item=folder keep=2; damage item=chunk; deny item=chunk; rollback',
+  "updates again from a replaced pin that is also in an owner's trash":
+    'cluster keep-removed; owner-add item=a; owner-replace item=ab; pin item=ab; replace from=a item=a chain; replace from=a item=a3 chain',
   'publishes sharded content only when its shards have the further copies':
     'cluster peers=3; add item=folder copies=1 shard; gc; publish item=folder copies=2 by-cid',
   'keeps a direct pin when sharded content is restored whose shards are gone':
