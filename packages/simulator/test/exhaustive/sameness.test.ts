@@ -79,7 +79,15 @@ const PROGRESS: Fields = {
     'sentCommitIndex',
     'state'
   ],
-  indifferent: ['failedSnapshots', 'lostLogRefusals', 'readPosition', 'snapshot', 'snapshotAtMs', 'snapshotNotBeforeMs']
+  indifferent: [
+    'doubtedUntilMs',
+    'failedSnapshots',
+    'lostLogRefusals',
+    'readPosition',
+    'snapshot',
+    'snapshotAtMs',
+    'snapshotNotBeforeMs'
+  ]
 }
 
 /** A leader and its state of one peer. */
