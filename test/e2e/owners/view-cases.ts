@@ -119,6 +119,7 @@ export const cases: Readonly<Record<string, Case>> = {
   filesRepair: () => ['/files/repair'],
   filesRemoved: ({ label }) => ['/files/removed', `/files/removed?path=/${label}`],
   filesRestore: ({ label }) => [`/files/restore?path=/${label}/removed`],
+  filesSynced: ({ label }) => [`/files/synced?path=/${label}&at=2100-01-01T00:00:00Z`],
   filesPurge: () => ['/files/removed?path=/'],
   syncBase: ({ label, cid }) => [json(`/sync/base?path=/${label}`, { parts: [cid] })],
   syncOpen: ({ label, cid }) => [
@@ -127,6 +128,8 @@ export const cases: Readonly<Record<string, Case>> = {
   ],
   syncPart: ({ cid }) => [difference('/sync/part', { root: cid })],
   sync: ({ cid }) => ['', `&base=${cid}`].map((base) => difference(`/sync?path=/absent${base}`, { root: cid })),
+  syncStatus: ({ label }) => [`/sync/status?request=${label}`],
+  versionPart: ({ label, cid }) => [difference(`/versions/${label}/difference/part`, { root: cid })],
   openVersion: ({ label, cid }) => [difference(`/versions/${label}/difference/open?base=${cid}`, { parts: [] })],
   uploadDifference: ({ label, cid }) => [difference(`/versions/${label}/difference/upload?base=${cid}`, { root: cid })]
 }

@@ -243,7 +243,8 @@ for (const [at, kind] of ['server', 'client'].entries()) {
       for (const who of ['site', 'aliceSite'] as const) {
         for (const { name, method } of allRoutes.filter(({ forNames }) => forNames === true)) {
           const unknown = await attempt(peers[at]!, who, name, method, targets.nobody)
-          if (name !== 'names') for (const answer of unknown) assert.match(answer, /^40[34]/, name)
+          const takesName = name !== 'names' && name !== 'syncStatus'
+          if (takesName) for (const answer of unknown) assert.match(answer, /^40[34]/, name)
           for (const target of [targets.bob, targets.operators])
             assert.deepEqual(await attempt(peers[at]!, who, name, method, target), unknown, `${name}, ${who}`)
         }
