@@ -80,11 +80,11 @@ export class Tree {
   }
 
   /** Replaces or deletes what is at a path. */
-  put(path: string, content: Content | undefined): void {
+  put(path: string, content: Content | undefined, keepsRemoved = this.#keepsRemoved): void {
     const old = this.contents.get(path)
     if (content === undefined) this.contents.delete(path)
     else this.contents.set(path, content)
-    if (old === undefined || !this.#keepsRemoved) return
+    if (old === undefined || !keepsRemoved) return
     // The manual does not say whether a version is kept if nothing of it was lost, as after an append.
     const survives = ([rest, bytes]: [string, Buffer]) => content?.get(rest)?.subarray(0, bytes.length).equals(bytes)
     if ([...old].every(survives)) this.removed.delete(path)

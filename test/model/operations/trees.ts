@@ -160,6 +160,23 @@ export const treeOperations: Operations = {
     }
   }),
 
+  /** Removes a path while the tree has its own retention period. Neither change of the period affects earlier removals. */
+  'tree-keep': ofTree({ args: { path: PATH, hours: ['0', '1'] } }, (world, tree, args) => {
+    const path = existing(tree.contents, args.path)
+    if (path === undefined) return undefined
+    const periodMs = Number(args.hours ?? 1) * 3_600_000
+    const admin = world.cluster.client(args.at).files
+    return {
+      bytes: undefined,
+      async send(files) {
+        await admin.keep(periodMs, { owner: tree.owner })
+        await files.rm(path, { recursive: true })
+        await admin.keep('default', { owner: tree.owner })
+      },
+      apply: () => tree.put(path, undefined, periodMs > 0)
+    }
+  }),
+
   /** Brings back the newest removed version of a path. */
   'tree-restore': ofTree({ args: { path: PATH } }, (_world, tree, args) => {
     const path = existing(tree.removed, args.path)

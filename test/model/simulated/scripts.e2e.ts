@@ -36,6 +36,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster peers=3 disks=2 keep-removed; tree-write item=a full=1; add item=tiny full=all; tree-rm full=all; rm item=tiny full=all; tree-purge full=all',
   'restores and purges one file of a synced folder':
     'cluster keep-removed; sync item=a; sync item=folder; gc; tree-history; tree-history purge; gc; tree-restore; backup',
+  'keeps a removed file after the retention period was set to zero':
+    'cluster; tree-write item=a; tree-keep hours=1; tree-write item=ab; tree-keep hours=0; gc; restart; tree-restore',
   'refuses to roll a name back to a version that is lost':
     'cluster; publish item=chunk keep=2; publish item=folder keep=2; damage item=chunk; deny item=chunk; rollback',
   "updates again from a replaced pin that is also in an owner's trash":
