@@ -112,6 +112,8 @@ describe('the Debian package under systemd', { skip }, () => {
       30_000,
       3000
     )
+    await type('sudo systemctl disable --now quorate-sync.timer')
+    await bed.run('rm /etc/quorate-sync.env /etc/systemd/system/quorate-sync.* /var/lib/systemd/timers/*quorate-sync*')
   })
 
   it('reloads with closed APIs, and refuses to reload an invalid file', async () => {
