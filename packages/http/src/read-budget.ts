@@ -28,8 +28,8 @@ const DEFAULT_BYTES = 80 * MIB
 const KEPT_PART = 7 / 8
 /**
  * When requests must be aborted to free memory, a request that uses at most this much is among the last to be chosen.
- * It loses this protection if its caller has read nothing for `STALLED_MS`. One block of the usual size fits in this
- * amount.
+ * It loses this protection if its caller has read nothing for `STALLED_MS`, or if it is part of a crowd that competes
+ * with a larger request for other content. One block of the usual size fits in this amount.
  */
 const SMALL_BYTES = 300 * 1024
 /**
@@ -205,13 +205,15 @@ export class ReadBudget {
     for (const { root, heldBytes } of this.#shares) byRoot.set(root, (byRoot.get(root) ?? 0) + heldBytes)
     const isCrowd = ({ root, heldBytes }: ReadShare): boolean =>
       byRoot.get(root)! - heldBytes > this.maxBytes * CROWD_PART
+    // On a busy peer, the downloads of a crowd never stall. If their blocks are small, they would all be spared.
+    const hasOutsider = this.#shares.values().some((share) => share.heldBytes > SMALL_BYTES && !isCrowd(share))
     const ranked = Array.from(this.#shares, (share) => {
       // A request that has done much more work than it has sent bytes (its `debt`) waits in the low-priority queue. It
       // therefore keeps its memory for a long time, even if its caller reads promptly. Add that delay to the time for
       // which the request has waited for its caller, so that it is dropped sooner.
       const waitedMs = share.waitedMs(nowMs) + (share.debt > COSTLY_DEBT ? delayOf(share) : 0)
-      const isSpared =
-        share.isRequest && waitedMs < STALLED_MS && (share.heldBytes <= SMALL_BYTES || share.sentBytes > PROVEN_BYTES)
+      const isSmall = share.heldBytes <= SMALL_BYTES && !(hasOutsider && isCrowd(share))
+      const isSpared = share.isRequest && waitedMs < STALLED_MS && (isSmall || share.sentBytes > PROVEN_BYTES)
       const waste = share.heldBytes * (waitedMs + GRACE_MS) * (isCrowd(share) ? CROWD_FACTOR : 1)
       return { share, waitedMs, isSpared, waste }
     }).sort((a, b) => Number(a.isSpared) - Number(b.isSpared) || b.waste - a.waste)

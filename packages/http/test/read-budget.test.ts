@@ -6,11 +6,11 @@ import { ReadBudget, type ReadShare } from '../src/read-budget.ts'
 const MIB = 1024 * 1024
 
 /** A request whose client has read all that was sent. */
-function request(budget: ReadBudget, root: string, headersSent: boolean): ReadShare {
+function request(budget: ReadBudget, root: string, headersSent: boolean, bytes = MIB): ReadShare {
   const socket = { bytesWritten: 0, writableLength: 0, resetAndDestroy: () => undefined }
   const share = budget.open({ req: { socket }, headersSent, once: () => undefined } as unknown as ServerResponse)
   share.root = root
-  share.hold(MIB)
+  share.hold(bytes)
   return share
 }
 
@@ -21,6 +21,17 @@ it('makes room for other content at the cost of a crowd, but not for one more of
   const crowd = Array.from({ length: 16 }, () => request(budget, 'popular', true))
   assert.deepEqual([isDropped(request(budget, 'popular', false)), crowd.some(isDropped)], [true, false])
   assert.deepEqual([isDropped(request(budget, 'other', false)), crowd.some(isDropped)], [false, true])
+})
+
+it('admits and keeps other content beside a crowd that reads small blocks', () => {
+  const budget = new ReadBudget(16 * MIB)
+  const flood = () => Array.from({ length: 64 }, () => request(budget, 'popular', true, MIB / 4))
+  flood()
+  const page = request(budget, 'popular', false, 20_000)
+  const other = request(budget, 'other', false)
+  assert.equal(isDropped(other), false)
+  flood()
+  assert.deepEqual([other, page].map(isDropped), [false, false])
 })
 
 it('breaks no download that keeps up, if they read different content', () => {
