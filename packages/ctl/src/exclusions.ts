@@ -29,7 +29,7 @@ async function readPatterns(path: string): Promise<string> {
   return decodeText(bytes)
 }
 
-/** The patterns on the command line come after those of the files, and so take precedence. */
+/** Returns undefined without patterns. If patterns conflict, `--exclude` overrides `--exclude-from`. */
 export async function readExclusions(args: Arguments): Promise<WalkOptions['excludes']> {
   const texts = [...(await Array.fromAsync(args.all('exclude-from'), readPatterns)), ...args.all('exclude')]
   if (texts.length === 0) return undefined

@@ -79,7 +79,7 @@ export interface TreeUpload extends Disposable {
    * this upload, in a kept DAG, or in the tree.
    *
    * @param releases - roots whose temporary claims end with the change. Those of `keep` in this upload end anyway
-   * @param synced - the destination, if the edits are those of a sync
+   * @param synced - a sync passes its destination path, so that the tree records the result
    */
   commit(edits: readonly TreeEdit[], releases?: readonly CidString[], synced?: string): Promise<TreeVersion>
 }

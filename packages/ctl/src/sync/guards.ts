@@ -16,9 +16,9 @@ export const isBlank = (local: LocalFolder, folder: Folder | undefined): boolean
   folder === undefined || local.entriesOf(folder).every((at) => LEFT_BY_SYSTEM.has(folder.names[at]!))
 
 /**
- * Compares the mounts in the source with those of the last run. Paths are within the source, and end with a slash.
+ * Checks that the last run's mounts still have content. Paths are relative to the source, and end with a slash.
  *
- * @returns in `gone` those that are now empty or missing, and in `mounts` the list for the next run
+ * @returns in `gone` the mounts that are now empty or missing, and in `mounts` the list for the next run
  */
 export function checkMounts(
   local: LocalFolder,
@@ -49,7 +49,7 @@ export function checkMaxDelete(deleted: number, most = Number.POSITIVE_INFINITY)
     )
 }
 
-/** In a terminal, asks before more than half of the destination is deleted. @param files - those of the source */
+/** In a terminal, asks before more than half of the destination is deleted. @param files - the source's file count */
 export async function confirmDeletions(
   { ask }: Io,
   path: string,

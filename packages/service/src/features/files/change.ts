@@ -41,7 +41,7 @@ export interface Change {
   readonly isRewrite?: boolean | undefined
   /** Set if `removed` deletes the buckets whose time has passed. */
   readonly isExpiry?: boolean | undefined
-  /** The destination, if the edits are those of a sync. */
+  /** A sync sets this to its destination path, so that the tree records the result. */
   readonly synced?: string | undefined
 }
 

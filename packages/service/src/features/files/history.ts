@@ -72,7 +72,7 @@ export class History {
   }
 
   /**
-   * Chooses the version to restore: that of the time `atMs`, or else the newest one that differs from the present one.
+   * Chooses the version that was removed at `atMs`. The default is the newest one that differs from the present one.
    * `isSynced` says that it is a version of a synced folder.
    */
   async choose(

@@ -89,7 +89,7 @@ async function contentOf(read: ReadBlock, cid: CidString, signal: AbortSignal, b
  * Returns the entries that record a purge. A purged folder can share most of its files with the tree, as the old
  * destination of a `sync` does. Files that the tree still has at the same path are therefore not recorded.
  *
- * @param versions - the purged versions. If only a part of one is purged, `inner` and `cid` are those of that part.
+ * @param versions - the purged versions. If only a part of one is purged, `inner` is its path and `cid` its CID.
  *   `live` is the CID that the tree has at the same path
  */
 export async function entriesOfPurge(

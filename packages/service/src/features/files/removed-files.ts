@@ -3,8 +3,8 @@
  * `/<expiry>/<escaped path>/<time of removal>`, with both times in milliseconds. The folder of one expiry is a
  * *bucket*, and is deleted as a whole when that time has passed.
  *
- * The folders that syncs have stored, their *results*, are kept in the same way in buckets of their own. Their time is
- * that of the sync (decision 0089).
+ * The folders that syncs have stored, their *results*, are kept in the same way in buckets of their own. A result is
+ * named after the time at which the sync stored it (decision 0089).
  */
 
 import { escapeName, unescapeName } from '@quorate/base/byte-names'
