@@ -10,6 +10,9 @@
  *
  * A late event loop alone never makes a node unfit, and the time for which it was late is subtracted from the disk's.
  * An overloaded machine slows all nodes that run on it, so a hand-over would not help.
+ *
+ * A leader whose timeouts adapt has a higher limit for its disk than a node that might become the leader. With one limit
+ * for both, every burst of writes on an ordinary hard disk would move the leadership.
  */
 
 import type { Health } from '../core/types.ts'
@@ -79,6 +82,8 @@ export interface HealthMonitorInit {
   readonly electionTimeoutMs: number
   /** From the previous call of `tick` to the next, if nothing holds it up. It may change. Milliseconds. */
   readonly tickMs: number
+  /** If it returns a time, the disk makes the node unfit only when several writes take nearly that long. */
+  readonly toleratedWriteMs?: () => number | undefined
   /** @param cause - the measure with the worst score, in words */
   readonly onChanged: (health: Health, cause: string) => void
 }
@@ -156,10 +161,17 @@ export class HealthMonitor {
     return Math.max(this.#writingMs(nowMs), this.#writes.p99)
   }
 
+  #diskScore(nowMs: number): number {
+    const score = this.#diskMs(nowMs) / this.#init.electionTimeoutMs
+    if (score <= DEGRADED_SCORE) return score
+    // The write under way is left out, because the core steps down if that one hangs.
+    return this.#writes.p99 < UNFIT_SCORE * (this.#init.toleratedWriteMs?.() ?? 0) ? DEGRADED_SCORE : score
+  }
+
   #score(nowMs: number): number {
     const { electionTimeoutMs } = this.#init
     return Math.max(
-      this.#diskMs(nowMs) / electionTimeoutMs,
+      this.#diskScore(nowMs),
       Math.min(this.#meanLateMs / (LATE_SHARE * electionTimeoutMs), WORST_LATE_SCORE),
       SPACE_SCORE[this.#space]
     )
@@ -169,7 +181,7 @@ export class HealthMonitor {
     const score = this.#score(nowMs)
     const diskMs = this.#diskMs(nowMs)
     if (score === SPACE_SCORE[this.#space]) return `its disk is ${this.#space === 'none' ? 'full' : 'nearly full'}`
-    if (score === diskMs / this.#init.electionTimeoutMs)
+    if (score === this.#diskScore(nowMs))
       return `its disk is slow: a write takes about ${Math.round(diskMs)} ms`
     return `its processor is overloaded: timers run ${Math.round(this.#meanLateMs)} ms late on average`
   }

@@ -8,6 +8,7 @@ import { errorMessage } from '@quorate/base'
 import type { RaftComponents, RaftInit } from '../api.ts'
 import type { Message } from '../core/messages.ts'
 import { defaultCoreOptions } from '../core/options.ts'
+import { adapts } from '../core/pace.ts'
 import type { CoreInit, Entry, Envelope, Health, Input, LogBase, NodeId, RaftCore } from '../core/types.ts'
 import type { Clock } from '../ports.ts'
 import { checksum } from '../storage/checksum.ts'
@@ -114,6 +115,8 @@ export function makeParts<Result>(
     get tickMs() {
       return ticker.plannedMs
     },
+    toleratedWriteMs: () =>
+      adapts(options) && core.status(clock.now()).role === 'leader' ? options.leaderSilenceMs : undefined,
     onChanged: onHealth
   })
   const writer = new LogWriter({

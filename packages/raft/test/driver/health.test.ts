@@ -14,11 +14,12 @@ class Patient {
   readonly monitor: HealthMonitor
   #finish: (() => void)[] = []
 
-  constructor() {
+  constructor(toleratedWriteMs?: number) {
     this.monitor = new HealthMonitor({
       clock: this.clock,
       electionTimeoutMs: TIMEOUT_MS,
       tickMs: TICK_MS,
+      toleratedWriteMs: () => toleratedWriteMs,
       onChanged: (health, cause) => {
         this.changes.push(health)
         this.causes.push(cause)
@@ -82,6 +83,19 @@ describe('HealthMonitor', () => {
     assert.deepEqual(patient.changes, ['degraded'])
     patient.live(150)
     assert.deepEqual(patient.changes, ['degraded', 'unfit'])
+  })
+
+  it('is only degraded by tolerated writes, and unfit after several longer ones or on a full disk', async () => {
+    const [failing, full] = [new Patient(3000), new Patient(3000)]
+    for (const patient of [failing, full]) {
+      for (const ms of [1000, 1000, 1000, 2900, 1000]) await patient.write(ms)
+      assert.deepEqual(patient.changes, ['degraded'])
+      assert.match(patient.causes[0]!, /its disk is slow/)
+    }
+    for (let i = 0; i < 3; i++) await failing.write(2000)
+    full.monitor.setSpace('none')
+    full.live(TICK_MS)
+    assert.deepEqual([failing.monitor.health, full.monitor.health], ['unfit', 'unfit'])
   })
 
   it('does not change because of one slow write', async () => {
