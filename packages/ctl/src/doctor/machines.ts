@@ -23,7 +23,7 @@ export function slowMachines(facts: Facts): Finding[] {
       : warning(
           'speed',
           `the disk of ${name} is slow: a synced write takes ${syncMs} ms`,
-          'each change waits for such writes. Move the data folder to a faster disk, or stop other programs that use this disk'
+          'each change waits for such writes. Move the data folder to a faster disk, or stop other programs that use this disk. If this peer is the leader, choose a faster one with: quorate-ctl peers transfer NAME'
         )
   )
   const slow = checks.flatMap(({ id = '', name, roundTrips = [] }) =>
