@@ -17,7 +17,7 @@ export const shownBy = {
     'returns a JSON Web Token for a user, which ipfs pin remote can send'
   ],
   health: [
-    'packages/http/test/http-listener.slow.test.ts',
+    'packages/http/test/http-listener.test.ts',
     'requires credentials except for /health and preflight requests'
   ],
   pinning: ['packages/service/test/api/pinning-service/pinning-api.test.ts', 'pins, tells the status, and removes'],

@@ -23,7 +23,7 @@ export const GROUPS: readonly Group[] = [
 
 const RELEASE_TIMEOUT_MS = 2 * 3_600_000
 
-/** A file's name can override the tier of its group. For example, `slow` puts `tracker.slow.test.ts` into `long`. */
+/** A file's name can override the tier of its group. For example, `slow` puts `garbage.slow.test.ts` into `long`. */
 const TIERS_BY_WORD: Readonly<Record<string, readonly Tier[]>> = {
   quick: ['quick'],
   slow: ['long'],
