@@ -4,6 +4,7 @@ import type { QuorateClient } from '@quorate/client'
 import { multihashOf } from '../../packages/ipfs/test/blocks.ts'
 import { decodePlain } from '../../packages/ipfs/test/plain-unixfs.ts'
 import { EMPTY_FOLDER } from './cluster.ts'
+import { readCopies } from './copies.ts'
 import { type Block, sampleOf } from './items.ts'
 import { ALL, type Entry, ONE_COPY } from './model.ts'
 import type { StoredFile, Tree } from './tree.ts'
@@ -21,6 +22,14 @@ export const isOwed = ({ roots }: Tree): boolean => roots.every(({ owed }) => ow
 export function canChange(world: World, tree: Tree, copies = tree.copies): boolean {
   const { takers, peers } = world.cluster
   return isOwed(tree) && takers.length >= minimumOf(world, copies) && peers.every(({ missingDisk }) => !missingDisk)
+}
+
+/** Whether the running peers have every block of the tree. If they do not, a peer that is down has the only copy. */
+export async function isOnRunningPeers(world: World, { roots, copies }: Tree): Promise<boolean> {
+  if (world.cluster.isWhole || minimumOf(world, copies) > 1) return true
+  const blocks = roots.flatMap(({ item }) => item.blocks)
+  const copiesOf = await readCopies(world, blocks)
+  return blocks.every((block) => copiesOf(block).length > 0)
 }
 
 /**

@@ -4,7 +4,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { ApiError, type QuorateClient } from '@quorate/client'
-import { run } from '../../e2e/support/daemon.ts'
+import { run, until } from '../../e2e/support/daemon.ts'
 import { isObtainable } from '../copies.ts'
 import type { Item } from '../items.ts'
 import { ALL } from '../model.ts'
@@ -12,7 +12,7 @@ import { checkOwners, usageOf } from '../owners.ts'
 import { removeFolder } from '../peer.ts'
 import type { Args } from '../script.ts'
 import type { Content, Tree } from '../tree.ts'
-import { canChange, clientFor, followTree, minimumOf } from '../trees.ts'
+import { canChange, clientFor, followTree, isOnRunningPeers, minimumOf } from '../trees.ts'
 import { demandNow, type World } from '../world.ts'
 import { faultOperations } from './faults.ts'
 import { COPIES, FLAG, FULL, ITEM, type Operation, type Operations, PEER, UNDER_GC } from './operation.ts'
@@ -52,6 +52,17 @@ function ofTree({ args, options, ...more }: Partial<Operation>, plan: Plan): Ope
       const change = await plan(world, tree, args)
       const copies = change?.copies ?? tree.copies ?? (maxCopies > 0 ? Math.min(maxCopies, minimumOf(world)) : Infinity)
       if (change === undefined || !canChange(world, tree, copies)) return false
+      if (!(await isOnRunningPeers(world, tree))) {
+        // No change can succeed, and nothing may be given up, because the peer will return.
+        const isMoved = async () => {
+          const { allocations } = await world.cluster.client().allocation(tree.roots.at(-1)!.item.cid)
+          return world.cluster.running.some(({ daemon }) => allocations.includes(daemon.id))
+        }
+        if (world.cluster.setup['quick-repin']) await Promise.allSettled([until('the tree is moved', isMoved, 20_000)])
+        await Promise.allSettled([clientFor(world, tree, args.at).files.repair({ removeLost: true })])
+        await followTree(world, tree)
+        return true
+      }
       const before = usageOf(world, owner ?? '').most
       const mayExceed = quotaBytes > 0 && before + (change.bytes ?? -Infinity) + FOLDER_BYTES > quotaBytes
       const isAccepted = await world.request(false, () =>

@@ -38,6 +38,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster keep-removed; sync item=a; sync item=folder; gc; tree-history; tree-history purge; gc; tree-restore; backup',
   'keeps a removed file after the retention period was set to zero':
     'cluster; tree-write item=a; tree-keep hours=1; tree-write item=ab; tree-keep hours=0; gc; restart; tree-restore',
+  'gives up no file of a tree that repair has moved away from its only holder':
+    'cluster peers=2 client quick-repin; add item=tiny; drain peer=1; tree-copies copies=1; tree-write item=a at=2; undrain peer=1; gc; stop peer=2; tree-write path=/q; restart peer=2',
   'refuses to roll a name back to a version that is lost':
     'cluster; publish item=chunk keep=2; publish item=folder keep=2; damage item=chunk; deny item=chunk; rollback',
   "updates again from a replaced pin that is also in an owner's trash":

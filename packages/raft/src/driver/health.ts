@@ -181,8 +181,7 @@ export class HealthMonitor {
     const score = this.#score(nowMs)
     const diskMs = this.#diskMs(nowMs)
     if (score === SPACE_SCORE[this.#space]) return `its disk is ${this.#space === 'none' ? 'full' : 'nearly full'}`
-    if (score === this.#diskScore(nowMs))
-      return `its disk is slow: a write takes about ${Math.round(diskMs)} ms`
+    if (score === this.#diskScore(nowMs)) return `its disk is slow: a write takes about ${Math.round(diskMs)} ms`
     return `its processor is overloaded: timers run ${Math.round(this.#meanLateMs)} ms late on average`
   }
 

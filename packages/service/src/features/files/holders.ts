@@ -8,8 +8,7 @@ import {
   NotEnoughAllocationsError,
   type PeerIdString
 } from '@quorate/client/api'
-import { LOST_TREE_ADVICE, type TreeCopies } from '@quorate/ports'
-import { nameOfPeer } from '../../cluster/peer-names.ts'
+import type { TreeCopies } from '@quorate/ports'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import { NoRoomError } from '../../pins/allocation/allocate.ts'
 import { holdersIn } from '../../pins/holders.ts'
@@ -19,8 +18,8 @@ import type { StoredTree } from '../../state/stored-tree.ts'
 import type { PeerParts, ServerParts } from '../feature.ts'
 import { measureDag, refuseCopies } from '../owners/index.ts'
 import type { Placement } from './calls.ts'
-import { MAKE_ROOM, MissingCopiesError } from './copies.ts'
-import { describeLoss, findLost, type LossSearch, type LostFile } from './lost-files.ts'
+import { MAKE_ROOM } from './copies.ts'
+import { findLostEverywhere, type LossSearch, type LostFile } from './lost-files.ts'
 
 /**
  * With the replication factor -1, a change needs this many copies. A tree stays writable if one of three peers is down.
@@ -120,24 +119,8 @@ export class TreeHolders {
     }
   }
 
-  /**
-   * Returns the files that all holders lack.
-   *
-   * @param arriving - blocks that are on their way to the holders, and so are not lost
-   * @throws {MissingCopiesError} if only a holder that is down may have a file. It must then not be given up
-   */
-  async findLost(
-    search: LossSearch,
-    arriving: ReadonlySet<CidString>,
-    signal: AbortSignal
-  ): Promise<readonly LostFile[]> {
-    const holders = search.holders.filter((peer) => this.#parts.isAlive(peer))
-    const found = await findLost(this.#parts, { ...search, holders }, signal)
-    const lost = found.filter(({ block }) => !arriving.has(block))
-    const down = search.holders.filter((peer) => !holders.includes(peer)).map((peer) => nameOfPeer(peer))
-    if (lost.length === 0 || down.length === 0) return lost
-    const cause = `${describeLoss(lost[0]!)}, unless it is one that is down: ${down.join(', ')}`
-    throw new MissingCopiesError(`nothing was changed, because ${cause}. ${LOST_TREE_ADVICE}`, [])
+  findLost(search: LossSearch, arriving: ReadonlySet<CidString>, signal: AbortSignal): Promise<readonly LostFile[]> {
+    return findLostEverywhere(this.#parts, search, arriving, signal)
   }
 
   /** Returns the size of a version that has its copies. Storing members are not asked, because they could lie. */

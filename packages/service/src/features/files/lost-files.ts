@@ -7,7 +7,10 @@ import { type AbortOptions, orUndefined, pause } from '@quorate/base'
 import type { CidString, PeerIdString } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError, type TreeEdit } from '@quorate/ipfs'
 import { DAG_PB, fanoutOf, inlineBytes, NodeSet, PbNode, parseCid, statOf, unpackCid } from '@quorate/ipfs/dag'
+import { LOST_TREE_ADVICE } from '@quorate/ports'
+import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { copyStatusOf } from '../../content/upload/copies.ts'
+import { holdersIn, onlyStores } from '../../pins/holders.ts'
 import type { TreeRoots } from '../../state/stored-tree.ts'
 import type { PeerParts } from '../feature.ts'
 import { MAX_LOST_FILES, treeMethods } from './calls.ts'
@@ -186,6 +189,35 @@ export async function findLost(
     files = files.filter(({ block }) => lacking.has(block))
   }
   return files
+}
+
+/**
+ * Like `findLost`, but it also asks the other full members that hold pins. Repair moves a tree away from a peer that is
+ * down even if that peer has the only copy, and the state does not record former holders.
+ *
+ * @param arriving - blocks that are on their way to the holders, and so are not lost
+ * @throws {MissingCopiesError} if only a peer that is down may have a file. It must then not be given up
+ */
+export async function findLostEverywhere(
+  parts: Parameters<typeof findLost>[0] & { readonly isAlive: (peer: PeerIdString) => boolean },
+  search: LossSearch,
+  arriving: ReadonlySet<CidString>,
+  signal: AbortSignal
+): Promise<readonly LostFile[]> {
+  const others = holdersIn(parts.members).flatMap(({ id, storing }) => (storing === undefined ? id : []))
+  const peers = new Set([...search.holders, ...others])
+  const { up = [], down = [] } = Object.groupBy(peers, (peer) => (parts.isAlive(peer) ? 'up' : 'down'))
+  // Only a holder fetches the tree, so the copy of another peer does not show what is missing.
+  if (!search.holders.some((peer) => up.includes(peer) && !onlyStores(parts.members, peer))) return []
+  const found = await findLost(parts, { ...search, holders: up }, signal)
+  const lost = found.filter(({ block }) => !arriving.has(block))
+  if (lost.length === 0 || down.length === 0) return lost
+  const names = down.map((peer) => nameOfPeer(peer)).join(', ')
+  throw new MissingCopiesError(
+    `nothing was changed, because ${describeLoss(lost[0]!)}, unless it is one that is down: ${names}. ${LOST_TREE_ADVICE}. ` +
+      'To give up a peer that will not return, run `quorate-ctl peers rm`',
+    []
+  )
 }
 
 /**

@@ -26,9 +26,17 @@ import type { TreeRoots } from '../../state/stored-tree.ts'
 
 import type { PeerParts } from '../feature.ts'
 import { broughtBy, type Change, type Changed, encodeChange, resultOf } from './change.ts'
+import { MissingCopiesError } from './copies.ts'
 import { History } from './history.ts'
 import type { TreeLink } from './link.ts'
-import { describeLoss, findLost, type LostFile, LostFilesError, removalsOf, unlessLost } from './lost-files.ts'
+import {
+  describeLoss,
+  findLostEverywhere,
+  type LostFile,
+  LostFilesError,
+  removalsOf,
+  unlessLost
+} from './lost-files.ts'
 import { cleanPath, placeOf } from './removed-files.ts'
 import { Rollbacks } from './rollback.ts'
 import { inTurn, openEditor, readBlock } from './tree-reader.ts'
@@ -291,17 +299,21 @@ export class TreeFiles implements FilesApi {
     const { copies, pins, members } = this.#parts
     const top = current.outer ?? current.root
     const repair = async (signal: AbortSignal) => (await (await copies.repairer([top], { signal }))())?.causes ?? []
+    const isAlive = (peer: string): boolean =>
+      members.list().some(({ id, status }) => id === peer && status === 'alive')
     const find = async (signal: AbortSignal): Promise<readonly LostFile[]> => {
       const pin = await pins.get(top)
       const holders = pin === undefined ? [] : holdersOf(pin, holderIds(members))
-      return await findLost(this.#parts, { current, version: current, holders }, signal)
+      const search = { current, version: current, holders }
+      return await findLostEverywhere({ ...this.#parts, isAlive }, search, new Set(), signal)
     }
     try {
       const causes = await unlessLost(repair, find, outer)
       return { causes, lost: causes.length === 0 ? [] : await find(outer).catch(() => []) }
     } catch (error) {
-      if (!(error instanceof LostFilesError)) throw error
-      return { causes: [], lost: error.files }
+      if (error instanceof LostFilesError) return { causes: [], lost: error.files }
+      if (error instanceof MissingCopiesError) return { causes: [error.message], lost: [] }
+      throw error
     }
   }
 

@@ -40,8 +40,8 @@ class Holder {
     id: 'self',
     isAlive: () => true,
     connector: this.connector,
-    members: { list: () => [{ id: 'self' }] },
-    tracker: { status: async () => ({ status: 'pinning' }), versions: { list: () => [] } },
+    members: { list: () => [{ id: 'self', status: 'alive' }] },
+    tracker: { status: async () => ({ status: 'pinning' }), versions: { complete: () => [] } },
     rpc: { call: async (_peer: string, _method: unknown) => ({ status: 'pinning', blocks: [] }) }
   } as unknown as Parameters<typeof findLost>[0]
   readonly queue = new TreeQueue({
