@@ -55,8 +55,8 @@ function ofTree({ args, options, ...more }: Partial<Operation>, plan: Plan): Ope
       if (!(await isOnRunningPeers(world, tree))) {
         // No change can succeed, and nothing may be given up, because the peer will return.
         const isMoved = async () => {
-          const { allocations } = await world.cluster.client().allocation(tree.roots.at(-1)!.item.cid)
-          return world.cluster.running.some(({ daemon }) => allocations.includes(daemon.id))
+          const { pin } = await world.cluster.client().allocation(tree.roots.at(-1)!.item.cid)
+          return world.cluster.running.some(({ daemon }) => pin.allocations.includes(daemon.id))
         }
         if (world.cluster.setup['quick-repin']) await Promise.allSettled([until('the tree is moved', isMoved, 20_000)])
         await Promise.allSettled([clientFor(world, tree, args.at).files.repair({ removeLost: true })])

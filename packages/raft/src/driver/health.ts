@@ -11,8 +11,8 @@
  * A late event loop alone never makes a node unfit, and the time for which it was late is subtracted from the disk's.
  * An overloaded machine slows all nodes that run on it, so a hand-over would not help.
  *
- * A leader whose timeouts adapt has a higher limit for its disk than a node that might become the leader. With one limit
- * for both, every burst of writes on an ordinary hard disk would move the leadership.
+ * A leader whose timeouts adapt has a higher limit for its disk than a node that might become the leader. With one
+ * limit for both, every burst of writes on an ordinary hard disk would move the leadership.
  */
 
 import type { Health } from '../core/types.ts'
