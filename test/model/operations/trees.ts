@@ -220,7 +220,10 @@ export const treeOperations: Operations = {
       bytes: undefined,
       async send(files) {
         await files.purge(file)
-        demandNow((await Array.fromAsync(files.removed(file))).length === 0, 'surplus', `${file} was not purged`)
+        for (const top of [file, '/']) {
+          const listed = await Array.fromAsync(files.removed(top), ({ path }) => path)
+          demandNow(!listed.includes(file), 'surplus', `${file} is listed in ${top} after its purge`)
+        }
       },
       apply: () => tree.removed.set(path, new Map([...saved!].filter(([rest]) => rest !== '/.hidden')))
     }

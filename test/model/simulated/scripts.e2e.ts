@@ -36,6 +36,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster peers=3 disks=2 keep-removed; tree-write item=a full=1; add item=tiny full=all; tree-rm full=all; rm item=tiny full=all; tree-purge full=all',
   'restores and purges one file of a synced folder':
     'cluster keep-removed; sync item=a; sync item=folder; gc; tree-history; tree-history purge; gc; tree-restore; backup',
+  'does not list a restored file of a synced folder as removed':
+    'cluster keep-removed; sync item=ab; sync item=ab; tree-restore; tree-history purge',
   'keeps a removed file after the retention period was set to zero':
     'cluster; tree-write item=a; tree-keep hours=1; tree-write item=ab; tree-keep hours=0; gc; restart; tree-restore',
   'gives up no file of a tree that repair has moved away from its only holder':

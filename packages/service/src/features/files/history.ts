@@ -19,10 +19,17 @@ type HistoryComponents = Pick<PeerParts, 'connector' | 'denyList'>
 /** A saved version of a path or of a folder above it. `rest` leads from that folder to the path. */
 export type Enclosing = RemovedFile & { readonly rest: string }
 
+/** This many look-ups share an editor, and so the folders that it has read. */
+const LOOK_UPS = 200
+
 const isResult = ({ untilMs }: RemovedFile): boolean => isOfResults(untilMs)
 
 function unlessDenied(error: unknown): undefined {
   if (errorCode(error) !== 'denied') throw error
+}
+
+function unlessBadPath(error: unknown): undefined {
+  if (!(error instanceof TreeEditError)) throw error
 }
 
 /** All paths must be clean. */
@@ -31,6 +38,8 @@ export class History {
   readonly #record: TreeRecord
   readonly #signal: AbortSignal
   readonly #saved: RemovedFiles
+  /** Reading a lost block takes seconds, so a listing tries that only once. */
+  #isPresentReadable = true
 
   constructor(components: HistoryComponents, record: TreeRecord, signal: AbortSignal) {
     this.#parts = components
@@ -49,26 +58,54 @@ export class History {
     for (const path of folders) yield* this.#listInside(path, path === top)
   }
 
-  /** Yields the files that each version of a folder has lost to the next one. @param isAsked - also looks above it */
+  /**
+   * Yields the files that each version of a folder has lost to the next one. Like a purge, it leaves out those that the
+   * tree has again.
+   *
+   * @param isAsked - also looks above the folder
+   */
   async *#listInside(path: string, isAsked: boolean): AsyncGenerator<RemovedFile> {
     const all = (await this.#enclosing(path)).filter(({ rest }) => isAsked || rest === '')
     const results = new Map(all.filter(isResult).map((one) => [`${one.removedAtMs}${one.path}`, one]))
-    let next = all.length === 0 ? undefined : await this.#present(path)
+    const present = all.length === 0 ? undefined : await this.#present(path)
+    let next = present
     for (const version of all.filter((one) => !isResult(one))) {
       const { removedAtMs, untilMs, rest } = version
       const cid = await this.#inside(version).catch(unlessDenied)
       let newer = next
       next = cid
-      if (cid === undefined || cid === newer) continue
+      if (cid === undefined || cid === newer || cid === present) continue
       if (rest !== '') yield { path, cid, removedAtMs, untilMs }
       // Other changes may have followed a sync, and their files are saved under their own paths.
       const result = results.get(`${removedAtMs}${version.path}`)
       if (result !== undefined) newer = await this.#inside(result).catch(unlessDenied)
       if (newer === undefined) continue
-      for (const entry of (await this.#withEditor(false, (editor) => editor.replaced([cid, newer]))).entries)
+      const { entries } = await this.#withEditor(false, (editor) => editor.replaced([cid, newer]))
+      for await (const entry of present === undefined || present === newer ? entries : this.#notIn(present, entries))
         if (entry.path !== '')
           yield { path: (path === '/' ? '' : path) + entry.path, cid: entry.cid, removedAtMs, untilMs }
     }
+  }
+
+  /** Yields the entries that a folder lacks, has with other content, or cannot show because it has lost blocks. */
+  async *#notIn<T extends Pick<RemovedFile, 'path' | 'cid'>>(
+    folder: CidString,
+    entries: readonly T[]
+  ): AsyncGenerator<T> {
+    let at = 0
+    const nextAbsent = async (editor: ThreadEditor): Promise<T[]> => {
+      const [files, absent] = [editor.fork(folder), [] as T[]]
+      for (const entry of entries.slice(at, at + LOOK_UPS))
+        if ((await files.linkAt(entry.path || '/').catch(unlessBadPath))?.cid !== entry.cid) absent.push(entry)
+      return absent
+    }
+    for (; at < entries.length && this.#isPresentReadable; at += LOOK_UPS)
+      yield* await this.#withEditor(true, nextAbsent).catch(() => {
+        this.#signal.throwIfAborted()
+        this.#isPresentReadable = false
+        return entries.slice(at, at + LOOK_UPS)
+      })
+    yield* entries.slice(at)
   }
 
   /**
@@ -155,12 +192,8 @@ export class History {
   }
 
   async #inside({ cid, rest }: Pick<Enclosing, 'cid' | 'rest'>, readsDenied = false): Promise<CidString | undefined> {
-    try {
-      return rest === '' ? cid : (await this.#withEditor(readsDenied, (editor) => editor.fork(cid).linkAt(rest)))?.cid
-    } catch (error) {
-      if (!(error instanceof TreeEditError)) throw error
-      return undefined
-    }
+    if (rest === '') return cid
+    return (await this.#withEditor(readsDenied, (editor) => editor.fork(cid).linkAt(rest)).catch(unlessBadPath))?.cid
   }
 
   #withEditor<T>(readsDenied: boolean, use: (editor: ThreadEditor) => Promise<T>): Promise<T> {
