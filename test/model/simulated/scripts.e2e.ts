@@ -38,6 +38,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster keep-removed; sync item=a; sync item=folder; gc; tree-history; tree-history purge; gc; tree-restore; backup',
   'does not list a restored file of a synced folder as removed':
     'cluster keep-removed; sync item=ab; sync item=ab; tree-restore; tree-history purge',
+  'does not tell a new client of a member that was just removed':
+    'cluster peers=2 client; add item=a; rebuild; sync item=ab at=2 checksum',
   'keeps a removed file after the retention period was set to zero':
     'cluster; tree-write item=a; tree-keep hours=1; tree-write item=ab; tree-keep hours=0; gc; restart; tree-restore',
   'gives up no file of a tree that repair has moved away from its only holder':

@@ -255,8 +255,11 @@ function createDirectory({ members, monitor }: FollowComponents): () => RowMembe
   let current: RowMembers = []
   let text = ''
   let checkedMs = Number.NEGATIVE_INFINITY
+  let listed: ReturnType<Members['list']> | undefined
   return () => {
-    if (performance.now() - checkedMs < FOLLOW_INTERVAL_MS / 2) return current
+    // Only the metrics may be out of date. A client must not be told of a member that was removed before it asked.
+    if (members.list() === listed && performance.now() - checkedMs < FOLLOW_INTERVAL_MS / 2) return current
+    listed = members.list()
     checkedMs = performance.now()
     // Clients receive no metrics, so the server passes on what the most recent leader has reported about other
     // datacenters.
@@ -267,7 +270,7 @@ function createDirectory({ members, monitor }: FollowComponents): () => RowMembe
         .sort((a, b) => a.receivedAtMs - b.receivedAtMs)
         .at(-1)
     )
-    const next = members.list().map((member) => {
+    const next = listed.map((member) => {
       const farAddresses =
         remote?.peer === member.id ? readRemoteMetric(remote.value).slice(0, MAX_REMOTE_ADDRESSES) : []
       return {
