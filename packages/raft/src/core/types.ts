@@ -188,7 +188,7 @@ export interface CoreOptions {
   readonly longestTimeoutMs?: number | undefined
   /**
    * A leader is replaced, or steps down, only after a silence of at least this length. That does not apply if the stream to the leader broke. If
-   * it is set and the timeouts may grow, a leader also stays while its writes take less than about two thirds of this time.
+   * `longestTimeoutMs` is set too, a slow disk makes a leader hand over only once several writes take most of this time.
    *
    * @default electionTimeoutMs
    */

@@ -82,7 +82,7 @@ export interface HealthMonitorInit {
   readonly electionTimeoutMs: number
   /** From the previous call of `tick` to the next, if nothing holds it up. It may change. Milliseconds. */
   readonly tickMs: number
-  /** If it returns a time, the disk makes the node unfit only when several writes take nearly that long. */
+  /** Returns the higher limit for a leader's writes in milliseconds, or undefined if the usual limit applies. */
   readonly toleratedWriteMs?: () => number | undefined
   /** @param cause - the measure with the worst score, in words */
   readonly onChanged: (health: Health, cause: string) => void
