@@ -127,6 +127,19 @@ describe('three servers', () => {
         await t.test(JSON.stringify(conditions), async () => void (await simulate(seed, () => mixed(conditions))))
     })
 
+  it('hand the leadership to a server with a slow disk if they are asked to, while they take changes', async () => {
+    await simulate(1, async () => {
+      const daemons = await bootstrapCluster(3)
+      const leader = await leaderOf(daemons)
+      const slow = daemons.find((daemon) => daemon !== leader)!
+      slowDown([slow], { syncMs: 1000, roundTripMs: 0, count: 1 })
+      await useAll(daemons)
+      const [{ code, stdout }] = await Promise.all([leader.ctl('peers', 'transfer', slow.name), useAll(daemons)])
+      assert.equal(code, 0, stdout)
+      assert.match(slow.log, new RegExp(`role=leader term=${termOf(leader)}`))
+    })
+  })
+
   it('have a doctor that names the slow disk and the slow link', async () => {
     await simulate(1, async () => {
       const daemons = await bootstrapCluster(3)

@@ -25,11 +25,16 @@ import { peersOf } from './member-names.ts'
 import type { RaftConsensus } from './raft-consensus.ts'
 
 /**
- * Maximum number of attempts to transfer leadership. Under a heavy write load, even a healthy successor may need more
- * than one attempt to catch up with the log. The leader accepts no writes during an attempt, so each attempt leaves
- * less to catch up on.
+ * A transfer to a peer that responds is attempted at least this often. Under a heavy write load, even a healthy
+ * successor may need more than one attempt to catch up with the log. The leader accepts no writes during an attempt, so
+ * each attempt leaves less to catch up on.
  */
-const MAX_ATTEMPTS = 5
+const LEAST_ATTEMPTS = 5
+/**
+ * The attempts also continue for this long. Their length fits the leader's disk, but a successor with a slower disk
+ * needs several syncs for the last entries and its vote. Writes wait meanwhile, by default for up to 15 s.
+ */
+const PATIENCE_MS = 8_000
 /**
  * A transfer is not retried if its target has not responded for this long. A busy peer may take a second to respond.
  */
@@ -150,6 +155,7 @@ export class Leadership implements Servers {
       if (suffrage !== 'voter') throw refused(to, whyNot[suffrage])
       node = config.voters.find((name) => peerOf(name) === to)
     }
+    const untilMs = performance.now() + PATIENCE_MS
     for (let attempt = 1; ; attempt++) {
       try {
         await raft.transferLeadership(node, { signal })
@@ -159,7 +165,8 @@ export class Leadership implements Servers {
         // This peer has stepped down, so an election is under way. The error makes `transfer` retry and wait for the
         // result.
         if (isLate && raft.status().role !== 'leader') throw new NotLeaderError(raft.status().leader)
-        if (!isLate || attempt === MAX_ATTEMPTS || !this.#answers(node)) throw translate(error, to)
+        const isOver = attempt >= LEAST_ATTEMPTS && performance.now() >= untilMs
+        if (!isLate || isOver || !this.#answers(node)) throw translate(error, to)
       }
     }
   }

@@ -104,7 +104,7 @@ describe('a transfer of leadership', () => {
     assert.deepEqual(raft.asked, ['b#00000002'])
   })
 
-  it('is retried while the peer answers, because it may need longer for the rest of the log', async () => {
+  it('is retried while the peer answers, because it may need longer for the rest of the log', async (t) => {
     const { raft, leadership } = setUp('a')
     const late = named('ProposalRefusedError', { reason: 'transfer-failed' })
     raft.progress = [{ id: 'c', lastContactAgoMs: 10 } as PeerStatus]
@@ -115,8 +115,13 @@ describe('a transfer of leadership', () => {
     assert.equal(await leadership.transfer('c'), 'c')
     raft.setLeader('a')
     raft.onTransfer = () => Promise.reject(late)
+    let attemptMs = 3000
+    t.mock.method(performance, 'now', () => raft.asked.length * attemptMs)
     await assert.rejects(leadership.transfer('c'), { code: 'transfer-failed' })
     assert.equal(raft.asked.length, 3 + 5)
+    attemptMs = 500
+    await assert.rejects(leadership.transfer('c'), { code: 'transfer-failed' })
+    assert.equal(raft.asked.length, 3 + 5 + 16)
   })
 
   it('waits for the result of the election that it has begun', async () => {
