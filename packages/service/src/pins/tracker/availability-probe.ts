@@ -9,10 +9,10 @@
  * The probe asks about newly queued pins first, and then works through the rest of the queue (the "older" pins).
  */
 
-import { Backoff, BoundedMap, Tasks, untilBeat } from '@quorate/base'
+import { Backoff, BoundedMap, Tasks, untilBeat, Wakeup } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { pauseOn, type TrackerClock } from '../../node/clock.ts'
+import type { TrackerClock } from '../../node/clock.ts'
 import type { OperationStore, Update } from './operation-store.ts'
 import { TRIAL_MS } from './run.ts'
 import type { Runner } from './runner.ts'
@@ -65,6 +65,8 @@ export class AvailabilityProbe {
   readonly #new = new BoundedMap<string, CidString>(MAX_NEW)
   /** Whether the previous request about new pins found any of them available. */
   #isNewNear = false
+  #lastNewAtMs = 0
+  readonly #pause = new Wakeup()
   /**
    * The probe's position in its pass through the whole queue: the ID of the last pin that it has read. The next request
    * continues after this ID.
@@ -87,10 +89,17 @@ export class AvailabilityProbe {
 
   /** Keeps the list of new pins up to date. Must be called after each write to the operation store. */
   written(updates: readonly Update[]): void {
+    const { clock, runner } = this.#components
+    const [nowMs, previousAtMs] = [clock.elapsed(), this.#lastNewAtMs]
     for (const { id, before, after } of updates) {
       if (after.operation?.kind !== 'pin') this.#new.delete(id)
-      else if (before.operation?.kind !== 'pin') this.#new.set(id, after.operation.pin.cid)
+      else if (before.operation?.kind !== 'pin') {
+        this.#new.set(id, after.operation.pin.cid)
+        this.#lastNewAtMs = nowMs
+      }
     }
+    // The pause limits the requests during a flood of pins. A pin that follows a quiet time need not wait for its end.
+    if (this.#lastNewAtMs - previousAtMs >= PAUSE_MS && runner.isHeldUp) this.#pause.wake()
   }
 
   async #probe(): Promise<void> {
@@ -100,7 +109,9 @@ export class AvailabilityProbe {
       if (runner.isHeldUp && runner.preferredCount <= MAX_PREFERRED) await this.#askBoth().catch(() => undefined)
       // A pin that starts now cannot hold up the runner before `TRIAL_MS` has passed.
       const isIdle = this.#new.size === 0 && !runner.isHeldUp
-      await pauseOn(clock, isIdle ? untilBeat(TRIAL_MS) : PAUSE_MS, this.#tasks.signal)
+      const cancel = clock.after(isIdle ? untilBeat(TRIAL_MS) : PAUSE_MS, () => this.#pause.wake())
+      await this.#pause.wait(undefined, this.#tasks.signal)
+      cancel()
     }
   }
 

@@ -18,7 +18,8 @@
  * again. A process crash loses nothing, because the kernel already has the written data. A system crash may lose some
  * writes, so the schedule is rebuilt after one. A lost `/h/` key cannot be rebuilt if its pin was removed meanwhile,
  * and the copy would then stay forever. Each new `/h/` key is therefore synced in the background, while the node pins
- * the CID. `own-copies.ts` syncs the `/k/` keys that it writes for the same reason.
+ * the CID. While more batches are waiting, the sync waits for the last of them, or for the first pin that completes.
+ * `own-copies.ts` syncs the `/k/` keys that it writes for the same reason.
  *
  * Completed operations are deleted from the start of a lane, but LevelDB keeps deleted keys for a while. A read that
  * began at the start of the lane would have to skip all of them, so `lane-queue.ts` continues where its last read
@@ -154,7 +155,10 @@ export class OperationStore {
    * Called with the error when writes start to fail, and without an argument when they succeed again. Must not throw.
    */
   onFailing: (error?: unknown) => void = () => undefined
+  /** Whether many more changes are waiting to be written. A sync would delay them. */
+  isBehind: () => boolean = () => false
   #isFailing = false
+  #needsSync = false
   #isSyncQueued = false
   readonly #store: LevelDatastore
   readonly #reads: ShortReads
@@ -312,7 +316,9 @@ export class OperationStore {
       this.#queues.get(lane)?.changed(key, stored)
       if (isNew && !background.has(stored!.id)) this.#remember(lane, stored!.id)
     }
-    if (updates.some(({ before, after }) => after.held && !before.held)) this.#syncSoon()
+    this.#needsSync ||= updates.some(({ before, after }) => after.held && !before.held)
+    const hasNewCopy = updates.some(({ after }) => after.held && after.operation === undefined)
+    if (this.#needsSync && (hasNewCopy || !this.isBehind())) this.#syncSoon()
     this.onWritten(updates)
   }
 
@@ -327,6 +333,7 @@ export class OperationStore {
     // If the disk fails or is full, the next write reports it.
     this.exclusive(() => {
       this.#isSyncQueued = false
+      this.#needsSync = false
       return this.sync()
     }).catch(() => undefined)
   }

@@ -263,6 +263,7 @@ export class LocalPinTracker implements PinTracker {
       this.#awaited.written(updates)
       this.#tellFollowers(updates)
     }
+    store.isBehind = () => this.#inbox.length >= DRAIN_CHANGES
     this.#parts = { store, runner, availability, status, kept, versions, checks, comparisons }
     runner.start()
     void kept.releaseAll()

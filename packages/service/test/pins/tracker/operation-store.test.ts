@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { decideOnChange, decideOnCompare } from '../../../src/pins/tracker/decide.ts'
 import { queuedOperation, type TrackerConfig } from '../../../src/pins/tracker/operation.ts'
-import { idOf, OperationStore } from '../../../src/pins/tracker/operation-store.ts'
+import { type Entry, idOf, OperationStore } from '../../../src/pins/tracker/operation-store.ts'
 import { temporaryFolder, testPin } from '../../state/fixtures.ts'
 
 const config: TrackerConfig = {
@@ -34,6 +34,28 @@ describe('the operations of a killed process', () => {
     assert.deepEqual([again.heldCount, again.count, again.pinCount], [3, 2, 2])
     assert.equal((await again.next('fresh-priority', () => false))?.id, updates[1]!.id)
     await again.close()
+  })
+})
+
+describe('the record of a new copy', () => {
+  it('is synced after the last waiting batch, or as soon as a copy is complete', async (t) => {
+    const store = await OperationStore.open(join(await temporaryFolder(t), 'store'), config)
+    t.after(() => store.close())
+    const sync = t.mock.method(store, 'sync')
+    const none = { operation: undefined, held: false }
+    const queued = (number: number) => ({ operation: queuedOperation('pin', testPin(number), 0), held: true })
+    const syncsAfter = async (number: number, before: Entry = none, after: Entry = queued(number)) => {
+      await store.exclusive(() => store.write([{ id: idOf(testPin(number).cid), before, after }]))
+      return await store.exclusive(async () => sync.mock.callCount())
+    }
+    assert.equal(await syncsAfter(1), 1)
+    store.isBehind = () => true
+    assert.equal(await syncsAfter(2), 1)
+    assert.equal(await syncsAfter(2, queued(2), { operation: undefined, held: true }), 2)
+    assert.equal(await syncsAfter(3), 2)
+    store.isBehind = () => false
+    assert.equal(await syncsAfter(1, queued(1), none), 3)
+    assert.equal(await syncsAfter(3, queued(3), none), 3)
   })
 })
 

@@ -414,6 +414,11 @@ describe('content without a provider', () => {
     await peer.settle()
     await peer.clock.advance(700)
     assert.equal(await peer.statusOf(cid), 'pinned')
+    // A single pin does not even wait for the next periodic search.
+    await peer.clock.advance(1_000)
+    const single = peer.pin(1_001)
+    await peer.settle()
+    assert.equal(await peer.statusOf(single), 'pinned')
   })
 
   it('does not delay other content after a restart while the IPFS node is starting', async (t) => {
