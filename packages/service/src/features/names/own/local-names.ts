@@ -70,6 +70,8 @@ export interface LocalNamesComponents {
 }
 
 export class LocalNames implements OwnNames {
+  /** Called before the removal of a name is acknowledged. Must not reject. */
+  onRemoved: (id: string, options: AbortOptions) => Promise<void> = async () => undefined
   readonly #parts: LocalNamesComponents
 
   constructor(components: LocalNamesComponents) {
@@ -129,6 +131,7 @@ export class LocalNames implements OwnNames {
     await this.#beforeChange(options)
     const name = this.#find(which)
     await this.#commit({ kind: 'name-remove', id: name.id }, options)
+    await this.onRemoved(ownedId(name), options)
     return describeName(name)
   }
 

@@ -147,10 +147,12 @@ export class LocalVersions implements VersionStore {
   /**
    * Cleans up on the leader. It unpins staged content that was never published and retired content that no name points
    * to any more. It also stops tracking the versions of names that were removed.
+   *
+   * @param ids - the series to clean up, by default all
    */
-  async tidy(call: AbortOptions): Promise<void> {
+  async tidy(call: AbortOptions, ids?: readonly string[]): Promise<void> {
     const { state } = this.#writer
-    for (const id of state.series().keys()) {
+    for (const id of ids ?? state.series().keys()) {
       const change = () => {
         const series = this.#tidied(state.series().get(id))
         return series && { series }

@@ -22,6 +22,8 @@ export function createSeries(
     (owner === undefined ? api : api.ofOwner(owner)).copiesOf(cid, call)
   const { measure, stop } = measuredFollows(api)
   const versions = new LocalVersions(writer, ownNames, config.cluster.keepRemovedMs > 0)
+  // A name that is restored at once must not find its old list. If this fails, the leader removes the list later.
+  ownNames.onRemoved = (id, call) => versions.tidy(call, [id]).catch(() => undefined)
   const follows = new LocalFollows({
     writer,
     names: resolver,
