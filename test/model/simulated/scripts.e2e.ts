@@ -38,6 +38,12 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster keep-removed; sync item=a; sync item=folder; gc; tree-history; tree-history purge; gc; tree-restore; backup',
   'does not list a restored file of a synced folder as removed':
     'cluster keep-removed; sync item=ab; sync item=ab; tree-restore; tree-history purge',
+  'restores the saved versions of a name that was just removed':
+    'cluster; publish item=a keep=2; publish item=ab keep=2; backup names; publish item=a keep=1; name-rm; restore-backup names',
+  'erases a shard that an earlier erasure has left for a file in the trash':
+    'cluster keep-removed; add item=ab shard; rm item=ab; add item=a shard; erase item=a; add item=ab shard; erase item=ab',
+  'keeps a shard that erased content shares with a file in the trash':
+    'cluster keep-removed; add item=ab shard; rm item=ab; add item=a shard; erase item=a; gc; restore item=ab',
   'does not tell a new client of a member that was just removed':
     'cluster peers=2 client; add item=a; rebuild; sync item=ab at=2 checksum',
   'keeps a removed file after the retention period was set to zero':

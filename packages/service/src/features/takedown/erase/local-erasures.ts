@@ -28,6 +28,15 @@ const COMMAND_CHARACTERS = 512 * 1024
 type LocalErasuresComponents = Pick<PeerParts, 'connector'> &
   Pick<ServerParts, 'raft' | 'consensus' | 'state' | 'pins' | 'shards'>
 
+interface Removals {
+  readonly endings: ClaimRemoval[]
+  /**
+   * For each erased root, the shards that another root in the trash also needs. They are not erased, but move to the
+   * trash, as they do after an ordinary unpin.
+   */
+  readonly shared: readonly (readonly [root: CidString, shards: readonly Pin[]])[]
+}
+
 export class LocalErasures implements ErasureLog {
   readonly #parts: LocalErasuresComponents
 
@@ -37,7 +46,7 @@ export class LocalErasures implements ErasureLog {
 
   async begin(request: DenialRequest, roots: readonly CidString[], call: AbortOptions): Promise<void> {
     checkDenial({ ...request, reason: request.reason || 'none' })
-    const [endings] = await this.#endingsOf(roots, [], call)
+    const [endings] = split((await this.#endingsOf(roots, [], call)).endings)
     await commitDenial(
       this.#parts,
       { kind: 'erase-begin', denial: newDenial(request, clusterClock.now()), endings },
@@ -58,8 +67,12 @@ export class LocalErasures implements ErasureLog {
     // Shards that were imported are at first claimed by the operators instead of by their roots. Transfer those claims
     // to the roots now. Otherwise removing a root's claims would leave its shards pinned.
     if (roots.length > 0) await this.#parts.shards.settle(call)
-    for (const endings of await this.#endingsOf(roots, shards, call))
-      await commitDenial(this.#parts, { kind: 'erase', erased, endings, ...how }, call)
+    const { endings: all, shared } = await this.#endingsOf(roots, shards, call)
+    for (const endings of split(all)) await commitDenial(this.#parts, { kind: 'erase', erased, endings, ...how }, call)
+    for (const [root, list] of shared) await this.#parts.shards.finish(root, list, { ...call, by: 'erase' })
+    // The peers may have wiped while those shards were still pinned, so they must look again.
+    if (shared.length > 0)
+      await commitDenial(this.#parts, { kind: 'erase', erased, endings: [], ...how, isRepeat: true }, call)
     return this.#parts.state.denials.all.get(hashOfCid(erased))?.erasedIndex ?? 0
   }
 
@@ -78,19 +91,14 @@ export class LocalErasures implements ErasureLog {
   /**
    * Lists the claims that an erasure must remove for the roots in `found`.
    *
-   * @returns the removals, split into one list for each command. There is always at least one list
    * @throws {ApiError} `pin-protected`
    */
-  async #endingsOf(
-    found: readonly CidString[],
-    uploaded: readonly CidString[],
-    call: AbortOptions
-  ): Promise<[ClaimRemoval[], ...ClaimRemoval[][]]> {
+  async #endingsOf(found: readonly CidString[], uploaded: readonly CidString[], call: AbortOptions): Promise<Removals> {
     const { raft, state, pins } = this.#parts
     await pins.refresh('linearizable', call)
     requireDenials(raft)
     const roots = new Set(found)
-    const endings = await this.#withSharded(roots, uploaded, call)
+    const { endings, shared } = await this.#withSharded(roots, uploaded, call)
     for (const cid of roots) {
       const { claims = [] } = (await state.claims(cid)) ?? {}
       for (const owner of new Set(claims.flatMap(({ claimant }) => ownerOf(claimant) ?? [])))
@@ -106,7 +114,7 @@ export class LocalErasures implements ErasureLog {
     for (const cid of new Set(endings.map((ending) => ending.cid)))
       if ((await state.withEntry(cid)).pin?.protected === true)
         throw new ApiError('pin-protected', protectedMessage(cid))
-    return split(endings)
+    return { endings, shared }
   }
 
   /**
@@ -117,11 +125,7 @@ export class LocalErasures implements ErasureLog {
    * @returns the removals for the other shards of the sharded roots. Those shards must be removed too, because they may
    *   contain descendants of the erased block
    */
-  async #withSharded(
-    roots: Set<CidString>,
-    uploaded: readonly CidString[],
-    call: AbortOptions
-  ): Promise<ClaimRemoval[]> {
+  async #withSharded(roots: Set<CidString>, uploaded: readonly CidString[], call: AbortOptions): Promise<Removals> {
     const { state, shards } = this.#parts
     const endings = uploaded.map((cid): ClaimRemoval => ({ cid, claimant: UPLOAD }))
     /** The sharded roots whose shards must be purged from the trash, including roots that are not pinned any more. */
@@ -136,7 +140,7 @@ export class LocalErasures implements ErasureLog {
       for (const shard of (claimOf(claimed, UPLOAD) && (await this.#shardsOf(claimed.pin, call))) ?? [])
         endings.push({ cid: shard.cid, claimant: UPLOAD })
     }
-    if (marks.size + endings.length === 0) return []
+    if (marks.size + endings.length === 0) return { endings, shared: [] }
     const lists: [root: CidString, shards: readonly Pin[] | undefined][] = []
     for await (const page of state.trashPages(call))
       for (const { pin, removedAtMs } of page) {
@@ -159,10 +163,11 @@ export class LocalErasures implements ErasureLog {
     for (const [root, list = []] of lists.filter(([root]) => roots.has(root)))
       for (const { cid, metadata } of list)
         if (!isInDoubt || SHARD_OF in metadata) endings.push({ cid, claimant: rootClaimant(root) })
-    // Do not erase a shard that is also needed by a root in the trash that is not being erased. The leader later moves
-    // such a shard to the trash, as it does after an ordinary unpin.
     const needed = new Set(others.flatMap(([, list = []]) => list.map(({ cid }) => cid)))
-    return endings.filter(({ cid }) => !needed.has(cid))
+    const shared = lists
+      .map(([root, list = []]) => [root, list.filter(({ cid }) => needed.has(cid))] as const)
+      .filter(([root, list]) => roots.has(root) && list.length > 0)
+    return { endings: endings.filter(({ cid }) => !needed.has(cid)), shared }
   }
 
   async #shardsOf(root: Pin, call: Parameters<typeof listShards>[2]): Promise<readonly Pin[] | undefined> {
@@ -175,6 +180,7 @@ export class LocalErasures implements ErasureLog {
   }
 }
 
+/** Returns one list for each command. There is always at least one list. */
 function split(endings: readonly ClaimRemoval[]): [ClaimRemoval[], ...ClaimRemoval[][]] {
   const lists: [ClaimRemoval[], ...ClaimRemoval[][]] = [[]]
   let characters = 0
