@@ -541,6 +541,7 @@ export class BlockStore {
   }
 
   async #packToWrite(bytes: number): Promise<PackWriter> {
+    if (this.origin.isUnsaved) await this.origin.claimUpTo(0)
     if (this.#newest !== undefined && !this.packs.accepts(this.#newest.number, bytes)) this.#beginPack()
     if (this.#newest !== undefined) this.lookAt(this.#newest.number)
     if (this.#newest?.isUnlinked === true) this.#beginPack()

@@ -20,6 +20,8 @@ export class PackOrigin {
    * accepted them.
    */
   unknown: string | undefined
+  /** True if the last `claimUpTo` has failed. It should then be repeated, because the index may be lost too. */
+  isUnsaved = false
   readonly #folder: string
   readonly #lastFile: string
   readonly #note: string
@@ -100,6 +102,7 @@ export class PackOrigin {
    */
   async claimUpTo(last: number): Promise<void> {
     this.#last = Math.max(last, Number.isFinite(this.#last) ? this.#last : 0)
+    this.isUnsaved = false
     await this.#changing
       .run(async () => {
         const wanted = this.#last
@@ -107,6 +110,8 @@ export class PackOrigin {
         await replaceFile(this.#lastFile, `${wanted}\n`, { mode: 0o600 })
         this.#saved = wanted
       })
-      .catch(() => undefined)
+      .catch(() => {
+        this.isUnsaved = true
+      })
   }
 }

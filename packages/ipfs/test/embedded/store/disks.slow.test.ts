@@ -272,6 +272,19 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     await assert.rejects(gc(), UNKNOWN)
   })
 
+  it('needs no word after the loss of its index if the number of a pack was saved only at a later write', async () => {
+    await start()
+    const file = join(root, 'node/packs.last')
+    await rename(file, `${file}.aside`)
+    await mkdir(file)
+    await add()
+    await rm(file, { recursive: true })
+    await rename(`${file}.aside`, file)
+    await add()
+    await restart(['node/index'])
+    assert.deepEqual(await gc(), [])
+  })
+
   it('needs no word for the folder of an earlier release, also without its index', async () => {
     await addSplit()
     for (const lost of [['node/packs.last'], ['node/packs.last', 'node/index'], ['node/index']]) {
