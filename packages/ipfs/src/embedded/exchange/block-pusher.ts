@@ -100,6 +100,7 @@ export class BlockPusher {
   readonly #startMs = performance.now()
   #progressAtMs = this.#startMs
   #isFinishing = false
+  #hasEnded = false
   readonly #changed = new Wakeup()
   readonly #deliveries = new Semaphore(CONCURRENT_CALLS)
   readonly #usesReserve: boolean
@@ -206,11 +207,18 @@ export class BlockPusher {
    * unless a pin protects them.
    */
   end(): void {
+    this.#hasEnded = true
     for (const target of this.#targets) {
       this.#clear(target)
       target.isGivenUp = true
-      this.#components.rpc.call(target.node, 'end', this.#id, { timeoutMs: CALL_TIMEOUT_MS }).catch(() => undefined)
+      this.#sendEnd(target)
     }
+  }
+
+  /** Waits for the last message, because blocks that arrive after the end would open the upload again. */
+  #sendEnd({ node, calls }: Target): void {
+    if (this.#hasEnded && calls === 0)
+      this.#components.rpc.call(node, 'end', this.#id, { timeoutMs: CALL_TIMEOUT_MS }).catch(() => undefined)
   }
 
   /**
@@ -255,6 +263,7 @@ export class BlockPusher {
       this.#giveUp(target, (error as Error).message)
     }
     target.calls--
+    this.#sendEnd(target)
     this.#changed.wake()
   }
 

@@ -83,3 +83,20 @@ it('limits tiny blocks by the memory that they take, in a message and in the que
   assert.deepEqual(blockCounts, [1024, 1024, 1024, 1024])
   assert.equal(held.bytes, (5000 - 4096) * 1024)
 })
+
+it('ends an upload at a node only after its last message, which would otherwise open the upload again', async () => {
+  const slow = Promise.withResolvers<void>()
+  const calls: string[] = []
+  const rpc = { call: async (node: string, method: string) => calls.push(`${method} ${node}`) }
+  const direct = { put: (node: string) => (node === 'slow' ? slow.promise : Promise.resolve()) }
+  const parts = { rpc, uplink, direct, held: { bytes: 0 } }
+  const pusher = new BlockPusher(parts as unknown as BlockPusherComponents, 1, ['fast', 'slow'])
+  const { cid, bytes } = randomBlock(10)
+  pusher.add(CID.parse(cid), bytes)
+  await nextTurn()
+  pusher.end()
+  assert.deepEqual(calls, ['end fast'])
+  slow.resolve()
+  await nextTurn()
+  assert.deepEqual(calls, ['end fast', 'end slow'])
+})
