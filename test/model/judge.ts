@@ -11,12 +11,9 @@ import { ALL, type Entry, NOTHING } from './model.ts'
 import { checkOwners, checkOwnersStatus, removeOwners } from './owners.ts'
 import type { Peer } from './peer.ts'
 import { checkSuperseded, settleReplacements } from './replacements.ts'
-import { endTakedown } from './takedown.ts'
+import { ABANDONED_UPLOAD_MS, endTakedown } from './takedown.ts'
 import { checkTrees, emptyTrees } from './trees.ts'
 import { demand, Violation, type World } from './world.ts'
-
-/** The peers protect the blocks of an upload for this long after its sender has died. */
-const ABANDONED_UPLOAD_MS = 120_000
 
 type Copies = (block: Block) => Peer[]
 
