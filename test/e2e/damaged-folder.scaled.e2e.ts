@@ -12,11 +12,15 @@ import { cp, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { randomOf } from '../../packages/ipfs/test/embedded/store/churn.ts'
-import { after, before, describe, it } from '../platform/suite.ts'
 import { readContent, whileFrozen } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, READY, run, until } from './support/daemon.ts'
 import { copyFolder, type Damage, damage, filesByKind, HARMS, type Harm } from './support/folder-damage.ts'
 import { tier } from './support/tier.ts'
+
+// The full set of cases needs hundreds of starts, and one simulation would keep gigabytes of memory for them.
+const { after, before, describe, it } = await (tier === 'release'
+  ? import('node:test')
+  : import('../platform/suite.ts'))
 
 const SEED = Number(process.env.QUORATE_SEED ?? 1)
 /** In each upload. One peer has so many that its tracker is still pinning them again when the first collection begins. */
