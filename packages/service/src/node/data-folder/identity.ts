@@ -65,9 +65,18 @@ export async function loadIdentity(folder: string, env: Environment): Promise<Id
       found === undefined ? 'there is no such file' : `it has no ${id === undefined ? 'id' : 'private_key'}`
     throw new ConfigFolderError('NO_IDENTITY', `cannot read the identity in ${file}: ${missing}. ${ADVICE}`)
   }
-  const identity = decodeIdentity(id, key, env.CLUSTER_PRIVATEKEY === undefined ? file : 'CLUSTER_PRIVATEKEY')
+  const source = env.CLUSTER_PRIVATEKEY === undefined ? file : 'CLUSTER_PRIVATEKEY'
+  const identity = decodeIdentity(id, key, source)
+  if (!(await canSign(identity).catch(() => false)))
+    throw new ConfigFolderError('BAD_IDENTITY', `the private key in ${source} is damaged. ${ADVICE}`)
   if (legacy !== undefined) await saveIdentity(folder, identity)
   return identity
+}
+
+/** The ID covers only the public half of a key, so only a signature shows that the private half is damaged. */
+async function canSign({ privateKey }: Identity): Promise<boolean> {
+  const bytes = new Uint8Array(1)
+  return await privateKey.publicKey.verify(bytes, await privateKey.sign(bytes))
 }
 
 /**

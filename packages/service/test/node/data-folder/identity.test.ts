@@ -48,6 +48,14 @@ describe('identity.json', () => {
     await assert.rejects(loadIdentity(folder, {}), (error: Error) => !error.message.includes(key))
   })
 
+  it('is refused by its name if the private half of the key is damaged', async (context) => {
+    const folder = await temporaryFolder(context)
+    const identity = await createIdentity()
+    identity.privateKey.raw[0]! ^= 1
+    await saveIdentity(folder, identity)
+    await assert.rejects(loadIdentity(folder, {}), { code: 'BAD_IDENTITY', message: /identity\.json is damaged/ })
+  })
+
   it('is overridden by the environment', async (context) => {
     const folder = await temporaryFolder(context)
     await saveIdentity(folder, await createIdentity())
