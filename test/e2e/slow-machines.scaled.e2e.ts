@@ -137,6 +137,11 @@ describe('three servers', () => {
       const [{ code, stdout }] = await Promise.all([leader.ctl('peers', 'transfer', slow.name), useAll(daemons)])
       assert.equal(code, 0, stdout)
       assert.match(slow.log, new RegExp(`role=leader term=${termOf(leader)}`))
+      // The second request reaches a new leader that has not heard from the slow server yet.
+      for (const { name } of [leader, slow]) {
+        const { code, stdout } = await leader.ctl('peers', 'transfer', name)
+        assert.equal(code, 0, stdout)
+      }
     })
   })
 

@@ -155,7 +155,7 @@ export class Leadership implements Servers {
       if (suffrage !== 'voter') throw refused(to, whyNot[suffrage])
       node = config.voters.find((name) => peerOf(name) === to)
     }
-    const untilMs = performance.now() + PATIENCE_MS
+    const sinceMs = performance.now()
     for (let attempt = 1; ; attempt++) {
       try {
         await raft.transferLeadership(node, { signal })
@@ -165,19 +165,22 @@ export class Leadership implements Servers {
         // This peer has stepped down, so an election is under way. The error makes `transfer` retry and wait for the
         // result.
         if (isLate && raft.status().role !== 'leader') throw new NotLeaderError(raft.status().leader)
-        const isOver = attempt >= LEAST_ATTEMPTS && performance.now() >= untilMs
-        if (!isLate || isOver || !this.#answers(node)) throw translate(error, to)
+        const waitedMs = performance.now() - sinceMs
+        const isOver = attempt >= LEAST_ATTEMPTS && waitedMs >= PATIENCE_MS
+        if (!isLate || isOver || !this.#answers(node, waitedMs)) throw translate(error, to)
       }
     }
   }
 
   /**
    * Whether this leader has heard from `node` within `SILENCE_MS`. If `node` is undefined, any other node is enough.
+   * A node that has never answered this leader may still be writing the new term, so its silence counts as `waitedMs`.
    */
-  #answers(node: NodeId | undefined): boolean {
+  #answers(node: NodeId | undefined, waitedMs: number): boolean {
     const { peers } = this.#parts.raft.status()
     return peers.some(
-      ({ id, lastContactAgoMs }) => (node === undefined || id === node) && lastContactAgoMs <= SILENCE_MS
+      ({ id, lastContactAgoMs: agoMs }) =>
+        (node === undefined || id === node) && (Number.isFinite(agoMs) ? agoMs : waitedMs) <= SILENCE_MS
     )
   }
 }
