@@ -53,6 +53,14 @@ export async function readCopies(world: World, blocks: readonly Block[]): Promis
   return ({ key }) => found.get(key)!
 }
 
+/** Whether an entry is sharded, and all copies of a shard's list are lost. Only an operator's upload can replace shards. */
+export async function hasLostShard(world: World, { item, owed }: Entry): Promise<boolean> {
+  if (!world.hadLoss || owed === ALL) return false
+  const pinset = await world.eventually(() => readPinset(world))
+  const isSharded = pinset.some(({ cid, type }) => cid === item.cid && type === 'meta-pin')
+  return isSharded && pinset.some(({ type, blocks }) => type === 'shard-pin' && blocks.length === 0)
+}
+
 /** Whether a new pin of this entry must succeed. This reads no damaged block, so that the damage stays silent. */
 export async function isObtainable(world: World, entry: Entry, extent: number): Promise<boolean> {
   const { cluster } = world
@@ -64,7 +72,7 @@ export async function isObtainable(world: World, entry: Entry, extent: number): 
   )
   if (blocks.some(({ key }) => !owed.has(key) && (world.isCollecting || swept.has(key)))) return false
   const copiesOf = await readCopies(world, blocks)
-  return blocks.every((block) => copiesOf(block).length > 0)
+  return blocks.every((block) => copiesOf(block).length > 0) && !(await hasLostShard(world, entry))
 }
 
 /** Like `pin add --wait`: the content is owed from the moment when a holder has it. */

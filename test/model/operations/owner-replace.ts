@@ -1,7 +1,7 @@
 /** An owner swaps one CID for another, through the IPFS proxy or the Pinning Service API. */
 
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
-import { readCopies, untilStored } from '../copies.ts'
+import { hasLostShard, readCopies, untilStored } from '../copies.ts'
 import { checkContent } from '../judge.ts'
 import { ALL, type Entry, ONE_COPY } from '../model.ts'
 import { allowShardsToStay, usageOf } from '../owners.ts'
@@ -71,6 +71,7 @@ export const ownerReplaceOperations: Operations = {
       // A limit that was lowered afterwards may refuse what the older pin has.
       if (maxCopies > 0 || (maxPins > 0 && usageOf(world, owner).pins > maxPins)) return false
       if (copies !== Infinity && copies > cluster.peers.length) return false
+      if (await hasLostShard(world, entry)) return false
       if (args.tight) await setLimits(world, { owner, quota: String(usageOf(world, owner).most + SPARE_BYTES) })
       const { must, may } = excess(acting, old)
       const { token } = (await world.request(false, () => cluster.client().tokenCreate({ role: 'pin', owner })))!

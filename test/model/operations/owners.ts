@@ -2,7 +2,7 @@
 
 import { ApiError, type OwnerLimits, type PinOptions, type QuorateClient } from '@quorate/client'
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
-import { isObtainable, untilStored } from '../copies.ts'
+import { hasLostShard, isObtainable, untilStored } from '../copies.ts'
 import { UNFETCHABLE } from '../items.ts'
 import { ALL, type Claim, type Entry, ONE_COPY } from '../model.ts'
 import { allowShardsToStay, checkOwners, claimOf, usageOf } from '../owners.ts'
@@ -171,6 +171,7 @@ export const ownerOperations: Operations = {
 
   'owner-add': ofOwner({ options: { copies: COPIES.copies, car: FLAG, 'no-pin': FLAG } }, async (acting, args) => {
     const { client, entry } = acting
+    if (await hasLostShard(acting.world, entry)) return false
     const noPin = args['no-pin'] !== undefined
     const how = { noPin, ...(args.car && { format: 'car' as const }) }
     const send = (options: Partial<PinOptions>) => upload(client, entry, { ...options, ...how })

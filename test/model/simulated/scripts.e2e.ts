@@ -44,6 +44,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster keep-removed; add item=ab shard; rm item=ab; add item=a shard; erase item=a; add item=ab shard; erase item=ab',
   'keeps a shard that erased content shares with a file in the trash':
     'cluster keep-removed; add item=ab shard; rm item=ab; add item=a shard; erase item=a; gc; restore item=ab',
+  'takes lost sharded content from an owner and for a name, once an operator has added it again':
+    'cluster; add item=a shard; replace-disk peer=1 disk=1; add item=a shard; owner-add item=a; publish item=a',
   'does not tell a new client of a member that was just removed':
     'cluster peers=2 client; add item=a; rebuild; sync item=ab at=2 checksum',
   'keeps a removed file after the retention period was set to zero':

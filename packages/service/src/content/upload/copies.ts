@@ -203,7 +203,9 @@ export class Copies {
     if (copies < count && ifShort !== undefined)
       throw ifShort(copies, causes, [...missing.keys()], !full.isDisjointFrom(missing))
     if (copies === 0) {
-      const message = `no peer has stored ${cid} yet. It stays pinned, but add it again to be safe`
+      // Only a sharded upload contains the block that lists a shard, and only operators can send one.
+      const remedy = pin.type === 'shard-pin' ? 'an operator should add the content again with --shard' : 'add it again'
+      const message = `no peer has stored ${cid} yet. It stays pinned, but ${remedy} to be safe`
       throw new NotEnoughAllocationsError([message, ...causes].join('. '))
     }
     if (copies < count)
