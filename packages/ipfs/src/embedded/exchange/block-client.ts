@@ -80,7 +80,7 @@ const LIAR_PAUSE_MS = 600_000
 const CALL_TIMEOUT_MS = 60_000
 /**
  * If the sources lacked this many blocks in a row, they probably lack the next blocks too. If other nodes can be asked
- * by bitswap, only every 16th block is then requested from the sources, until a source delivers a block again.
+ * by bitswap, only every 16th block then waits for the sources first, until a source delivers a block again.
  */
 const MISSES = 16
 
@@ -190,8 +190,9 @@ export class BlockClient {
    * timeout, the block may still arrive later. Never rejects.
    *
    * @param signal - aborts when the block is no longer wanted
+   * @param maySkip - whether the caller will ask again. Sources are not asked by bitswap, so a retry must reach them
    */
-  async ask(cid: CID, signal: AbortSignal): Promise<void> {
+  async ask(cid: CID, signal: AbortSignal, maySkip = false): Promise<void> {
     const ahead = this.#ahead.take(cid)
     if (ahead !== undefined) {
       this.#components.onBlock(cid, ahead)
@@ -199,7 +200,7 @@ export class BlockClient {
     }
     const sources = this.#usable()
     if (sources.length === 0) return
-    if (this.#missesInRow >= MISSES && this.hasOthers() && this.#missesInRow++ % MISSES !== 0) return
+    if (maySkip && this.#missesInRow >= MISSES && this.hasOthers() && this.#missesInRow++ % MISSES !== 0) return
     const likely = this.#likely.choose((source) => sources.includes(source) || isRelayed(source))
     if (likely !== undefined) {
       if (this.#likely.beginLocating(likely)) this.#locateMore(cid, likely, sources)

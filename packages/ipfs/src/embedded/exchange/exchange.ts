@@ -38,9 +38,9 @@ export type AskStrangers = (cid: CID, signal: AbortSignal) => Promise<void> | vo
 export interface ExchangeComponents {
   /**
    * Requests a block from the sources. Resolves after `stored` or `received` was called with the block, or as soon as
-   * other nodes should be asked instead.
+   * other nodes should be asked instead. With `maySkip`, sources that probably lack the block need not be asked yet.
    */
-  readonly askSources: (cid: CID, signal: AbortSignal) => Promise<void>
+  readonly askSources: (cid: CID, signal: AbortSignal, maySkip?: boolean) => Promise<void>
   /**
    * Called once for each block that the first `askSources` call did not deliver. The signal aborts when the block is no
    * longer wanted.
@@ -224,7 +224,7 @@ export class Exchange {
 
   async #ask(want: Want): Promise<void> {
     const { cid, ended } = want
-    await this.#components.askSources(cid, ended.signal)
+    await this.#components.askSources(cid, ended.signal, true)
     if (ended.signal.aborted) return
     for (const onMissed of want.onMissed ?? []) onMissed()
     want.onMissed = undefined

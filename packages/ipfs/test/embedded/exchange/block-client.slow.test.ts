@@ -177,6 +177,17 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
     await Promise.all(absent)
   })
 
+  it('keeps asking a trusted node after many misses, although another node might answer by bitswap', async () => {
+    const blocks = Array.from({ length: 8 }, () => randomBlock())
+    const source = await sourceOf({ root: blocks[0]!.cid, blocks })
+    await ipfs.network.connectSwarm([...source, (await other()).address], patience())
+    for (const { cid } of blocks) {
+      for (let misses = 0; misses < 17; misses++)
+        assert.equal(await ipfs.network.exchange.askOnce(CID.parse(randomBlock().cid), never), undefined)
+      await pin(cid)
+    }
+  })
+
   it('asks a trusted node again that did not answer in time', async () => {
     const dag = randomDag(50)
     const blocks = new Map(dag.blocks.map(({ cid, bytes }) => [cid, bytes]))
