@@ -60,6 +60,18 @@ it(`mirrors and clients of ${RELEASE} keep following and lose nothing while all 
     for (const peer of [source, mirror]) await succeed(peer, 'ipfs', 'gc')
     for (const peer of followers) await assertStored(peer, [...dc1.servers, ...followers], files)
   }
+  /**
+   * Waits until the mirror's IPFS nodes reach those of the source. If the old release looks for a file before that, it
+   * skips 15 of its next 16 attempts, which can take minutes.
+   */
+  async function untilConnected(): Promise<void> {
+    for (const { name, client } of dc2.servers) {
+      const { cid } = await addFile(source, { noPin: true })
+      await until(`${name} reads from dc1`, () =>
+        Array.fromAsync(client.cat(cid, { signal: AbortSignal.timeout(1000) }))
+      )
+    }
+  }
   async function upgrade(peer: Daemon, args: readonly string[] = [], env = {}): Promise<void> {
     assert.equal(await peer.stop(), 0)
     await Object.assign(peer, { programs: defaultPrograms }).start(args, env).ready()
@@ -67,6 +79,7 @@ it(`mirrors and clients of ${RELEASE} keep following and lose nothing while all 
   }
   const copiesOfFiles = () => Promise.all(files.slice(0, 3).map(({ cid }) => mirror.client.allocation(cid)))
 
+  await untilConnected()
   await assertFollowed()
   const proxyPort = await freePort()
   await upgrade(source, [], { CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${proxyPort}` })
@@ -99,6 +112,7 @@ it(`mirrors and clients of ${RELEASE} keep following and lose nothing while all 
   await Promise.all(followers.map((peer) => peer.stop()))
   Object.assign(mirror, { programs })
   await Promise.all(followers.map((peer) => peer.start(peer === client ? ['--client'] : []).ready()))
+  await untilConnected()
   await assertNothingLost()
   await upgrade(mirror)
 
