@@ -8,7 +8,7 @@ import { after, before, describe, it } from 'node:test'
 import { inspect } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { orUndefined } from '@quorate/base'
-import { Daemon, freePort } from '../e2e/support/daemon.ts'
+import { Daemon, freePort, until } from '../e2e/support/daemon.ts'
 import { Kubo, withoutKubo } from '../e2e/support/kubo.ts'
 import { tier } from '../e2e/support/tier.ts'
 import { Random } from '../nemesis/random.ts'
@@ -53,12 +53,21 @@ async function unpin(port: number, pins: readonly string[]): Promise<void> {
     await must(port, { command: 'pin/rm', args: [...new Set(pins.map((pin) => pin.split(' ')[0]!))] })
 }
 
+const peersByPort = new Map<number, Daemon>()
+
+/** A peer keeps a replaced pin if its successor is removed too early, and would accept a later update from it. */
+async function forgetReplaced({ client }: Daemon): Promise<void> {
+  await until('no replacement is pending', async () => (await Array.fromAsync(client.replacements())).length === 0)
+  await Array.fromAsync(client.purgePins({ all: true }))
+}
+
 /** Leaves no pin behind, so that each case can be repeated alone. */
 async function outcomeOf(port: number, { before }: Case, call: Call): Promise<Outcome> {
   for (const step of before) await must(port, step)
   const { body, error } = await send(port, call)
   const pins = await pinsOf(port)
   await unpin(port, pins)
+  if (call.command === 'pin/update' && peersByPort.has(port)) await forgetReplaced(peersByPort.get(port)!)
   if (error !== undefined) return { error, pins }
   return { result: orUndefined(() => resultOf(call, body)) ?? `unreadable: ${body}`, pins }
 }
@@ -95,6 +104,7 @@ describe('the proxy answers as Kubo does, and leaves the same pins', { skip: wit
     }
     const daemon = await Daemon.init({ name: 'peer', env, initArgs: node ? ['--ipfs', node.api] : [] })
     running.push(daemon)
+    peersByPort.set(port, daemon)
     await daemon.start().ready()
     return port
   }
