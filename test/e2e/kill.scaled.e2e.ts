@@ -14,11 +14,13 @@ import { tier } from './support/tier.ts'
 const PINS = 500
 /** The peers are killed after this many answers, so that the other requests are in all stages. */
 const ANSWERS_BEFORE_KILL = 100
-/** How often each peer is killed in turn. */
-const ROUNDS = tier === 'release' ? 70 : 1
+/** Each peer is killed once in a round. The pins pile up and slow each start, so the rounds are spread over clusters. */
+const [CLUSTERS, ROUNDS] = tier === 'release' ? [7, 10] : [1, 1]
 const MIB = 1024 * 1024
 
-describe('kill -9', () => {
+for (let count = 0; count < CLUSTERS; count++) describe('kill -9', killsInOneCluster)
+
+function killsInOneCluster(): void {
   let daemons: readonly Daemon[] = []
   let folder: string
   const load = new PinLoad()
@@ -120,4 +122,4 @@ describe('kill -9', () => {
       assert.ok(bytes < 10 * MIB, `${daemon.name} still holds ${bytes} bytes`)
     }
   })
-})
+}
