@@ -90,6 +90,11 @@ export const takedownOperations: Operations = {
 
       for (const tree of trees) tree.erase(keys)
       const mayStay = new Set(world.entries.filter((it) => !hit.includes(it) && isNeeded(it)))
+      // The trash keeps a replaced version whose successor was removed too early. The model may not know which came first.
+      for (const old of world.replaced.difference(new Set(hit))) {
+        const { claims } = await world.eventually(() => cluster.client().claims(old.item.cid))
+        if (claims.some(({ holder }) => holder === 'trash')) mayStay.add(old)
+      }
       const isUnneeded = ({ key }: typeof root): boolean =>
         !mayStay.values().some(({ item }) => item.blocks.some((block) => block.key === key)) &&
         !trees.some(({ stored }) => stored.values().some((file) => file.keys.has(key)))
