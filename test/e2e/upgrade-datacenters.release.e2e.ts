@@ -65,11 +65,12 @@ it(`mirrors and clients of ${RELEASE} keep following and lose nothing while all 
    * skips 15 of its next 16 attempts, which can take minutes.
    */
   async function untilConnected(): Promise<void> {
-    for (const { name, client } of dc2.servers) {
-      const { cid } = await addFile(source, { noPin: true })
-      await until(`${name} reads from dc1`, () =>
-        Array.fromAsync(client.cat(cid, { signal: AbortSignal.timeout(1000) }))
-      )
+    for (const { name, api } of dc2.servers) {
+      const { cid, content } = await addFile(source, { noPin: true })
+      await until(`${name} reads from dc1`, async () => {
+        const response = await fetch(`${api}/ipfs/${cid}`, { signal: AbortSignal.timeout(1000) })
+        return content.equals(await response.bytes())
+      })
     }
   }
   async function upgrade(peer: Daemon, args: readonly string[] = [], env = {}): Promise<void> {
