@@ -57,6 +57,8 @@ describe('a cluster on Kubernetes', { skip }, () => {
     const credentials = await bed.run(`${new Section(PAGE).take('export')}; printf %s "$CLUSTER_CREDENTIALS"`)
     targets = { apis: ['http://quorate:9094'], gateways: ['http://quorate:8080'], credentials }
     load = await Load.start(bed, targets)
+    // Kubernetes routes a service to its pods only a moment after they are ready.
+    await load.during(async () => undefined)
     await planned(t, async () => undefined)
     await assertWhole(3, 1)
   })
