@@ -76,7 +76,16 @@ class ServerChangedError extends Error {
 }
 
 /** Error codes that describe a temporary condition of one server, so that another server may succeed. */
-const passingCodes: ReadonlySet<unknown> = new Set(['not-ready', 'shutting-down', 'no-leader', 'consensus-unavailable'])
+const passingCodes: ReadonlySet<unknown> = new Set([
+  'not-ready',
+  'shutting-down',
+  'no-leader',
+  'consensus-unavailable',
+  // A server that stops closes its databases a moment before its network.
+  'LEVEL_DATABASE_NOT_OPEN',
+  'LEVEL_ITERATOR_NOT_OPEN',
+  'LEVEL_SNAPSHOT_NOT_OPEN'
+])
 
 /** Whether the server may have received and carried out the request, despite this error. */
 export function mayHaveArrived(error: unknown): boolean {

@@ -18,6 +18,21 @@ it('the log names a server that does not answer once, and again when it fails af
   assert.deepEqual(logged, ['a', 'b', answering])
 })
 
+it('asks the next server if one has closed its database, but not after another error', async () => {
+  const link = new ServerLink({
+    rpc: new FakeRpc().asPeerRpc,
+    servers: () => ['a', 'b'],
+    logger: silent,
+    random: () => 0
+  })
+  const askWith = (code: string) =>
+    link.ask('ask', {}, async (server) =>
+      server === 'b' ? server : Promise.reject(new RpcRemoteError('a', 'Error', code, code))
+    )
+  for (const part of ['DATABASE', 'ITERATOR', 'SNAPSHOT']) assert.equal(await askWith(`LEVEL_${part}_NOT_OPEN`), 'b')
+  await assert.rejects(askWith('pin-not-found'), { code: 'pin-not-found' })
+})
+
 it('knows that a feature is off by the name of the error, or by the words of an older server', async () => {
   const link = new ServerLink({ rpc: new FakeRpc().asPeerRpc, servers: () => ['a'], logger: silent, random: () => 0 })
   const headersFor = (name: string, message: string) =>
