@@ -61,8 +61,8 @@ it(`mirrors and clients of ${RELEASE} keep following and lose nothing while all 
     for (const peer of followers) await assertStored(peer, [...dc1.servers, ...followers], files)
   }
   /**
-   * Waits until the mirror's IPFS nodes reach those of the source. If the old release looks for a file before that, it
-   * skips 15 of its next 16 attempts, which can take minutes.
+   * Waits until each server of dc2 can fetch content from dc1. After 16 failed requests for blocks, release 0.12.2 skips
+   * most of its retries. A file that is added too early could then take minutes to arrive.
    */
   async function untilConnected(): Promise<void> {
     for (const { name, api } of dc2.servers) {
