@@ -57,8 +57,10 @@ export async function readCopies(world: World, blocks: readonly Block[]): Promis
 export async function hasLostShard(world: World, { item, owed }: Entry): Promise<boolean> {
   if (!world.hadLoss || owed === ALL) return false
   const pinset = await world.eventually(() => readPinset(world))
-  const isSharded = pinset.some(({ cid, type }) => cid === item.cid && type === 'meta-pin')
-  return isSharded && pinset.some(({ type, blocks }) => type === 'shard-pin' && blocks.length === 0)
+  const byCid = new Map<string | undefined, Pinset[number]>(pinset.map((pin) => [pin.cid, pin]))
+  for (let pin = byCid.get(item.cid); pin !== undefined; pin = byCid.get(pin.reference))
+    if (pin.type === 'shard-pin' && pin.blocks.length === 0) return true
+  return false
 }
 
 /** Whether a new pin of this entry must succeed. This reads no damaged block, so that the damage stays silent. */
