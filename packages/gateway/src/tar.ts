@@ -24,22 +24,26 @@ const MAX_REPEATED_ENTRIES = 10_000_000
 /** Estimated memory of a directory that is being traversed, not counting its path and its links. */
 const DIRECTORY_BYTES = 4096
 
+type Child = Pick<UnixFSDirectoryEntry, 'name' | 'cid'>
+
 /**
  * Yields the bytes of a TAR archive that contains `root` and everything below it.
  *
  * @param name - the name of the root entry in the archive
+ * @param only - the entries of the root directory to include. The default is all of them
  */
 export async function* tarFile(
   root: UnixFSEntry,
   name: string,
   blocks: ReadableBlocks,
-  signal: AbortSignal
+  signal: AbortSignal,
+  only?: readonly Child[]
 ): AsyncGenerator<Uint8Array> {
   const { exporter } = await loadUnixfs()
   const { tarHeader } = await import('./tar-header.ts')
   const { allowance = unlimited } = blocks
   /** The stack of directories that are being traversed, from the root to the current entry. */
-  const open: { readonly path: string; readonly entries: AsyncIterator<UnixFSDirectoryEntry> }[] = []
+  const open: { readonly path: string; readonly entries: AsyncIterator<Child> | Iterator<Child> }[] = []
   const nextEntry = async (): Promise<{ entry: UnixFSEntry; path: string } | undefined> => {
     for (let directory = open.at(-1); directory !== undefined; directory = open.at(-1)) {
       const step = await directory.entries.next()
@@ -53,7 +57,7 @@ export async function* tarFile(
     return undefined
   }
   if (root.type === 'directory') {
-    for await (const child of root.entries({ length: CHECKED_NAMES, signal })) pathOf(name, child.name)
+    for await (const child of only ?? root.entries({ length: CHECKED_NAMES, signal })) pathOf(name, child.name)
     const count = await leastEntries(root.cid, blocks.read, signal)
     if (count > MAX_REPEATED_ENTRIES)
       throw new ApiError(
@@ -72,7 +76,7 @@ export async function* tarFile(
     if (entry.type === 'object') throw new BadRequestError(`${entry.cid} is neither a file nor a directory`)
     if (entry.type === 'directory') {
       yield* tarHeader({ ...common, type: 'Directory', mode: unixfs?.mode ?? 0o755 })
-      open.push({ path, entries: entry.entries({ signal }) })
+      open.push({ path, entries: open.length === 0 && only !== undefined ? only.values() : entry.entries({ signal }) })
       allowance.hold(DIRECTORY_BYTES + 2 * path.length)
     } else if (unixfs?.type === 'symlink') {
       yield* tarHeader({

@@ -60,6 +60,18 @@ export function contentCommandTests(place: () => Place): void {
     await ctl('get', cid, '--output', 'album-again')
     assert.deepEqual(snapshot(join(folder, 'album-again')), snapshot(album))
 
+    await ctl('files', 'cp', `/ipfs/${cid}`, '/album')
+    const pinned = await ctl('pin', 'ls')
+    const plain = await ctl('link', '/album')
+    await assert.rejects(ctl('link', '--expire-in', '1d', '/album'), /--expire-in needs --keep/)
+    await assert.rejects(ctl('link', '--keep', '/album/..'), /read every file.*--yes/)
+    assert.equal(await ctl('pin', 'ls'), pinned)
+    const kept = JSON.parse(await ctl('--enc=json', 'link', '--keep', '--expire-in', '1d', '/album'))
+    assert.equal(kept.url, plain)
+    assert.match(await ctl('files', 'shares'), new RegExp(`^/album/ . ${cid} . Expires: 2.* ID: ${kept.share}$`))
+    await ctl('pin', 'rm', kept.share)
+    assert.equal(await ctl('pin', 'ls'), pinned)
+
     await ctl('name', 'create', 'holiday')
     await ctl('name', 'publish', 'holiday', cid)
     await ctl('get', 'holiday/summer')

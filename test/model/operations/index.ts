@@ -63,7 +63,7 @@ export const TREES: Feature = {
 }
 
 export const TREE_FEATURES: readonly Feature[] = [
-  { operations: ['snapshot', 'snapshot-rm', 'tree-unpin'], options: ['item'] },
+  { operations: ['snapshot', 'share', 'snapshot-rm', 'tree-unpin'], options: ['item'] },
   { operations: ['tree-rm', 'tree-keep', 'tree-restore', 'tree-restore', 'tree-purge'], options: ['item'] },
   { operations: ['sync', 'sync', 'tree-history', 'tree-history', 'tree-restore'], options: ['purge'] },
   { operations: ['backup', 'tree-rm', 'restore-backup'], options: ['item'] },

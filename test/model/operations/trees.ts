@@ -3,11 +3,11 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { ApiError, type QuorateClient } from '@quorate/client'
+import { ApiError, createShare, type QuorateClient } from '@quorate/client'
 import { run, until } from '../../e2e/support/daemon.ts'
 import { isObtainable } from '../copies.ts'
 import type { Item } from '../items.ts'
-import { ALL } from '../model.ts'
+import { ALL, ONE_COPY } from '../model.ts'
 import { checkOwners, usageOf } from '../owners.ts'
 import { removeFolder } from '../peer.ts'
 import type { Args } from '../script.ts'
@@ -277,6 +277,25 @@ export const treeOperations: Operations = {
   ),
 
   snapshot: onRoot('root', pinOperations.pin!, { args: { at: PEER }, options: { copies: COPIES.copies } }),
+  /** Shares the current root. The share is a pin of the same blocks under a CID of its own, which `snapshot-rm` ends. */
+  share: {
+    usesClaims: true,
+    args: { at: PEER },
+    options: UNDER_GC,
+    async run(world, { at }) {
+      const tree = world.trees.get(undefined)
+      const root = tree?.root
+      if (!root || !world.cluster.isWhole || !canChange(world, tree) || world.takedown) return false
+      const { cid, blocks } = root.item
+      const copies = { replicationFactorMin: 1, replicationFactorMax: 1 }
+      const send = () => createShare(world.cluster.client(at), { cid, path: '/' }, copies)
+      const share = await world.request(false, send)
+      const entry = world.entryOfTree(share!.id, blocks, new Map())
+      entry.claim('operator', ONE_COPY)
+      entry.store(ALL)
+      return true
+    }
+  },
   'snapshot-rm': onRoot('snapshot', pinOperations.rm!, { args: { at: PEER } }),
   /** `pin rm` of the current root ends a snapshot of it, and never the tree's own claim. */
   'tree-unpin': onRoot('root', pinOperations.rm!, { args: { at: PEER } }),

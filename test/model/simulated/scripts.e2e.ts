@@ -70,6 +70,10 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster peers=2 keep-removed; add item=a copies=2; rm item=a; recover lose=raft; restore item=a',
   'counts one block for a direct pin from a backup':
     'cluster keep-removed; owner-add item=a; owner-unpin item=a; owner-pin item=a direct; backup; owner-rm purge-trash',
+  'keeps a share when the tree changes and another share of it ends':
+    'cluster peers=2; tree-write item=a; share blackout; share at=2; tree-rm; snapshot-rm; gc; restart lose=index; backup',
+  'erases content that only a share keeps':
+    'cluster; add item=a; tree-cp item=a; share; tree-rm; rm item=a; gc; erase item=a',
   'never depends on a storing member':
     'cluster peers=2 storing; add item=a copies=1-2; tree-write; drain peer=1; restart-storing lose=ipfs',
   'keeps pins and the trash while the clock of a lone server jumps':

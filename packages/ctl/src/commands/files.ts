@@ -10,11 +10,13 @@ import { copiesCommands } from '../files/copies.ts'
 import { readCommands } from '../files/read.ts'
 import { removedCommands } from '../files/removed.ts'
 import { rollbackCommand } from '../files/rollback.ts'
+import { sharesCommand } from '../files/shares.ts'
 
 export const commands: readonly CommandEntry[] = [
   ...readCommands,
   ...changeCommands,
   ...copiesCommands,
   rollbackCommand,
-  ...removedCommands
+  ...removedCommands,
+  sharesCommand
 ].map((entry) => ({ ...entry, run: (args, context) => onNewPeer(entry.run(args, context)) }) satisfies Command)

@@ -22,7 +22,7 @@ export const contentOperand = { usage: '<CID, path, URL or label>', min: 1, max:
 
 /** The first word of an argument, if it has the form of a label and does not look like a CID. */
 const LABEL = /^(?!Qm\w{44}(?:\/|$)|baf\w{20})([\w.-]{1,128})(\/.*)?$/s
-const IN_TREE = /^\/(?!ip(?:fs|ns|ld)\/)/
+export const IN_TREE = /^\/(?!ip(?:fs|ns|ld)\/)/
 
 /**
  * Returns the `/ipfs/` or `/ipns/` path for a CID, a path, a URL, or the label of one of the cluster's names. A path

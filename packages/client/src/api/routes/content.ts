@@ -104,7 +104,7 @@ export const contentRoutes = {
     body: downloadUrlRequestCodec,
     answer: objectOf(downloadUrlCodec),
     meaning:
-      'Creates a short-lived [download URL](#download-urls), which needs no credentials. The body must have `path`, and may have `format`, `filename` and `inline`.'
+      'Creates a short-lived [download URL](#download-urls), which needs no credentials. The body must have `path`, and may have `format`, `filename`, `entries` and `inline`.'
   }),
   download: route('GET', '/download/*', {
     role: 'none',

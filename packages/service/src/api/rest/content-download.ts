@@ -10,11 +10,13 @@ import {
   piecesFor,
   rangeOf,
   selectBlocks,
-  tarFile
+  tarFile,
+  walk
 } from '@quorate/gateway'
 import { answerBytes, headersOf } from '@quorate/http'
 import { contentOf, type OpenFile } from '@quorate/ipfs/dag'
 import type { FastifyReply } from 'fastify'
+import type { CID } from 'multiformats/cid'
 import type { OpenContent, ReadRequest } from './content-reader.ts'
 
 export const BINARY = 'application/octet-stream'
@@ -38,6 +40,8 @@ export interface Download extends ContentQuery {
   readonly mediaType?: string
   /** The name of the top entry of a TAR file. @default the end of the path */
   readonly topName?: string
+  /** The names of the entries that the TAR file of a folder contains. @default all */
+  readonly entries?: readonly string[] | undefined
   /** Further headers. An error response does not get them. */
   readonly headers?: Readonly<Record<string, string>>
 }
@@ -83,7 +87,8 @@ async function bodyOf(reply: FastifyReply, content: OpenContent, download: Downl
   if (format === 'tar') {
     const entry = await (await loadUnixfs()).exporter(cid, blocks, { signal })
     const name = (download.topName ?? path.segments.at(-1) ?? '').replace(/[/\\\0]/g, '_')
-    const pieces = tarFile(entry, /^\.{0,2}$/.test(name) ? cid.toString() : name, blocks, signal)
+    const only = download.entries && (await findEntries(content, download.entries))
+    const pieces = tarFile(entry, /^\.{0,2}$/.test(name) ? cid.toString() : name, blocks, signal, only)
     return { headers: { 'Content-Type': MEDIA_TYPES.tar }, pieces }
   }
   const file = await openFile(content)
@@ -102,6 +107,21 @@ async function bodyOf(reply: FastifyReply, content: OpenContent, download: Downl
     ...(range && { 'Content-Range': `bytes ${start}-${start + length - 1}/${size}` })
   }
   return { status: range ? 206 : 200, headers, pieces: contentOf(file, { offset: start, length, signal }) }
+}
+
+/** Looks up names in a folder. @throws {ApiError} `content-not-found` if one of them does not exist */
+export async function findEntries(
+  { cid, blocks, refuseEntry, signal }: OpenContent,
+  names: readonly string[]
+): Promise<{ readonly name: string; readonly cid: CID }[]> {
+  if (names.length === 0 || names.some((name) => /^\.{0,2}$|\//.test(name)))
+    throw new BadRequestError(`entries must be names in the folder, not ${JSON.stringify(names).slice(0, 80)}`)
+  const found = []
+  for (const name of new Set(names)) {
+    refuseEntry(name)
+    found.push({ name, cid: (await walk(cid, [name], blocks, signal)).path.at(-1)! })
+  }
+  return found
 }
 
 /** @throws {BadRequestError} if the content is not a file */

@@ -239,6 +239,23 @@ describe('a download URL', () => {
     assert.match(await headersOf('a.txt', { filename: 'a"\r\nb: é' }), /filename="a___b: _"; filename\*=UTF-8''a%22%0D/)
   })
 
+  it('puts only the chosen entries into a TAR file, and refuses a choice that it cannot obey', async () => {
+    await using peer = await serve()
+    const { url } = await peer.content.url(peer.root, { filename: 'top.tar', entries: ['sub', 'a.txt', 'sub'] })
+    const names = (await (await fetch(url)).text()).match(/top\/[\w.]+\/?(?=\0)/g)
+    assert.deepEqual(
+      names?.map((name) => name.split('/')[1]),
+      ['sub', 'a.txt']
+    )
+    const refuses = (options: object, code: string, path = peer.root) =>
+      assert.rejects(peer.content.url(path, options), { code })
+    await refuses({ entries: ['absent'] }, 'content-not-found')
+    await refuses({ entries: ['a.txt'], format: 'car' }, 'bad-request')
+    await refuses({ entries: ['a.txt'], format: 'tar' }, 'content-not-found', `${peer.root}/a.txt`)
+    for (const entries of [[], [''], ['..'], ['sub/image.svg'], Array(2000).fill('a.txt')])
+      await refuses({ entries }, 'bad-request')
+  })
+
   it('works on every peer, for one path, until it expires or its token is revoked', async (t) => {
     await using peer = await serve(files, {}, { anonymousRole: 'none' })
     const { id, token } = await peer.tokens.create({ name: '', role: 'read', expireAtMs: undefined })

@@ -24,7 +24,7 @@ import { allowsAnybody, headersOf, type RouteServer, requestBudget } from '@quor
 import { contentOf, isSymlink } from '@quorate/ipfs/dag'
 import { type AccessTokens, clusterClock } from '@quorate/ports'
 import type { FastifyRequest } from 'fastify'
-import { BINARY, openFile, readsOf, sendContent } from '../content-download.ts'
+import { BINARY, findEntries, openFile, readsOf, sendContent } from '../content-download.ts'
 import type { ContentReader, OpenContent } from '../content-reader.ts'
 import { baseUrlFor } from './upload-urls.ts'
 
@@ -54,6 +54,7 @@ interface Ticket extends Issuer {
   readonly path: string
   readonly format: ContentFormat
   readonly filename: string
+  readonly entries?: readonly string[] | undefined
   /** The media type with which a file is shown. Without it, the content is saved. */
   readonly shownAs?: string | undefined
 }
@@ -99,7 +100,7 @@ export function downloadUrlRoutes(
   function writeTicket(ticket: Ticket, expireAtMs: number): string {
     const signed = `${Buffer.from(JSON.stringify(ticket)).toString('base64url')}.${expireAtMs}`
     if (signed.length > MAX_TICKET_CHARACTERS)
-      throw new BadRequestError('the path and the file name are too long for a URL. Use the CID, or a shorter name')
+      throw new BadRequestError('the path and the names are too long for a URL. Use the CID, or shorter or fewer names')
     return `${signed}.${signatureOf(ticket, signed)}`
   }
 
@@ -127,6 +128,9 @@ export function downloadUrlRoutes(
     const asked = { path: checkedPath(body.path), isOwner: owner !== undefined, reads: readsOf(body.format) }
     const content = await reader.open({ ...asked, response, signal })
     const format = body.format ?? (await usualFormat(content))
+    const { entries } = body
+    if (entries !== undefined && format !== 'tar')
+      throw new BadRequestError(`entries can only be chosen for the format tar, not ${format}`)
     const filename = body.filename || (content.path.segments.at(-1) ?? content.path.root) + EXTENSIONS[format]
     // Read the start of the content now, because a browser does not show why an image or a download has failed.
     if (format !== 'file') await content.blocks.read(content.cid)
@@ -134,8 +138,10 @@ export function downloadUrlRoutes(
     const shownAs = body.inline === true && SHOWN_TYPES.has(type) ? type : undefined
     const expireAtMs = Math.floor(Math.min(clusterClock.after(LIFETIME_MS), sender!.token?.expireAtMs ?? Infinity))
     // An IPNS name is resolved only once, so that all ranges of a download come from the same file.
-    const ticket = { path: formatContentPath(content.path), format, filename, shownAs, token, user, owner }
+    const ticket = { path: formatContentPath(content.path), format, filename, entries, shownAs, token, user, owner }
     const path = routes.download.path.replace('*', writeTicket(ticket, expireAtMs))
+    // The length of the ticket has limited the number of entries.
+    if (entries !== undefined) await findEntries(content, entries)
     const mediaType = format === 'file' ? (shownAs ?? BINARY) : type
     const answer = { url: baseUrlFor(request, config.publicUrl) + path, path, mediaType, expireAtMs }
     response.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
@@ -144,7 +150,7 @@ export function downloadUrlRoutes(
 
   server.raw(routes.download, async ({ params, signal: gone }, _request, reply) => {
     reply.headers({ 'Cache-Control': 'private, no-store', 'Referrer-Policy': 'no-referrer' })
-    const { path, format, filename, shownAs, token, owner } = readTicket(params.ticket)
+    const { path, format, filename, entries, shownAs, token, owner } = readTicket(params.ticket)
     const response = reply.raw
     if (owner !== undefined) requestBudget.begin(`the owner ${owner}`, response)
     const revoked = new AbortController()
@@ -154,6 +160,7 @@ export function downloadUrlRoutes(
       const isOwner = owner !== undefined
       await sendContent(reply, await reader.open({ path, isOwner, reads: readsOf(format), response, signal }), {
         format,
+        entries,
         mediaType: shownAs ?? BINARY,
         topName: filename.replace(/\.tar$/, ''),
         headers: { 'Content-Disposition': contentDisposition(shownAs ? 'inline' : 'attachment', filename) }

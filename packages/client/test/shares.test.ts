@@ -1,0 +1,43 @@
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import fc from 'fast-check'
+import { ApiError, cidFromBytes, cidToBytes, createShare, type Pin, type QuorateClient, shareOf } from '../src/index.ts'
+
+const inline = (codec: number, bytes: Uint8Array): string =>
+  cidFromBytes(Uint8Array.of(1, codec, 0, bytes.length, ...bytes))
+
+/** A client whose one peer gives every pin this status, and whose caller may not purge the trash. */
+function clientWith(status: string) {
+  const pins = new Set<string>()
+  const client = {
+    pin: async (cid: string, options: object) => pins.add(cid) && { ...options, cid },
+    status: async (cid: string) => ({ cid, peerMap: { one: { status, error: 'no room' } } }),
+    unpin: async (cid: string) => pins.delete(cid),
+    purgePins() {
+      throw new ApiError('forbidden', 'only for admins')
+    }
+  }
+  return { pins, client: client as unknown as QuorateClient }
+}
+
+it('gives each share a pin of its own, from which it reads the content back', async () => {
+  await fc.assert(
+    fc.asyncProperty(fc.uint8Array({ maxLength: 98, size: 'max' }), fc.nat(), async (bytes, cut) => {
+      const { client, pins } = clientWith('pinned')
+      const content = { cid: inline(0x55, bytes), path: '/a' }
+      await createShare(client, content)
+      const { id, cid, path } = await createShare(client, content)
+      assert.deepEqual([{ cid, path }, pins.size], [content, 2])
+      const block = cidToBytes(id).subarray(4)
+      for (const other of [cid, inline(0x71, block.subarray(0, cut % block.length))])
+        assert.equal(shareOf({ cid: other, metadata: {} } as Pin), undefined)
+    })
+  )
+})
+
+it('leaves no pin if a share gets no copy, or its CID is too long', async () => {
+  const { client, pins } = clientWith('pin_error')
+  await assert.rejects(createShare(client, { cid: inline(0x55, new Uint8Array(1)), path: '/a' }), /no room/)
+  await assert.rejects(createShare(client, { cid: inline(0x55, new Uint8Array(99)), path: '/a' }), /too long/)
+  assert.equal(pins.size, 0)
+})
