@@ -14,17 +14,16 @@ import type { Browser } from 'playwright-core'
 import { findChromium, openBrowser, openPage } from './support/browser.ts'
 import { contentCommandTests } from './support/content-commands.ts'
 import { contentPageTests } from './support/content-page.ts'
-import { Daemon, defaultPrograms, freePort, run, until } from './support/daemon.ts'
+import { type Daemon, defaultPrograms, run, until } from './support/daemon.ts'
 import { Section } from './support/manual.ts'
-import { startNginx, withoutNginx } from './support/nginx.ts'
+import { withoutNginx } from './support/nginx.ts'
+import { example, ProxiedPeer } from './support/proxied-peer.ts'
 
 const chromium = findChromium()
-const page = await readFile(new URL('../../docs/secure/reverse-proxy.md', import.meta.url), 'utf8')
-const example = (language: string): string => new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, 's').exec(page)![1]!
 
 describe('a peer behind nginx', { skip: withoutNginx }, () => {
   let peer: Daemon
-  let stopProxy: (() => Promise<void>) | undefined
+  const proxied = new ProxiedPeer()
   let [token, base, gatewayUrl] = ['', '', '']
   const file = (name: string): string => join(peer.folder, name)
   const ctl = (...words: string[]) =>
@@ -36,39 +35,11 @@ describe('a peer behind nginx', { skip: withoutNginx }, () => {
     return { status: answer.statusCode, headers: answer.headers, body: await buffer(answer) }
   }
 
-  async function startProxy(port: number): Promise<void> {
-    const server = example('nginx')
-      .replace('listen 443', `listen 127.0.0.1:${port}`)
-      .replace(':9094', `:${peer.apiPort}`)
-      .replaceAll('/etc/ssl/example.org', peer.folder)
-    stopProxy = await startNginx(peer.folder, server)
-    await until('nginx answers', async () => (await ask('/health')).status === 204)
-  }
-
   before(async () => {
-    const gatewayPort = await freePort()
-    gatewayUrl = `http://127.0.0.1:${gatewayPort}`
-    const env = {
-      CLUSTER_RESTAPI_HTTPLOGFILE: 'access.log',
-      CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${gatewayPort}`,
-      CLUSTER_GATEWAY_PUBLICURL: gatewayUrl
-    }
-    peer = await Daemon.init({ name: 'one', env })
-    await peer.start().ready()
-    token = (await peer.ctl('token', 'create', '--role', 'admin')).stdout.trim()
-    await peer.stop()
-    const config = JSON.parse(await readFile(file('service.json'), 'utf8'))
-    Object.assign(config.api.restapi, JSON.parse(example('json')))
-    await writeFile(file('service.json'), JSON.stringify(config))
-    await peer.start().ready()
-    const port = await freePort()
-    base = `https://127.0.0.1:${port}/quorate`
-    await startProxy(port)
+    await proxied.start()
+    ;({ peer, token, baseUrl: base, gatewayUrl } = proxied)
   })
-  after(async () => {
-    await stopProxy?.()
-    await peer.remove()
-  })
+  after(() => proxied.remove())
 
   it('takes a folder from quorate-ctl, whose first files are added long before the last is sent', async () => {
     const content = randomBytes(6_000_000)

@@ -10,6 +10,7 @@ import { createClient, type QuorateClient } from '@quorate/client'
 import type { Browser, Page } from 'playwright-core'
 import { drop, findChromium, openBrowser, openPage, problemsOf } from './support/browser.ts'
 import { cleanUp, type Daemon, freePort, initPeers, run } from './support/daemon.ts'
+import { PageUser } from './support/page-user.ts'
 
 const chromium = findChromium()
 const script = '<img src=x onerror=document.title="hacked">'
@@ -321,9 +322,9 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
     ] as const) {
       const entry = (name: string) =>
         page.getByRole('table', { name: 'Entries' }).getByRole('link', { name, exact: true })
-      const change = async (name: string, choice: string, action: string, values = {}): Promise<void> => {
-        await button(page, `Change ${name}`).click()
-        await page.getByRole('radio', { name: choice }).check()
+      const user = new PageUser(page, true)
+      const change = async (name: string, action: string, values = {}): Promise<void> => {
+        await user.act(name, action)
         await submit(page, action, values)
       }
       const closed = () => page.getByRole('dialog').waitFor({ state: 'detached' })
@@ -346,26 +347,27 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
       await drop(page, [join(files, 'one')])
       await entry('one').waitFor()
       await page.getByRole('region', { name: 'Added' }).getByRole('button', { name: 'Close' }).click()
-      await change(script, 'Copy', 'Copy', { to: 'copy.txt' })
-      await closed()
-      await change('copy.txt', 'Rename or move', 'Move', { to: script })
+      await user.act(script, 'Copy')
+      await user.submit('Copy here')
+      await change(`Copy of ${script}`, 'Rename', { name: script })
       await page.getByRole('alert').getByText('exists already').waitFor()
-      await check(page, 'moving')
-      await submit(page, 'Move', { to: '/' })
+      await check(page, 'renaming')
+      await submit(page, 'Rename', { name: 'copy.txt' })
       await closed()
-      await change('one', 'Delete', 'Delete')
+      await user.act('copy.txt', 'Move')
+      await user.submit('↑ Up to Files', 'Move here')
+      await change('one', 'Delete')
       await entry('one').waitFor({ state: 'detached' })
-      await page.getByRole('link', { name: 'Removed' }).click()
+      await page.getByRole('link', { name: 'Deleted' }).click()
       await button(page, 'Restore /ipfs/one').click()
       await submit(page, 'Restore', { to: '/back' })
       await closed()
       await check(page, 'removed files')
-      await page.getByRole('link', { name: 'Current' }).click()
+      await page.getByRole('link', { name: 'My files' }).click()
       await entry('back').waitFor()
-      await page.getByTitle(await tree.flush()).waitFor()
-      await change('back', 'Rename or move', 'Move', { to: 'a\u202egpj.exe' })
+      await change('back', 'Rename', { name: 'a\u202egpj.exe' })
       await closed()
-      await change('a\\u202egpj.exe', 'Rename or move', 'Move', { to: 'back' })
+      await change('a\\u202egpj.exe', 'Rename', { name: 'back' })
       await closed()
       await check(page, 'files')
       assert.equal((await tree.stat('/back/.env')).size, 'secret'.length)

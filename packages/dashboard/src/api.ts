@@ -76,10 +76,14 @@ export function uploadClient(onProgress: (sentBytes: number, totalBytes: number)
           )
         }
         request.onerror = () => reject(new TypeError('the connection to the peer broke'))
-        init.signal?.addEventListener('abort', () => {
+        const abort = (): void => {
           request.abort()
           reject(init.signal?.reason)
-        })
+        }
+        init.signal?.throwIfAborted()
+        init.signal?.addEventListener('abort', abort)
+        // The listener would keep the body in memory until the last request of a large upload has ended.
+        request.onloadend = () => init.signal?.removeEventListener('abort', abort)
         request.send(init.body as Blob)
       })
   })

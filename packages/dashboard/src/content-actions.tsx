@@ -13,6 +13,8 @@ export interface Content {
   /** The name of the pin or of the entry. It may be empty. */
   readonly name: string
   readonly entry: ContentEntry
+  /** The path in the user's current tree, if it is there. The top folder has the empty path. */
+  readonly treePath?: string | undefined
 }
 
 /** Turns any name into a short file name. It keeps the end of a long name, because the extension is there. */
@@ -22,26 +24,34 @@ export const fileNameOf = ({ name, entry }: Content): string =>
     .join('')
     .replace(/^\.{1,2}$/, '') || entry.cid.slice(-60)
 
-/** Hands a short-lived URL to the browser, which writes the content to disk as it arrives. */
-async function download(content: Content): Promise<void> {
+/**
+ * Hands a short-lived URL to the browser, which writes the content to disk as it arrives.
+ *
+ * @param entries - the names to take from a folder. The default is all of them
+ */
+export async function download(content: Content, entries?: readonly string[]): Promise<void> {
   const { type } = content.entry
   const format = type === 'file' ? 'file' : type === 'other' ? 'car' : 'tar'
   const filename = fileNameOf(content) + (format === 'file' ? '' : `.${format}`)
   const link = document.createElement('a')
-  link.href = downloadUrlOf(await client.content.url(content.path, { format, filename }))
+  link.href = downloadUrlOf(await client.content.url(content.path, { format, filename, ...(entries && { entries }) }))
   // With this attribute the browser never navigates to the URL, even if the peer answers with an error.
   link.download = filename
   link.click()
 }
 
-/** Copies a link that works without credentials. If there is no such link, it says what must be configured. */
-export function copyPublicLink(cid: string, filename = ''): void {
+/** Says what must be configured before links work without credentials. It is empty if they do. */
+export function whyNoLinks(): string {
   const steps = stepsToPublicLinks(session.value ?? {})
-  const query = filename === '' ? '' : `?filename=${encodeURIComponent(filename)}`
-  if (steps.length === 0) return void copyText(gatewayLink('ipfs', cid) + query, 'Link')
   const who = isOperator() ? 'To share links,' : 'Ask an operator of the cluster to'
-  showNotice(`There is no public link yet. ${who} ${steps.join(', ')}, and restart the peer.`, true)
+  return steps.length === 0 ? '' : `There is no public link yet. ${who} ${steps.join(', ')}, and restart the peer.`
 }
+
+export const publicLink = (cid: string, filename: string): string =>
+  gatewayLink('ipfs', cid) + (filename === '' ? '' : `?filename=${encodeURIComponent(filename)}`)
+
+export const copyPublicLink = (cid: string, filename = ''): void =>
+  whyNoLinks() === '' ? void copyText(publicLink(cid, filename), 'Link') : showNotice(whyNoLinks(), true)
 
 interface ButtonProps {
   readonly content: Content

@@ -10,17 +10,18 @@ import { Failure } from './parts.tsx'
 interface Notice {
   readonly text: string
   readonly isError: boolean
+  readonly undo: (() => void) | undefined
 }
 
 const notice = signal<Notice | undefined>(undefined)
 let hiding: ReturnType<typeof setTimeout> | undefined
 
 /** Shows a notice to the user, replacing any previous notice. */
-export function showNotice(text: string, isError = false): void {
-  notice.value = { text, isError }
+export function showNotice(text: string, isError = false, undo?: () => void): void {
+  notice.value = { text, isError, undo }
   clearTimeout(hiding)
-  // An error stays visible until the user closes it, because error messages take longer to read.
-  if (!isError) hiding = setTimeout(() => (notice.value = undefined), 5_000)
+  // An error or an offer to undo stays visible until the user closes it.
+  if (!isError && undo === undefined) hiding = setTimeout(() => (notice.value = undefined), 5_000)
 }
 
 export const messageOf = (error: unknown): string => escapeBidi(error instanceof Error ? error.message : String(error))
@@ -40,11 +41,23 @@ export const reporting =
 
 export function Notices() {
   const current = notice.value
+  const undoButton = useRef<HTMLButtonElement>(null)
+  // The focus was on what has just been deleted.
+  useEffect(() => undoButton.current?.focus(), [current])
+  const undo = (): void => {
+    showNotice('Restoring…')
+    current?.undo?.()
+  }
   return (
     <div class="notices" role="status">
       {current !== undefined && (
         <p class={current.isError ? 'notice error' : 'notice'}>
           <span>{current.text}</span>
+          {current.undo && (
+            <button ref={undoButton} type="button" onClick={undo}>
+              Undo
+            </button>
+          )}
           <button type="button" onClick={() => (notice.value = undefined)}>
             Close
           </button>
@@ -134,6 +147,6 @@ export async function copyText(text: string, what: string): Promise<void> {
   } catch {
     // Browsers allow clipboard access only over HTTPS or on localhost. Show the text instead, so that the user can copy
     // it by hand.
-    showNotice(text)
+    showNotice(text, true)
   }
 }

@@ -8,10 +8,11 @@ import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { showError, showNotice } from './dialog.tsx'
 import { shortName } from './format.ts'
+import { route } from './route.ts'
 import { may } from './session.ts'
 import { enqueue } from './uploads.tsx'
 
-/** The folder of the tree that gets dropped files, with a slash at its end. Without one, they are pinned. */
+/** The folder of the tree that is open, with a slash at its end. Outside the Files page, dropped files are pinned. */
 export const dropFolder = signal<string | undefined>(undefined)
 
 /** Recursively lists a dropped file or folder as the parts of an upload. */
@@ -40,8 +41,14 @@ async function sourcesOf(entry: FileSystemEntry, path: string): Promise<readonly
 const siteAt = (target: EventTarget | null): string | undefined =>
   target instanceof Element ? target.closest<HTMLElement>('[data-site]')?.dataset.site : undefined
 
-function addDropped(entries: readonly FileSystemEntry[], site: string | undefined): void {
-  const folder = dropFolder.value
+/** Returns the folder whose row contains this element, or else the open folder. */
+function folderAt(target: EventTarget | null): string | undefined {
+  const ofRow = target instanceof Element ? target.closest<HTMLElement>('[data-folder]')?.dataset.folder : undefined
+  return ofRow ?? dropFolder.value ?? (route.value.page === 'files' ? '/' : undefined)
+}
+
+function addDropped(entries: readonly FileSystemEntry[], target: EventTarget | null): void {
+  const [site, folder] = [siteAt(target), folderAt(target)]
   if (site !== undefined && (entries.length !== 1 || !entries[0]!.isDirectory))
     showNotice(`To publish ${site}, drop one folder that contains the whole site.`, true)
   else if (site === undefined && !may(routes.add)) showNotice('You may not add files here.', true)
@@ -52,13 +59,13 @@ function addDropped(entries: readonly FileSystemEntry[], site: string | undefine
 
 /** Accepts files that are dropped anywhere on the page. */
 export function DropZone() {
-  const [over, setOver] = useState<{ readonly site: string | undefined } | undefined>(undefined)
+  const [over, setOver] = useState<Readonly<Record<'site' | 'folder', string | undefined>> | undefined>(undefined)
   useEffect(() => {
     let leaving: ReturnType<typeof setTimeout> | undefined
     const onOver = (event: DragEvent): void => {
       if (event.dataTransfer?.types.includes('Files') !== true) return
       event.preventDefault()
-      setOver({ site: siteAt(event.target) })
+      setOver({ site: siteAt(event.target), folder: folderAt(event.target) })
       // Detect the end of a drag by the absence of `dragover` events. `dragleave` is unsuitable, because it also fires
       // between elements of the page.
       clearTimeout(leaving)
@@ -72,7 +79,7 @@ export function DropZone() {
       const entries = [...event.dataTransfer.items].map((item) => item.webkitGetAsEntry())
       addDropped(
         entries.filter((entry) => entry !== null),
-        siteAt(event.target)
+        event.target
       )
     }
     // The default action of both `dragenter` and `dragover` must be prevented, or the browser rejects the drop.
@@ -84,7 +91,7 @@ export function DropZone() {
   }, [])
   if (over?.site !== undefined) return <div class="drop">Drop a folder to publish it as {over.site}</div>
   if (over === undefined || !may(routes.add)) return null
-  const folder = dropFolder.value
+  const { folder } = over
   return (
     <div class="drop">
       Drop files or folders to {folder === undefined ? 'pin them' : `put them into ${shortName(folder)}`}

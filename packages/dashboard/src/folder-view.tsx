@@ -1,18 +1,18 @@
 /**
  * Shows one path below a root, with breadcrumbs: a page of a folder's entries, or the preview of a file. It knows
- * nothing about pins. Its parent keeps the place in the address bar, and can add actions to each row.
+ * nothing about pins. Its parent keeps the place in the address bar, and supplies the buttons.
  */
 
-import { formatBytes } from '@quorate/base/format-bytes'
-import type { ContentEntry, ContentListing, ListOptions } from '@quorate/client'
+import { type ContentListing, type ListOptions, listingLimits } from '@quorate/client'
 import type { ComponentChildren } from 'preact'
 import { useRef, useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { type Content, CopyLinkButton, DownloadButton } from './content-actions.tsx'
+import type { Content } from './content-actions.tsx'
 import { messageOf } from './dialog.tsx'
-import { formatCount, formatDate, shortCid, shortName } from './format.ts'
+import { EntryTable, sizeOf } from './entry-table.tsx'
+import { formatCount, shortCid, shortName } from './format.ts'
 import { changes } from './live.ts'
-import { EmptyList, NotLoaded } from './parts.tsx'
+import { NotLoaded } from './parts.tsx'
 import { Preview } from './preview.tsx'
 import { useRead } from './use-read.ts'
 
@@ -27,15 +27,17 @@ export interface FolderViewProps extends Place {
   readonly root: { readonly path: string; readonly name: string }
   /** Returns the page's address for a place. */
   readonly linkTo: (place: Place) => string
-  /** Set if the folders can change: how to list them, and a value that changes when they do. */
-  readonly changing?: {
+  /** Set for the tree, whose folders can change. */
+  readonly tree?: {
     readonly list: (path: string, options: ListOptions) => Promise<ContentListing>
+    /** A value that changes when the folders do. */
     readonly version: unknown
+    readonly pathOf: (path: string) => Content['treePath']
   }
-  /** Renders further buttons for a row, which leads to `path`. */
-  readonly rowActions?: (content: Content, path: string) => ComponentChildren
-  /** Renders further buttons for the heading, once it is known what is at `path`. */
-  readonly ownActions?: (content: Content, path: string) => ComponentChildren
+  /** Renders the buttons of a row, or of the heading. */
+  readonly actions: (content: Content, isInRow: boolean) => ComponentChildren
+  /** Renders the buttons for the selected entries of a folder. */
+  readonly selection?: (selected: readonly Content[], folder: Content) => ComponentChildren
   /** Further buttons for the heading. */
   readonly children?: ComponentChildren
 }
@@ -53,17 +55,34 @@ function crumbsOf({ root, path }: FolderViewProps): readonly FolderViewProps['ro
 }
 
 /** A folder from elsewhere can have names that no path can express, such as `..` or `a/b`. These are read by CID. */
-const pathOf = (folder: string, { name, cid }: ContentEntry): string =>
-  /^\.{0,2}$|[/\0\p{Cs}]/u.test(name) ? `/ipfs/${cid}` : `${folder}/${name}`
+export const isPathName = (name: string): boolean => !/^\.{0,2}$|[/\0\p{Cs}]/u.test(name)
 
-/** Content of a changing folder is read by its CID, so that it is the version that the user sees. */
-const contentOf = ({ changing }: FolderViewProps, content: Content): Content =>
-  changing === undefined ? content : { ...content, path: `/ipfs/${content.entry.cid}` }
+/** Content of the tree is read by its CID, so that it is the version that the user sees. */
+const contentOf = ({ tree }: FolderViewProps, content: Content): Content =>
+  tree === undefined ? content : { ...content, path: `/ipfs/${content.entry.cid}`, treePath: tree.pathOf(content.path) }
 
-const sizeOf = ({ type, size }: ContentEntry): string => (type === 'file' || size > 0 ? formatBytes(size) : '')
+/** A peer ends a page early if its blocks are large. The view asks for the rest of that page for this long. */
+const FILL_MS = 4000
+
+/** @param shown - the listing of this place that the view has now */
+async function readPage(props: FolderViewProps, shown: ContentListing | undefined, signal: AbortSignal) {
+  const { tree, path } = props
+  const options = { after: props.after || undefined, signal }
+  if (tree === undefined) return await client.content.list(path, options)
+  if (shown && (await tree.list(path, { limit: 0, signal })).entry.cid === shown.entry.cid)
+    if (shown.entries.every(({ error }) => error === undefined)) return shown
+  const endMs = performance.now() + FILL_MS
+  let page = await tree.list(path, { ...options, limit: listingLimits.max })
+  while (page.next !== undefined && page.entries.length < listingLimits.max && performance.now() < endMs) {
+    const limit = listingLimits.max - page.entries.length
+    const more = await client.content.list(page.path, { after: page.next, limit, signal })
+    page = { ...more, entries: [...page.entries, ...more.entries] }
+  }
+  return page
+}
 
 export function FolderView(props: FolderViewProps) {
-  const { path, after, linkTo, changing, ownActions, children } = props
+  const { path, after, linkTo, tree, actions, selection, children } = props
   const key = `${after} ${path}`
   const [read, setRead] = useState<{ key: string; listing?: ContentListing; error?: string }>({ key })
   const [attempt, setAttempt] = useState(0)
@@ -73,8 +92,7 @@ export function FolderView(props: FolderViewProps) {
   useRead(
     async (signal) => {
       try {
-        const options = { after: after || undefined, signal }
-        const listing = await (changing?.list(path, options) ?? client.content.list(path, options))
+        const listing = await readPage(props, read.key === key ? read.listing : undefined, signal)
         const seen = skipped === undefined ? undefined : skipped + listing.entries.length
         if (listing.next !== undefined) pages.set(`${listing.next} ${path}`, { previous: after, skipped: seen })
         if (!signal.aborted) setRead({ key, listing })
@@ -82,12 +100,17 @@ export function FolderView(props: FolderViewProps) {
         if (!signal.aborted) setRead({ key, error: messageOf(failure) })
       }
     },
-    [key, attempt, changes.value, changing?.version]
+    [key, attempt, changes.value, tree?.version]
   )
   const { listing, error = '' } = read.key === key ? read : {}
   const crumbs = crumbsOf(props)
   const { name } = crumbs.at(-1)!
   const content = listing && contentOf(props, { path, name, entry: listing.entry })
+  const isComplete = after === '' && listing?.next === undefined
+  const rows = (listing?.entries ?? []).map((entry) => {
+    const below = isPathName(entry.name) ? `${path}/${entry.name}` : `/ipfs/${entry.cid}`
+    return { ...contentOf(props, { path: below, name: entry.name, entry }), href: linkTo({ path: below, after: '' }) }
+  })
   const previous = pages.get(key)?.previous
   const pager = (label: string, cursor: string | undefined) => (
     <button
@@ -115,9 +138,7 @@ export function FolderView(props: FolderViewProps) {
           {listing !== undefined && <small>{sizeOf(listing.entry)}</small>}
         </nav>
         <div class="actions">
-          {content !== undefined && <DownloadButton content={content} />}
-          {content !== undefined && <CopyLinkButton content={content} />}
-          {content !== undefined && ownActions?.(content, path)}
+          {content !== undefined && actions(content, false)}
           {children}
         </div>
       </div>
@@ -129,79 +150,30 @@ export function FolderView(props: FolderViewProps) {
         </NotLoaded>
       ) : listing.entry.type !== 'directory' ? (
         <Preview key={`${listing.entry.cid} ${name}`} content={content} />
-      ) : after === '' && listing.next === undefined ? (
-        <Entries {...props} entries={listing.entries} />
       ) : (
         <>
-          <div class="actions pages">
-            <input aria-label="Open an entry by its name" placeholder="Open by exact name" onKeyDown={openByName} />
-            {skipped !== undefined && listing.entries.length > 0 && (
-              <p class="quiet" role="status">
-                {formatCount(skipped + 1)} to {formatCount(skipped + listing.entries.length)}
-              </p>
-            )}
-            {after !== '' && previous === undefined ? pager('First', '') : pager('Previous', previous)}
-            {pager('Next', listing.next)}
-          </div>
-          <Entries {...props} entries={listing.entries} />
+          {!isComplete && <p class="quiet">This folder is too large to be sorted or filtered.</p>}
+          {!isComplete && (
+            <div class="actions pages">
+              <input aria-label="Open an entry by its name" placeholder="Open by exact name" onKeyDown={openByName} />
+              {skipped !== undefined && listing.entries.length > 0 && (
+                <p class="quiet" role="status">
+                  {formatCount(skipped + 1)} to {formatCount(skipped + listing.entries.length)}
+                </p>
+              )}
+              {after !== '' && previous === undefined ? pager('First', '') : pager('Previous', previous)}
+              {pager('Next', listing.next)}
+            </div>
+          )}
+          <EntryTable
+            key={key}
+            rows={rows}
+            isComplete={isComplete}
+            actions={(row) => actions(row, true)}
+            selection={selection && ((selected) => selection(selected, content))}
+          />
         </>
       )}
     </>
-  )
-}
-
-function Entries(props: FolderViewProps & { entries: readonly ContentEntry[] }) {
-  const { path, linkTo, rowActions, entries } = props
-  if (entries.length === 0) return <EmptyList what="entries" text="There is nothing here." />
-  const hasTimes = entries.some(({ mtime }) => mtime !== undefined)
-  return (
-    <table class="entries" aria-label="Entries">
-      <thead>
-        <tr>
-          <th scope="col">Name</th>
-          {hasTimes && (
-            <th scope="col" class="modified">
-              Modified
-            </th>
-          )}
-          <th scope="col" class="number">
-            Size
-          </th>
-          <th scope="col">
-            <span class="hidden">Actions</span>
-          </th>
-        </tr>
-      </thead>
-      <tbody>
-        {entries.map((entry, at) => {
-          const below = pathOf(path, entry)
-          const content = contentOf(props, { path: below, name: entry.name, entry })
-          const { type, error, target, mtime } = entry
-          const name = shortName(entry.name) || shortCid(entry.cid)
-          return (
-            <tr key={`${at} ${entry.cid}`}>
-              <td class={`is-${type}`}>
-                {error === undefined ? (
-                  <a href={linkTo({ path: below, after: '' })}>{name}</a>
-                ) : (
-                  <span class="name">{name}</span>
-                )}
-                {target !== undefined && <small class="name"> → {shortName(target)}</small>}
-                {error !== undefined && <p class="failure">{error}</p>}
-              </td>
-              {hasTimes && <td class="modified quiet">{mtime === undefined ? '' : formatDate(mtime * 1000)}</td>}
-              <td class="number">{sizeOf(entry)}</td>
-              <td>
-                <div class="actions">
-                  {error === undefined && <DownloadButton content={content} isInRow />}
-                  {error === undefined && <CopyLinkButton content={content} isInRow />}
-                  {rowActions?.(content, below)}
-                </div>
-              </td>
-            </tr>
-          )
-        })}
-      </tbody>
-    </table>
   )
 }

@@ -48,3 +48,13 @@ export const explain = (text: string): string =>
 
 /** Formats a count with its noun, for example `1 pin` or `1,200 pins`. */
 export const counted = (count: number, noun: string): string => `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`
+
+/** Formats a period in its largest unit, rounded down. */
+export function formatPeriod(ms: number): string {
+  const units = Object.entries({ day: 86_400_000, hour: 3_600_000, minute: 60_000 })
+  const [name, unitMs] = units.find(([, length]) => ms >= length) ?? ['second', 1000]
+  return counted(Math.floor(ms / unitMs), name)
+}
+
+/** Prepares a name for a search. macOS stores accents as characters of their own, but nobody types them so. */
+export const folded = (text: string): string => text.normalize().toLowerCase()

@@ -8,18 +8,15 @@ import { emptyOverview, nameOf, routes } from '@quorate/client'
 import { type ComponentType, render } from 'preact'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Cluster } from './cluster.tsx'
 import { Notices, reporting } from './dialog.tsx'
 import { DropZone } from './file-input.tsx'
 import { connection, connectionError, overview, start, summary } from './live.ts'
-import { Names } from './names.tsx'
 import { Overview } from './overview.tsx'
 import { NotLoaded } from './parts.tsx'
 import { Pins } from './pins.tsx'
 import { linkTo, type PageRoute, route } from './route.ts'
 import { isOperator, may, needsToken } from './session.ts'
 import { SignIn, User } from './sign-in.tsx'
-import { Trash } from './trash.tsx'
 import { Uploads } from './uploads.tsx'
 import { useRead } from './use-read.ts'
 
@@ -36,9 +33,9 @@ const pages: Readonly<Record<PageRoute['page'], PageEntry>> = {
   overview: { title: 'Overview', Page: Overview, isAllowed: isOperator },
   pins: { title: 'Pins', Page: Pins, isAllowed: () => may(routes.search) },
   files: { title: 'Files', Page: later('Files'), isAllowed: () => may(routes.filesList) },
-  names: { title: 'Names', Page: Names, isAllowed: () => may(routes.names) },
-  trash: { title: 'Trash', Page: Trash, isAllowed: () => may(routes.removedPins) },
-  cluster: { title: 'Cluster', Page: Cluster, isAllowed: isOperator },
+  names: { title: 'Names', Page: later('Names'), isAllowed: () => may(routes.names) },
+  trash: { title: 'Trash', Page: later('Trash'), isAllowed: () => may(routes.removedPins) },
+  cluster: { title: 'Cluster', Page: later('Cluster'), isAllowed: isOperator },
   owners: { title: 'Owners', Page: later('Owners'), isAllowed: () => may(routes.ownerCreate) },
   tokens: { title: 'Tokens', Page: later('Tokens'), isAllowed: () => may(routes.tokens) },
   denials: { title: 'Denials', Page: later('Denials'), isAllowed: () => may(routes.denials) }
@@ -83,7 +80,7 @@ function App() {
 }
 
 /** Returns a page that loads its code when it is first shown. */
-function later(name: keyof LaterPages): ComponentType {
+function later(name: Exclude<keyof LaterPages, 'uploadToTree'>): ComponentType {
   return () => {
     const [error, setError] = useState('')
     useRead(

@@ -1,24 +1,35 @@
 /** The page that browses the content of one pin. */
 
+import type { Pin } from '@quorate/client'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
+import { CopyLinkButton, DownloadButton } from './content-actions.tsx'
 import { FolderView } from './folder-view.tsx'
 import { shortCid } from './format.ts'
+import { isInternal } from './pin-pages.ts'
 import { linkTo, route } from './route.ts'
 import { useRead } from './use-read.ts'
 
 export function PinBrowser() {
   const here = route.value
   const { cid, path, after } = here
-  const [name, setName] = useState('')
-  useRead(async (signal) => setName((await client.allocation(cid, { signal })).pin.name), [cid])
+  const [pin, setPin] = useState<Pin | undefined>(undefined)
+  useRead(async (signal) => setPin((await client.allocation(cid, { signal })).pin), [cid])
   return (
     <main class="folder">
       <FolderView
-        root={{ path: `/ipfs/${cid}`, name: name || shortCid(cid) }}
+        root={{ path: `/ipfs/${cid}`, name: pin?.name || shortCid(cid) }}
         path={path}
         after={after}
         linkTo={(place) => linkTo({ ...here, ...place })}
+        actions={(content, isInRow) =>
+          content.entry.error === undefined && (
+            <>
+              <DownloadButton content={content} isInRow={isInRow} />
+              {pin !== undefined && !isInternal(pin) && <CopyLinkButton content={content} isInRow={isInRow} />}
+            </>
+          )
+        }
       >
         <a class="button" href={linkTo({ ...here, path: '', after: '' })}>
           Back to the pin

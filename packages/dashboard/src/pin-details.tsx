@@ -10,7 +10,7 @@ import { followCopies, refresh } from './live.ts'
 import { Failure } from './parts.tsx'
 import { changePin, removePin } from './pin-changes.ts'
 import { ChangeCopies, ClaimNote, copiesWanted, type Factors, RenamePin } from './pin-dialogs.tsx'
-import { copiesOf, failuresOf } from './pin-pages.ts'
+import { copiesOf, failuresOf, isInternal } from './pin-pages.ts'
 import { Size, useSizes } from './pin-sizes.tsx'
 import { Preview } from './preview.tsx'
 import { go, linkTo, route } from './route.ts'
@@ -42,6 +42,7 @@ export function PinDetails({ cid }: { readonly cid: string }) {
   )
   useEffect(() => (isStored && entry === undefined ? followCopies(describe) : undefined), [isStored, entry])
   const content = entry && pin && { path, name: pin.name, entry }
+  const isOwnPin = pin !== undefined && !isInternal(pin)
   const atGateway = gatewayLink('ipfs', cid)
 
   const retry = async (): Promise<void> => {
@@ -79,6 +80,9 @@ export function PinDetails({ cid }: { readonly cid: string }) {
           Copy
         </button>
       </div>
+      {pin !== undefined && !isOwnPin && (
+        <p class="banner">This is an internal pin. Whoever knows its CID can read all the files in it.</p>
+      )}
       <Failure error={error || contentError} />
       <div class="actions">
         {content?.entry.type === 'directory' && (
@@ -87,8 +91,8 @@ export function PinDetails({ cid }: { readonly cid: string }) {
           </a>
         )}
         {content !== undefined && <DownloadButton content={content} />}
-        {content !== undefined && <CopyLinkButton content={content} />}
-        {content !== undefined && atGateway !== undefined && (
+        {content !== undefined && isOwnPin && <CopyLinkButton content={content} />}
+        {content !== undefined && isOwnPin && atGateway !== undefined && (
           <a class="button" href={atGateway} target="_blank" rel="noreferrer">
             Open
           </a>

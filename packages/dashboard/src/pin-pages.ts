@@ -13,6 +13,7 @@ import {
   pinSearchQuery,
   routes,
   type SizeGap,
+  shareOf,
   type TrackerStatus
 } from '@quorate/client'
 import { client } from './api.ts'
@@ -21,13 +22,21 @@ import { client } from './api.ts'
 export const pinFilters: Readonly<
   Record<string, { readonly label: string; readonly statuses: readonly TrackerStatus[] }>
 > = {
-  '': { label: 'All', statuses: [] },
+  '': { label: 'Content', statuses: [] },
   pending: { label: 'Pending', statuses: ['pinning', 'pin_queued'] },
   // `pinning` is included because a failed copy has that status while the peer retries it.
   failed: { label: 'Failed', statuses: ['pin_error', 'unexpectedly_unpinned', 'pinning'] },
   removing: { label: 'Removing', statuses: ['unpinning', 'unpin_queued', 'unpin_error'] },
-  largest: { label: 'Largest', statuses: [] }
+  largest: { label: 'Largest', statuses: [] },
+  internal: { label: 'Internal', statuses: [] }
 }
+
+/** Whether a pin exists only to keep a tree, a share, or a piece of an upload. */
+export const isInternal = (pin: Pin): boolean =>
+  pin.type === 'shard-pin' ||
+  'quorate-tree' in pin.metadata ||
+  'car-part-of' in pin.metadata ||
+  shareOf(pin) !== undefined
 
 const LARGEST_PINS = 100
 
@@ -66,7 +75,9 @@ export async function* readPins(
       ? client.searchPins({ ...query, after }, { signal })
       : searchByDate({ ...query, after }, order, afterMs, signal))
     afterMs = pins.at(-1)?.timestampMs ?? 0
-    const found = filter === 'failed' ? await withErrors(pins, signal) : pins
+    // The filters for problems show internal pins too.
+    const listed = pins.filter((pin) => statuses.length > 0 || isInternal(pin) === (filter === 'internal'))
+    const found = filter === 'failed' ? await withErrors(listed, signal) : listed
     // Skip an empty page if more pages follow.
     if (found.length > 0 || next === undefined) yield found
     after = next

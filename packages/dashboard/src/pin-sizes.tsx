@@ -9,12 +9,14 @@ import { formatCount } from './format.ts'
 import { followCopies } from './live.ts'
 import { CIDS_PER_REQUEST } from './pin-pages.ts'
 
+type Sized = Omit<SizedPin, 'pin'> & { readonly pin: Pick<Pin, 'cid' | 'mode'> }
+
 /** How soon to ask again for unknown sizes. A peer may measure a pin only some time after it has made its copy. */
 const ASK_AGAIN_MS = 5000
 
 /** Loads the sizes of the given pins, keyed by CID. A pin is absent from the map until the peer has responded. */
-export function useSizes(pins: readonly Pin[]): ReadonlyMap<string, SizedPin> {
-  const [sizes, setSizes] = useState<ReadonlyMap<string, SizedPin>>(new Map())
+export function useSizes(pins: readonly Sized['pin'][]): ReadonlyMap<string, Sized> {
+  const [sizes, setSizes] = useState<ReadonlyMap<string, Sized>>(new Map())
   const [attempt, setAttempt] = useState(0)
   const unknown = pins.filter(
     ({ cid, mode }) => sizes.get(cid)?.bytes === undefined || sizes.get(cid)?.pin.mode !== mode
@@ -26,7 +28,7 @@ export function useSizes(pins: readonly Pin[]): ReadonlyMap<string, SizedPin> {
       clearTimeout(timer)
       // Wait briefly, so that no request is sent for rows that the user only scrolls past.
       await pause(80)
-      const found = new Map(unknown.map((pin): [string, SizedPin] => [pin.cid, { pin, bytes: undefined }]))
+      const found = new Map(unknown.map((pin): [string, Sized] => [pin.cid, { pin, bytes: undefined }]))
       try {
         for (let at = 0; at < unknown.length; at += CIDS_PER_REQUEST) {
           const cids = unknown.slice(at, at + CIDS_PER_REQUEST).map(({ cid }) => cid)
@@ -47,7 +49,7 @@ export function useSizes(pins: readonly Pin[]): ReadonlyMap<string, SizedPin> {
   return sizes
 }
 
-export function Size({ sized }: { readonly sized: SizedPin | undefined }) {
+export function Size({ sized }: { readonly sized: Sized | undefined }) {
   if (sized?.bytes === undefined) return <span class="quiet">{sized === undefined ? '…' : 'unknown'}</span>
   const exact = `${formatCount(sized.bytes)} bytes`
   return sized.reportedBy === undefined ? (

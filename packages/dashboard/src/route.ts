@@ -9,9 +9,9 @@ const pageNames = ['overview', 'pins', 'files', 'names', 'trash', 'cluster', 'ow
 
 export interface PageRoute {
   readonly page: (typeof pageNames)[number]
-  /** The CID of the pin whose details are open, or an empty string. */
+  /** The CID of the pin or of the version of a file that is open, or an empty string. */
   readonly cid: string
-  /** The search text of the page's list. */
+  /** The search text of the page's list. For a version of a file, the path that it had. */
   readonly search: string
   readonly filter: string
   /** The order of the list of pins: `newest`, `oldest`, or an empty string for the peer's own order. */
@@ -20,6 +20,8 @@ export interface PageRoute {
   readonly path: string
   /** The cursor of the folder's page that is shown. */
   readonly after: string
+  /** When the open version of a file was removed, in milliseconds. */
+  readonly at: string
 }
 
 function read(): PageRoute {
@@ -33,7 +35,8 @@ function read(): PageRoute {
     filter: parameters.get('filter') ?? '',
     order: ['newest', 'oldest'].find((name) => name === parameters.get('order')) ?? '',
     path: parameters.get('path') ?? '',
-    after: parameters.get('after') ?? ''
+    after: parameters.get('after') ?? '',
+    at: parameters.get('at') ?? ''
   }
 }
 

@@ -79,6 +79,12 @@ export function Trash() {
       <h1 class="hidden">Trash</h1>
       <div class="list">
         <Usage />
+        <p class="banner">
+          This page has removed pins. Did you delete something under Files?{' '}
+          <a class="button primary" href={linkTo({ page: 'files', filter: 'removed' })}>
+            Show deleted files
+          </a>
+        </p>
         <div class="toolbar">
           <nav class="filters" aria-label="Filter">
             {periods.map(({ name, label }) => (

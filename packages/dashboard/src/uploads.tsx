@@ -2,10 +2,11 @@
 
 import { signal } from '@preact/signals'
 import { formatBytes } from '@quorate/base/format-bytes'
-import { type AddSource, type ContentEntry, describeShortfall, routes } from '@quorate/client'
+import { type AddSource, describeShortfall, routes } from '@quorate/client'
 import { client, uploadClient } from './api.ts'
 import { copyPublicLink } from './content-actions.tsx'
 import { messageOf, showNotice } from './dialog.tsx'
+import type { Choice } from './files/upload.ts'
 import { shortCid, shortName } from './format.ts'
 import { refresh } from './live.ts'
 import { linkTo } from './route.ts'
@@ -18,16 +19,15 @@ interface Destination {
   readonly site?: string | undefined
   /** The folder of the tree to put the upload into, with a slash at its end. */
   readonly folder?: string | undefined
-  /** The CID of the entry in that folder which the user has agreed to replace. */
-  readonly replaces?: string | undefined
+  readonly choice?: Choice | undefined
 }
 
 interface Upload extends Destination {
   readonly id: number
   readonly name: string
   readonly sources: readonly AddSource[]
-  /** The entry of the tree that has the same name, if the upload has stopped because of it. */
-  readonly inTheWay?: ContentEntry
+  /** What the user can do, if the upload has stopped because its name is taken. */
+  readonly choices?: readonly Choice[]
   /** The number of hidden files that were left out. */
   readonly hidden: number
   /** The version number. Set once the name points to this upload. */
@@ -36,7 +36,7 @@ interface Upload extends Destination {
   readonly sentBytes: number
   readonly cid: string
   readonly error: string
-  /** Set if the content has fewer copies than it should. */
+  /** Set if the content has fewer copies than it should, or if files were skipped. */
   readonly warning?: string
   readonly controller: AbortController
 }
@@ -44,6 +44,9 @@ interface Upload extends Destination {
 const uploads = signal<readonly Upload[]>([])
 let lastId = 0
 let queue = Promise.resolve()
+
+const isFinished = ({ cid, error }: Upload): boolean => cid !== '' || error !== ''
+addEventListener('beforeunload', (event) => uploads.value.every(isFinished) || event.preventDefault())
 
 const change = (id: number, values: Partial<Upload>): void => {
   uploads.value = uploads.value.map((upload) => (upload.id === id ? { ...upload, ...values } : upload))
@@ -89,24 +92,21 @@ export function enqueue(name: string, all: readonly AddSource[], destination: De
   queue = queue.then(() => send(upload))
 }
 
-async function send({ id, name, sources, site, folder, replaces, controller: { signal } }: Upload): Promise<void> {
+async function send({ id, name, sources, site, folder, choice, controller: { signal } }: Upload): Promise<void> {
   if (signal.aborted) return
   try {
-    if (folder !== undefined && replaces === undefined) {
-      // This only saves sending the content. The peer refuses to replace an entry in any case.
-      const inTheWay = await client.files.stat(folder + name, { signal }).catch(() => undefined)
-      if (inTheWay !== undefined) return change(id, { inTheWay, error: `${shortName(folder + name)} exists already.` })
+    const onProgress = (sentBytes: number): void => change(id, { sentBytes })
+    if (folder !== undefined) {
+      const { uploadToTree } = await import('./later-pages.ts')
+      return change(id, await uploadToTree({ folder, name, sources, choice, signal, onProgress }))
     }
-    const sender = uploadClient((sentBytes) => change(id, { sentBytes }))
+    const sender = uploadClient(onProgress)
     // Do not stream the response. It then arrives in one piece at the end, with an HTTP status that reflects any error.
     const options = { cidVersion: 1, streamChannels: false } as const
-    const replacing = replaces === undefined ? {} : ({ overwrite: 'any', ifCid: replaces } as const)
     const entries =
-      folder !== undefined
-        ? sender.files.add(folder + name, sources, { ...options, ...replacing }, { signal })
-        : site === undefined
-          ? sender.add(sources, { ...options, name }, { signal })
-          : sender.versions.upload(site, sources, options, { signal })
+      site === undefined
+        ? sender.add(sources, { ...options, name }, { signal })
+        : sender.versions.upload(site, sources, options, { signal })
     let cid = ''
     for await (const entry of entries) {
       cid = entry.cid ?? cid
@@ -116,17 +116,20 @@ async function send({ id, name, sources, site, folder, replaces, controller: { s
     change(id, { cid, version: published?.versions.find((version) => version.cid === cid)?.number })
   } catch (error) {
     if (!signal.aborted) change(id, { error: messageOf(error) })
+  } finally {
+    refresh()
   }
-  refresh()
 }
 
 export function Uploads() {
   if (uploads.value.length === 0) return null
-  const isDone = uploads.value.every(({ cid, error }) => cid !== '' || error !== '')
+  const isDone = uploads.value.every(isFinished)
   return (
     <section class="uploads" aria-labelledby="uploads">
       <header>
-        <h2 id="uploads">{isDone ? 'Added' : 'Adding'}</h2>
+        <h2 id="uploads">
+          {!isDone ? 'Adding' : uploads.value.some(({ error }) => error) ? 'Not all added' : 'Added'}
+        </h2>
         {isDone && (
           <button type="button" onClick={() => (uploads.value = [])}>
             Close
@@ -143,15 +146,14 @@ export function Uploads() {
 }
 
 function UploadLine(upload: Upload) {
-  const { id, name, site, folder, inTheWay, hidden, version, bytes, sentBytes, cid, error, warning, controller } =
-    upload
+  const { id, name, site, folder, choices, hidden, version, bytes, sentBytes, cid, error, warning, controller } = upload
   const cancel = (): void => {
     controller.abort()
     uploads.value = uploads.value.filter((upload) => upload.id !== id)
   }
-  const replace = (): void => {
+  const repeat = (choice: Choice | undefined): void => {
     cancel()
-    enqueue(name, upload.sources, { folder, replaces: inTheWay?.cid })
+    enqueue(name, upload.sources, { site, folder, choice })
   }
   const place =
     folder === undefined ? ({ page: 'pins', cid } as const) : ({ page: 'files', path: folder + name } as const)
@@ -162,22 +164,29 @@ function UploadLine(upload: Upload) {
         <div>
           <p class="name">{shortName(name)}</p>
           <p class="failure">{error}</p>
+          <div class="actions">
+            {(choices ?? [undefined]).map((choice) => (
+              <button
+                key={choice?.label}
+                type="button"
+                class={choice?.replaces && 'danger'}
+                onClick={() => repeat(choice)}
+              >
+                {choice?.label ?? 'Try again'}
+              </button>
+            ))}
+          </div>
         </div>
-        {inTheWay !== undefined && (
-          <button type="button" class="danger" onClick={replace}>
-            {inTheWay.type === 'directory' ? 'Replace all of it' : 'Replace'}
-          </button>
-        )}
       </li>
     )
   if (cid !== '')
     return (
       <li>
-        <Mark tone={warning === undefined ? 'good' : 'warning'} />
+        <Mark tone={warning ? 'warning' : 'good'} />
         <div>
           <p class="name">{may(routes.search) ? <a href={linkTo(place)}>{shortName(name)}</a> : shortName(name)}</p>
           <p class="quiet">
-            <code>{shortCid(cid)}</code>
+            {folder === undefined ? <code>{shortCid(cid)}</code> : `In ${shortName(`Files${folder.slice(0, -1)}`)}`}
           </p>
           {version !== undefined && (
             <p>
@@ -185,11 +194,13 @@ function UploadLine(upload: Upload) {
             </p>
           )}
           {hidden > 0 && <p class="quiet">Without {hidden === 1 ? '1 hidden file' : `${hidden} hidden files`}</p>}
-          {warning !== undefined && <p class="failure">{warning}</p>}
+          {warning && <p class="failure">{warning}</p>}
         </div>
-        <button type="button" onClick={() => copyPublicLink(cid)}>
-          Copy link
-        </button>
+        {folder === undefined && (
+          <button type="button" onClick={() => copyPublicLink(cid)}>
+            Copy link
+          </button>
+        )}
       </li>
     )
   const percent = bytes === 0 ? 0 : Math.min(100, Math.round((100 * sentBytes) / bytes))

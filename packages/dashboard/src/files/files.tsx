@@ -1,0 +1,162 @@
+/** The Files page, which browses and changes the user's tree. */
+
+import { formatBytes } from '@quorate/base/format-bytes'
+import { ApiError, type ContentListing, type ListOptions, routes, type TreeStatus } from '@quorate/client'
+import { useEffect, useState } from 'preact/hooks'
+import { client } from '../api.ts'
+import { DownloadButton } from '../content-actions.tsx'
+import { reporting } from '../dialog.tsx'
+import { FolderView, type Place } from '../folder-view.tsx'
+import { formatDate, shortName } from '../format.ts'
+import { changes } from '../live.ts'
+import { Failure } from '../parts.tsx'
+import { ChangeCopies, copiesWanted, type Factors } from '../pin-dialogs.tsx'
+import { linkTo, route } from '../route.ts'
+import { may } from '../session.ts'
+import { Usage } from '../usage.tsx'
+import { useRead } from '../use-read.ts'
+import { ItemActions, SelectionActions } from './actions.tsx'
+import { RemovedFiles, RestoreButton } from './removed-files.tsx'
+import { Shares } from './shares.tsx'
+import { closeDialog, dialog, type Item, nameOf } from './tree.ts'
+
+/** How often the page asks for the root, so that it shows the changes of others. */
+const ASK_AGAIN_MS = 5_000
+/** The folder view gets paths in the tree with this prefix, to tell them from entries that it opens by their CID. */
+const TREE = 'tree'
+const tabs = { '': 'My files', shared: 'Shared', removed: 'Deleted' }
+
+const inTree = (path: string): string | undefined => (path.startsWith(TREE) ? path.slice(TREE.length) : undefined)
+/** Resolves a typed path as the peer does, so that the page never takes `/photos/..` for a subfolder. */
+const cleaned = (path: string): string =>
+  path
+    .split('/')
+    .reduce(
+      (above, name) =>
+        name === '..' ? above.replace(/\/[^/]*$/, '') : /^\.?$/.test(name) ? above : `${above}/${name}`,
+      ''
+    )
+
+const linkToPlace = ({ path, after }: Place): string =>
+  linkTo({ page: 'files', path: inTree(path) ?? path, filter: inTree(path) === undefined ? 'cid' : '', after })
+
+async function list(path: string, options: ListOptions): Promise<ContentListing> {
+  const own = inTree(path)
+  if (own === undefined) return await client.content.list(path, options)
+  try {
+    return await client.files.list(own || '/', options)
+  } catch (error) {
+    // A cursor belongs to one version of a folder, so return to the first page if the folder has changed.
+    if (options.after !== undefined && error instanceof ApiError && error.code === 'bad-request')
+      location.replace(linkToPlace({ path, after: '' }))
+    throw error
+  }
+}
+
+export function Files() {
+  const { cid, after, filter } = route.value
+  const path = cleaned(route.value.path)
+  const [status, setStatus] = useState<TreeStatus | undefined>(undefined)
+  const [error, setError] = useState('')
+  useRead(
+    reporting(setError, async (signal) => {
+      if (!document.hidden) setStatus(await client.files.status({ signal }))
+    }),
+    [changes.value],
+    ASK_AGAIN_MS
+  )
+  useEffect(() => closeDialog, [])
+  return (
+    <main class="folder files">
+      <Usage />
+      <nav class="filters" aria-label="Filter">
+        {Object.entries(tabs).map(([name, title]) => (
+          <a
+            key={name}
+            href={linkTo({ page: 'files', filter: name })}
+            aria-current={name === filter + cid || undefined}
+          >
+            {title}
+          </a>
+        ))}
+      </nav>
+      <Failure error={error} />
+      {cid !== '' ? (
+        <OldVersion />
+      ) : filter === 'shared' ? (
+        <Shares />
+      ) : filter === 'removed' || filter === 'versions' ? (
+        <RemovedFiles key={filter + path} status={status} of={filter === 'versions' ? path || '/' : undefined} />
+      ) : (
+        <FolderView
+          root={{ path: TREE, name: 'Files' }}
+          path={filter === 'cid' ? path : TREE + path}
+          after={after}
+          tree={{ list, version: status?.root, pathOf: inTree }}
+          linkTo={linkToPlace}
+          actions={(content, isInRow) =>
+            content.treePath === undefined ? (
+              <DownloadButton content={content} isInRow={isInRow} />
+            ) : (
+              <ItemActions item={content as Item} isInRow={isInRow} />
+            )
+          }
+          selection={(items, folder) => <SelectionActions items={items as readonly Item[]} folder={folder} />}
+        />
+      )}
+      {status !== undefined && cid + path + filter === '' && <TreeCopies status={status} />}
+      {dialog.value}
+    </main>
+  )
+}
+
+function TreeCopies({ status }: { readonly status: TreeStatus }) {
+  const setCopies = (factors: Factors, signal: AbortSignal) =>
+    client.files.setCopies(factors.replicationFactorMin, factors.replicationFactorMax, { signal })
+  const change = (
+    <ChangeCopies pin={status} onChange={setCopies} onClose={closeDialog}>
+      <p class="quiet">This applies to all files.</p>
+    </ChangeCopies>
+  )
+  return (
+    <section class="actions" aria-label="Tree">
+      <p class="quiet">
+        {status.bytes !== undefined && `${formatBytes(status.bytes)} stored · `}Copies wanted: {copiesWanted(status)}
+      </p>
+      {may(routes.filesCopies) && (
+        <button type="button" onClick={() => (dialog.value = change)}>
+          Change copies
+        </button>
+      )}
+    </section>
+  )
+}
+
+/** Shows a removed or shared version, which cannot be changed. */
+function OldVersion() {
+  const here = route.value
+  const { cid, search: original, at, path, after } = here
+  const root = `/ipfs/${cid}`
+  const pathInTree = (inside: string): string => cleaned(original + inside.slice(root.length)) || '/'
+  return (
+    <>
+      <p class="banner name">
+        This is {shortName(original)} as it was {at === '' ? 'when it was shared' : `until ${formatDate(Number(at))}`}.
+      </p>
+      <FolderView
+        root={{ path: root, name: nameOf(original) }}
+        path={path || root}
+        after={after}
+        linkTo={(place) => linkTo({ ...here, ...place })}
+        actions={(content, isInRow) => (
+          <>
+            <DownloadButton content={content} isInRow={isInRow} />
+            {at !== '' && content.path.startsWith(root) && (
+              <RestoreButton path={pathInTree(content.path)} removedAtMs={Number(at)} />
+            )}
+          </>
+        )}
+      />
+    </>
+  )
+}

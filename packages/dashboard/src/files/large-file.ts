@@ -1,0 +1,133 @@
+/**
+ * Uploads a file that is too large for one request. The page builds the same DAG as the peer would, and sends each
+ * node with its leaves as a *part* of a difference. A part that links to other parts replaces them (decision 0090).
+ */
+
+import { sha256 } from '@noble/hashes/sha2.js'
+import { backoffMs, pauseOrThrow } from '@quorate/base/pause'
+import {
+  ApiError,
+  type BlockFrame,
+  cidFromBytes,
+  cidToBytes,
+  syncLimits,
+  TransportError,
+  textFrame
+} from '@quorate/client'
+import { client, uploadClient } from '../api.ts'
+
+/** The defaults of an upload. */
+const [CHUNK_BYTES, MAX_LINKS] = [256 * 1024, 174]
+/** The content below one node, about 46 MB. */
+export const REQUEST_BYTES = CHUNK_BYTES * MAX_LINKS
+const [RAW, DAG_PB] = [0x55, 0x70]
+/** A part with this root only releases the parts that it names. */
+const EMPTY_FOLDER = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
+/** With the pauses between them, these attempts outlast an outage of a minute. */
+const MAX_ATTEMPTS = 8
+
+export interface Sending {
+  readonly signal: AbortSignal
+  readonly onProgress: (sentBytes: number) => void
+}
+
+interface DagNode extends BlockFrame {
+  readonly fileBytes: number
+  readonly dagBytes: number
+}
+
+/** A browser has its own, much faster hash function only over HTTPS and on localhost. */
+async function cidOf(codec: number, bytes: Uint8Array<ArrayBuffer>): Promise<Uint8Array> {
+  const digest = isSecureContext ? new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)) : sha256(bytes)
+  return Uint8Array.of(1, codec, 0x12, digest.length, ...digest)
+}
+
+const varint = (value: number): number[] =>
+  value < 0x80 ? [value] : [0x80 + (value % 0x80), ...varint(Math.floor(value / 0x80))]
+/** Encodes a field of a protobuf message. */
+const field = (number: number, value: number | readonly number[]): number[] =>
+  typeof value === 'number' ? [8 * number, ...varint(value)] : [8 * number + 2, ...varint(value.length), ...value]
+
+/** @see https://specs.ipfs.tech/unixfs/#dag-pb-node for the numbers of the fields */
+async function parentOf(children: readonly DagNode[], fileBytes: number): Promise<DagNode> {
+  const links = children.flatMap(({ cid, dagBytes }) =>
+    field(2, [field(1, [...cid]), field(2, []), field(3, dagBytes)].flat())
+  )
+  const data = [field(1, 2), field(3, fileBytes), ...children.map((child) => field(4, child.fileBytes))].flat()
+  const bytes = Uint8Array.from([...links, ...field(1, data)])
+  const dagBytes = children.reduce((sum, child) => sum + child.dagBytes, bytes.length)
+  return { cid: await cidOf(DAG_PB, bytes), bytes, fileBytes, dagBytes }
+}
+
+const mayPass = (error: unknown): boolean =>
+  error instanceof TransportError || (error instanceof ApiError && [429, 502, 503, 504].includes(error.status))
+
+/** Repeats a request while it fails for a reason that may pass. */
+export async function repeated<T>(send: () => Promise<T>, signal: AbortSignal, mayRepeat = mayPass): Promise<T> {
+  for (let failures = 0; ; failures++) {
+    try {
+      return await send()
+    } catch (error) {
+      if (!mayRepeat(error) || failures + 1 === MAX_ATTEMPTS) throw error
+      await pauseOrThrow(backoffMs(500, 32_000, failures), signal)
+    }
+  }
+}
+
+const note = (value: object): BlockFrame => textFrame(JSON.stringify(value))
+
+/** Frees the quota of parts. Those that cannot be released now expire after a day. */
+async function release(all: string[]): Promise<void> {
+  const empty = { cid: cidToBytes(EMPTY_FOLDER), bytes: Uint8Array.from(field(1, field(1, 1))) }
+  while (all.length > 0) {
+    const { parts } = await client.differences.base('/', all.splice(0, syncLimits.parts))
+    if (parts.length > 0) await client.differences.part([note({ parts }), empty, note({ root: EMPTY_FOLDER })])
+  }
+}
+
+/** @param replaces - the CID of the entry at `path` that may be replaced @returns the CID of the file */
+export async function uploadLargeFile(
+  file: Blob,
+  path: string,
+  replaces: string | undefined,
+  sending: Sending
+): Promise<string> {
+  const { signal, onProgress } = sending
+  const sent: string[] = []
+
+  /** Builds and sends the node that has room for `span` bytes, from `start` on. */
+  async function build(start: number, span: number): Promise<DagNode> {
+    signal.throwIfAborted()
+    const end = Math.min(file.size, start + span)
+    if (span === CHUNK_BYTES) {
+      const bytes = new Uint8Array(await file.slice(start, end).arrayBuffer())
+      return { cid: await cidOf(RAW, bytes), bytes, fileBytes: bytes.length, dagBytes: bytes.length }
+    }
+    const children: DagNode[] = []
+    for (let at = start; at < end; at += span / MAX_LINKS) children.push(await build(at, span / MAX_LINKS))
+    const node = await parentOf(children, end - start)
+    const root = cidFromBytes(node.cid)
+    const distinct = new Map(children.map((child) => [cidFromBytes(child.cid), child]))
+    const hasLeaves = span === REQUEST_BYTES
+    const frames = [...(hasLeaves ? distinct.values() : [note({ parts: [...distinct.keys()] })]), node, note({ root })]
+    const sender = uploadClient((bytes) => hasLeaves && onProgress(start + bytes))
+    sent.push(root)
+    await repeated(async () => {
+      // An earlier attempt may have stored the part, even in a tab that was closed since.
+      if ((await client.differences.base(path, [root], { signal })).parts.length === 0)
+        await sender.differences.part(frames, { target: { path, base: undefined }, signal })
+    }, signal)
+    onProgress(end)
+    return node
+  }
+
+  let span = REQUEST_BYTES
+  while (span < file.size) span *= MAX_LINKS
+  try {
+    const cid = cidFromBytes((await build(0, span)).cid)
+    await client.files.cp(`/ipfs/${cid}`, path, { overwrite: 'any', ifCid: replaces ?? 'none', signal })
+    return cid
+  } finally {
+    await release(sent).catch(() => undefined)
+  }
+}

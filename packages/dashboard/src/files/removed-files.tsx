@@ -1,0 +1,171 @@
+/** The deleted and overwritten files of the tree, or the earlier versions of one path. They can be restored here. */
+
+import { type RemovedFile, routes, type TreeStatus } from '@quorate/client'
+import { useState } from 'preact/hooks'
+import { client } from '../api.ts'
+import { Dialog, reporting, showNotice } from '../dialog.tsx'
+import { counted, folded, formatDate, formatPeriod, shortName } from '../format.ts'
+import { changes } from '../live.ts'
+import { EmptyList, Field, NotLoaded } from '../parts.tsx'
+import { go, linkTo, route } from '../route.ts'
+import { may } from '../session.ts'
+import { useRead } from '../use-read.ts'
+import { closeDialog, dialog, find, linkToVersion, nameOf } from './tree.ts'
+
+/** Only the most recently removed files are shown. The user finds the others by searching. */
+const MAX_ROWS = 200
+
+interface Listing {
+  readonly rows: readonly RemovedFile[]
+  readonly count: number
+}
+
+async function readRemoved(path: string, search: string, signal: AbortSignal): Promise<Listing> {
+  const newest = (some: RemovedFile[]) => some.sort((a, b) => b.removedAtMs - a.removedAtMs).slice(0, MAX_ROWS)
+  let rows: RemovedFile[] = []
+  let count = 0
+  for await (const file of client.files.removed(path, { signal })) {
+    if (!folded(file.path).includes(folded(search))) continue
+    count++
+    if (rows.push(file) === 10 * MAX_ROWS) rows = newest(rows)
+  }
+  return { rows: newest(rows), count }
+}
+
+interface RemovedProps {
+  readonly status: TreeStatus | undefined
+  /** If set, only the versions at or below this path are shown. */
+  readonly of: string | undefined
+}
+
+export function RemovedFiles({ status, of }: RemovedProps) {
+  const [typed, setTyped] = useState('')
+  const [listing, setListing] = useState<Listing | undefined>(undefined)
+  const [error, setError] = useState('')
+  // The peer also finds a path inside a deleted folder, whereas other text is compared with the listed paths.
+  const [path, search] = typed.startsWith('/') ? [typed, ''] : [of ?? '/', typed.trim()]
+  useRead(
+    reporting(setError, (signal) => readRemoved(path, search, signal).then(setListing)),
+    [typed, status?.revision, changes.value]
+  )
+  const purgeButton = (at: string, label: string, isInRow = false) =>
+    may(routes.filesPurge) && (
+      <button
+        type="button"
+        class="danger"
+        aria-label={isInRow ? `${label} ${shortName(at)}` : undefined}
+        onClick={() => (dialog.value = <PurgeDialog path={at} />)}
+      >
+        {label}
+      </button>
+    )
+  const { rows = [], count = 0 } = listing ?? {}
+  const rule = status?.keepMs
+    ? `Deleted and replaced files are kept for ${formatPeriod(status.keepMs)}, and use storage until then.`
+    : 'Deleted and replaced files are not kept here. An admin can change that.'
+  return (
+    <>
+      <div class="heading">
+        <h1 class="name">
+          {of === undefined ? 'Deleted and replaced' : `Earlier versions of ${shortName(nameOf(of))}`}
+        </h1>
+        <div class="actions">
+          {of === undefined ? (
+            <input
+              type="search"
+              aria-label="Search by name or path"
+              placeholder="Name or /path"
+              onChange={({ currentTarget }) => setTyped(currentTarget.value)}
+            />
+          ) : (
+            <a class="button" href={linkTo({ page: 'files', path: of })}>
+              Current version
+            </a>
+          )}
+          {count > 0 && search === '' && purgeButton(path, 'Delete all permanently')}
+        </div>
+      </div>
+      {status !== undefined && <p class="quiet">{rule}</p>}
+      {error !== '' || listing === undefined ? (
+        <NotLoaded what="deleted files" error={error} />
+      ) : count === 0 ? (
+        <EmptyList what={of === undefined ? 'deleted files' : 'earlier versions'} text="" />
+      ) : (
+        <ul class="versions" aria-label="Versions">
+          {rows.map((file) => (
+            <li key={`${file.removedAtMs} ${file.path}`}>
+              <div>
+                <a href={linkToVersion(file)}>{shortName(file.path)}</a>
+                <p class="quiet">
+                  As it was until {formatDate(file.removedAtMs)} · Kept until {formatDate(file.untilMs)}
+                </p>
+              </div>
+              <RestoreButton {...file} />
+              {of === undefined && purgeButton(file.path, 'Delete permanently', true)}
+            </li>
+          ))}
+        </ul>
+      )}
+      {count > rows.length && (
+        <p class="count quiet">
+          The newest {rows.length} of {counted(count, 'file')}
+        </p>
+      )}
+    </>
+  )
+}
+
+function PurgeDialog({ path }: { readonly path: string }) {
+  const purge = async (_: FormData, signal: AbortSignal): Promise<void> =>
+    showNotice(`${counted((await client.files.purge(path, { signal })).purged, 'version')} deleted.`)
+  return (
+    <Dialog title="Delete permanently?" action="Delete" isDangerous onSubmit={purge} onClose={closeDialog}>
+      <p class="name">
+        This deletes <strong>all</strong> deleted and earlier versions{' '}
+        {path === '/' ? 'of all files' : `of ${shortName(path)}, and of anything in it`}. They cannot be restored
+        afterwards. Current files and shares stay.
+      </p>
+    </Dialog>
+  )
+}
+
+type Version = Pick<RemovedFile, 'path' | 'removedAtMs'>
+
+export const RestoreButton = (version: Version) =>
+  may(routes.filesRestore) && (
+    <button
+      type="button"
+      aria-label={`Restore ${shortName(version.path)}`}
+      onClick={() => (dialog.value = <RestoreDialog {...version} />)}
+    >
+      Restore
+    </button>
+  )
+
+function RestoreDialog({ path, removedAtMs }: Version) {
+  const [present, setPresent] = useState<{ readonly isTaken: boolean; readonly isKept: boolean } | undefined>(undefined)
+  const read = async (signal: AbortSignal): Promise<void> => {
+    const [entry, { keepMs }] = await Promise.all([find(path, signal), client.files.status({ signal })])
+    setPresent({ isTaken: entry !== undefined, isKept: Boolean(keepMs) })
+  }
+  useRead((signal) => read(signal).catch(() => setPresent({ isTaken: false, isKept: false })), [])
+  if (present === undefined) return null
+  const restore = async (values: FormData, signal: AbortSignal): Promise<void> => {
+    const to = String(values.get('to'))
+    // The user has been warned only about what is at the original path.
+    await client.files.restore(path, { removedAtMs, to, force: present.isTaken && to === path, signal })
+    showNotice(`${shortName(to)} restored`)
+    if (route.value.filter !== 'removed') go({ page: 'files', path: to })
+  }
+  return (
+    <Dialog title={`Restore ${shortName(nameOf(path))}`} action="Restore" onSubmit={restore} onClose={closeDialog}>
+      <Field label="Restore as" name="to" required autocapitalize="none" spellcheck={false} defaultValue={path} />
+      {present.isTaken && (
+        <p class={present.isKept ? '' : 'failure'}>
+          This replaces the current version, which {present.isKept ? 'becomes an earlier version' : 'is then lost'}. To
+          have both, change the name.
+        </p>
+      )}
+    </Dialog>
+  )
+}

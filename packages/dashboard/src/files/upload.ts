@@ -1,0 +1,120 @@
+/** Puts a dropped file or folder into the tree, in requests that pass a proxy with a limit of 100 MB. */
+
+import { type AddSource, ApiError, type ContentEntry, describeShortfall, type PlaceFileOptions } from '@quorate/client'
+import { client, uploadClient } from '../api.ts'
+import { counted, shortName } from '../format.ts'
+import { REQUEST_BYTES, repeated, type Sending, uploadLargeFile } from './large-file.ts'
+import { find, pagesOf } from './tree.ts'
+
+/** What the user has decided about an entry of the same name. */
+export interface Choice {
+  readonly label: string
+  /** The CID of the entry, if all of it is replaced. */
+  readonly replaces?: string
+  /** For a merge of folders, which of two files with the same path stays. */
+  readonly prefers?: 'old' | 'new'
+}
+
+export interface TreeUpload extends Sending {
+  /** The folder that gets the upload, with a slash at its end. */
+  readonly folder: string
+  readonly name: string
+  readonly sources: readonly AddSource[]
+  readonly choice: Choice | undefined
+}
+
+/** The edits of so many entries fit into one change, even with the longest paths. */
+const ENTRIES_AT_ONCE = 200
+
+const contentBytes = (sources: readonly AddSource[]): number =>
+  sources.reduce((sum, { content }) => sum + (content instanceof Blob ? content.size : 0), 0)
+/** Each file also takes the headers of a form, in which a character of its path can take nine bytes. */
+const requestBytes = (sources: readonly AddSource[]): number =>
+  sources.reduce((sum, { path }) => sum + 200 + 9 * path.length, contentBytes(sources))
+const isFolder = ([first]: readonly AddSource[]): boolean => first!.type === 'directory' || first!.path.includes('/')
+/** After any other error, the upload may have taken effect. */
+const isRateLimit = (error: unknown): boolean => error instanceof ApiError && error.status === 429
+
+function choicesFor(sources: readonly AddSource[], { type, cid }: ContentEntry): Choice[] {
+  const merges: Choice[] = [
+    { label: 'Merge, and skip files that exist', prefers: 'old' },
+    { label: 'Merge, and replace files that exist', prefers: 'new' }
+  ]
+  const replace = { label: type === 'directory' ? 'Replace the whole folder' : 'Replace', replaces: cid }
+  // A large folder arrives in several changes, so the old entry would be gone before the new one is complete.
+  const isAtomic = !isFolder(sources) || requestBytes(sources) <= REQUEST_BYTES
+  return [...(isFolder(sources) && type === 'directory' ? merges : []), ...(isAtomic ? [replace] : [])]
+}
+
+/** Resolves with the CID of the result, or with the choices if the name is taken and the user must decide. */
+export async function uploadToTree(
+  upload: TreeUpload
+): Promise<{ cid: string; warning: string } | { choices: readonly Choice[]; error: string }> {
+  const { folder, name, sources, choice, signal } = upload
+  const inTheWay = await find(folder + name, signal)
+  if (inTheWay !== undefined && choice === undefined) {
+    const risk = (await client.files.status({ signal })).keepMs ? '' : ' What you replace cannot be restored.'
+    return { choices: choicesFor(sources, inTheWay), error: `${shortName(folder + name)} exists already.${risk}` }
+  }
+  let [doneBytes, skipped, shortfall, cid] = [0, 0, '', '']
+  const onProgress = (bytes: number): void => upload.onProgress(doneBytes + bytes)
+
+  async function add(path: string, some: readonly AddSource[], placing: PlaceFileOptions): Promise<void> {
+    if (some.length === 0) return
+    const bytes = contentBytes(some)
+    const { files } = uploadClient((sent, total) => onProgress((bytes * sent) / total))
+    const options = { cidVersion: 1, streamChannels: false, ...placing } as const
+    const send = () => Array.fromAsync(files.add(path, some, options, { signal }))
+    const last = (await repeated(send, signal, isRateLimit)).at(-1)
+    if (last?.shortfall !== undefined) shortfall = describeShortfall(last.shortfall)
+    cid = last?.cid ?? ''
+    doneBytes += bytes
+  }
+
+  /** Sends one entry that is large, or that may replace the entry with the given CID. */
+  async function put(path: string, some: readonly AddSource[], replaces: string | undefined): Promise<void> {
+    if (requestBytes(some) <= REQUEST_BYTES)
+      return await add(path, some, { overwrite: 'any', ifCid: replaces ?? 'none' })
+    if (isFolder(some)) {
+      await client.files.mkdir(path, { cidVersion: 1, signal })
+      return await merge(path, some)
+    }
+    cid = await uploadLargeFile(some[0]!.content as Blob, path, replaces, { signal, onProgress })
+    doneBytes += contentBytes(some)
+  }
+
+  /** Sends the content of a folder into one that exists. */
+  async function merge(path: string, all: readonly AddSource[]): Promise<void> {
+    const present = new Map((await Array.fromAsync(pagesOf(path, signal))).flat().map((entry) => [entry.name, entry]))
+    const inside = all.map((one) => ({ ...one, path: one.path.replace(/^[^/]*\/?/, '') })).filter((one) => one.path)
+    const overwrite = choice?.prefers === 'new' ? 'file' : undefined
+    const batch: (readonly AddSource[])[] = []
+    let batchBytes = 0
+    const flush = (): Promise<void> => {
+      batchBytes = 0
+      return add(`${path}/`, batch.splice(0).flat(), { overwrite })
+    }
+    for (const [own, some] of Map.groupBy(inside, (one) => one.path.split('/')[0]!)) {
+      const [old, bytes] = [present.get(own), requestBytes(some)]
+      if (old?.type === 'directory' && isFolder(some)) await merge(`${path}/${own}`, some)
+      // A merge never exchanges a file for a folder, or a folder for a file.
+      else if (old !== undefined && (overwrite === undefined || old.type !== 'file' || isFolder(some))) {
+        skipped++
+        doneBytes += contentBytes(some)
+      } else if (bytes > REQUEST_BYTES) await put(`${path}/${own}`, some, old?.cid)
+      else {
+        if (batchBytes + bytes > REQUEST_BYTES || batch.length === ENTRIES_AT_ONCE) await flush()
+        batch.push(some)
+        batchBytes += bytes
+      }
+    }
+    await flush()
+    cid = ''
+  }
+
+  const isMerge = choice?.prefers !== undefined && inTheWay?.type === 'directory'
+  await (isMerge ? merge(folder + name, sources) : put(folder + name, sources, choice?.replaces))
+  cid ||= (await client.files.stat(folder + name, { signal })).cid
+  const skips = skipped > 0 ? `Skipped ${counted(skipped, 'item')}, because the name is taken.` : ''
+  return { cid, warning: `${skips} ${shortfall}`.trim() }
+}

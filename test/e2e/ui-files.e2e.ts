@@ -1,0 +1,344 @@
+/**
+ * An owner's work in the Files tab, behind the manual's nginx with a limit of 100 MB for a request. With
+ * `QUORATE_UPDATE_DOCS=1`, the test also takes the screenshots of that tab for the manual.
+ */
+
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { mkdir, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { isDeepStrictEqual } from 'node:util'
+import { createClient, listShares, type QuorateClient } from '@quorate/client'
+import type { Browser, Page } from 'playwright-core'
+import { drop, findChromium, openBrowser, openPage, problemsOf } from './support/browser.ts'
+import { until } from './support/daemon.ts'
+import { withoutNginx } from './support/nginx.ts'
+import { PageUser } from './support/page-user.ts'
+import { ProxiedPeer } from './support/proxied-peer.ts'
+
+const chromium = findChromium()
+const ways = { desktop: 1280, phone: 360, keyboard: 1280 }
+const sizes = {
+  'Documents/Lease.pdf': 480_000,
+  'Documents/Tax return 2026.pdf': 210_000,
+  'Photos/Beach.jpg': 2_400_000,
+  'Photos/Harbour.jpg': 1_900_000,
+  'Budget.ods': 31_000,
+  'Invoice 9.pdf': 88_000,
+  'Invoice 10.pdf': 92_000,
+  'Notes.txt': 1200
+}
+
+describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not installed') }, () => {
+  const proxied = new ProxiedPeer()
+  const errors: string[] = []
+  let browser: Browser
+  let admin: QuorateClient
+  const local = (path: string): string => join(proxied.peer.folder, 'local', path)
+  const clientOf = (token: string) =>
+    createClient({ baseUrl: proxied.baseUrl, token, verifyCertificate: false, rateLimitWaitMs: 30_000 })
+  const collect = () =>
+    proxied.peer.ctl('--token', proxied.token, 'ipfs', 'gc').then(({ code }) => assert.equal(code, 0))
+  const cidOf = async (path: string): Promise<string> =>
+    (
+      await proxied.peer.ctl('--token', proxied.token, 'add', '-rQ', '--only-hash', '--cid-version=1', local(path))
+    ).stdout.trim()
+  async function signIn(token: string, way: keyof typeof ways): Promise<PageUser> {
+    const page = await openPage(browser, `${proxied.baseUrl}/ui/sign-in`, { width: ways[way] }, errors)
+    await page.context().grantPermissions(['clipboard-read', 'clipboard-write'])
+    const user = new PageUser(page, way !== 'keyboard')
+    await user.type('Access token', token)
+    await user.button('Sign in')
+    return user
+  }
+
+  before(async () => {
+    await proxied.start('100m')
+    admin = clientOf(proxied.token)
+    browser = await openBrowser(chromium!)
+    const files = {
+      'Documents/Lease.pdf': 'renewed',
+      'Documents/2027/Letter.txt': 'a letter',
+      'Sunset.jpg': 'a sunset',
+      'Films/Wedding.mp4': randomBytes(110e6),
+      'Films/About.txt': 'our films',
+      // Two equal parts, each of equal chunks, and a last part of one byte.
+      'Disk.img': Buffer.alloc(2 * 174 * 262_144 + 1)
+    }
+    for (const [path, content] of Object.entries(files)) {
+      await mkdir(dirname(local(path)), { recursive: true })
+      await writeFile(local(path), content)
+    }
+  })
+  after(async () => {
+    await browser?.close()
+    await proxied.remove()
+  })
+
+  for (const way of ['desktop', 'phone', 'keyboard'] as const)
+    describe(`with a ${way}`, () => {
+      const ownerName = { desktop: 'family', phone: 'club', keyboard: 'office' }[way]
+      const contents = Object.fromEntries(Object.entries(sizes).map(([path, size]) => [path, randomBytes(size)]))
+      let owner: QuorateClient
+      let user: PageUser
+      let page: Page
+      const see = (text: string | RegExp) => page.getByText(text).first().waitFor()
+      const read = async (path: string) => Buffer.concat(await Array.fromAsync(owner.files.read(path)))
+      const namesIn = async (path: string) => (await owner.files.list(path)).entries.map(({ name }) => name)
+      const shows = (...names: string[]) =>
+        until(`the page lists ${names.join()}`, async () =>
+          isDeepStrictEqual(await page.locator('.entries a').allTextContents(), names)
+        )
+      const clipboard = () => page.evaluate<string>('navigator.clipboard.readText()')
+      const onSelection = (name: string) => user.button(name, page.getByRole('region', { name: 'Selection' }))
+      const closeUploads = () => user.button('Close', page.getByRole('region', { name: 'Added', exact: true }))
+      const usedBytes = async () => (await owner.ownOwner()).bytes
+      async function open(...names: string[]): Promise<void> {
+        for (const name of ['My files', ...names]) {
+          await user.link(name)
+          await page
+            .getByRole('button', { name: `Actions for ${name.replace('My files', 'Files')}` })
+            .and(page.locator('.heading button'))
+            .waitFor()
+        }
+      }
+      async function check(name: string): Promise<void> {
+        if (way !== 'keyboard') assert.deepEqual(await problemsOf(page), [], name)
+        const { QUORATE_UPDATE_DOCS, QUORATE_SCREENSHOTS } = process.env
+        if (QUORATE_SCREENSHOTS) await page.screenshot({ path: join(QUORATE_SCREENSHOTS, `${name}-${way}.png`) })
+        if (QUORATE_UPDATE_DOCS === '1' && way === 'desktop' && name === 'files')
+          await page.screenshot({
+            path: join(import.meta.dirname, '../../docs/images/ui-files.png'),
+            clip: { x: 0, y: 0, width: 1280, height: 720 }
+          })
+      }
+
+      before(async () => {
+        await admin.ownerCreate(ownerName, { quotaBytes: 150e6 })
+        const { token } = await admin.tokenCreate({ role: 'pin', owner: ownerName })
+        owner = clientOf(token)
+        await Array.fromAsync(
+          owner.files.add(
+            '/',
+            Object.entries(contents).map(([path, content]) => ({ path, content }))
+          )
+        )
+        user = await signIn(token, way)
+        page = user.page
+        await user.link('Files')
+      })
+      after(() => page?.close())
+
+      it('sorts and filters a folder, and selects only what it shows', async () => {
+        await shows('Documents', 'Photos', 'Budget.ods', 'Invoice 9.pdf', 'Invoice 10.pdf', 'Notes.txt')
+        await check('files')
+        await user.choose('Sort', 'Largest first')
+        await shows('Photos', 'Documents', 'Invoice 10.pdf', 'Invoice 9.pdf', 'Budget.ods', 'Notes.txt')
+        await user.tick('Select all shown entries')
+        await user.type('Filter this folder', 'INVO')
+        await shows('Invoice 10.pdf', 'Invoice 9.pdf')
+        await user.type('Filter this folder', '')
+        await see('2 selected')
+        await check('selection')
+      })
+
+      it('downloads the selection, and moves it into a chosen folder', async () => {
+        const [saved] = await Promise.all([page.waitForEvent('download'), onSelection('Download')])
+        const tar = async (...words: string[]) => execFileSync('tar', ['-f', await saved.path(), ...words])
+        assert.deepEqual(String(await tar('-t')).match(/(?<=\/).+/g), ['Invoice 10.pdf', 'Invoice 9.pdf'])
+        assert.deepEqual(await tar('-xO', 'Files/Invoice 9.pdf'), contents['Invoice 9.pdf'])
+        await owner.files.write('/Documents/Invoice 9.pdf', 'in the way', { create: true })
+        await onSelection('Move')
+        await user.button('Documents')
+        await user.button('Move here')
+        await see(/1 item failed.*Invoice 9.pdf exists already/)
+        await check('move')
+        assert.equal(String(await read('/Documents/Invoice 9.pdf')), 'in the way')
+        await owner.files.rm('/Documents/Invoice 9.pdf')
+        await user.submit('Move here')
+        await shows('Photos', 'Documents', 'Budget.ods', 'Notes.txt')
+        assert.deepEqual(await read('/Documents/Invoice 9.pdf'), contents['Invoice 9.pdf'])
+      })
+
+      it('shares the whole tree only after a confirmation, and shows its CID nowhere else', async () => {
+        await user.act('Files', 'Share all files')
+        await user.choose('Keep this version', 'Do not keep it')
+        await user.button('Create link')
+        await check('share-all')
+        const root = await owner.files.flush()
+        assert.ok(!(await page.content()).includes(root))
+        await user.tick(/can read every file/)
+        await user.submit('Create link', 'Copy link')
+        assert.equal(await clipboard(), `${proxied.gatewayUrl}/ipfs/${root}`)
+        assert.deepEqual(await Array.fromAsync(listShares(owner)), [])
+      })
+
+      it('keeps shared versions through changes and a collection, and reveals no other file', async () => {
+        const [folder, photo] = [await owner.files.flush('/Photos'), await owner.files.flush('/Photos/Beach.jpg')]
+        const treeBytes = await usedBytes()
+        await user.act('Photos', 'Share')
+        await user.choose('Keep this version', 'For 7 days')
+        await see(/keeps showing this version.*about 4.3 MB of storage, of which 145 MB are free/)
+        await check('share')
+        await user.submit('Create link', 'Copy link')
+        const toFolder = await clipboard()
+        assert.equal(toFolder, `${proxied.gatewayUrl}/ipfs/${folder}`)
+        assert.equal(Math.round(((await usedBytes()) - treeBytes) / 1e5), 43)
+        const [share] = await Array.fromAsync(listShares(owner))
+        assert.equal(Math.round((share!.expireAtMs! - Date.now()) / 3_600_000), 7 * 24)
+
+        await open('Photos', 'Beach.jpg')
+        await user.act('Beach.jpg', 'Copy CID')
+        await see('CID of Beach.jpg copied')
+        assert.equal(await clipboard(), photo)
+        await user.button('Share')
+        await user.submit('Create link', 'Copy link')
+        const toPhoto = await clipboard()
+        assert.equal(toPhoto, `${proxied.gatewayUrl}/ipfs/${photo}?filename=Beach.jpg`)
+
+        await user.button('Delete')
+        await see('This cannot be undone')
+        await user.submit('Delete permanently')
+        await shows('Harbour.jpg')
+        assert.equal(await page.getByRole('button', { name: 'Undo' }).count(), 0)
+        await owner.files.write('/Photos/Later.jpg', 'private', { create: true })
+        await collect()
+        const get = async (url: string) => Buffer.from(await (await fetch(url)).arrayBuffer())
+        assert.deepEqual(await get(`${toFolder}/Beach.jpg`), contents['Photos/Beach.jpg'])
+        const archive = execFileSync('tar', ['-t'], { input: await get(`${toFolder}?format=tar`) })
+        assert.deepEqual(String(archive).match(/(?<=\/).+/g), ['Beach.jpg', 'Harbour.jpg'])
+
+        await user.link('Shared')
+        await see(/4.3 MB · Kept until/)
+        await check('shared')
+        await user.button('Stop sharing /Photos/')
+        await see('cannot be taken back')
+        await user.submit('Stop sharing')
+        await until('the shared folder is gone', async () => {
+          await collect()
+          return await owner.content.list(folder).then(
+            () => false,
+            ({ code }) => code === 'content-not-found'
+          )
+        })
+        assert.deepEqual(await get(toPhoto), contents['Photos/Beach.jpg'])
+      })
+
+      it('uploads a large file in parts, which it frees when the upload is cancelled', async () => {
+        await open()
+        const [names, bytes] = [await namesIn('/'), await usedBytes()]
+        // Hold the upload before its second part.
+        let asked = 0
+        await page.route('**/sync/base?*', (route) => ++asked === 2 || route.continue())
+        await user.upload('Upload files', local('Films/Wedding.mp4'))
+        await until('the first part is stored', () => asked === 2)
+        await see('41 % of 110 MB')
+        assert.ok((await usedBytes()) > bytes + 45e6)
+        await user.button('Cancel')
+        await until('the part is released', async () => (await usedBytes()) === bytes)
+        assert.deepEqual(await namesIn('/'), names)
+        await page.unrouteAll()
+
+        const path = { desktop: 'Films/Wedding.mp4', phone: 'Films', keyboard: 'Disk.img' }[way]
+        await user.upload(path === 'Films' ? 'Upload folder' : 'Upload files', local(path))
+        await closeUploads()
+        const inTree = `/${path.split('/').at(-1)}`
+        assert.equal(await owner.files.flush(inTree), await cidOf(path))
+        await owner.files.rm(inTree, { recursive: true })
+        assert.equal(await usedBytes(), bytes)
+      })
+
+      it('merges a folder that exists, and takes a file into the folder on which it is dropped', async () => {
+        await admin.files.keep(30 * 86_400_000, { owner: ownerName })
+        for (const verb of ['skip', 'replace']) {
+          if (way === 'keyboard') await user.upload('Upload folder', local('Documents'))
+          else await drop(page, [local('Documents')], { x: 200, y: 20, text: '' })
+          await see('exists already')
+          await check('merge')
+          await user.button(`Merge, and ${verb} files that exist`)
+          await closeUploads()
+          assert.equal(String(await read('/Documents/Lease.pdf')) === 'renewed', verb === 'replace')
+          assert.equal(String(await read('/Documents/2027/Letter.txt')), 'a letter')
+          assert.equal((await namesIn('/Documents')).length, 5)
+        }
+        await shows('Documents', 'Photos', 'Budget.ods', 'Notes.txt')
+        if (way === 'keyboard') {
+          await open('Photos')
+          await user.upload('Upload files', local('Sunset.jpg'))
+        } else {
+          const { x, y } = (await page.getByRole('link', { name: 'Photos' }).boundingBox())!
+          await drop(page, [local('Sunset.jpg')], { x: x + 5, y: y + 5, text: '' })
+        }
+        await closeUploads()
+        assert.equal(String(await read('/Photos/Sunset.jpg')), 'a sunset')
+      })
+
+      it('renames a file, and restores an earlier version of another', async () => {
+        await open('Documents')
+        await user.act('Invoice 9.pdf', 'Rename')
+        await user.type('New name', '../out.pdf')
+        await user.button('Rename')
+        await see('cannot be a name')
+        await user.type('New name', 'Paid.pdf')
+        await user.submit('Rename')
+        await shows('2027', 'Invoice 10.pdf', 'Lease.pdf', 'Paid.pdf', 'Tax return 2026.pdf')
+        await user.act('Lease.pdf', 'Versions')
+        await user.button('Restore /Documents/Lease.pdf')
+        await see('becomes an earlier version')
+        await user.submit('Restore')
+        assert.deepEqual(await read('/Documents/Lease.pdf'), contents['Documents/Lease.pdf'])
+      })
+
+      it('undoes a deletion, and leads from the trash into the old version of a folder', async () => {
+        await open()
+        const root = await owner.files.flush()
+        for (const name of ['Documents', 'Notes.txt']) await user.tick(`Select ${name}`)
+        await onSelection('Delete')
+        await see('for 30 days')
+        await user.submit('Delete')
+        await shows('Photos', 'Budget.ods')
+        await user.button('Undo')
+        await see('2 items restored')
+        assert.equal(await owner.files.flush(), root)
+
+        await user.act('Documents', 'Delete')
+        await user.submit('Delete')
+        await user.link('Trash')
+        await user.link('Show deleted files')
+        await see('As it was until')
+        await check('deleted')
+        await user.link('/Documents')
+        await user.link('2027')
+        await shows('Letter.txt')
+        await check('old-folder')
+        await user.button('Restore /Documents/2027/Letter.txt')
+        await user.submit('Restore')
+        assert.deepEqual(await namesIn('/Documents'), ['2027'])
+        await page.getByRole('region', { name: 'Preview' }).getByText('a letter').waitFor()
+      })
+
+      it('says that a folder is too large to be sorted', async () => {
+        const many = Array.from({ length: 1001 }, (_, at) => ({ path: `Many/${1000 + at}`, content: 'x' }))
+        await Array.fromAsync(owner.files.add('/', many, { cidVersion: 1 }))
+        await open()
+        await user.link('Many')
+        await see('too large to be sorted or filtered')
+        await user.use(page.locator('.pages').getByText('Next'))
+        await shows('2000')
+      })
+    })
+
+  it('lists the pins of trees and shares apart from the others, and offers no link to them', async () => {
+    await Array.fromAsync(admin.add([{ path: 'report', content: 'a report' }], { name: 'report' }))
+    const user = await signIn(proxied.token, 'desktop')
+    await user.link('Pins')
+    await user.page.getByText('1 pin', { exact: true }).waitFor()
+    await user.link('Internal')
+    await user.link('files of an owner')
+    await user.page.getByRole('link', { name: 'Browse' }).waitFor()
+    assert.equal(await user.page.getByText('Copy link').count(), 0)
+    assert.deepEqual(errors, [])
+  })
+})
