@@ -127,7 +127,6 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         )
         user = await signIn(token, way)
         page = user.page
-        await user.link('Files')
       })
       after(() => page?.close())
 
@@ -164,7 +163,7 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
 
       it('shares the whole tree only after a confirmation, and shows its CID nowhere else', async () => {
         await user.act('Files', 'Share all files')
-        await user.choose('Keep this version', 'Do not keep it')
+        await user.choose('The link works', 'While the content is stored')
         await user.button('Create link')
         await check('share-all')
         const root = await owner.files.flush()
@@ -179,12 +178,12 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         const [folder, photo] = [await owner.files.flush('/Photos'), await owner.files.flush('/Photos/Beach.jpg')]
         const treeBytes = await usedBytes()
         await user.act('Photos', 'Share')
-        await user.choose('Keep this version', 'For 7 days')
+        await user.choose('The link works', 'For 7 days')
         await see(/keeps showing this version.*about 4.3 MB of storage, of which 145 MB are free/)
         await check('share')
         await user.submit('Create link', 'Copy link')
         const toFolder = await clipboard()
-        assert.equal(toFolder, `${proxied.gatewayUrl}/ipfs/${folder}`)
+        assert.equal((await fetch(toFolder)).url, `${proxied.gatewayUrl}/ipfs/${folder}/`)
         assert.equal(Math.round(((await usedBytes()) - treeBytes) / 1e5), 43)
         const [share] = await Array.fromAsync(listShares(owner))
         assert.equal(Math.round((share!.expireAtMs! - Date.now()) / 3_600_000), 7 * 24)
@@ -196,7 +195,10 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         await user.button('Share')
         await user.submit('Create link', 'Copy link')
         const toPhoto = await clipboard()
-        assert.equal(toPhoto, `${proxied.gatewayUrl}/ipfs/${photo}?filename=Beach.jpg`)
+        assert.equal(
+          (await fetch(toPhoto, { method: 'HEAD' })).url,
+          `${proxied.gatewayUrl}/ipfs/${photo}?filename=Beach.jpg`
+        )
 
         await user.button('Delete')
         await see('This cannot be undone')
@@ -211,11 +213,12 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         assert.deepEqual(String(archive).match(/(?<=\/).+/g), ['Beach.jpg', 'Harbour.jpg'])
 
         await user.link('Shared')
-        await see(/4.3 MB · Kept until/)
+        await see(/4.3 MB · Works until/)
         await check('shared')
         await user.button('Stop sharing /Photos/')
         await see('cannot be taken back')
         await user.submit('Stop sharing')
+        assert.equal((await fetch(toFolder)).status, 410)
         await until('the shared folder is gone', async () => {
           await collect()
           return await owner.content.list(folder).then(
@@ -253,9 +256,10 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
       it('merges a folder that exists, and takes a file into the folder on which it is dropped', async () => {
         await admin.files.keep(30 * 86_400_000, { owner: ownerName })
         for (const verb of ['skip', 'replace']) {
+          await (verb === 'skip' ? open('Documents') : open())
           if (way === 'keyboard') await user.upload('Upload folder', local('Documents'))
           else await drop(page, [local('Documents')], { x: 200, y: 20, text: '' })
-          await see('exists already')
+          await see(verb === 'skip' ? 'of the same name' : 'exists already')
           await check('merge')
           await user.button(`Merge, and ${verb} files that exist`)
           await closeUploads()

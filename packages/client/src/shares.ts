@@ -1,22 +1,21 @@
 /**
- * A *share* keeps one version of a file or folder stored, so that a link to it goes on working. It is an ordinary pin
- * of a small block that has a random value and links to the content, so it never touches another pin of that content.
- * The block is inlined in its CID, and needs no upload (decision 0090).
+ * A *share* keeps one version of a file or folder stored, and has a link that ends with it. It is an ordinary pin of
+ * the share's ID (`api/share-id.ts`).
  */
 
 import { ApiError } from './api/errors.ts'
-import { cidFromBytes, cidToBytes } from './api/identifiers.ts'
 import type { Codec } from './api/json.ts'
 import type { Pin, PinOptions } from './api/pin-codec.ts'
 import * as s from './api/shape.ts'
+import { newShareId, readShareId } from './api/share-id.ts'
 import type { QuorateClient } from './client.ts'
 import type { AbortOptions } from './requester.ts'
 import { waitForStatus } from './wait.ts'
 
 const share = {
-  /** The CID of the share's own pin. Unpinning it ends the share. */
+  /** The CID of the share's own pin. The link is `/share/<id>` at the gateway, and unpinning the ID ends it. */
   id: s.cid,
-  /** The CID of the content, which is what a link contains. */
+  /** The CID of the content. */
   cid: s.cid,
   /** Where the content was when it was shared. The path of a folder ends with a slash. */
   path: s.text,
@@ -32,35 +31,12 @@ export interface ShareOptions
 
 /** The key in the pin's metadata whose value is the path. */
 const MARK = 'quorate-share'
-/** A version 1 CID with the codec DAG-CBOR and the identity hash. The length of the block follows. */
-const INLINE = [1, 0x71, 0]
-const MAX_BLOCK_BYTES = 127
-const RANDOM_BYTES = 12
-/** The block is the list `["share", random bytes, link]`. This is its beginning, up to the random bytes. */
-const HEAD = [0x83, 0x65, ...new TextEncoder().encode('share'), 0x40 + RANDOM_BYTES]
 const CLEAN_UP_MS = 10_000
 
-function newShareId(cid: string): string {
-  const link = [0, ...cidToBytes(cid)]
-  const length = link.length < 24 ? [0x40 + link.length] : [0x58, link.length]
-  const block = [...HEAD, ...crypto.getRandomValues(new Uint8Array(RANDOM_BYTES)), 0xd8, 42, ...length, ...link]
-  if (block.length > MAX_BLOCK_BYTES) throw new RangeError(`the CID ${cid} is too long for a share. Pin it instead`)
-  return cidFromBytes(Uint8Array.of(...INLINE, block.length, ...block))
-}
-
 /** Returns the share that a pin stands for, or undefined for any other pin. */
-export function shareOf({ cid: id, metadata, timestampMs, expireAtMs }: Pin): Share | undefined {
-  const bytes = cidToBytes(id)
-  const start = [...INLINE, bytes.length - INLINE.length - 1, ...HEAD]
-  if (start.some((byte, at) => byte !== bytes[at])) return undefined
-  // After its tag, the link has a length of one or two bytes, and a zero.
-  const linkAt = start.length + RANDOM_BYTES + 2
-  try {
-    const cid = cidFromBytes(bytes.subarray(linkAt + (bytes[linkAt] === 0x58 ? 3 : 2)))
-    return { id, cid, path: metadata[MARK] ?? '', createdAtMs: timestampMs, ...(expireAtMs && { expireAtMs }) }
-  } catch {
-    return undefined
-  }
+export function shareOf({ cid: id, metadata, timestampMs }: Pin): Share | undefined {
+  const shared = readShareId(id)
+  return shared && { id, ...shared, path: metadata[MARK] ?? '', createdAtMs: timestampMs }
 }
 
 /**
@@ -72,7 +48,7 @@ export async function createShare(
   { cid, path }: Pick<Share, 'cid' | 'path'>,
   { signal = new AbortController().signal, ...options }: ShareOptions = {}
 ): Promise<Share> {
-  const id = newShareId(cid)
+  const id = newShareId(cid, options.expireAtMs)
   const name = `share of ${path.split('/').findLast(Boolean) ?? 'all files'}`
   try {
     const pin = await client.pin(id, { ...options, name, metadata: { [MARK]: path } }, { signal })

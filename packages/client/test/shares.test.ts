@@ -22,7 +22,7 @@ function clientWith(status: string) {
 
 it('gives each share a pin of its own, from which it reads the content back', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ maxLength: 98, size: 'max' }), fc.nat(), async (bytes, cut) => {
+    fc.asyncProperty(fc.uint8Array({ maxLength: 94, size: 'max' }), fc.nat(), async (bytes, cut) => {
       const { client, pins } = clientWith('pinned')
       const content = { cid: inline(0x55, bytes), path: '/a' }
       await createShare(client, content)
@@ -38,6 +38,6 @@ it('gives each share a pin of its own, from which it reads the content back', as
 it('leaves no pin if a share gets no copy, or its CID is too long', async () => {
   const { client, pins } = clientWith('pin_error')
   await assert.rejects(createShare(client, { cid: inline(0x55, new Uint8Array(1)), path: '/a' }), /no room/)
-  await assert.rejects(createShare(client, { cid: inline(0x55, new Uint8Array(99)), path: '/a' }), /too long/)
+  await assert.rejects(createShare(client, { cid: inline(0x55, new Uint8Array(95)), path: '/a' }), /too long/)
   assert.equal(pins.size, 0)
 })

@@ -101,8 +101,8 @@ function gatewayOrigin(): string | undefined {
   return !isLocal.test(gateway.hostname) || isLocal.test(location.hostname) ? gateway.origin : undefined
 }
 
-/** Returns the gateway URL for a CID or an IPNS name, or undefined if this browser cannot reach a gateway. */
-export function gatewayLink(namespace: 'ipfs' | 'ipns', id: string): string | undefined {
+/** Returns the gateway URL for a CID, an IPNS name or a share, or undefined if this browser cannot reach a gateway. */
+export function gatewayLink(namespace: 'ipfs' | 'ipns' | 'share', id: string): string | undefined {
   const { url = gatewayOrigin(), hasSubdomains = false } = session.value?.publicGateway ?? {}
   return url === undefined ? undefined : linkAtGateway({ url, hasSubdomains }, namespace, id)
 }

@@ -1,6 +1,6 @@
 /** The buttons that download a file or a folder, and that copy a public link to it. */
 
-import { type ContentEntry, stepsToPublicLinks } from '@quorate/client'
+import { type ContentEntry, readShareId, stepsToPublicLinks } from '@quorate/client'
 import { client, downloadUrlOf, gatewayLink } from './api.ts'
 import { copyText, showError, showNotice } from './dialog.tsx'
 import { shortName } from './format.ts'
@@ -47,8 +47,10 @@ export function whyNoLinks(): string {
   return steps.length === 0 ? '' : `There is no public link yet. ${who} ${steps.join(', ')}, and restart the peer.`
 }
 
+/** @param cid - the CID of content, or the ID of a share */
 export const publicLink = (cid: string, filename: string): string =>
-  gatewayLink('ipfs', cid) + (filename === '' ? '' : `?filename=${encodeURIComponent(filename)}`)
+  gatewayLink(readShareId(cid) ? 'share' : 'ipfs', cid) +
+  (filename === '' ? '' : `?filename=${encodeURIComponent(filename)}`)
 
 export const copyPublicLink = (cid: string, filename = ''): void =>
   whyNoLinks() === '' ? void copyText(publicLink(cid, filename), 'Link') : showNotice(whyNoLinks(), true)

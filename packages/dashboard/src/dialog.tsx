@@ -75,6 +75,8 @@ export interface DialogProps {
   /** The label of the button that runs `onSubmit`. If it is omitted, the dialog has only a Close button. */
   readonly action?: string
   readonly isDangerous?: boolean
+  /** Set if the dialog shows a result, so that there is nothing to cancel. */
+  readonly isDone?: boolean
   /**
    * Called when the user submits the dialog. The dialog closes when the promise resolves, unless the result is
    * `'stay'`. An error is shown inside the dialog. The signal aborts when the dialog closes.
@@ -83,7 +85,7 @@ export interface DialogProps {
   readonly onClose: () => void
 }
 
-export function Dialog({ title, children, action, isDangerous = false, onSubmit, onClose }: DialogProps) {
+export function Dialog({ title, children, action, isDangerous = false, isDone, onSubmit, onClose }: DialogProps) {
   const dialog = useRef<HTMLDialogElement>(null)
   const [error, setError] = useState('')
   const [isBusy, setBusy] = useState(false)
@@ -114,7 +116,7 @@ export function Dialog({ title, children, action, isDangerous = false, onSubmit,
         <Failure error={error} />
         <div class="actions">
           <button type="button" onClick={() => dialog.current?.close()}>
-            {action === undefined ? 'Close' : 'Cancel'}
+            {action === undefined || isDone ? 'Close' : 'Cancel'}
           </button>
           {action !== undefined && (
             <button type="submit" class={isDangerous ? 'danger' : 'primary'} disabled={isBusy}>

@@ -10,7 +10,7 @@ import {
   summarize,
   updateOverview
 } from '@quorate/client'
-import { eventsClient, readActivity, readSession, type Sample } from './api.ts'
+import { client, eventsClient, readActivity, readSession, type Sample } from './api.ts'
 import { isOperator, session } from './session.ts'
 
 export const overview = signal<ClusterOverview>(emptyOverview)
@@ -72,7 +72,13 @@ async function loadHistory(): Promise<void> {
  */
 export async function start(): Promise<void> {
   try {
-    session.value = await readSession()
+    const user = await readSession()
+    // An owner who has files starts with them, because its list of pins would look like an empty account.
+    if (user.owner !== undefined && user.names === undefined && location.hash === '') {
+      const tree = await client.files.status({ signal: AbortSignal.timeout(3_000) }).catch(() => undefined)
+      if (tree?.revision) location.replace('#/files')
+    }
+    session.value = user
   } catch (error) {
     markConnectionLost(error)
     setTimeout(() => void start(), SILENCE_MS)

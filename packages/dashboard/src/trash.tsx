@@ -80,7 +80,7 @@ export function Trash() {
       <div class="list">
         <Usage />
         <p class="banner">
-          This page has removed pins. Did you delete something under Files?{' '}
+          This is the trash of the Pins page. Did you delete something under Files?{' '}
           <a class="button primary" href={linkTo({ page: 'files', filter: 'removed' })}>
             Show deleted files
           </a>

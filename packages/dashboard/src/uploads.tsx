@@ -153,7 +153,7 @@ function UploadLine(upload: Upload) {
   }
   const repeat = (choice: Choice | undefined): void => {
     cancel()
-    enqueue(name, upload.sources, { site, folder, choice })
+    enqueue(name, upload.sources, { site, folder: choice?.folder ?? folder, choice })
   }
   const place =
     folder === undefined ? ({ page: 'pins', cid } as const) : ({ page: 'files', path: folder + name } as const)

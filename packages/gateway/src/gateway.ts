@@ -30,6 +30,7 @@ import { heldBlocks, isOnThisNode, isStored } from './held-content.ts'
 import { Hosts } from './hosts.ts'
 import { readAddress, refuseBelow, uriTarget } from './request.ts'
 import { type RoutingComponents, registerRouting } from './routing/routing-api.ts'
+import { shareTarget } from './share-links.ts'
 import { SmallAnswers } from './small-answers.ts'
 
 /**
@@ -128,6 +129,8 @@ function register(
     const share = readBudget.open(reply.raw)
     const outer = parts.start === undefined ? [stopping] : [stopping, parts.start.interrupted()]
     const signal = answerSignal(reply.raw, share.controller, outer)
+    const shared = address.parts[0] === 'share' ? await shareTarget(parts, address, signal) : undefined
+    if (shared !== undefined) return reply.header('cache-control', 'no-store').redirect(shared, 302)
     const resolved = resolver.resolve(request, hosts.read(request.headers.host), address, signal)
     const wanted = resolved instanceof Promise ? await resolved : resolved
     if ('redirect' in wanted) return reply.redirect(wanted.redirect, wanted.status)

@@ -67,9 +67,10 @@ export function contentCommandTests(place: () => Place): void {
     await assert.rejects(ctl('link', '--keep', '/album/..'), /read every file.*--yes/)
     assert.equal(await ctl('pin', 'ls'), pinned)
     const kept = JSON.parse(await ctl('--enc=json', 'link', '--keep', '--expire-in', '1d', '/album'))
-    assert.equal(kept.url, plain)
+    assert.equal((await fetch(kept.url)).url, `${plain}/`)
     assert.match(await ctl('files', 'shares'), new RegExp(`^/album/ . ${cid} . Expires: 2.* ID: ${kept.share}$`))
     await ctl('pin', 'rm', kept.share)
+    assert.equal((await fetch(kept.url)).status, 410)
     assert.equal(await ctl('pin', 'ls'), pinned)
 
     await ctl('name', 'create', 'holiday')

@@ -102,6 +102,7 @@ export {
   sizeLimits
 } from './routes/sizes.ts'
 export * from './saved-denials.ts'
+export * from './share-id.ts'
 export * from './status.ts'
 export * from './status-codec.ts'
 export * from './sync-codec.ts'

@@ -11,7 +11,9 @@ const linkSettings = {
     s.optional(s.object('gateway', { url: s.text, hasSubdomains: s.named('hasSubdomains', s.boolean) }))
   ),
   /** Whether the gateway refuses visitors who have no credentials. */
-  isGatewayClosed: s.named('isGatewayClosed', s.optional(s.boolean))
+  isGatewayClosed: s.named('isGatewayClosed', s.optional(s.boolean)),
+  /** Set from release 0.20.0 on, whose gateway follows the links of shares. */
+  hasShares: s.named('hasShares', s.optional(s.boolean))
 }
 export interface LinkSettings extends s.Shape<typeof linkSettings> {}
 
@@ -37,14 +39,15 @@ const DAG_PB_PREFIX = [1, 0x70]
 /** What can stand in a host name as it is. For anything else, the link has the form of a path. */
 const HOST_LABEL = /^[a-z\d]{1,63}$/
 
-/** Returns the URL of a CID or an IPNS name at a gateway. */
+/** Returns the URL of a CID, an IPNS name or a share at a gateway. */
 export function linkAtGateway(
   { url, hasSubdomains }: NonNullable<LinkSettings['publicGateway']>,
-  namespace: 'ipfs' | 'ipns',
+  namespace: 'ipfs' | 'ipns' | 'share',
   id: string
 ): string {
   const isVersion0 = namespace === 'ipfs' && id.startsWith('Qm')
   const label = isVersion0 ? cidFromBytes(Uint8Array.of(...DAG_PB_PREFIX, ...cidToBytes(id))) : id
-  if (hasSubdomains && HOST_LABEL.test(label)) return `${url.replace('//', `//${label}.${namespace}.`)}/`
+  if (hasSubdomains && namespace !== 'share' && HOST_LABEL.test(label))
+    return `${url.replace('//', `//${label}.${namespace}.`)}/`
   return `${url}/${namespace}/${id}${namespace === 'ipns' ? '/' : ''}`
 }

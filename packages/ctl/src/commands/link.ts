@@ -20,8 +20,8 @@ import { printable } from '../layout.ts'
 export const command: Command = {
   examples: ['link $CID/photo.jpg', 'link blog', 'link --keep --expire-in 7d /photos/sea.jpg'],
   options: {
-    keep: { type: 'boolean', describe: 'Keep this version stored, so that the link survives later changes' },
-    'expire-in': { type: 'string', describe: 'With --keep: stop keeping it after this time, such as 72h or 7d' },
+    keep: { type: 'boolean', describe: 'Create a share: its link survives later changes, and can be ended' },
+    'expire-in': { type: 'string', describe: 'With --keep: end the share after this time, such as 72h or 7d' },
     yes: { type: 'boolean', describe: 'With --keep: confirm a link to the whole tree' }
   },
   operands: contentOperand,
@@ -43,6 +43,8 @@ export const command: Command = {
     const { namespace, root, segments } = parseContentPath(path)
     if (keeps && namespace === 'ipns')
       throw new CtlError(`a link to ${JSON.stringify(address)} follows that name, so --keep cannot keep one version`)
+    if (keeps && settings?.hasShares !== true)
+      throw new CtlError('option --keep needs a peer of release 0.20.0 or later')
     const isInTree = IN_TREE.test(address)
     if (isInTree && segments.length === 0 && !args.flag('yes')) {
       const danger = 'a link to / lets its holder read every file in the tree'
@@ -60,14 +62,14 @@ export const command: Command = {
     const url =
       namespace === 'ipns'
         ? linkAtGateway(gateway, 'ipns', root) + segments.map(encodeURIComponent).join('/')
-        : linkAtGateway(gateway, 'ipfs', entry.cid) +
+        : linkAtGateway(gateway, share ? 'share' : 'ipfs', share?.id ?? entry.cid) +
           (isNamed ? `?filename=${encodeURIComponent(segments.at(-1)!)}` : '')
     const answer = { url, cid: entry.cid, ...(share && { share: share.id }) }
     await io.writeOut(`${context.json ? encodeJson(answer, jsonIndentSpaces) : printable(url)}\n`)
     if (share !== undefined)
       await io.writeErr(
-        `The link keeps showing this version, which uses about ${formatBytes(entry.size)}. After the share ends, ` +
-          'the link still works while the same content is stored for another reason.\n' +
+        `The link keeps showing this version, which uses about ${formatBytes(entry.size)}. Whoever gets it can ` +
+          'save a copy or the CID, and ending the share does not take those back.\n' +
           `To end the share: quorate-ctl pin rm ${share.id}\n`
       )
     else if (isInTree && io.stderrIsTty) await warn('this link may stop working after a change. --keep prevents that')

@@ -185,11 +185,11 @@ export function DeleteDialog({ items }: { readonly items: readonly Item[] }) {
       {items.length > 1 && <p class="name">{names.join(', ') + (items.length > MAX_NAMED ? ', …' : '')}</p>}
       {items.some(({ entry }) => entry.type === 'directory') && <p>A folder is deleted with everything in it.</p>}
       {keepMs > 0 ? (
-        <p>You can restore it from “Deleted” for {formatPeriod(keepMs)}.</p>
+        <p>You can restore it from “Deleted” for {formatPeriod(keepMs)}. It uses storage until then.</p>
       ) : (
         <p class="failure">This cannot be undone, because deleted files are not kept here.</p>
       )}
-      <p class="quiet">Deleting does not end a share.</p>
+      <p class="quiet">If you have shared it, that link works until you stop sharing.</p>
       {progress}
     </Dialog>
   )

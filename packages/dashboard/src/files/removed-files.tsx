@@ -61,7 +61,7 @@ export function RemovedFiles({ status, of }: RemovedProps) {
     )
   const { rows = [], count = 0 } = listing ?? {}
   const rule = status?.keepMs
-    ? `Deleted and replaced files are kept for ${formatPeriod(status.keepMs)}, and use storage until then.`
+    ? `Deleted and replaced files are kept for at least ${formatPeriod(status.keepMs)}, and use storage until then.`
     : 'Deleted and replaced files are not kept here. An admin can change that.'
   return (
     <>

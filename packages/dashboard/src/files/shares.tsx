@@ -15,14 +15,16 @@ import { useRead } from '../use-read.ts'
 import { closeDialog, dialog, type Item, linkToVersion, nameOf } from './tree.ts'
 
 const DAY_MS = 86_400_000
-/** The choices of how long to keep a version, in days. */
+/** How long a share lasts, in days. With 0, there is no share, and the link has the CID of the content. */
 const periods = {
   'Until I stop sharing': Infinity,
   'For 1 day': 1,
   'For 7 days': 7,
   'For 30 days': 30,
-  'Do not keep it': 0
+  'While the content is stored': 0
 }
+const NO_RECALL =
+  'Somebody who gets the link can save a copy, or the permanent address that it leads to. Those cannot be taken back.'
 const ASK_AGAIN_MS = 30_000
 const PAGE_ROWS = 100
 
@@ -30,24 +32,18 @@ const fileNameIn = (path: string): string => (path.endsWith('/') ? '' : nameOf(p
 
 export function ShareDialog({ item: { treePath, name, entry } }: { readonly item: Item }) {
   const [days, setDays] = useState(may(routes.pinIpfs) ? Infinity : 0)
-  const [isShared, setShared] = useState(false)
+  const [link, setLink] = useState('')
   const [owner, setOwner] = useState<Owner | undefined>(undefined)
   useRead(async (signal) => isOperator() || setOwner(await client.ownOwner({ signal })), [])
   const isFolder = entry.type === 'directory'
   const path = treePath + (isFolder ? '/' : '')
-  const link = publicLink(entry.cid, fileNameIn(path))
   const title = treePath === '' ? 'Share all your files?' : `Share ${shortName(name)}`
   const create = async (_: FormData, signal: AbortSignal): Promise<string> => {
     const expireAtMs = days === Infinity ? undefined : Date.now() + days * DAY_MS
-    if (days > 0) {
-      const { replicationFactorMin, replicationFactorMax } = await client.files.status({ signal })
-      await createShare(
-        client,
-        { cid: entry.cid, path },
-        { replicationFactorMin, replicationFactorMax, expireAtMs, signal }
-      )
-    }
-    setShared(true)
+    // The share gets the same number of copies as the tree.
+    const options = { ...(await client.files.status({ signal })), expireAtMs, signal }
+    const share = days > 0 ? await createShare(client, { cid: entry.cid, path }, options) : undefined
+    setLink(publicLink(share?.id ?? entry.cid, fileNameIn(path)))
     return 'stay'
   }
   if (whyNoLinks() !== '')
@@ -56,11 +52,12 @@ export function ShareDialog({ item: { treePath, name, entry } }: { readonly item
         <Failure error={whyNoLinks()} />
       </Dialog>
     )
-  if (isShared)
+  if (link !== '')
     return (
       <Dialog
         title="The link is ready"
         action="Copy link"
+        isDone
         onSubmit={() => copyText(link, 'Link')}
         onClose={closeDialog}
       >
@@ -88,7 +85,7 @@ export function ShareDialog({ item: { treePath, name, entry } }: { readonly item
       )}
       {may(routes.pinIpfs) && (
         <label>
-          Keep this version for the link
+          The link works
           <select onChange={({ currentTarget }) => setDays(Number(currentTarget.value))}>
             {Object.entries(periods).map(([label, value]) => (
               <option key={label} value={value}>
@@ -104,28 +101,28 @@ export function ShareDialog({ item: { treePath, name, entry } }: { readonly item
           <strong>{formatBytes(entry.size)}</strong> of storage{free}.
         </p>
       ) : (
-        <p>The link takes no storage, but stops working some time after this is changed or deleted.</p>
+        <p class="failure">
+          This link takes no storage, but you cannot turn it off. It stops working some time after the content is
+          changed or deleted.
+        </p>
       )}
-      <p class="quiet">
-        A link cannot be locked. After sharing has ended, it still works while the same content is stored, for example
-        in your files.
-      </p>
+      <p>{NO_RECALL}</p>
     </Dialog>
   )
 }
 
 function StopDialog({ id, path }: Share) {
   const stop = (_: FormData, signal: AbortSignal): Promise<void> =>
-    deleteShare(client, id, { signal }).then(() => showNotice('This version is no longer kept for the link.'))
+    deleteShare(client, id, { signal }).then(() => showNotice('The link is turned off.'))
   const title = `Stop sharing ${shortName(nameOf(path))}?`
   return (
     <Dialog title={title} action="Stop sharing" isDangerous onSubmit={stop} onClose={closeDialog}>
-      <p>This frees the storage of the share. Your files stay, but a version that only this share has is lost.</p>
-      <p class="failure">The link still works while the same content is stored.</p>
+      <p>The link stops working at once, and the storage of the share is freed.</p>
       <p>
-        To end the link too, delete that content from your files, from “Deleted”, and from other shares and pins. Copies
-        that people have saved cannot be taken back.
+        Your files do not change. If you have changed or deleted this since, the share may be the last copy of the old
+        version.
       </p>
+      <p class="failure">{NO_RECALL} That address works for as long as the same content is stored.</p>
     </Dialog>
   )
 }
@@ -148,7 +145,7 @@ export function Shares() {
       ) : (
         <ul class="versions" aria-label="Shares">
           {shown.map((share) => {
-            const { id, cid, path, createdAtMs, expireAtMs } = share
+            const { id, path, createdAtMs, expireAtMs } = share
             const name = path === '/' ? 'All files' : shortName(path)
             return (
               <li key={id}>
@@ -156,13 +153,13 @@ export function Shares() {
                   <a href={linkToVersion(share)}>{name}</a>
                   <p class="quiet">
                     Version of {formatDate(createdAtMs)} · <Size sized={sizes.get(id)} />
-                    {expireAtMs !== undefined && ` · Kept until ${formatDate(expireAtMs)}`}
+                    {expireAtMs !== undefined && ` · Works until ${formatDate(expireAtMs)}`}
                   </p>
                 </div>
                 <button
                   type="button"
                   aria-label={`Copy link to ${name}`}
-                  onClick={() => copyPublicLink(cid, fileNameIn(path))}
+                  onClick={() => copyPublicLink(id, fileNameIn(path))}
                 >
                   Copy link
                 </button>

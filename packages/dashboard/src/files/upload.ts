@@ -11,6 +11,8 @@ export interface Choice {
   readonly label: string
   /** The CID of the entry, if all of it is replaced. */
   readonly replaces?: string
+  /** The folder that gets the upload, if it is not the one on which it was dropped. */
+  readonly folder?: string
   /** For a merge of folders, which of two files with the same path stays. */
   readonly prefers?: 'old' | 'new'
 }
@@ -35,11 +37,12 @@ const isFolder = ([first]: readonly AddSource[]): boolean => first!.type === 'di
 /** After any other error, the upload may have taken effect. */
 const isRateLimit = (error: unknown): boolean => error instanceof ApiError && error.status === 429
 
+const merges: readonly Choice[] = [
+  { label: 'Merge, and skip files that exist', prefers: 'old' },
+  { label: 'Merge, and replace files that exist', prefers: 'new' }
+]
+
 function choicesFor(sources: readonly AddSource[], { type, cid }: ContentEntry): Choice[] {
-  const merges: Choice[] = [
-    { label: 'Merge, and skip files that exist', prefers: 'old' },
-    { label: 'Merge, and replace files that exist', prefers: 'new' }
-  ]
   const replace = { label: type === 'directory' ? 'Replace the whole folder' : 'Replace', replaces: cid }
   // A large folder arrives in several changes, so the old entry would be gone before the new one is complete.
   const isAtomic = !isFolder(sources) || requestBytes(sources) <= REQUEST_BYTES
@@ -52,9 +55,17 @@ export async function uploadToTree(
 ): Promise<{ cid: string; warning: string } | { choices: readonly Choice[]; error: string }> {
   const { folder, name, sources, choice, signal } = upload
   const inTheWay = await find(folder + name, signal)
-  if (inTheWay !== undefined && choice === undefined) {
+  // Users often open a folder before they upload its namesake, and do not want one inside the other.
+  const isNamesake = isFolder(sources) && folder.endsWith(`/${name}/`)
+  if (choice === undefined && (inTheWay !== undefined || isNamesake)) {
     const risk = (await client.files.status({ signal })).keepMs ? '' : ' What you replace cannot be restored.'
-    return { choices: choicesFor(sources, inTheWay), error: `${shortName(folder + name)} exists already.${risk}` }
+    if (inTheWay !== undefined)
+      return { choices: choicesFor(sources, inTheWay), error: `${shortName(folder + name)} exists already.${risk}` }
+    const intoOpen = merges.map((one) => ({ ...one, folder: folder.slice(0, -name.length - 1) }))
+    return {
+      choices: [...intoOpen, { label: 'Add it as a subfolder' }],
+      error: `You are adding it to a folder of the same name.${risk}`
+    }
   }
   let [doneBytes, skipped, shortfall, cid] = [0, 0, '', '']
   const onProgress = (bytes: number): void => upload.onProgress(doneBytes + bytes)

@@ -78,7 +78,8 @@ export function dashboardRoutes(
       names,
       gateway: gatewayFor(raw, gateway?.()),
       publicGateway,
-      isGatewayClosed
+      isGatewayClosed,
+      hasShares: true
     })
   })
   app.get<{ Params: { '*': string } }>('/ui/*', open, async (request, reply) => {
