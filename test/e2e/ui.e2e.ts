@@ -1,7 +1,4 @@
-/**
- * The web page in a real browser: every function on a phone and on a large screen, and an accessibility check of each view. With `QUORATE_UPDATE_DOCS=1`,
- * the test also takes the screenshots of the README and the manual.
- */
+/** The web page in a real browser: every function on a phone and on a large screen, and an accessibility check of each view. */
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -9,14 +6,12 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import { type ClusterEvent, clusterEventCodec, encodeJson } from '@quorate/client'
 import type { Browser, Page } from 'playwright-core'
 import { drop, findChromium, openBrowser, openPage, problemsOf } from './support/browser.ts'
 import { cleanUp, type Daemon, initPeers, until } from './support/daemon.ts'
 
 const chromium = findChromium()
-const images = fileURLToPath(new URL('../../docs/images', import.meta.url))
 const script = '<img src=x onerror=document.title="hacked">'
 /** No IPFS node has this block. */
 const missing = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
@@ -34,12 +29,6 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
   const visit = async (title: 'Overview' | 'Pins' | 'Names' | 'Trash' | 'Cluster'): Promise<void> =>
     page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: title }).click()
   const check = async (name: string): Promise<void> => assert.deepEqual(await problemsOf(page), [], name)
-  const photograph = async (name: string): Promise<void> => {
-    if (process.env.QUORATE_UPDATE_DOCS !== '1') return
-    const notice = page.getByRole('status').getByRole('button', { name: 'Close' })
-    if (await notice.isVisible()) await notice.click()
-    await page.screenshot({ path: join(images, `ui-${name}.png`) })
-  }
 
   before(async () => {
     const env = { CLUSTER_EMBEDDED_PINTIMEOUT: '3s', CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: '/ip4/127.0.0.1/tcp/0' }
@@ -119,15 +108,6 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
       await page.getByRole('link', { name: 'website' }).waitFor()
       await page.getByRole('link', { name: 'lost film' }).click()
       await details.getByText('Failed').first().waitFor()
-      if (size === 'desktop') {
-        const { cid } = await firstPin(peers[0]!, script)
-        await peers[0]!.client.pin(cid, { name: 'holiday photos' })
-        await page.reload()
-        await page.getByRole('row', { name: /^holiday photos .* 3 of 3 .* B$/ }).waitFor()
-        await details.getByText('Failed').first().waitFor()
-        await photograph('pins')
-        await peers[0]!.client.pin(cid, { name: script })
-      }
       await details.getByRole('link', { name: 'Close' }).click()
 
       const { cid } = await firstPin(peers[0]!, 'website')
@@ -305,10 +285,6 @@ describe('the web page', { skip: chromium === undefined && 'Chromium is not inst
     await peers[0]!.client.unpin(missing)
     await visit('Overview')
     await page.getByRole('heading', { name: 'All pins have all their copies.' }).waitFor()
-    await photograph('overview')
-    await page.emulateMedia({ colorScheme: 'dark' })
-    await photograph('overview-dark')
-    await page.emulateMedia({ colorScheme: 'light' })
   })
 
   it('shows new failures, new names and other pins in the list without a reload', async () => {

@@ -25,6 +25,7 @@ export default {
         'config/container/*.mjs',
         'config/helm/files/*.mjs',
         'test/tools/import-rules.mjs',
+        'test/tools/screenshots.ts',
         'test/tools/runner/shared-process.ts',
         'test/attacks/support/forge-metric.ts',
         'test/conformance/surface/record.ts',

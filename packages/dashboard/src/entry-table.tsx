@@ -52,7 +52,10 @@ export function EntryTable({ rows, isComplete, actions, selection }: TableProps)
   const checkbox = (some: readonly Row[], label: string) => {
     const own = new Set(some.map(keyOf))
     const isChecked = own.size > 0 && own.isSubsetOf(keys)
-    const toggle = (): void => setKeys(isChecked ? keys.difference(own) : keys.union(own))
+    const toggle = ({ currentTarget }: { readonly currentTarget: HTMLElement }): void => {
+      setKeys(isChecked ? keys.difference(own) : keys.union(own))
+      currentTarget.scrollIntoView({ block: 'nearest' })
+    }
     return (
       <label class="select">
         <input type="checkbox" aria-label={label} checked={isChecked} onChange={toggle} />

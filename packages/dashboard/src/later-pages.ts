@@ -1,9 +1,8 @@
-/** The pages and the code that are loaded only when one of them is needed, which keeps the first load small. */
+/** The pages that `main.tsx` loads only when one of them is shown, which keeps the first load small. */
 
 export { Cluster } from './cluster.tsx'
 export { Denials } from './denials.tsx'
 export { Files } from './files/files.tsx'
-export { uploadToTree } from './files/upload.ts'
 export { Names } from './names.tsx'
 export { Owners } from './owners.tsx'
 export { Tokens } from './tokens.tsx'

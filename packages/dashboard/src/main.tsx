@@ -80,7 +80,7 @@ function App() {
 }
 
 /** Returns a page that loads its code when it is first shown. */
-function later(name: Exclude<keyof LaterPages, 'uploadToTree'>): ComponentType {
+function later(name: keyof LaterPages): ComponentType {
   return () => {
     const [error, setError] = useState('')
     useRead(

@@ -6,7 +6,7 @@ import { type AddSource, describeShortfall, routes } from '@quorate/client'
 import { client, uploadClient } from './api.ts'
 import { copyPublicLink } from './content-actions.tsx'
 import { messageOf, showNotice } from './dialog.tsx'
-import type { Choice } from './files/upload.ts'
+import type { Choice, uploadToTree } from './files/upload.ts'
 import { shortCid, shortName } from './format.ts'
 import { refresh } from './live.ts'
 import { linkTo } from './route.ts'
@@ -40,6 +40,9 @@ interface Upload extends Destination {
   readonly warning?: string
   readonly controller: AbortController
 }
+
+/** The Files page supplies this function, so that its code is not part of the first load. */
+export const treeUploader = Promise.withResolvers<typeof uploadToTree>()
 
 const uploads = signal<readonly Upload[]>([])
 let lastId = 0
@@ -97,8 +100,8 @@ async function send({ id, name, sources, site, folder, choice, controller: { sig
   try {
     const onProgress = (sentBytes: number): void => change(id, { sentBytes })
     if (folder !== undefined) {
-      const { uploadToTree } = await import('./later-pages.ts')
-      return change(id, await uploadToTree({ folder, name, sources, choice, signal, onProgress }))
+      const upload = await treeUploader.promise
+      return change(id, await upload({ folder, name, sources, choice, signal, onProgress }))
     }
     const sender = uploadClient(onProgress)
     // Do not stream the response. It then arrives in one piece at the end, with an HTTP status that reflects any error.

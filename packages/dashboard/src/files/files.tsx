@@ -13,12 +13,16 @@ import { Failure } from '../parts.tsx'
 import { ChangeCopies, copiesWanted, type Factors } from '../pin-dialogs.tsx'
 import { linkTo, route } from '../route.ts'
 import { may } from '../session.ts'
+import { treeUploader } from '../uploads.tsx'
 import { Usage } from '../usage.tsx'
 import { useRead } from '../use-read.ts'
 import { ItemActions, SelectionActions } from './actions.tsx'
 import { RemovedFiles, RestoreButton } from './removed-files.tsx'
 import { Shares } from './shares.tsx'
 import { closeDialog, dialog, type Item, nameOf } from './tree.ts'
+import { uploadToTree } from './upload.ts'
+
+treeUploader.resolve(uploadToTree)
 
 /** How often the page asks for the root, so that it shows the changes of others. */
 const ASK_AGAIN_MS = 5_000

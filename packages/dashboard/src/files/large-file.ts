@@ -15,6 +15,7 @@ import {
   textFrame
 } from '@quorate/client'
 import { client, uploadClient } from '../api.ts'
+import { find } from './tree.ts'
 
 /** The defaults of an upload. */
 const [CHUNK_BYTES, MAX_LINKS] = [256 * 1024, 174]
@@ -125,7 +126,10 @@ export async function uploadLargeFile(
   while (span < file.size) span *= MAX_LINKS
   try {
     const cid = cidFromBytes((await build(0, span)).cid)
-    await client.files.cp(`/ipfs/${cid}`, path, { overwrite: 'any', ifCid: replaces ?? 'none', signal })
+    await repeated(async () => {
+      if ((await find(path, signal))?.cid !== cid)
+        await client.files.cp(`/ipfs/${cid}`, path, { overwrite: 'any', ifCid: replaces ?? 'none', signal })
+    }, signal)
     return cid
   } finally {
     await release(sent).catch(() => undefined)

@@ -24,7 +24,7 @@ const periods = {
   'While the content is stored': 0
 }
 const NO_RECALL =
-  'Somebody who gets the link can save a copy, or the permanent address that it leads to. Those cannot be taken back.'
+  'What somebody saves cannot be taken back. That includes a bookmark of the opened page, which works for as long as the same content is stored.'
 const ASK_AGAIN_MS = 30_000
 const PAGE_ROWS = 100
 
@@ -79,8 +79,9 @@ export function ShareDialog({ item: { treePath, name, entry } }: { readonly item
         </label>
       ) : (
         <p>
-          Anybody with the link can read <strong>{isFolder ? 'everything in this folder' : 'this file'}</strong>, and
-          none of your other files.
+          Anybody with the link can read{' '}
+          <strong class="name">{isFolder ? `everything in ${shortName(name)}` : 'this file'}</strong>, and none of your
+          other files.
         </p>
       )}
       {may(routes.pinIpfs) && (
@@ -122,7 +123,7 @@ function StopDialog({ id, path }: Share) {
         Your files do not change. If you have changed or deleted this since, the share may be the last copy of the old
         version.
       </p>
-      <p class="failure">{NO_RECALL} That address works for as long as the same content is stored.</p>
+      <p class="failure">{NO_RECALL}</p>
     </Dialog>
   )
 }

@@ -67,7 +67,8 @@ export async function uploadToTree(
       error: `You are adding it to a folder of the same name.${risk}`
     }
   }
-  let [doneBytes, skipped, shortfall, cid] = [0, 0, '', '']
+  const skipped: string[] = []
+  let [doneBytes, shortfall, cid] = [0, '', '']
   const onProgress = (bytes: number): void => upload.onProgress(doneBytes + bytes)
 
   async function add(path: string, some: readonly AddSource[], placing: PlaceFileOptions): Promise<void> {
@@ -110,7 +111,7 @@ export async function uploadToTree(
       if (old?.type === 'directory' && isFolder(some)) await merge(`${path}/${own}`, some)
       // A merge never exchanges a file for a folder, or a folder for a file.
       else if (old !== undefined && (overwrite === undefined || old.type !== 'file' || isFolder(some))) {
-        skipped++
+        skipped.push(own)
         doneBytes += contentBytes(some)
       } else if (bytes > REQUEST_BYTES) await put(`${path}/${own}`, some, old?.cid)
       else {
@@ -126,6 +127,7 @@ export async function uploadToTree(
   const isMerge = choice?.prefers !== undefined && inTheWay?.type === 'directory'
   await (isMerge ? merge(folder + name, sources) : put(folder + name, sources, choice?.replaces))
   cid ||= (await client.files.stat(folder + name, { signal })).cid
-  const skips = skipped > 0 ? `Skipped ${counted(skipped, 'item')}, because the name is taken.` : ''
+  const skips =
+    skipped.length > 0 ? `Skipped ${counted(skipped.length, 'existing name')}: ${shortName(skipped.join(', '))}` : ''
   return { cid, warning: `${skips} ${shortfall}`.trim() }
 }

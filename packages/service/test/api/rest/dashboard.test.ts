@@ -22,7 +22,8 @@ it('serves a web page of at most 105 KB that loads only its own files', async ()
   assert.ok(bytes <= 105_000, `the page has ${bytes} bytes`)
 
   // The overview also loads the chart library. Some other pages are loaded only when they are shown.
-  const later = [...(await server.ask('GET', '/ui/main.js')).body.matchAll(/import\("\.\/([^"]+)"\)/g)]
+  const code = (await server.ask('GET', '/ui/main.js')).body + (await server.ask('GET', '/ui/chunk.js')).body
+  const later = [...code.matchAll(/import\("\.\/([^"]+)"\)/g)]
   assert.deepEqual(later.map(([, name]) => name).sort(), ['later-pages.js', 'uPlot.esm.js'])
   const { status, headers } = await server.ask('GET', '/ui/uPlot.esm.js', gzip)
   assert.equal(status, 200)
