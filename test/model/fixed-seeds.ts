@@ -1,7 +1,7 @@
 /** The seeds that `model.e2e.ts` runs, and what they must draw. `draw.test.ts` checks that they still do after a change of the operations. */
 
 /** The seeds of a group have the same setup, and share a cluster. */
-export const GROUPS: readonly (readonly number[])[] = [[4963], [9122], [16889], [22741], [27911]]
+export const GROUPS: readonly (readonly number[])[] = [[4963], [9122], [30567], [22741], [27911]]
 
 /** Each must match the script of at least one seed. */
 export const COVERED: readonly RegExp[] = [

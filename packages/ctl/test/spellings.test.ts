@@ -48,6 +48,7 @@ describe('the options of all commands', () => {
           ...needed,
           ...(/--name/.test(examples[0] ?? '') ? ['--name=a'] : [])
         ]
+        if (name === 'link') line.push('--keep')
         if ('reason' in options) line.push('--reason=a')
         peer.requests.length = 0
         const refused = await run(peer, [...line, `--${option}=1x`])
