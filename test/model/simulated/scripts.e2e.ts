@@ -74,6 +74,10 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster peers=2; tree-write item=a; share blackout; share at=2; tree-rm; snapshot-rm; gc; restart lose=index; backup',
   'erases content that only a share keeps':
     'cluster; add item=a; tree-cp item=a; share; tree-rm; rm item=a; gc; erase item=a',
+  'unpins the shards of a version that its name no longer keeps':
+    'cluster; add item=ab expire=soon shard; publish item=ab keep=2; await-expiry; publish item=tiny keep=1',
+  'restores a sharded version that its name no longer keeps':
+    'cluster keep-removed; add item=ab expire=soon shard; publish item=ab; await-expiry; publish item=tiny keep=1; gc; restore item=ab',
   'never depends on a storing member':
     'cluster peers=2 storing; add item=a copies=1-2; tree-write; drain peer=1; restart-storing lose=ipfs',
   'keeps pins and the trash while the clock of a lone server jumps':

@@ -19,7 +19,7 @@ import { MANAGED_BY } from '../../../state/marks.ts'
 import type { ClaimScope } from '../../../state/ops.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
 import type { Series, SeriesWrite } from '../../../state/series.ts'
-import type { OwnerPins } from '../../feature.ts'
+import type { OwnerPins, ServerParts } from '../../feature.ts'
 
 const MAX_ATTEMPTS = 50
 const LONGEST_PAUSE_MS = 50
@@ -31,7 +31,7 @@ export interface SeriesWriterComponents {
   readonly state: Pick<PinsetState, 'series' | 'names' | 'get' | 'owners'>
   readonly consensus: Pick<RaftConsensus, 'logSeries' | 'hasClaims' | 'withLeader' | 'readBarrier'>
   readonly pins: Pick<Pins, 'plan' | 'refresh'>
-  readonly shards: { finish(cid: CidString, former: readonly Pin[], call: ChangeOptions): Promise<void> }
+  readonly shards: Pick<ServerParts['shards'], 'prepare' | 'finish'>
   readonly owners?: OwnerPins
 }
 
@@ -117,18 +117,25 @@ export class SeriesWriter {
     change: () => Promise<SeriesChange | undefined> | SeriesChange | undefined,
     call: ChangeOptions
   ): Promise<void> {
-    const { consensus } = this.#parts
+    const { consensus, shards } = this.#parts
     await consensus.withLeader('commit', call, (_leader, signal) => consensus.readBarrier({ signal }))
     for (let attempt = 1; ; attempt++) {
       const changed = await change()
       if (changed === undefined) return
       const { bytes, sharedBytes, spareBytes, ...write } = changed
+      const retiredShards = new Map<CidString, readonly Pin[]>()
+      for (const pin of await Promise.all(write.series.retired.map((cid) => this.state.get(cid))))
+        if (pin?.type === 'meta-pin') retiredShards.set(pin.cid, await shards.prepare(pin, call))
       const result = await consensus.logSeries(
         { kind: 'series-write', ...write },
         { ...call, bytes, sharedBytes, spareBytes }
       )
-      // If the content is sharded, `finish` gives its shards the replication of the new claim.
-      if (result.ok) return write.pin && (await this.#parts.shards.finish(write.pin.cid, [], call))
+      if (result.ok) {
+        // If the content is sharded, `finish` gives its shards the replication of the new claim.
+        if (write.pin) await shards.finish(write.pin.cid, [], call)
+        for (const [root, former] of retiredShards) await shards.finish(root, former, call)
+        return
+      }
       if (result.code === 'TOO_MANY_CLAIMS') throw new InvalidPinError(result.message)
       // Changes are safe to repeat, so an unknown result is retried like a conflict.
       if (!['SERIES_CHANGED', 'NAME_CHANGED', 'NAME_NOT_FOUND', 'RESULT_GONE'].includes(result.code))
