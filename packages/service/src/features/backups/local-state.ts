@@ -52,7 +52,7 @@ export interface LocalBackupStateComponents {
     'view' | 'get' | 'claims' | 'tokens' | 'series' | 'names' | 'owners' | 'denials' | 'trees'
   >
   readonly pins: Pick<Pins, 'refresh' | 'plan'>
-  readonly shards: Pick<ShardClaims, 'isWhole' | 'finish'>
+  readonly shards: Pick<ShardClaims, 'isWhole' | 'prepare' | 'finish'>
   readonly allocate: AllocatePin
   readonly mayImport: MayImport
 }
