@@ -56,5 +56,5 @@ export function formatPeriod(ms: number): string {
   return counted(Math.floor(ms / unitMs), name)
 }
 
-/** Prepares a name for a search. macOS stores accents as characters of their own, but nobody types them so. */
+/** Normalizes case and Unicode for a search, so that a typed "é" matches the decomposed form that macOS stores. */
 export const folded = (text: string): string => text.normalize().toLowerCase()
