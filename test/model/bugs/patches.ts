@@ -56,8 +56,8 @@ export const BUGS: Readonly<Record<string, Bug>> = {
   'conflict-counts-as-published': race(
     'claims',
     'service/features/names/versions/series-writer.ts',
-    'if (result.ok) return write.pin',
-    "if (result.ok || result.code === 'SERIES_CHANGED') return write.pin"
+    'if (result.ok) {',
+    "if (result.ok || result.code === 'SERIES_CHANGED') {"
   ),
   /** A peer drops a moved copy without waiting for its new holders. */
   'move-drops-copy-early': race(
