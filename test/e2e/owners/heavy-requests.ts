@@ -1,4 +1,4 @@
-/** Heavy requests for each route and command that an owner or an upload URL may use. They are derived from the tables of the APIs, for `load.scaled.e2e.ts`. */
+/** Heavy requests for each route and command that an owner or an upload URL may use. They are derived from the tables of the APIs, for `load.e2e.ts`. */
 
 import { randomBytes } from 'node:crypto'
 import { connect, type Socket } from 'node:net'

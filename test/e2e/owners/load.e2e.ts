@@ -12,7 +12,7 @@ import type { AddOptions } from '@quorate/client/api'
 import { archive, randomBlock } from '../../../packages/ipfs/test/blocks.ts'
 import { folderBytes, inlineCid, rawCid } from '../support/content.ts'
 import { cleanUp, Daemon, freePort, secret, until } from '../support/daemon.ts'
-import { tier } from '../support/tier.ts'
+import { isFullSize } from '../support/tier.ts'
 import { form, type Load, loadsFor, longNames, metadata, nestedFolders, sendUnread, UPLOAD } from './heavy-requests.ts'
 
 const all = Array.fromAsync.bind(Array) as <T>(items: AsyncIterable<T>) => Promise<T[]>
@@ -109,7 +109,7 @@ describe('heavy requests on each route', () => {
     for (const { name, api, requests, count } of loadsFor({ cid, removed, label: 'www', key }, cids)) {
       const sent = []
       // To save time in CI, only the lists of pins get all their requests there.
-      const isFull = tier === 'release' || ['allocations', 'pin/ls', 'list'].includes(name)
+      const isFull = isFullSize || ['allocations', 'pin/ls', 'list'].includes(name)
       for (let at = 0; at < (isFull ? count : Math.max(requests.length, count / 5)); at++) {
         for (const { ports } of [leader, client]) {
           const request = requests[at % requests.length]!
@@ -138,7 +138,7 @@ describe('heavy requests on each route', () => {
       for (const { status } of sent) statuses.set(await status, (statuses.get(await status) ?? 0) + 1)
     }
     assert.ok(
-      statuses.get(200)! > (tier === 'release' ? 2000 : 400),
+      statuses.get(200)! > (isFullSize ? 2000 : 400),
       `few requests have reached their routes: ${[...statuses]}`
     )
     assert.equal(await termOf(), term)

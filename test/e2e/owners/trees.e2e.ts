@@ -14,7 +14,7 @@ import { Random } from '../../nemesis/random.ts'
 import { simulate } from '../../platform/simulate.ts'
 import { folderBytes } from '../support/content.ts'
 import { bootstrapCluster, type Daemon, until } from '../support/daemon.ts'
-import { tier } from '../support/tier.ts'
+import { isFullSize } from '../support/tier.ts'
 
 const SEED = Number(process.env.QUORATE_SEED ?? 1)
 const QUOTA = 2.2e6
@@ -60,7 +60,7 @@ const WASTEFUL: Record<string, (files: QuorateClient['files'], at: number) => Pr
 }
 
 // With one copy, one of the peers receives or edits content that it does not hold.
-for (const maxCopies of tier === 'release' ? [1, 2] : [1])
+for (const maxCopies of isFullSize ? [1, 2] : [1])
   it(`deletes what changes of a tree with ${maxCopies} of 2 copies leave unused`, async (t) => {
     await simulate(SEED, async () => {
       const daemons = await bootstrapCluster(2)
@@ -76,7 +76,7 @@ for (const maxCopies of tier === 'release' ? [1, 2] : [1])
         Math.max(...(await Promise.all(daemons.map(({ folder }) => folderBytes(join(folder, 'ipfs'))))))
       for (const [name, send] of Object.entries({ ...WASTEFUL, mixed })) {
         let most = 0
-        for (let at = 0; at < (tier === 'release' ? 100 : 8); at++) {
+        for (let at = 0; at < (isFullSize ? 100 : 8); at++) {
           await send(random.pick(clients).files, at)
           most = Math.max(most, await stored())
         }

@@ -1,6 +1,6 @@
 /**
- * A leader of three keeps its role and its memory, and answers an ordinary reader, while many connections ask for hostile DAGs or do not read. The tier
- * `release` has 1,000 connections, and also tries each kind alone.
+ * A leader of three keeps its role and its memory, and answers an ordinary reader, while many connections ask for hostile DAGs or do not read. The
+ * benchmark `hostile-readers` has 1,000 connections, and also tries each kind alone.
  */
 
 import assert from 'node:assert/strict'
@@ -10,12 +10,12 @@ import { after, before, describe, it, type TestContext } from 'node:test'
 import { Dags, hostileDags } from '../../packages/gateway/test/hostile-dags.ts'
 import { cleanUp, Daemon, freePort, secret, until } from '../e2e/support/daemon.ts'
 import { leaderOf, statusOf } from '../e2e/support/leader.ts'
-import { tier } from '../e2e/support/tier.ts'
+import { isFullSize } from '../e2e/support/tier.ts'
 import { HostileReaders, type Reader } from './support/hostile-readers.ts'
 
 const MIB = 1024 * 1024
 const MAX_MEMORY_BYTES = 768 * MIB
-const [CONNECTIONS, ATTACK_MS] = tier === 'release' ? [1000, 8000] : [150, 3000]
+const [CONNECTIONS, ATTACK_MS] = isFullSize ? [1000, 8000] : [150, 3000]
 
 describe('a leader with hostile readers', () => {
   const daemons: Daemon[] = []
@@ -186,7 +186,7 @@ describe('a leader with hostile readers', () => {
     assert.equal(await termOf(leader), term)
   }
 
-  if (tier === 'release')
+  if (isFullSize)
     for (const [name, readers] of Object.entries(kinds)) it(`withstands ${name}`, (t) => attack(t, readers()))
 
   it('withstands all kinds at once', (t) =>

@@ -6,12 +6,12 @@ import { connect, type Socket } from 'node:net'
 import { after, before, describe, it } from 'node:test'
 import { absentCid } from '../e2e/support/content.ts'
 import { cleanUp, type Daemon, initPeers, until } from '../e2e/support/daemon.ts'
-import { tier } from '../e2e/support/tier.ts'
+import { isFullSize } from '../e2e/support/tier.ts'
 
 const STREAMS = 1_000
 const MAX_STREAMS = 256
 /** Of 100 pins and 6.5 MB each. The peer keeps 16 MiB of events. */
-const BATCHES = tier === 'release' ? 60 : 10
+const BATCHES = isFullSize ? 60 : 10
 
 describe('the events of a peer', () => {
   let daemons: readonly Daemon[] = []
