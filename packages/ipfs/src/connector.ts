@@ -467,7 +467,7 @@ export interface EmbeddedFeatures {
    * It walks all pins, and has no built-in timeout.
    *
    * @returns the positions in `content.roots` of the roots that were kept only because an upload or an unfinished pin
-   *   is using them
+   *   is using them, or for a pin that has ended during the call
    * @throws {IpfsRequestError} in the same cases in which `repoGc` refuses to run
    */
   discard?(content: Discard, options?: AbortOptions): Promise<readonly number[]>

@@ -198,6 +198,8 @@ export class Pinner {
         // The blocks of a cancelled version are announced too, because the next version will skip them.
         this.#parts.onFetched(pin, added)
         isWritten = !wanted.aborted
+        // A direct pin replaces a recursive one.
+        if (pin.mode === 'direct') this.#beforeEnd(cid)
         return isWritten ? pins.put(cid, pin.mode, since, bytes, changes) : blocks.commit(changes, since)
       }
       await (move === undefined ? write([]) : move.finish(write))
@@ -214,9 +216,15 @@ export class Pinner {
 
   async unpin(cid: CidString): Promise<void> {
     const root = parseCid(cid)
+    this.#beforeEnd(root)
     await this.#parts.pins.delete(root)
     this.#parts.tables.unpinned(root)
     this.#parts.collector.noteGarbage()
+  }
+
+  #beforeEnd(cid: CID): void {
+    const mode = this.#parts.pins.get(cid)
+    if (mode !== undefined) this.#parts.garbage.beforeUnpin({ cid, mode })
   }
 
   /** Lists the pins, except those that have lost blocks. */

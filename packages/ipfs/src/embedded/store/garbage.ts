@@ -45,6 +45,8 @@ import { WipeList } from './wipe-list.ts'
  */
 const MARK_BYTES = 32 * 1024 * 1024
 const MAX_PASSES = 4096
+/** A discard keeps the blocks of at most this many pins that end while it waits or runs. */
+const MAX_ENDED_PINS = 10_000
 
 export interface GarbageInit {
   /** The folder for temporary files. */
@@ -85,7 +87,7 @@ interface Deletion<T> {
   readonly collectsUnknown: boolean
   readonly delete: (permit: DeletionPermit) => AsyncIterable<T> | Iterable<T>
   /** Roots that are not pinned, but whose content must be kept. Missing blocks of this content are not fetched. */
-  readonly spared?: readonly StoredPin[]
+  readonly spared?: () => readonly StoredPin[]
   /** Called with the `blockKey` of each block that a pin needs. */
   readonly onMarked?: (key: string, pin: StoredPin, stage: PinStage) => unknown
 }
@@ -95,6 +97,8 @@ export class Garbage {
   readonly #init: GarbageInit
   readonly #holds = new Set<Hold>()
   readonly #pinning = new Map<object, StoredPin>()
+  /** For each discard that waits or runs, the pins that have ended since it was requested. */
+  readonly #endedPins = new Set<StoredPin[]>()
   readonly #activity = new Activity('collection')
   readonly #one = new Semaphore(1)
   /** The blocks that the running pass of a collection has marked as needed. Undefined if no pass is running. */
@@ -140,6 +144,11 @@ export class Garbage {
     } finally {
       this.#pinning.delete(token)
     }
+  }
+
+  /** Call it before a pin ends. Whoever has requested a discard earlier could not know that it must be spared. */
+  beforeUnpin(pin: StoredPin): void {
+    for (const ended of this.#endedPins) if (ended.length < MAX_ENDED_PINS) ended.push(pin)
   }
 
   /**
@@ -225,6 +234,8 @@ export class Garbage {
     const { blocks } = this.#components
     const { folder, freeBytes, markBytes = MARK_BYTES } = this.#init
     const stored = ({ cid, mode }: PinRoot): StoredPin => ({ cid: parseCid(cid), mode })
+    const ended: StoredPin[] = []
+    this.#endedPins.add(ended)
     const done = await this.#one.acquire()
     try {
       signal.throwIfAborted()
@@ -246,7 +257,7 @@ export class Garbage {
       const unneeded = new Set(roots.map(({ cid }) => blockKey(cid)))
       const deletion: Deletion<Uint8Array> = {
         collectsUnknown: false,
-        spared: [...spared],
+        spared: () => [...spared, ...ended],
         delete: (permit) => blocks.sweep(permit, signal, { has: (key) => listed.has(fingerprintOf(salt, key)) }),
         onMarked: (key, pin, stage) => (stage !== 'running' || spared.has(pin)) && unneeded.delete(key)
       }
@@ -255,6 +266,7 @@ export class Garbage {
       return roots.flatMap(({ cid }, at) => (unneeded.has(blockKey(cid)) && blocks.has(cid) ? at : []))
     } finally {
       this.#isDiscarding = false
+      this.#endedPins.delete(ended)
       done()
     }
   }
@@ -324,7 +336,7 @@ export class Garbage {
           marking = [pin, stage]
           return marker.mark(pin, stage).catch((cause: unknown) => withAdvice(cause, pin))
         },
-        running: () => [...(deletion.spared ?? []), ...reliedOn, ...this.#pinning.values()],
+        running: () => [...(deletion.spared?.() ?? []), ...reliedOn, ...this.#pinning.values()],
         isUnmarked: (multihash) => marks.isUnmarked(multihashKey(multihash)),
         isHeld: (multihash) => this.#isHeld(multihash)
       }

@@ -80,3 +80,23 @@ it('discards only the listed content, also while it is read, and reports a root 
   )
   upload.release()
 })
+
+for (const [how, end] of Object.entries({
+  removed: (cid: string) => connector.unpin(cid),
+  'made direct': (cid: string) => connector.pin(cid, { mode: 'direct' })
+}))
+  it(`leaves the blocks of a pin that is ${how} during a discard to the next one`, async () => {
+    const shared = randomBlock()
+    const root = node([shared])
+    ;(await connector.putBlocks(streamOf([shared, root]))).release()
+    await connector.pin(root.cid, { mode: 'recursive' })
+    own(async function* () {
+      await end(root.cid)
+      yield []
+    })
+    const content = { roots: [{ cid: shared.cid, mode: 'recursive' as const }], blocks: [], spared: [] }
+    assert.deepEqual(await embedded.discard!(content), [0])
+    assert.ok((await listed()).includes(shared.cid))
+    assert.deepEqual(await embedded.discard!(content), [])
+    assert.ok(!(await listed()).includes(shared.cid))
+  })

@@ -355,7 +355,9 @@ export const rpcMethods = {
       {
         roots: z.array(roots.element).max(MAX_DISCARDED_ROOTS),
         blocks: z.array(encoded).max(MAX_DISCARDED_BLOCKS),
-        spared: z.array(roots.element).max(MAX_SPARED_ROOTS)
+        spared: z.array(roots.element).max(MAX_SPARED_ROOTS),
+        /** The log index at which `spared` was listed. Releases before 0.20.0 do not send it. */
+        listedAt: count.optional()
       },
       { remaining: z.array(count).max(MAX_DISCARDED_ROOTS), canDelete: z.boolean() }
     ),

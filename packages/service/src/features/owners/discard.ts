@@ -4,10 +4,12 @@
  */
 
 import { type AbortOptions, pause } from '@quorate/base'
-import type { PeerIdString } from '@quorate/client/api'
-import { type Discard, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
-import { type RpcResponse, rpcMethods } from '../../cluster/rpc/methods.ts'
+import { ApiError, type PeerIdString } from '@quorate/client/api'
+import { IpfsRequestError, type PinRoot } from '@quorate/ipfs'
+import type { PinsetChange } from '@quorate/ports'
+import { type RpcRequest, type RpcResponse, rpcMethods } from '../../cluster/rpc/methods.ts'
 import { DISCARD_MS } from '../../cluster/rpc/schemas.ts'
+import { lineageOf } from '../../state/marks.ts'
 import type { PeerParts } from '../feature.ts'
 
 /**
@@ -17,8 +19,13 @@ import type { PeerParts } from '../feature.ts'
 const ATTEMPTS = 4
 const RETRY_MS = 500
 
+export type DiscardRequest = RpcRequest<typeof rpcMethods.ipfs.discard>
 export type Discarded = RpcResponse<typeof rpcMethods.ipfs.discard>
-export type DiscardAt = (member: PeerIdString, content: Discard, call: Required<AbortOptions>) => Promise<Discarded>
+export type DiscardAt = (
+  member: PeerIdString,
+  content: DiscardRequest,
+  call: Required<AbortOptions>
+) => Promise<Discarded>
 
 /**
  * Registers this member's handler for discard requests, and returns a function that sends such a request to any member.
@@ -26,14 +33,17 @@ export type DiscardAt = (member: PeerIdString, content: Discard, call: Required<
 export function connectDiscards(parts: PeerParts): DiscardAt {
   const { id, rpc } = parts
   rpc.handle(rpcMethods.ipfs.discard, (content, { signal }) => discardHere(parts, content, { signal }))
-  return (member, { roots, blocks, spared }, call) => {
-    const content = { roots: [...roots], blocks: [...blocks], spared: [...spared] }
+  return (member, content, call) => {
     if (member === id) return discardHere(parts, content, call)
     return rpc.call(member, rpcMethods.ipfs.discard, content, { ...call, timeoutMs: DISCARD_MS })
   }
 }
 
-async function discardHere(parts: PeerParts, content: Discard, call: Required<AbortOptions>): Promise<Discarded> {
+async function discardHere(
+  parts: PeerParts,
+  content: DiscardRequest,
+  call: Required<AbortOptions>
+): Promise<Discarded> {
   const { connector, pins, tracker, lookUp } = parts
   const { roots } = content
   /** Whether the IPFS node still has a pin on this root although the cluster does not want that pin any more. */
@@ -57,13 +67,34 @@ async function discardHere(parts: PeerParts, content: Discard, call: Required<Ab
     const stale = await where(isStale)
     if (stale.length > 0 && attempt < ATTEMPTS) await tracker.releaseKept()
     else {
-      const busy = await connector.embedded.discard(content, call)
+      const removed = removedSince(pins, content.listedAt)
+      const busy = await connector.embedded.discard({ ...content, spared: [...content.spared, ...removed] }, call)
+      // The leader decides again about a root that was removed meanwhile.
+      const cids = new Set(removed.map(({ cid }) => cid))
+      const undecided = roots.flatMap(({ cid }, at) => (cids.has(cid) ? at : []))
       if (busy.length === 0 || attempt === ATTEMPTS)
-        return { remaining: [...new Set([...stale, ...busy])], canDelete: true }
+        return { remaining: [...new Set([...stale, ...busy, ...undecided])], canDelete: true }
     }
     await pause(RETRY_MS, call.signal)
     call.signal.throwIfAborted()
   }
+}
+
+/**
+ * Returns the pins that may have entered a trash after the server has listed it. Old versions of trees never do.
+ *
+ * @throws {ApiError} `not-ready` if this member no longer knows the changes since then
+ */
+function removedSince(pins: PeerParts['pins'], index: number | undefined): PinRoot[] {
+  const changes: PinsetChange[] = []
+  const stopFollowing = pins.follow((change) => changes.push(change), index)
+  stopFollowing()
+  return changes.flatMap((change) => {
+    if (change.type === 'restored')
+      throw new ApiError('not-ready', `this peer cannot list the pins removed since the log index ${index}`)
+    const ended = change.type === 'unpin' ? change.pin : change.pin.mode === 'direct' ? change.before : undefined
+    return ended === undefined || lineageOf(ended) !== undefined ? [] : { cid: ended.cid, mode: ended.mode }
+  })
 }
 
 const hasRoot = (connector: PeerParts['connector'], { cid }: PinRoot, call: AbortOptions): Promise<boolean> =>

@@ -12,7 +12,7 @@
 
 import { type AbortOptions, backoffMs, Deadline, errorMessage, LoopWorker, nextBeat } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
-import type { Discard, PinRoot } from '@quorate/ipfs'
+import type { PinRoot } from '@quorate/ipfs'
 import type { Member, Members, PinsetChange } from '@quorate/ports'
 import { DISCARD_MS, MAX_DISCARDED_BLOCKS, MAX_DISCARDED_ROOTS, MAX_SPARED_ROOTS } from '../../cluster/rpc/schemas.ts'
 import { lineageOf } from '../../state/marks.ts'
@@ -20,7 +20,7 @@ import { isAbandoned, isPending, type Leftover, type OwnedContent } from '../../
 import type { StoredOwner } from '../../state/stored-owner.ts'
 import { UNRECORDED_VERSIONS } from '../../state/tree-writes.ts'
 import type { ServerParts } from '../feature.ts'
-import type { DiscardAt, Discarded } from './discard.ts'
+import type { DiscardAt, Discarded, DiscardRequest } from './discard.ts'
 import type { OwnerLog } from './owner-log.ts'
 import type { Strays } from './strays.ts'
 
@@ -145,6 +145,7 @@ export class Sweeper extends LoopWorker {
     }
     let canDelete = false
     try {
+      const listedAt = state.appliedIndex()
       const { due, spared } = await this.#choose(isDue, isRecheck, call)
       // The members are asked only once. An old root that has a leftover is dealt with by that record.
       const count = hasOldRoots
@@ -157,7 +158,8 @@ export class Sweeper extends LoopWorker {
       const content = {
         roots: [...due.map(rootOf), ...oldRoots, ...unused.map(({ cid }) => rootOf({ cid, mode: 'recursive' }))],
         blocks: taken.flatMap(({ blocks }) => blocks),
-        spared
+        spared,
+        listedAt
       }
       const answers = await Promise.all(members.list().map((member) => this.#ask(member, content, call)))
       strays.remove(unused)
@@ -184,7 +186,7 @@ export class Sweeper extends LoopWorker {
    * Asks one member to delete content. If the member is down or fails, all roots are reported as remaining. These
    * leftovers then stay in the state with a size of 0, so that the member does not block their owner.
    */
-  async #ask(member: Member, content: Discard, { signal }: Required<AbortOptions>): Promise<Discarded> {
+  async #ask(member: Member, content: DiscardRequest, { signal }: Required<AbortOptions>): Promise<Discarded> {
     using deadline = new Deadline(member.storing === undefined ? DISCARD_MS : STORING_MS, signal)
     try {
       if (member.status === 'alive') return await this.#parts.discardAt(member.id, content, { signal: deadline.signal })

@@ -15,7 +15,11 @@ it("deletes the old roots of an owner's tree except for the newest hundred, and 
     pin: testPin(number, { metadata: { [LINEAGE]: lineage } })
   })
   const sweeper = new Sweeper({
-    state: { owners: { all: new Map([['ann', owner]]), having: () => [] }, trashPages: () => [] },
+    state: {
+      owners: { all: new Map([['ann', owner]]), having: () => [] },
+      trashPages: () => [],
+      appliedIndex: () => 7
+    },
     strays: new Strays(() => undefined),
     isLeader: () => true,
     log: { canSweep: () => true },
@@ -29,7 +33,8 @@ it("deletes the old roots of an owner's tree except for the newest hundred, and 
         return () => undefined
       }
     },
-    async discardAt(_peer: string, { roots }: { roots: { cid: string }[] }) {
+    async discardAt(_peer: string, { roots, listedAt }: { roots: { cid: string }[]; listedAt: number }) {
+      assert.equal(listedAt, 7)
       discarded.push(...roots.map(({ cid }) => cid))
       return { remaining: [], canDelete: true }
     }
