@@ -220,7 +220,7 @@ export class Network {
     })
     const needsBitswap = (peer: string): boolean => isSource(peer) && !this.#client.hasAnswered(peer)
     this.exchange = new Exchange({
-      askSources: (cid, signal, maySkip) => this.#client.ask(cid, signal, maySkip),
+      askSources: (...request) => this.#client.ask(...request),
       // A public node needs nothing here: it asks the sources that speak only bitswap at the same time as the
       // strangers.
       onMissed: (cid, signal) => isPublic || bitswap.wantFrom(sourceAudience(needsBitswap), cid, signal),

@@ -87,6 +87,8 @@ const MISSES = 16
 interface Want {
   readonly cid: CID
   readonly sinceMs: number
+  /** Each caller has one block in a round, so that a small pin does not wait behind all blocks of a large one. */
+  readonly round: number
   /** Ends the wait for this block. The argument is true if the block has arrived. */
   readonly settle: (isHere: boolean) => void
 }
@@ -95,6 +97,10 @@ interface Source {
   readonly id: string
   /** Blocks that are waiting to be requested from this source. */
   readonly queue: Map<string, Want>
+  /** The round of the block that was requested last. */
+  round: number
+  /** The round of the newest block of each caller. */
+  readonly lastRounds: WeakMap<object, number>
   /** Blocks that were requested but not received yet. */
   readonly asked: Map<string, Want>
   /**
@@ -191,8 +197,9 @@ export class BlockClient {
    *
    * @param signal - aborts when the block is no longer wanted
    * @param maySkip - whether the caller will ask again. Sources are not asked by bitswap, so a retry must reach them
+   * @param caller - the same object for all blocks of one pin or read. Callers take turns at a busy source
    */
-  async ask(cid: CID, signal: AbortSignal, maySkip = false): Promise<void> {
+  async ask(cid: CID, signal: AbortSignal, maySkip = false, caller: object = signal): Promise<void> {
     const ahead = this.#ahead.take(cid)
     if (ahead !== undefined) {
       this.#components.onBlock(cid, ahead)
@@ -201,20 +208,21 @@ export class BlockClient {
     const sources = this.#usable()
     if (sources.length === 0) return
     if (maySkip && this.#missesInRow >= MISSES && this.hasOthers() && this.#missesInRow++ % MISSES !== 0) return
+    const get = (source: Source): Promise<boolean> => this.#get(source, cid, signal, caller)
     const likely = this.#likely.choose((source) => sources.includes(source) || isRelayed(source))
     if (likely !== undefined) {
       if (this.#likely.beginLocating(likely)) this.#locateMore(cid, likely, sources)
-      if (await this.#get(likely, cid, signal)) return
+      if (await get(likely)) return
     }
     // The first source lacked the block or was too slow. Try another source that had the previous blocks, before asking
     // all sources which of them has this block. That query could select the slow source again.
     const next = this.#likely.choose((source) => source !== likely && sources.includes(source) && isUsable(source))
-    if (next !== undefined && !signal.aborted && (await this.#get(next, cid, signal))) return
+    if (next !== undefined && !signal.aborted && (await get(next))) return
     const others = sources.filter((source) => source !== likely && source !== next)
     const located = signal.aborted || others.length < 2 ? others[0] : await this.#findConnected(cid)
-    if (typeof located === 'object' && !signal.aborted && (await this.#get(located, cid, signal))) return
+    if (typeof located === 'object' && !signal.aborted && (await get(located))) return
     const distant = signal.aborted ? undefined : await this.#findRelayed(cid)
-    if (typeof distant === 'object' && !signal.aborted && (await this.#get(distant, cid, signal))) return
+    if (typeof distant === 'object' && !signal.aborted && (await get(distant))) return
     if (!signal.aborted) this.#missesInRow++
   }
 
@@ -283,6 +291,8 @@ export class BlockClient {
       source = {
         id,
         queue: new Map(),
+        round: 0,
+        lastRounds: new WeakMap(),
         asked: new Map(),
         inFlight: new Set(),
         relay: undefined,
@@ -354,14 +364,17 @@ export class BlockClient {
    * Requests a block from one source. Resolves to true when the block has arrived. Resolves to false if the source
    * lacks the block, is unresponsive, or has already been asked for it.
    */
-  #get(source: Source, cid: CID, signal: AbortSignal): Promise<boolean> {
+  #get(source: Source, cid: CID, signal: AbortSignal, caller: object): Promise<boolean> {
     const key = blockKey(cid)
     if (source.queue.has(key) || source.inFlight.has(key)) return Promise.resolve(false)
+    const round = Math.max(source.round, source.lastRounds.get(caller) ?? 0) + 1
+    source.lastRounds.set(caller, round)
     return new Promise((resolve) => {
       const onAbort = () => want.settle(false)
       const want: Want = {
         cid,
         sinceMs: performance.now(),
+        round,
         settle: (isHere) => {
           signal.removeEventListener('abort', onAbort)
           source.queue.delete(key)
@@ -387,9 +400,12 @@ export class BlockClient {
       source.flushScheduled = false
       const room = source.maxInFlight - source.inFlight.size
       if (source.queue.size === 0 || room <= 0) return
-      const wants = [...source.queue].slice(0, Math.min(room, MAX_CIDS, Math.ceil(CALL_BYTES / this.#blockBytes)))
+      const wants = [...source.queue]
+        .sort((a, b) => a[1].round - b[1].round)
+        .slice(0, Math.min(room, MAX_CIDS, Math.ceil(CALL_BYTES / this.#blockBytes)))
       for (const [key, want] of wants) {
         source.queue.delete(key)
+        source.round = want.round
         source.asked.set(key, want)
         source.inFlight.add(key)
       }

@@ -40,7 +40,7 @@ export interface ExchangeComponents {
    * Requests a block from the sources. Resolves after `stored` or `received` was called with the block, or as soon as
    * other nodes should be asked instead. With `maySkip`, sources that probably lack the block need not be asked yet.
    */
-  readonly askSources: (cid: CID, signal: AbortSignal, maySkip?: boolean) => Promise<void>
+  readonly askSources: (cid: CID, signal: AbortSignal, maySkip?: boolean, caller?: object) => Promise<void>
   /**
    * Called once for each block that the first `askSources` call did not deliver. The signal aborts when the block is no
    * longer wanted.
@@ -52,6 +52,8 @@ export interface ExchangeComponents {
 
 interface Want {
   readonly cid: CID
+  /** The signal of the first request, which all blocks of a DAG walk share. */
+  readonly caller: object
   /**
    * The callbacks to run if the first request to the sources does not deliver the block. Undefined after that has
    * happened.
@@ -96,7 +98,13 @@ export class Exchange {
     if (matchesCid(cid, NO_BYTES)) return NO_BYTES
     const key = blockKey(cid)
     const running = this.#wants.get(key)
-    const want: Want = running ?? { cid, onMissed: [], waiting: new Set(), ended: new AbortController() }
+    const want: Want = running ?? {
+      cid,
+      caller: signal,
+      onMissed: [],
+      waiting: new Set(),
+      ended: new AbortController()
+    }
     const { waiting, ended } = want
     const waiter = Promise.withResolvers<Uint8Array>()
     const stopWaiting = () => waiter.reject(abortReason(signal))
@@ -149,8 +157,8 @@ export class Exchange {
    * source has connected.
    */
   askSourcesNow(): void {
-    for (const { cid, ended, onMissed } of [...this.#wants.values()]) {
-      if (onMissed === undefined) void this.#components.askSources(cid, ended.signal)
+    for (const { cid, caller, ended, onMissed } of [...this.#wants.values()]) {
+      if (onMissed === undefined) void this.#components.askSources(cid, ended.signal, false, caller)
     }
   }
 
@@ -202,11 +210,11 @@ export class Exchange {
    * Keeps asking the sources for a block, because a source that lacked it or did not answer in time may be able to send
    * it later. Stops after the current pause once the signal has aborted. Never rejects.
    */
-  async #askSourcesAgain(cid: CID, signal: AbortSignal): Promise<void> {
+  async #askSourcesAgain({ cid, caller, ended: { signal } }: Want): Promise<void> {
     for (let count = 0; ; count++) {
       await this.#sharedPause(backoffMs(FIRST_SOURCES_PAUSE_MS, LONGEST_SOURCES_PAUSE_MS, count))
       if (signal.aborted) return
-      await this.#components.askSources(cid, signal)
+      await this.#components.askSources(cid, signal, false, caller)
     }
   }
 
@@ -224,11 +232,11 @@ export class Exchange {
 
   async #ask(want: Want): Promise<void> {
     const { cid, ended } = want
-    await this.#components.askSources(cid, ended.signal, true)
+    await this.#components.askSources(cid, ended.signal, true, want.caller)
     if (ended.signal.aborted) return
     for (const onMissed of want.onMissed ?? []) onMissed()
     want.onMissed = undefined
     this.#components.onMissed(cid, ended.signal)
-    await this.#askSourcesAgain(cid, ended.signal)
+    await this.#askSourcesAgain(want)
   }
 }
