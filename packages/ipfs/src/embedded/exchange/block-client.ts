@@ -87,6 +87,7 @@ const MISSES = 16
 interface Want {
   readonly cid: CID
   readonly sinceMs: number
+  readonly caller: object
   /** Each caller has one block in a round, so that a small pin does not wait behind all blocks of a large one. */
   readonly round: number
   /** Ends the wait for this block. The argument is true if the block has arrived. */
@@ -127,6 +128,7 @@ interface Source {
   /** The time until which this source is not asked because it sent wrong bytes. */
   distrustedUntilMs: number
   flushScheduled: boolean
+  isOvertaking: boolean
   watch: NodeJS.Timeout | undefined
 }
 
@@ -305,6 +307,7 @@ export class BlockClient {
         pauseMs: FIRST_PAUSE_MS,
         distrustedUntilMs: 0,
         flushScheduled: false,
+        isOvertaking: false,
         watch: undefined
       }
       this.#sources.set(id, source)
@@ -374,6 +377,7 @@ export class BlockClient {
       const want: Want = {
         cid,
         sinceMs: performance.now(),
+        caller,
         round,
         settle: (isHere) => {
           signal.removeEventListener('abort', onAbort)
@@ -400,26 +404,42 @@ export class BlockClient {
       source.flushScheduled = false
       const room = source.maxInFlight - source.inFlight.size
       if (source.queue.size === 0 || room <= 0) return
-      const wants = [...source.queue]
-        .sort((a, b) => a[1].round - b[1].round)
-        .slice(0, Math.min(room, MAX_CIDS, Math.ceil(CALL_BYTES / this.#blockBytes)))
-      for (const [key, want] of wants) {
-        source.queue.delete(key)
-        source.round = want.round
-        source.asked.set(key, want)
-        source.inFlight.add(key)
-      }
-      source.calls++
-      const missing = new Map(wants)
-      void this.#call(source, missing).finally(() => {
-        source.calls--
-        // The response is complete, so the missing blocks will not arrive.
-        for (const [key, want] of wants) if (source.asked.get(key) === want) want.settle(false)
-        for (const key of missing.keys()) source.inFlight.delete(key)
-        this.#flush(source)
-      })
+      void this.#request(source, Math.min(room, MAX_CIDS, Math.ceil(CALL_BYTES / this.#blockBytes)))
       this.#flush(source)
     })
+  }
+
+  /**
+   * Makes one small request beyond the limits, if a caller's turn is overdue. The limits count blocks, so after many
+   * small blocks, a minute's worth of large ones can be in flight.
+   */
+  async #overtake(source: Source): Promise<void> {
+    const next = [...source.queue.values()].filter(({ round }) => round <= source.round + 1)
+    const busy = new Set(source.asked.values().map(({ caller }) => caller))
+    const isOverdue = next.some(({ caller, sinceMs }) => !busy.has(caller) && performance.now() - sinceMs > FLIGHT_MS)
+    if (!isOverdue || source.isOvertaking || source.blockedCalls > 0) return
+    source.isOvertaking = true
+    await this.#request(source, Math.min(next.length, LEAST_IN_FLIGHT))
+    source.isOvertaking = false
+  }
+
+  /** Requests the next `count` blocks of the queue. Never rejects. */
+  async #request(source: Source, count: number): Promise<void> {
+    const wants = [...source.queue].sort((a, b) => a[1].round - b[1].round).slice(0, count)
+    for (const [key, want] of wants) {
+      source.queue.delete(key)
+      source.round = want.round
+      source.asked.set(key, want)
+      source.inFlight.add(key)
+    }
+    source.calls++
+    const missing = new Map(wants)
+    await this.#call(source, missing)
+    source.calls--
+    // The response is complete, so the missing blocks will not arrive.
+    for (const [key, want] of wants) if (source.asked.get(key) === want) want.settle(false)
+    for (const key of missing.keys()) source.inFlight.delete(key)
+    this.#flush(source)
   }
 
   /**
@@ -517,6 +537,7 @@ export class BlockClient {
       const silenceMs = Math.max(slowMs, source.relay === undefined ? SILENCE_MS : RELAYED_SILENCE_MS)
       if (source.blockedCalls === 0 && performance.now() - sinceMs >= silenceMs) this.#hangs(source)
       else if (performance.now() - oldestMs < SILENCE_MS || !this.#relieve(source)) this.#watch(source)
+      void this.#overtake(source)
     }, SILENCE_MS / 2)
   }
 

@@ -107,6 +107,30 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
     assert.ok(requests < 250, `${requests} requests`)
   })
 
+  it('fetches a small pin while a slow source still owes many blocks of a large one', async () => {
+    const leaves = Array.from({ length: 300 }, () => randomBlock())
+    const [root, small] = [node(leaves), randomBlock()]
+    const blocks = new Map([root, small, ...leaves].map(({ cid, bytes }) => [cid, bytes]))
+    const isBusy = Promise.withResolvers<void>()
+    let hasSentSmall = false
+    const slow = await other({
+      async *get(request, { signal }) {
+        const cids = decodeCids(request)
+        hasSentSmall ||= cids.map(String).includes(small.cid)
+        // A block that nobody wants shows that the source is alive.
+        for (let count = 0; !hasSentSmall && String(cids[0]) !== root.cid; count++) {
+          if (count === 30) isBusy.resolve()
+          await setTimeout(50, undefined, { signal })
+          yield Buffer.concat(encodeRecord({ cid: CID.parse(root.cid), bytes: undefined }))
+        }
+        yield Buffer.concat(cids.flatMap((cid) => encodeRecord({ cid, bytes: blocks.get(String(cid)) })))
+      }
+    })
+    await ipfs.network.connectSwarm([slow.address], patience())
+    await Promise.all([pin(root.cid), isBusy.promise.then(() => pin(small.cid))])
+    assert.ok(hasSentSmall)
+  })
+
   /** Each source sends one block in a message, after its pause. @returns how many blocks each has sent when the pin is complete */
   const pinFromSources = async (pausesMs: readonly number[]): Promise<number[]> => {
     const leaves = Array.from({ length: 200 }, () => randomBlock())
