@@ -146,7 +146,10 @@ export class Garbage {
     }
   }
 
-  /** Call it before a pin ends. Whoever has requested a discard earlier could not know that it must be spared. */
+  /**
+   * Protects a pin's blocks from the discards that are already waiting or running, because their lists of spared
+   * content were made while the pin still existed. Call this before the pin is deleted.
+   */
   beforeUnpin(pin: StoredPin): void {
     for (const ended of this.#endedPins) if (ended.length < MAX_ENDED_PINS) ended.push(pin)
   }

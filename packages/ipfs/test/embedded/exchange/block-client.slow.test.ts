@@ -117,7 +117,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
       async *get(request, { signal }) {
         const cids = decodeCids(request)
         hasSentSmall ||= cids.map(String).includes(small.cid)
-        // A block that nobody wants shows that the source is alive.
+        // The source keeps sending empty records, so that the client does not treat it as unresponsive.
         for (let count = 0; !hasSentSmall && String(cids[0]) !== root.cid; count++) {
           if (count === 30) isBusy.resolve()
           await setTimeout(50, undefined, { signal })
