@@ -14,7 +14,16 @@ import { join } from 'node:path'
 import { randomOf } from '../../packages/ipfs/test/embedded/store/churn.ts'
 import { readContent, whileFrozen } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, READY, run, until } from './support/daemon.ts'
-import { copyFolder, type Damage, damage, filesByKind, HARMS, type Harm } from './support/folder-damage.ts'
+import {
+  copyFolder,
+  type Damage,
+  damage,
+  filesByKind,
+  HARMS,
+  type Harm,
+  hasOlderVersion,
+  WITHOUT_DATA
+} from './support/folder-damage.ts'
 import { tier } from './support/tier.ts'
 
 // The full set of cases needs hundreds of starts, and one simulation would keep gigabytes of memory for them.
@@ -175,7 +184,8 @@ for (const count of tier === 'release' ? ([1, 3] as const) : ([1] as const)) {
       else {
         const candidates = (await filesByKind(intact)).get(kind)!
         const file = candidates[Math.floor(random() * candidates.length)]!
-        done = await damage(victim.folder, file, harm, { older: copyOf(victim, 'older'), random })
+        for (const each of kind === WITHOUT_DATA ? candidates : [file])
+          done = await damage(victim.folder, each, harm, { older: copyOf(victim, 'older'), random })
       }
       report(JSON.stringify(done))
       for (const daemon of others) daemon.start()
@@ -208,11 +218,17 @@ for (const count of tier === 'release' ? ([1, 3] as const) : ([1] as const)) {
 
     it('loses no content, and reports no copy that is missing', { timeout: 7_000_000 }, async (t) => {
       const kinds = await Promise.all(daemons.map((daemon) => filesByKind(copyOf(daemon, 'intact'))))
+      const hasChanged = (kind: string): boolean =>
+        daemons.some((daemon, at) =>
+          kinds[at]!.get(kind)!.some((file) => hasOlderVersion(copyOf(daemon, 'intact'), file, copyOf(daemon, 'older')))
+        )
       const all = [...kinds[0]!.keys()]
         .filter((kind) => kinds.every((each) => each.has(kind)))
         .flatMap((kind) => HARMS.map((harm) => ({ order: random(), which: [kind, harm] as const })))
         .sort((a, b) => a.order - b.order)
         .map(({ which }) => which)
+        .filter(([kind, harm]) => harm !== 'older copy' || hasChanged(kind))
+      t.diagnostic(`the full set has ${all.length} cases`)
       const only = process.env.QUORATE_DAMAGE
       const cases =
         only === undefined

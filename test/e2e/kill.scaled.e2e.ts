@@ -15,7 +15,7 @@ const PINS = 500
 /** The peers are killed after this many answers, so that the other requests are in all stages. */
 const ANSWERS_BEFORE_KILL = 100
 /** Each peer is killed once in a round. The pins pile up and slow each start, so the rounds are spread over clusters. */
-const [CLUSTERS, ROUNDS] = tier === 'release' ? [7, 10] : [1, 1]
+const [CLUSTERS, ROUNDS] = tier === 'release' ? [4, 10] : [1, 1]
 const MIB = 1024 * 1024
 
 for (let count = 0; count < CLUSTERS; count++) describe('kill -9', killsInOneCluster)

@@ -33,8 +33,8 @@ const [LEVEL_OF_NAMES, LEVEL_OF_OWNERS, LEVEL_OF_TREES] = [7, 9, 11]
 const LAST_WITHOUT_OWNERS = RELEASES.find(({ level }) => level < LEVEL_OF_OWNERS)!
 /** Its peers cannot connect to later ones. */
 const FIRST = RELEASES.at(-1)!
-/** Limits the load, so that the test can read every file from every peer. */
-const PAUSE_MS = 100
+/** Limits the load, so that the test can read every file from every peer. It is highest when a peer stops. */
+const PAUSE_MS = { busy: 100, calm: 1000 }
 
 /** Lets the release share shards between two roots, publish versions and make a backup. @returns the check after the upgrade */
 async function shareContent(peer: Daemon, folder: string): Promise<(peers: readonly Daemon[]) => Promise<void>> {
@@ -111,6 +111,7 @@ async function upgrade(t: TestContext, from: Release): Promise<void> {
 
   const acknowledged = new Map<string, Buffer>()
   let isLoaded = true
+  let pauseMs = PAUSE_MS.busy
   const inTree = new Map<string, Buffer>()
   const hasTrees = from.level >= LEVEL_OF_TREES
   async function changeTree({ client: { files }, name }: Daemon, number: number, content: Buffer): Promise<void> {
@@ -131,7 +132,7 @@ async function upgrade(t: TestContext, from: Release): Promise<void> {
       } catch {
         // The peer is being restarted, and has not acknowledged the file.
       }
-      await delay(PAUSE_MS)
+      await delay(pauseMs)
     }
   })
   const stopLoad = async (): Promise<void> => {
@@ -140,18 +141,22 @@ async function upgrade(t: TestContext, from: Release): Promise<void> {
   }
   parts.defer(stopLoad)
   const moreFiles = async (): Promise<void> => {
-    const goal = acknowledged.size + 15
+    pauseMs = PAUSE_MS.busy
+    const goal = acknowledged.size + 9
     await until('more files are acknowledged', () => acknowledged.size >= goal)
   }
   const restart = async (peer: Daemon, programs: Programs): Promise<void> => {
     assert.equal(await peer.stop(), 0)
+    pauseMs = PAUSE_MS.calm
     await Object.assign(peer, { programs }).start().ready()
     await moreFiles()
   }
   const [first, second, third] = peers as [Daemon, Daemon, Daemon]
 
   await moreFiles()
+  pauseMs = PAUSE_MS.calm
   const checkShared = from.level >= LEVEL_OF_NAMES ? await shareContent(first, folder) : undefined
+  await moreFiles()
   if (from === FIRST) {
     assert.deepEqual(await Promise.all(peers.map((peer) => peer.stop())), [0, 0, 0])
     await Promise.all(peers.map((peer) => Object.assign(peer, { programs: defaultPrograms }).start().ready()))
@@ -163,6 +168,11 @@ async function upgrade(t: TestContext, from: Release): Promise<void> {
       const { stdout } = await first.ctl('members')
       return stdout.includes(` ${oldVersion}`) && stdout.includes(` ${version}`) && version !== oldVersion
     })
+    if (hasTrees) {
+      // The load ignores failures, but a write through an older leader must succeed.
+      await makeLeader(second, peers)
+      await changeTree(first, 1_000_000, randomBytes(1000))
+    }
     await restart(second, defaultPrograms)
   }
   await makeLeader(first, peers)

@@ -1,6 +1,6 @@
 /** Damages one file of a data folder, as disks, backups and people do. Used by `damaged-folder.scaled.e2e.ts`. */
 
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 
@@ -16,8 +16,12 @@ export interface Damage {
   readonly to: number
 }
 
+/** The kind of LevelDB's lock files and diagnostic logs. They hold no data, so one case damages all of them. */
+export const WITHOUT_DATA = 'LOCK and LOG'
+
 /** Files with the same name apart from numbers are of one kind. */
-const kindOf = (file: string): string => file.replace(/[0-9a-f]{12,}|\b\d+\b/g, 'N')
+const kindOf = (file: string): string =>
+  /\/(LOCK|LOG|LOG\.old)$/.test(file) ? WITHOUT_DATA : file.replace(/[0-9a-f]{12,}|\b\d+\b/g, 'N')
 
 /** The files of a folder by their kind, so that a new kind of file is tested without a change here. */
 export async function filesByKind(folder: string): Promise<ReadonlyMap<string, readonly string[]>> {
@@ -63,3 +67,7 @@ export async function damage(
   await rm(path)
   return { file, harm, from: 0, to }
 }
+
+/** If not, the harm `older copy` changes nothing, or is the same as `delete`. */
+export const hasOlderVersion = (folder: string, file: string, older: string): boolean =>
+  existsSync(join(older, file)) && !readFileSync(join(older, file)).equals(readFileSync(join(folder, file)))
