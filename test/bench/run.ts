@@ -42,6 +42,8 @@ import { HELD_PINS_NAME, runHeldPinsBench } from './uploads/held-pins.ts'
 import { runIdleBench } from './uploads/idle.ts'
 import { runReplaceBench } from './uploads/replace.ts'
 import { runUploadsBench } from './uploads/run.ts'
+import { runFarWritesBench, runUplinkBench } from './writes/links.ts'
+import { runFirstSyncBench, runSmallWritesBench, runWarmUploadsBench } from './writes/loopback.ts'
 
 const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>> = {
   commits: (short) => runCommitsBench(short ? shortCommits : {}),
@@ -53,6 +55,11 @@ const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>>
   awkward: (short) => runAwkwardBench(short),
   neighbours: runNeighboursBench,
   'tree-writes': (short) => (short ? runTreeWritesBench(3_000, 3) : runTreeWritesBench(init.files)),
+  'small-writes': () => runSmallWritesBench(init),
+  'far-writes': () => runFarWritesBench(init),
+  uplink: () => runUplinkBench(init),
+  'first-sync': () => runFirstSyncBench(init),
+  'warm-uploads': () => runWarmUploadsBench(init),
   'small-uploads': () => runUploadsBench(init),
   'single-uploads': () => runUploadsBench({ ...init, atOnce: 1 }),
   replace: () => runReplaceBench(init),

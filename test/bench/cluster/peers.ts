@@ -24,6 +24,8 @@ export interface PeersInit {
   readonly count?: number
   /** The third peer is initialised, and does not run. */
   readonly withoutThird?: boolean
+  /** The second peer of Quorate serves the IPFS proxy on this port. */
+  readonly proxyPort?: number
   /** The peers of Quorate write CPU profiles to it. */
   readonly profileFolder?: string | undefined
 }

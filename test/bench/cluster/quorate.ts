@@ -8,7 +8,7 @@ import { Programs } from './programs.ts'
 
 /** @param nodes - Kubo daemons for the peers, instead of the embedded IPFS nodes. Each starts with its peer. */
 export async function startQuorate(
-  { count = 3, withoutThird, profileFolder }: PeersInit,
+  { count = 3, withoutThird, proxyPort, profileFolder }: PeersInit,
   nodes: readonly KuboNode[] = []
 ): Promise<Peers> {
   const [program, ...words] = defaultPrograms.service
@@ -21,7 +21,11 @@ export async function startQuorate(
       Daemon.init({
         name: `peer${at + 1}`,
         programs,
-        env: { CLUSTER_SECRET: clusterSecret, CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}` },
+        env: {
+          CLUSTER_SECRET: clusterSecret,
+          CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}`,
+          ...(at === 1 && proxyPort && { CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${proxyPort}` })
+        },
         initArgs: nodes[at] ? ['--ipfs', nodes[at].api] : []
       })
     )

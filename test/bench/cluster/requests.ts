@@ -127,24 +127,23 @@ export async function addFile(
   cidVersion = 1,
   token?: string
 ): Promise<string> {
-  const sent = request(
-    `${api}/add?raw-leaves=${cidVersion === 1}&cid-version=${cidVersion}&stream-channels=false&${query}`,
-    {
-      method: 'POST',
-      agent,
-      headers: {
-        'Content-Type': `multipart/form-data; boundary=${BOUNDARY}`,
-        'Content-Length': upload.length,
-        ...(token && { Authorization: `Bearer ${token}` })
-      }
-    }
-  )
-  sent.end(upload)
+  const url = `${api}/add?raw-leaves=${cidVersion === 1}&cid-version=${cidVersion}&stream-channels=false&${query}`
+  const [output] = JSON.parse(await sendUpload(url, upload, token)) as { cid: string }[]
+  return output!.cid
+}
+
+/** @returns the answer */
+export async function sendUpload(url: string, upload: Buffer, token?: string): Promise<string> {
+  const headers = {
+    'Content-Type': `multipart/form-data; boundary=${BOUNDARY}`,
+    'Content-Length': upload.length,
+    ...(token && { Authorization: `Bearer ${token}` })
+  }
+  const sent = request(url, { method: 'POST', agent, headers }).end(upload)
   const [response] = (await once(sent, 'response')) as [IncomingMessage]
   const answer = await text(response)
   if (response.statusCode !== 200) throw new Error(`cannot add a file: ${answer}`)
-  const [output] = JSON.parse(answer) as { cid: string }[]
-  return output!.cid
+  return answer
 }
 
 /** The answer to a GET request, as its bytes arrive. */

@@ -58,14 +58,14 @@ function send(apis: readonly string[], uploads: readonly Buffer[], load: Load, t
   )
 }
 
-async function ownerToken({ apis }: Peers, copies: number): Promise<string> {
+export async function ownerToken({ apis }: Peers, copies: number): Promise<string> {
   const client = createClient({ baseUrl: apis[0]! })
   await client.ownerCreate('tenant', { maxCopies: copies })
   return (await client.tokenCreate({ role: 'pin', owner: 'tenant' })).token
 }
 
 /** A peer can give pins only to the peers whose metrics it has received. */
-async function untilAllocating({ apis }: Peers): Promise<void> {
+export async function untilAllocating({ apis }: Peers): Promise<void> {
   for (const api of apis) {
     for (const metric of ['freespace', 'tag:group']) {
       const hasAll = async () =>
