@@ -188,7 +188,7 @@ export class Network {
     this.#uplink = new Uplink(probe, components.sendLimit)
     this.#direct = this.#createDirect(forDirect, serveBlocks(this.#rpc, components.served, deniedTo, this.#uplink))
     relayBlocks(this.#rpc, (node) => swarm.isTrusted(node) && swarm.isConnected(node), this.#uplink)
-    this.#pushed = new PushedBlocks(this.#rpc, uploads, (node) => this.#direct.prepare(node))
+    this.#pushed = new PushedBlocks(this.#rpc, uploads, (node) => this.#direct.prepare(node), this.readFrom.bind(this))
     this.#reader = new RemoteReader(this.#rpc, this.#direct)
     this.#client = new BlockClient({
       rpc: this.#rpc,
@@ -483,12 +483,9 @@ export class Network {
    */
   pushTo(nodes: readonly string[], uploadId: number, usesReserve?: boolean): BlockPusher {
     const connected = this.#swarm.connectedSources().filter((node) => nodes.includes(node))
-    return new BlockPusher(
-      { rpc: this.#rpc, direct: this.#direct, uplink: this.#uplink, held: this.#heldForPeers, ...this.#components },
-      uploadId,
-      connected,
-      usesReserve
-    )
+    const parts = { rpc: this.#rpc, direct: this.#direct, uplink: this.#uplink, held: this.#heldForPeers }
+    const isTrusted = (node: string): boolean => this.#swarm.isTrusted(node)
+    return new BlockPusher({ ...parts, ...this.#components, isTrusted }, uploadId, connected, usesReserve)
   }
 
   /**

@@ -20,7 +20,7 @@ export const MAX_CIDS = 256
  */
 export const BULK_BYTES = 64 * 1024
 /** The combined size of the two length fields in a record. */
-const RECORD_HEAD_BYTES = 5
+export const RECORD_HEAD_BYTES = 5
 
 export interface BlockRecord {
   readonly cid: CID

@@ -5,6 +5,8 @@
  * Pushing is only an optimization. If a node is slow, full or unreachable, the pusher stops sending to it, and that
  * node fetches the missing blocks when it pins the root. The queue for each node keeps a few megabytes of blocks in
  * memory. Further blocks are read from disk when they are sent, so a slow node costs little memory.
+ *
+ * Over a slow uplink, only one node gets the blocks, and the others fetch them from it (`push-lead.ts`).
  */
 
 import type { Logger } from '@quorate/base'
@@ -14,7 +16,8 @@ import type { CID } from 'multiformats/cid'
 import { packCid, unpackCid } from '../../dag/cids.ts'
 import type { DirectLinks } from '../direct/direct-links.ts'
 import type { LocalBlocks } from './bitswap-server.ts'
-import { encodeRecord, encodeUploadId } from './block-frames.ts'
+import { encodeRecord, encodeRelayed, encodeUploadId, MAX_CIDS, RECORD_HEAD_BYTES } from './block-frames.ts'
+import { PushLead } from './push-lead.ts'
 import type { Uplink } from './uplink.ts'
 
 /** A message is full when its blocks have this total size, which is four blocks of the typical size. */
@@ -60,6 +63,9 @@ const CALL_TIMEOUT_MS = 30_000
 interface QueuedBlock {
   /** A queue may be long, and a packed CID takes a fraction of the memory of a `CID`. */
   readonly packedCid: string
+  /** The size of the block's record in a message, and the total size of the records before it in the upload. */
+  readonly size: number
+  readonly offset: number
   /** The block's bytes in memory. Undefined if the block must be read from disk. */
   readonly held: HeldBlock | undefined
 }
@@ -79,6 +85,8 @@ interface Target {
   queue: QueuedBlock[]
   /** The total size of the blocks in `queue` that are kept in memory. */
   heldBytes: number
+  /** The offsets at which the unanswered messages begin. */
+  readonly unanswered: Set<number>
   calls: number
   isGivenUp: boolean
 }
@@ -88,6 +96,7 @@ export interface BlockPusherComponents {
   readonly direct: Pick<DirectLinks, 'put'>
   readonly uplink: Pick<Uplink, 'admit' | 'messageBytes'>
   readonly blocks: LocalBlocks
+  readonly isTrusted: (node: string) => boolean
   readonly logger: Logger
   /** The total size of the queued blocks that all uploads together keep in memory. All pushers share this counter. */
   readonly held: { bytes: number }
@@ -104,6 +113,12 @@ export class BlockPusher {
   readonly #changed = new Wakeup()
   readonly #deliveries = new Semaphore(CONCURRENT_CALLS)
   readonly #usesReserve: boolean
+  #addedBytes = 0
+  readonly #lead = new PushLead<Target>({
+    nodes: () => this.#targets.filter(({ isGivenUp }) => !isGivenUp),
+    mayLead: ({ node }) => !this.#usesReserve && this.#components.isTrusted(node),
+    storedBytes: (target) => this.#storedBytes(target)
+  })
 
   /**
    * @param id - the ID of the upload, which must be unique among the running uploads of this node
@@ -114,7 +129,14 @@ export class BlockPusher {
     this.#components = components
     this.#usesReserve = usesReserve
     this.#id = encodeUploadId(id)
-    this.#targets = nodes.map((node) => ({ node, queue: [], heldBytes: 0, calls: 0, isGivenUp: false }))
+    this.#targets = nodes.map((node) => ({
+      node,
+      queue: [],
+      heldBytes: 0,
+      unanswered: new Set(),
+      calls: 0,
+      isGivenUp: false
+    }))
   }
 
   /**
@@ -125,6 +147,8 @@ export class BlockPusher {
   add(cid: CID, bytes: Uint8Array, isOwned = false): void {
     const held = { bytes, users: isOwned ? 1 : Number.POSITIVE_INFINITY }
     const packedCid = packCid(cid)
+    const [offset, size] = [this.#addedBytes, RECORD_HEAD_BYTES + cid.bytes.length + bytes.length]
+    this.#addedBytes += size
     for (const target of this.#targets) {
       if (target.isGivenUp) continue
       const isHeld = target.heldBytes < HELD_BYTES && this.#components.held.bytes < ALL_HELD_BYTES
@@ -132,7 +156,7 @@ export class BlockPusher {
         this.#hold(target, weightOf(bytes))
         held.users++
       }
-      target.queue.push({ packedCid, held: isHeld ? held : undefined })
+      target.queue.push({ packedCid, size, offset, held: isHeld ? held : undefined })
       if (target.queue.length > MAX_BEHIND) this.#giveUp(target, 'its queue is full')
       else this.#send(target)
     }
@@ -194,7 +218,7 @@ export class BlockPusher {
         this.#progressAtMs +
           SILENCE_MS +
           2 * Math.max(...open.map(({ node }) => this.#components.rpc.roundTripMs(node))),
-        enoughAtMs === undefined ? Number.POSITIVE_INFINITY : enoughAtMs + extraMs
+        enoughAtMs === undefined ? Number.POSITIVE_INFINITY : enoughAtMs + extraMs + this.#lead.lostMs
       )
       if (nowMs >= untilMs) break
       await this.#changed.wait(untilMs - nowMs, signal)
@@ -224,11 +248,18 @@ export class BlockPusher {
   /**
    * Whether a message should be sent to a node now. While earlier messages to that node are unanswered, the pusher
    * waits until the queued blocks fill a message. It does not wait if the upload is finishing, or if the next block
-   * must be read from disk.
+   * must be read from disk. A node that fetches from another node waits only until that one has the next block.
    */
-  #isDue({ queue, heldBytes }: Target, otherCalls: number): boolean {
+  #isDue(target: Target, otherCalls: number): boolean {
+    const { queue, heldBytes } = target
     if (queue.length === 0) return false
+    const source = this.#lead.sourceOf(target)
+    if (source !== undefined) return queue[0]!.offset < this.#storedBytes(source)
     return otherCalls === 0 || this.#isFinishing || heldBytes >= FULL_BYTES || queue[0]!.held === undefined
+  }
+
+  #storedBytes({ unanswered, queue }: Target): number {
+    return Math.min(...unanswered, queue[0]?.offset ?? this.#addedBytes)
   }
 
   /** Sends the queue after this turn of the event loop, so that small blocks share a message. */
@@ -245,17 +276,13 @@ export class BlockPusher {
   async #sendQueue(target: Target): Promise<void> {
     try {
       while (this.#isDue(target, target.calls - 1)) {
-        const { parts, blocks } = this.#nextMessage(target)
-        const { direct, rpc, uplink } = this.#components
-        await uplink.admit(target.node, parts)
-        if (target.isGivenUp) break
-        const sending = this.#usesReserve ? undefined : direct.put(target.node, parts)
-        const method = this.#usesReserve ? 'put-reserved' : 'put'
-        await (sending ?? rpc.call(target.node, method, parts, { timeoutMs: CALL_TIMEOUT_MS }))
-        // The buffers of the sent blocks are freed only after a send over a direct connection (plain TLS, without
-        // libp2p). After a send over libp2p that would be unsafe, because libp2p may still reference the buffers when
-        // the response arrives.
-        if (sending !== undefined) for (const block of blocks) release(block)
+        const source = this.#lead.sourceOf(target)
+        const blocks = this.#nextBlocks(target, source)
+        const { offset } = blocks[0]!
+        target.unanswered.add(offset)
+        if (source === undefined || !(await this.#pull(target, source, blocks))) await this.#put(target, blocks)
+        target.unanswered.delete(offset)
+        for (const other of this.#targets) this.#send(other)
         this.#progressAtMs = performance.now()
         this.#changed.wake()
       }
@@ -267,27 +294,58 @@ export class BlockPusher {
     this.#changed.wake()
   }
 
-  #nextMessage(target: Target): { readonly parts: readonly Uint8Array[]; readonly blocks: readonly HeldBlock[] } {
-    const blocks: HeldBlock[] = []
-    const parts: Uint8Array[] = [this.#id]
+  /** Takes the blocks of one message from the queue. With a `source`, it takes only blocks that are stored there. */
+  #nextBlocks(target: Target, source: Target | undefined): readonly QueuedBlock[] {
+    const most = Math.min(target.queue.length, source ? MAX_CIDS : FULL_BYTES / LEAST_BLOCK_BYTES)
+    const fullBytes = Math.min(MESSAGE_BYTES, this.#components.uplink.messageBytes((source ?? target).node))
+    const endOffset = source ? this.#storedBytes(source) : this.#addedBytes
     let count = 0
-    const most = Math.min(target.queue.length, FULL_BYTES / LEAST_BLOCK_BYTES)
-    const fullBytes = Math.min(MESSAGE_BYTES, this.#components.uplink.messageBytes(target.node))
     for (let bytes = 0; count < most && bytes < fullBytes; count++) {
-      const { packedCid, held } = target.queue[count] as QueuedBlock
-      const cid = unpackCid(packedCid)
-      const block = held?.bytes ?? this.#components.blocks.get(cid)
-      if (block !== undefined && bytes > 0 && bytes + block.length > MESSAGE_BYTES) break
+      const { size, offset, held } = target.queue[count] as QueuedBlock
+      if (count > 0 && (offset >= endOffset || bytes + size > MESSAGE_BYTES)) break
       if (held !== undefined) this.#hold(target, -weightOf(held.bytes))
-      if (block === undefined) continue
-      blocks.push(held ?? { bytes: block, users: 1 })
-      for (const part of encodeRecord({ cid, bytes: block })) {
-        parts.push(part)
-        bytes += part.length
-      }
+      bytes += size
     }
-    target.queue.splice(0, count)
-    return { parts, blocks }
+    return target.queue.splice(0, count)
+  }
+
+  async #put(target: Target, queued: readonly QueuedBlock[]): Promise<void> {
+    if (target.isGivenUp) return
+    const { direct, rpc, uplink } = this.#components
+    const parts: Uint8Array[] = [this.#id]
+    const blocks = queued.flatMap(({ packedCid, held }) => {
+      const cid = unpackCid(packedCid)
+      const bytes = held?.bytes ?? this.#components.blocks.get(cid)
+      if (bytes === undefined) return []
+      parts.push(...encodeRecord({ cid, bytes }))
+      return held ?? { bytes, users: 1 }
+    })
+    const sinceMs = performance.now()
+    await uplink.admit(target.node, parts)
+    if (target.isGivenUp) return
+    const sending = this.#usesReserve ? undefined : direct.put(target.node, parts)
+    const method = this.#usesReserve ? 'put-reserved' : 'put'
+    await (sending ?? rpc.call(target.node, method, parts, { timeoutMs: CALL_TIMEOUT_MS }))
+    // The buffers of the sent blocks are freed only after a send over a direct connection (plain TLS, without libp2p).
+    // After a send over libp2p that would be unsafe, because libp2p may still reference the buffers when the response
+    // arrives.
+    if (sending !== undefined) for (const block of blocks) release(block)
+    const bytes = queued.reduce((sum, { size }) => sum + size, 0)
+    this.#lead.onSent(target, bytes, performance.now() - sinceMs)
+  }
+
+  /** Tells a node to fetch blocks from `source`, and returns whether it has. Nodes up to release 0.20.0 refuse. */
+  async #pull(target: Target, source: Target, queued: readonly QueuedBlock[]): Promise<boolean> {
+    const cids = queued.map(({ packedCid }) => unpackCid(packedCid))
+    const request = [this.#id, encodeRelayed([source.node], cids)]
+    try {
+      await this.#components.rpc.call(target.node, 'pull', request, { timeoutMs: this.#lead.fetchMs })
+    } catch {
+      this.#lead.onFailed(target)
+      return false
+    }
+    for (const { held } of queued) if (held !== undefined) release(held)
+    return true
   }
 
   #giveUp(target: Target, reason: string): void {
@@ -296,6 +354,8 @@ export class BlockPusher {
     }
     target.isGivenUp = true
     this.#clear(target)
+    this.#lead.onFailed(target)
+    for (const other of this.#targets) this.#send(other)
   }
 
   #hold(target: Target, bytes: number): void {

@@ -8,9 +8,11 @@
 
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
+import { returnPiece } from '../../dag/block-buffers.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import type { Hold } from '../store/garbage.ts'
-import { BULK_BYTES, decodeRecords, readUploadId, UPLOAD_ID_BYTES } from './block-frames.ts'
+import { BULK_BYTES, decodeRecords, decodeRelayed, readUploadId, UPLOAD_ID_BYTES } from './block-frames.ts'
+import type { RemoteReader } from './remote-reader.ts'
 
 /** Maximum number of concurrent uploads from one sending node. */
 const MAX_UPLOADS = 64
@@ -48,8 +50,9 @@ export class PushedBlocks {
   /**
    * @param onBulk - called when a node has sent a large message over libp2p, so that a direct connection (plain TLS,
    *   without libp2p) can be opened for its further blocks
+   * @param readFrom - reads blocks from a node to which the sender has already pushed them
    */
-  constructor(rpc: RpcEndpoint, sink: BlockSink, onBulk: (peer: string) => void) {
+  constructor(rpc: RpcEndpoint, sink: BlockSink, onBulk: (peer: string) => void, readFrom: RemoteReader['read']) {
     this.#sink = sink
     rpc.handle('put', async (request, { peer }) => {
       if (request.length >= BULK_BYTES) onBulk(peer)
@@ -58,6 +61,19 @@ export class PushedBlocks {
     })
     rpc.handle('put-reserved', async (request, { peer }) => {
       await this.put(peer, request, { usesReserve: true })
+      return new Uint8Array(0)
+    })
+    rpc.handle('pull', async (request, { peer, signal }) => {
+      const { nodes, cids } = decodeRelayed(request.subarray(UPLOAD_ID_BYTES))
+      const { hold } = this.#upload(peer, readUploadId(request))
+      let missing = cids.length
+      for await (const { at, bytes } of readFrom(nodes[0]!, cids, signal)) {
+        signal.throwIfAborted()
+        await sink.keep(cids[at]!, bytes, hold)
+        returnPiece(bytes)
+        missing--
+      }
+      if (missing > 0) throw new IpfsRequestError(`node ${nodes[0]} lacks ${missing} of the blocks`, 'not-found')
       return new Uint8Array(0)
     })
     rpc.handle('end', (request, { peer }) => {

@@ -17,6 +17,7 @@ import {
   decodeRecords,
   encodeCids,
   encodeRecord,
+  encodeRelayed,
   encodeUploadId
 } from '../../../src/embedded/exchange/block-frames.ts'
 import type { EmbeddedNode } from '../../../src/embedded/node.ts'
@@ -338,6 +339,36 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
     const copyTo = { nodes: [hanging.libp2p.peerId.toString()], count: 1 }
     await ipfs.uploads.put(streamOf(randomDag(10).blocks), 1, never, { copyTo })
     assert.ok(performance.now() - startMs < 4000)
+  })
+
+  it('fetches the blocks of an upload from another node, but only right ones, and only for a trusted node', async () => {
+    const [good, bad, absent] = [randomBlock(), randomBlock(), randomBlock()]
+    const source = await other({
+      async *get(request) {
+        for (const cid of decodeCids(request))
+          yield Buffer.concat(encodeRecord({ cid, bytes: String(cid) === absent.cid ? undefined : good.bytes }))
+      }
+    })
+    const [sender, reader] = [await other(), await other()]
+    const idOf = ({ libp2p }: Other): string => String(libp2p.peerId)
+    const roles = { relays: [], remotes: [], readers: [idOf(reader)], isComplete: true }
+    await ipfs.network.connectSwarm([source.address, sender.address], patience(), roles)
+    const pull = (caller: Other, from: Other, ...blocks: { cid: string }[]) => {
+      const list = encodeRelayed(
+        [idOf(from)],
+        blocks.map(({ cid }) => CID.parse(cid))
+      )
+      return caller.rpc.call(ipfs.id().addresses[0]!, 'pull', [encodeUploadId(1), list])
+    }
+    await assert.rejects(pull(reader, source, good), { code: 'forbidden' })
+    await assert.rejects(pull(sender, reader, good), /is not connected/)
+    await assert.rejects(pull(sender, source, bad), { code: 'corrupt' })
+    await assert.rejects(pull(sender, source, absent), { code: 'not-found' })
+    await assert.rejects(pull(sender, source, ...Array(257).fill(good)), { code: 'bad-request' })
+    await pull(sender, source, good)
+    assert.deepEqual(await collect(ipfs.collector.collect(never)), [])
+    await sender.rpc.call(ipfs.id().addresses[0]!, 'end', encodeUploadId(1))
+    assert.equal((await collect(ipfs.collector.collect(never))).length, 1)
   })
 
   it('accepts no wrong blocks from a trusted node, and limits its uploads', async () => {

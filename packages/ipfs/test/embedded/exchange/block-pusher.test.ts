@@ -53,7 +53,13 @@ it('blocks wait until they fill a message, all calls are answered, or the upload
 it('frees a block of its own when all nodes have it by a direct connection, and no other', async () => {
   const slow = Promise.withResolvers<void>()
   const put = (node: string) => (node === 'old' ? undefined : node === 'slow' ? slow.promise : Promise.resolve())
-  const parts = { rpc: { call: async () => undefined }, uplink, direct: { put }, held: { bytes: 0 } }
+  const parts = {
+    rpc: { call: async () => undefined },
+    uplink,
+    direct: { put },
+    isTrusted: () => false,
+    held: { bytes: 0 }
+  }
   const push = (nodes: string[], isOwned: boolean) => {
     const { cid, bytes } = randomBlock(256 * 1024)
     new BlockPusher(parts as unknown as BlockPusherComponents, 1, nodes).add(CID.parse(cid), bytes, isOwned)

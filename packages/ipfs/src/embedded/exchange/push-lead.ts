@@ -1,0 +1,61 @@
+/**
+ * Decides whether the blocks of an upload leave this node only once (decision 0091). If all nodes receive them slowly,
+ * the cause is probably this node's uplink. `block-pusher.ts` then sends them only to one node, the *lead*, and tells
+ * the others to fetch them from there.
+ */
+
+/** A node is slow once a message to it has taken this long. */
+const SLOW_MS = 250
+/** It is fast again when a message has reached it at this rate, including the wait behind earlier messages. */
+const FAST_BYTES_PER_MS = 16_000
+const LEAST_FETCH_MS = 1000
+/** After a failed fetch, a node gets the blocks from this node for so long. */
+const DIRECT_MS = 30_000
+
+export interface PushLeadInit<Node> {
+  /** The nodes that still take part in the upload. */
+  readonly nodes: () => readonly Node[]
+  readonly mayLead: (node: Node) => boolean
+  /** How much of the upload a node has stored, without gaps. */
+  readonly storedBytes: (node: Node) => number
+}
+
+export class PushLead<Node> {
+  /** The time limit for fetching one message. At less than half the speed of the lead, direct copies are faster. */
+  fetchMs = LEAST_FETCH_MS
+  /** The time for which failed fetches have held nodes back. */
+  lostMs = 0
+  readonly #init: PushLeadInit<Node>
+  readonly #slow = new Set<Node>()
+  readonly #directUntilMs = new Map<Node, number>()
+  #lead: Node | undefined
+
+  constructor(init: PushLeadInit<Node>) {
+    this.#init = init
+  }
+
+  /** Must be called when a node has stored a message that this node sent. */
+  onSent(node: Node, bytes: number, tookMs: number): void {
+    const { mayLead, storedBytes } = this.#init
+    const nodes = this.#init.nodes()
+    if (tookMs >= SLOW_MS) this.#slow.add(node)
+    else if (bytes >= FAST_BYTES_PER_MS * tookMs) this.#slow.delete(node)
+    if (!nodes.every((one) => this.#slow.has(one))) this.#lead = undefined
+    else this.#lead ??= nodes.filter(mayLead).sort((a, b) => storedBytes(b) - storedBytes(a))[0]
+    if (node === (this.#lead ?? node)) this.fetchMs = Math.max(LEAST_FETCH_MS, 2 * tookMs)
+  }
+
+  /** Must be called when a node has failed to store or to fetch blocks. */
+  onFailed(node: Node): void {
+    // The node has waited for the lead first, and then for its fetch.
+    if (this.sourceOf(node) !== undefined) this.lostMs += 2 * this.fetchMs
+    this.#directUntilMs.set(node, performance.now() + DIRECT_MS)
+    if (this.#lead === node) this.#lead = undefined
+  }
+
+  /** Returns the node from which `node` should fetch its next blocks, or undefined if they must be sent. */
+  sourceOf(node: Node): Node | undefined {
+    if (this.#lead === undefined || this.#lead === node) return undefined
+    return performance.now() < (this.#directUntilMs.get(node) ?? 0) ? undefined : this.#lead
+  }
+}
