@@ -25,4 +25,6 @@ export class Machine {
   bootCount = 0
   /** When the uplink has sent everything that is queued. */
   busyUntilMs = 0
+  /** What it has sent to other machines over TCP. */
+  sentBytes = 0
 }

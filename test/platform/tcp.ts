@@ -59,6 +59,7 @@ class Wire {
     const [from, to] = [this.#from, this.#to]
     let delayMs = kernel.jitter(from === to ? 0.05 : from.latencyMs + to.latencyMs)
     if (from !== to) {
+      from.sentBytes += bytes
       from.busyUntilMs = Math.max(from.busyUntilMs, kernel.nowMs) + (bytes - (bytes % BILLED_BYTES)) / from.bytesPerMs
       delayMs += from.busyUntilMs - kernel.nowMs + from.delayMs + to.delayMs
     }

@@ -6,7 +6,7 @@
 import { errorMessage } from '@quorate/base'
 import { ApiError, BadRequestError, type CidString, ConsensusUnavailableError } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
-import { type TreeEdit, TreeEditError } from '@quorate/ipfs'
+import { type TreeEdit, TreeEditError, type WriteOptions } from '@quorate/ipfs'
 import type { TreeCopies, TreeVersion } from '@quorate/ports'
 import * as z from 'zod'
 import { asApiError } from '../../client-role/server-link.ts'
@@ -17,8 +17,15 @@ import { PURGE_ADVICE } from '../owners/index.ts'
 
 /** Maximum length of the JSON text of one change. */
 export const MAX_CHANGE_LENGTH = 1_000_000
+/** Maximum size of the content that travels inside a change. */
+export const SMALL_WRITE_BYTES = 64 * 1024
 
 export interface Change {
+  /**
+   * A write with its content (`small-writes.ts`), which is applied before `edits`. It travels as the first edit, so
+   * that a leader up to release 0.20.0 refuses the change with `bad-request`. It would ignore a field of its own.
+   */
+  readonly small?: (WriteOptions & { readonly base64: string }) | undefined
   /**
    * For a rollback, the roots to which the edits are applied. The change is refused unless the tree still has the root
    * `replaces`. Requires feature level 12, because an older leader would ignore this field.
@@ -73,6 +80,15 @@ const flag = z.boolean().optional()
 const at = { path: z.string(), ifCid: z.union([z.literal(''), cid]).optional() }
 const cidOptions = { cidVersion: z.literal([0, 1]).optional(), hash: z.string().optional() }
 const placement = { ...at, parents: flag, overwrite: z.enum(['file', 'any']).optional() }
+const write = {
+  ...at,
+  ...cidOptions,
+  offset: z.number().optional(),
+  create: flag,
+  parents: flag,
+  truncate: flag,
+  rawLeaves: flag
+}
 const edits = z.array(
   z.discriminatedUnion('op', [
     z.object({ op: z.literal('mkdir'), ...at, ...cidOptions, parents: flag }),
@@ -80,13 +96,7 @@ const edits = z.array(
     z.object({ op: z.literal('cp'), ...placement, from: z.string() }),
     z.object({ op: z.literal('mv'), ...at, from: z.string() }),
     z.object({ op: z.literal('rm'), ...at, recursive: flag, force: flag, everywhere: flag }),
-    z.object({
-      op: z.literal('write'),
-      ...at,
-      ...cidOptions,
-      ...{ offset: z.number().optional(), create: flag, parents: flag, truncate: flag, rawLeaves: flag },
-      data: z.looseObject({ cid, dagBytes: count, fileBytes: count })
-    }),
+    z.object({ op: z.literal('write'), ...write, data: z.looseObject({ cid, dagBytes: count, fileBytes: count }) }),
     z.object({ op: z.literal('chmod'), ...at, mode: z.number() }),
     z.object({
       op: z.literal('touch'),
@@ -96,6 +106,7 @@ const edits = z.array(
   ])
 )
 const change = z.object({
+  small: z.object({ ...write, base64: z.string().max(4 * Math.ceil(SMALL_WRITE_BYTES / 3)) }).optional(),
   from: z.object({ root: cid, outer: cid.optional(), replaces: cid }).optional(),
   edits: edits.optional(),
   removed: edits.optional(),
@@ -110,8 +121,8 @@ const change = z.object({
 })
 
 /** @throws {ApiError} `too-large` */
-export function encodeChange(value: Change): string {
-  const text = JSON.stringify(value)
+export function encodeChange({ small, ...rest }: Change): string {
+  const text = JSON.stringify(small ? { ...rest, edits: [{ ...small, op: 'small' }, ...(rest.edits ?? [])] } : rest)
   if (text.length <= MAX_CHANGE_LENGTH) return text
   const message = `the edits of one request take ${text.length} bytes, and the limit is ${MAX_CHANGE_LENGTH}`
   throw new ApiError('too-large', message)
@@ -120,7 +131,9 @@ export function encodeChange(value: Change): string {
 /** @throws {BadRequestError} */
 export function decodeChange(text: string): Change {
   try {
-    return change.parse(JSON.parse(text))
+    const sent = JSON.parse(text)
+    if (sent?.edits?.[0]?.op === 'small') sent.small = sent.edits.shift()
+    return change.parse(sent)
   } catch (cause) {
     const [issue] = cause instanceof z.ZodError ? cause.issues : []
     const reason = issue === undefined ? errorMessage(cause) : `${issue.path.join('.')}: ${issue.message}`

@@ -2,7 +2,7 @@
 
 import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
 import { ApiError, type CidString, defaultPinOptions, type PeerIdString } from '@quorate/client/api'
-import type { BlockCopies, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
+import { type BlockCopies, type IpfsBlock, type IpfsConnector, SMALL_UPLOAD } from '@quorate/ipfs'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { preparePin } from '../../pins/requests/pin-request.ts'
 import type { PeerParts } from '../feature.ts'
@@ -47,6 +47,44 @@ export async function sendBlocks(
     const message = `nothing was changed, because ${nameOfPeer(id)} is full${more}: ${errorMessage(cause)}`
     throw new ApiError('disk-full', `${message}. ${MAKE_ROOM}`, { cause })
   }
+}
+
+/**
+ * Like `sendBlocks`, for the blocks of a version that is about to be staged. If they are few, they travel as an offer
+ * (`content/upload/offers.ts`), for which the staging need not wait.
+ *
+ * @param call - `newRoots` are the roots that the holders will have to pin
+ */
+export async function sendVersion(
+  peer: Pick<PeerParts, 'id' | 'members' | 'ipfsNodeOf' | 'connector' | 'copies'>,
+  blocks: readonly IpfsBlock[],
+  placement: Placement,
+  {
+    newRoots,
+    isRemoval,
+    ...call
+  }: AbortOptions & { readonly isRemoval: boolean; readonly newRoots: readonly CidString[] }
+): Promise<{ release(): void }> {
+  const { members, connector, copies } = peer
+  const [first, second] = newRoots
+  const size = blocks.reduce((sum, { bytes }) => sum + bytes.length, 0)
+  const isSmall = blocks.length <= SMALL_UPLOAD.blocks && size <= SMALL_UPLOAD.bytes
+  const alive = members
+    .list()
+    .flatMap(({ id, status }) => (status === 'alive' && placement.holders.includes(id) ? id : []))
+  using open = new DisposableStack()
+  if (isSmall && !isRemoval && connector.embedded && first && open.use(copies.offers.send(first, blocks, alive))) {
+    if (second !== undefined) open.use(copies.offers.send(second, [], alive))
+    try {
+      const shared = blocks.map((block) => ({ ...block, isTransferable: false }))
+      open.adopt(await connector.putBlocks(ReadableStream.from(shared), call), (held) => held.release())
+      const kept = open.move()
+      return { release: () => kept.dispose() }
+    } catch (error) {
+      if (errorCode(error) !== 'no-space') throw error
+    }
+  }
+  return await sendBlocks(peer, connector, ReadableStream.from(blocks), placement, { ...call, isRemoval })
 }
 
 /**

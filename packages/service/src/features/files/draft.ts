@@ -2,9 +2,9 @@
 
 import { errorCode } from '@quorate/base'
 import { ApiError, type CidString } from '@quorate/client/api'
-import { EMPTY_FOLDER, type IpfsConnector, type RemovedEntry, type TreeEdit } from '@quorate/ipfs'
+import { EMPTY_FOLDER, type IpfsBlock, type IpfsConnector, type RemovedEntry, type TreeEdit } from '@quorate/ipfs'
 import type { DenyListSource } from '@quorate/ipfs/dag'
-import type { ThreadEditor } from '@quorate/ipfs/edit'
+import { importWriteData, type ThreadEditor } from '@quorate/ipfs/edit'
 import { clusterClock } from '@quorate/ports'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import type { StoredTree } from '../../state/stored-tree.ts'
@@ -37,7 +37,15 @@ export async function openDraft(
   /** The roots after the last change that has succeeded. Undefined before the first one. */
   let roots: { readonly files: CidString; readonly removed: CidString } | undefined
   const storedRoot = current?.root ?? EMPTY_FOLDER
-  let files = openEditor(connector, storedRoot, signal, (cid) => mayReadDenied || refuseDenied(denyList, cid), id)
+  const imported = new Map<CidString, Uint8Array>()
+  let files = openEditor(
+    connector,
+    storedRoot,
+    signal,
+    (cid) => mayReadDenied || refuseDenied(denyList, cid),
+    id,
+    imported
+  )
   let removed = forkRemoved(files, EMPTY_FOLDER)
   let storedRemoved: Promise<CidString> | undefined
   let freedBytes = 0
@@ -113,6 +121,24 @@ export async function openDraft(
 
     get isFull() {
       return files.isFull
+    },
+
+    async importSmall({ small, ...change }) {
+      const content: IpfsBlock[] = []
+      if (small === undefined) return { change, content }
+      const { base64, ...options } = small
+      mayReadDenied = false
+      const format = await files.writeFormat(options).finally(() => {
+        mayReadDenied = true
+      })
+      const source = ReadableStream.from([Buffer.from(base64, 'base64')])
+      const data = await importWriteData(source, format, async ({ cid, bytes }) => {
+        refuseDenied(denyList, cid)
+        imported.set(cid, bytes)
+        content.push({ cid, bytes, isHashed: true })
+      })
+      const edits: TreeEdit[] = [{ ...options, op: 'write', data }, ...(change.edits ?? [])]
+      return { change: { ...change, edits, arrivedBytes: data.dagBytes }, content }
     },
 
     async apply(whole, batch) {

@@ -1,7 +1,7 @@
 /**
  * The files feature: replicated folders, called trees, in which single files can be changed (decision 0082).
  *
- * - `tree-files.ts` has the operations, and `upload.ts` brings their content to the holders.
+ * - `tree-files.ts` has the operations, and `upload.ts` or `small-writes.ts` brings their content to the holders.
  * - `local-trees.ts` and `remote-trees.ts` take each change to the leader.
  * - `queue.ts` commits the changes there. `draft.ts` applies their edits, and `holders.ts` chooses the holders.
  * - `save-versions.ts` keeps deleted and overwritten files, `history.ts` finds them, and `upkeep.ts` lets them expire.
@@ -13,7 +13,7 @@ import type { Feature, FeatureParts, PeerParts, ServerParts } from '../feature.t
 import { refuseExcess } from '../owners/index.ts'
 import { treeMethods } from './calls.ts'
 import { broughtBy } from './change.ts'
-import { awaitMinimum, sendBlocks } from './copies.ts'
+import { awaitMinimum, sendVersion } from './copies.ts'
 import { openDraft } from './draft.ts'
 import { TreeHolders } from './holders.ts'
 import type { TreeLink } from './link.ts'
@@ -89,7 +89,7 @@ function createQueue(peer: PeerParts, server: ServerParts, holders: TreeHolders)
     refuseDenied({ edits, isRewrite }) {
       if (isRewrite !== true) for (const cid of broughtBy(edits)) refuseDenied(denyList, cid)
     },
-    store: (blocks, to, call) => sendBlocks(peer, connector, ReadableStream.from(blocks), to, call),
+    store: (blocks, to, call) => sendVersion(peer, blocks, to, call),
     async logPurged({ id: tree, revision }, entries, call) {
       if (!server.consensus.hasLastVersions()) return
       const purged = withPurged(await server.state.purgedFrom(tree), entries)

@@ -38,6 +38,8 @@ import { onlyRemoves, rootsOfChange, type TreeSpace } from './tree-space.ts'
 export interface Draft extends Disposable {
   /** Whether the draft has so many new blocks that further changes should wait for the next batch. */
   readonly isFull: boolean
+  /** Turns the small write of a change, if it has one, into an ordinary edit and the blocks of its content. */
+  importSmall(change: Change): Promise<{ readonly change: Change; readonly content: readonly IpfsBlock[] }>
   /** Applies all edits of a change, or throws and applies none. @returns whether anything has changed */
   apply(change: Change, batch: BatchMemory): Promise<boolean>
   finish(batch: BatchMemory): Promise<Built>
@@ -68,11 +70,11 @@ export interface TreeQueueComponents {
   readonly draft: (tree: StoredTree, signal: AbortSignal) => Promise<Draft>
   /** @throws if the change brings in content that is denied */
   readonly refuseDenied: (change: Change) => void
-  /** Stores blocks and sends them to the holders, as `sendBlocks` in `copies.ts` describes. */
+  /** Stores blocks and sends them to the holders, as `sendVersion` in `copies.ts` describes. */
   readonly store: (
     blocks: readonly IpfsBlock[],
     to: Placement,
-    call: AbortOptions & { readonly isRemoval: boolean }
+    call: AbortOptions & { readonly isRemoval: boolean; readonly newRoots: readonly CidString[] }
   ) => Promise<{ release(): void }>
   /** Commits additions to the list of a tree's purged files. */
   readonly logPurged: (tree: StoredTree, purged: readonly PurgedEntry[], call: AbortOptions) => Promise<unknown>
@@ -96,7 +98,9 @@ const OF_ONE_CHANGE: ReadonlySet<string> = new Set([
 ])
 
 interface Waiting extends Omit<ChangeRequest, 'change'> {
-  readonly change: Change
+  readonly sent: Change
+  /** The change as the latest draft has imported it. */
+  change: Change
   readonly signal: AbortSignal
   readonly answer: PromiseWithResolvers<Verdict>
 }
@@ -113,9 +117,11 @@ interface Attempt {
   readonly tree: StoredTree
   /** Aborts when this server stops leading. */
   readonly term: AbortSignal
+  /** Whether a read barrier has confirmed `tree`. */
+  readonly isConfirmed: boolean
   /** The changes that have altered the draft, in order. */
   readonly changing: Waiting[]
-  /** The answers that depend on earlier changes of the batch, and so hold only if it commits. */
+  /** The answers that depend on earlier changes of the batch or on an unconfirmed tree, and so must wait. */
   readonly dependent: Map<Waiting, Verdict | 'unchanged'>
   /** Peers that have failed to make a copy for this batch. */
   readonly failed: Set<PeerIdString>
@@ -128,6 +134,8 @@ const isUncertain = (error: unknown): boolean =>
   !(error instanceof ApiError) || error.code === 'no-leader' || error.code === 'consensus-unavailable'
 
 const versionOf = ({ current, revision }: StoredTree): TreeVersion => ({ root: current?.root ?? EMPTY_ROOT, revision })
+
+const sizeOf = (blocks: readonly IpfsBlock[]): number => blocks.reduce((sum, { bytes }) => sum + bytes.length, 0)
 
 const isRemoved = (file: LostFile): boolean => file.isRemoved
 
@@ -146,6 +154,8 @@ export class TreeQueue {
   /** Recent verdicts by ID. They keep an attempt that was delayed on its way from undoing a refusal. */
   readonly #verdicts = new BoundedMap<string, Verdict>(REMEMBERED_VERDICTS)
   #term = new AbortController()
+  /** The last term in which a read barrier has succeeded. */
+  #confirmedTerm: AbortSignal | undefined
 
   constructor(components: TreeQueueComponents) {
     this.#parts = components
@@ -166,7 +176,7 @@ export class TreeQueue {
     } catch (error) {
       return refusalFor(error)
     }
-    const one = { ...request, change, signal, answer: Promise.withResolvers<Verdict>() }
+    const one = { ...request, sent: change, change, signal, answer: Promise.withResolvers<Verdict>() }
     const waiting = this.#open(request.tree).add(one)
     return await untilAborted(one.answer.promise, signal).finally(() => waiting.delete(one))
   }
@@ -214,12 +224,15 @@ export class TreeQueue {
     const memory: BatchMemory = { lost: [] }
     let [most, retries] = [batch.length, 0]
     try {
-      for (;;) {
+      for (let isFirst = true; ; isFirst = false) {
         if (open().some(({ change }) => !change.isRewrite)) await this.#parts.space.whenSwept(id, term)
-        const tree = await this.#settled(id, term)
+        // Within a term only this queue changes the tree, and a switch proves that the term has lasted.
+        const known = treeIn(this.#parts.trees(), id)
+        const isConfirmed = !isFirst || this.#confirmedTerm !== term || known.staged !== undefined
+        const tree = isConfirmed ? await this.#settled(id, term) : known
         for (const one of open()) this.#answerIfSettled(one, tree)
         if (open().length === 0) break
-        const attempt: Attempt = { tree, term, failed, memory, changing: [], dependent: new Map() }
+        const attempt: Attempt = { tree, term, isConfirmed, failed, memory, changing: [], dependent: new Map() }
         try {
           if (await this.#attempt(attempt, open(), most)) {
             if (open().length === 0) break
@@ -263,6 +276,7 @@ export class TreeQueue {
       signal.throwIfAborted()
       if (!isLeader()) throw new NotLeaderError(undefined)
       await consensus.readBarrier({ signal })
+      this.#confirmedTerm = signal
       const tree = treeIn(trees(), id)
       if (tree.staged === undefined) return tree
       await consensus.logTree({ kind: 'tree-stage', tree: id, revision: tree.revision }, { signal })
@@ -301,14 +315,23 @@ export class TreeQueue {
     const { tree, term, changing, dependent } = attempt
     const build = () => this.#build(attempt, candidates, most)
     const version = await (tree.id === '' ? build() : this.#drafts.run(build))
-    if (version === undefined) return true
+    if (version === undefined) {
+      if (dependent.size > 0) await this.#settled(tree.id, term).catch(interrupt)
+      term.throwIfAborted()
+      this.#answerDependent(attempt, versionOf(tree))
+      return true
+    }
     const changes = changing.map(({ change }) => change)
     let isSwitched = false
     using stored = new DisposableStack()
     stored.defer(() => {
       version.release()
       if (!isSwitched && changes.some(({ isRewrite }) => !isRewrite))
-        space.noteUnused(tree.id, rootsOf(version), version.builtBytes)
+        space.noteUnused(
+          tree.id,
+          [...rootsOf(version), ...version.content.map(({ cid }) => cid)],
+          version.builtBytes + sizeOf(version.content)
+        )
     })
     const { root, outer, placement, signal } = version
     const copies = attempt.copies!
@@ -348,9 +371,13 @@ export class TreeQueue {
     space.noteSwitch(tree, changes, bytes, builtBytes + broughtBytes)
     const done = { root, revision: revision + 1 }
     for (const one of changing) this.#answer(one, { ...done, isCommitted: true })
-    for (const [one, verdict] of dependent)
-      this.#answer(one, verdict === 'unchanged' ? { ...done, isCommitted: false } : verdict)
+    this.#answerDependent(attempt, done)
     return true
+  }
+
+  #answerDependent({ dependent }: Attempt, version: TreeVersion): void {
+    for (const [one, verdict] of dependent)
+      this.#answer(one, verdict === 'unchanged' ? { ...version, isCommitted: false } : verdict)
   }
 
   /** @throws {MissingCopiesError} which is a `LostFilesError` if files are damaged on every holder */
@@ -374,6 +401,7 @@ export class TreeQueue {
     const { tree, term, changing, dependent, failed } = attempt
     using draft = await this.#parts.draft(tree, term)
     const seen = new Set<string>()
+    const content: IpfsBlock[] = []
     let releases = 0
     for (const one of candidates) {
       releases += one.change.releases?.length ?? 0
@@ -382,16 +410,17 @@ export class TreeQueue {
       // A second attempt at the same change waits until the first has its verdict.
       if (one.signal.aborted || seen.has(one.id)) continue
       seen.add(one.id)
-      const outcome = await this.#apply(attempt, draft, one.change).catch(refusalFor)
+      const outcome = await this.#apply(attempt, draft, one, content).catch(refusalFor)
       term.throwIfAborted()
       if (outcome === true) changing.push(one)
-      else if (changing.length > 0) dependent.set(one, outcome || 'unchanged')
+      else if (changing.length > 0 || !attempt.isConfirmed) dependent.set(one, outcome || 'unchanged')
       else this.#answer(one, outcome || { ...versionOf(tree), isCommitted: false })
     }
     if (changing.length === 0) return undefined
     const signal = AbortSignal.any([term, ...changing.map((one) => one.signal)])
-    const { blocks, ...built } = await draft.finish(attempt.memory)
-    const builtBytes = blocks.reduce((sum, { bytes }) => sum + bytes.length, 0)
+    const { blocks: builtBlocks, ...built } = await draft.finish(attempt.memory)
+    const builtBytes = sizeOf(builtBlocks)
+    const blocks = [...content, ...builtBlocks]
     const changes = changing.map(({ change }) => change)
     space.refuseOversized(tree, changes, builtBytes)
     attempt.copies ??= holders.copiesOf(tree)
@@ -399,10 +428,11 @@ export class TreeQueue {
     const placement = await holders.place(tree, attempt.copies, { placed, failed })
     attempt.placement = placement
     const isRemoval = changing.every(({ change }) => change.isRewrite === true || onlyRemoves(change))
+    const newRoots = rootsOf(built).filter((cid) => !rootsOf(tree.current).includes(cid))
     // A caller that leaves does not interrupt this, because blocks without their root could not be found and deleted.
-    const held = await store(blocks, placement, { signal: term, isRemoval })
+    const held = await store(blocks, placement, { signal: term, isRemoval, newRoots })
     const newBlocks = new Set(blocks.map(({ cid }) => cid))
-    return { ...built, builtBytes, newBlocks, placement, signal, release: () => held.release() }
+    return { ...built, builtBytes, content, newBlocks, placement, signal, release: () => held.release() }
   }
 
   /** Answers a change whose outcome an earlier attempt has settled. */
@@ -414,12 +444,16 @@ export class TreeQueue {
       this.#answer(one, refusalFor(unknownOutcome('its answer was lost, and too many other changes have followed')))
   }
 
-  async #apply(attempt: Attempt, draft: Draft, change: Change): Promise<boolean> {
+  /** @param allContent - receives the blocks of a small write, if it has altered the draft */
+  async #apply(attempt: Attempt, draft: Draft, one: Waiting, allContent: IpfsBlock[]): Promise<boolean> {
     const { holders, refuseDenied } = this.#parts
     const { tree } = attempt
+    const { change, content } = await draft.importSmall(one.sent)
+    one.change = change
     refuseDenied(change)
     const copies = change.copies && holders.copiesOf(tree, change.copies)
     const isEdited = await draft.apply(change, attempt.memory)
+    if (isEdited) allContent.push(...content)
     const before = attempt.copies ?? tree.current
     if (copies === undefined || (before !== undefined && hasSameFactors(copies, before))) return isEdited
     attempt.copies = copies

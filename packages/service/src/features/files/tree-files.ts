@@ -1,7 +1,7 @@
 /** Implements the operations on one tree, in the same way on servers and clients. `link.ts` hides the difference. */
 
 import { randomUUID } from 'node:crypto'
-import { type AbortOptions, FairSlots } from '@quorate/base'
+import { type AbortOptions, errorCode, FairSlots } from '@quorate/base'
 import { type AddedOutput, type AddOptions, BadRequestError, type CidString } from '@quorate/client/api'
 import type { AddEntry, TreeEdit, WriteOptions } from '@quorate/ipfs'
 import { DeniedBlockError, inlineBytes, isLeafCodec, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
@@ -25,7 +25,7 @@ import { resolvePath } from '../../pins/requests/resolve-path.ts'
 import type { TreeRoots } from '../../state/stored-tree.ts'
 
 import type { PeerParts } from '../feature.ts'
-import { broughtBy, type Change, type Changed, encodeChange, resultOf } from './change.ts'
+import { broughtBy, type Change, type Changed, type ChangeRequest, encodeChange, resultOf } from './change.ts'
 import { MissingCopiesError } from './copies.ts'
 import { History } from './history.ts'
 import type { TreeLink } from './link.ts'
@@ -39,6 +39,7 @@ import {
 } from './lost-files.ts'
 import { cleanPath, placeOf } from './removed-files.ts'
 import { Rollbacks } from './rollback.ts'
+import { MAX_SENT_BYTES, peekWrite } from './small-writes.ts'
 import { inTurn, openEditor, readBlock } from './tree-reader.ts'
 import { SMALL, Upload } from './upload.ts'
 
@@ -57,6 +58,8 @@ export interface TreeFilesComponents extends PeerParts {
   readonly link: TreeLink
 }
 
+/** What lets the leader recognize a change that it has already applied. */
+type ChangeId = Pick<ChangeRequest, 'id' | 'since' | 'isRepeat'>
 type AddCall = NonNullable<Parameters<FilesApi['add']>[3]>
 type AddOutput = ReturnType<FilesApi['add']> extends AsyncIterable<infer Output> ? Output : never
 
@@ -78,12 +81,15 @@ export class TreeFiles implements FilesApi {
   }
 
   /** Takes a change to the leader, and returns its result. */
-  async send(change: Change, call: AbortOptions): Promise<Changed> {
-    const { link, refuseIfReadOnly } = this.#parts
-    refuseIfReadOnly()
-    const request = { tree: this.#tree, id: randomUUID(), isRepeat: false, change: encodeChange(change) }
-    const { revision: since } = await link.read(this.#tree, false, call)
-    return resultOf(await link.change({ ...request, since }, call))
+  async send(change: Change, call: AbortOptions, id?: ChangeId): Promise<Changed> {
+    const request = { ...(id ?? (await this.#newId(call))), tree: this.#tree, change: encodeChange(change) }
+    return resultOf(await this.#parts.link.change(request, call))
+  }
+
+  async #newId(call: AbortOptions): Promise<ChangeId> {
+    this.#parts.refuseIfReadOnly()
+    const { revision: since } = await this.#parts.link.read(this.#tree, false, call)
+    return { id: randomUUID(), since, isRepeat: false }
   }
 
   async version(call: AbortOptions = {}): Promise<TreeVersion> {
@@ -126,12 +132,12 @@ export class TreeFiles implements FilesApi {
   }
 
   /** @param owned - counts the blocks that are passed to the upload's `put` */
-  async #upload(owned: OwnedContent | undefined, call: TreeUploadOptions): Promise<Upload> {
+  async #upload(owned: OwnedContent | undefined, call: TreeUploadOptions, id?: ChangeId): Promise<Upload> {
     const { replacedBytes = 0, isPart = false, name } = call
     const [tree, signal] = [this.#tree, signalOf(call)]
     this.#parts.refuseIfReadOnly()
     const placement = await this.#parts.link.plan(tree, { signal })
-    const send = (change: Change): Promise<Changed> => this.send(change, { signal })
+    const send = (change: Change): Promise<Changed> => this.send(change, { signal }, id)
     // A small upload may overwrite as much as it adds, so only the switch can tell whether it fits the quota.
     const treeBytes = owned === undefined ? 0 : (await this.#parts.link.read(tree, false, { signal })).bytes
     const spareBytes = name === undefined ? Math.min(treeBytes, replacedBytes) : replacedBytes
@@ -167,16 +173,40 @@ export class TreeFiles implements FilesApi {
     options: WriteOptions,
     { after = [], ...call }: AbortOptions & { readonly after?: readonly TreeEdit[] } = {}
   ): Promise<TreeVersion> {
-    using upload = await this.upload(call)
+    await using peeked = await peekWrite(content)
+    let repeated: ChangeId | undefined
+    if (peeked.bytes !== undefined && (await this.#hasRoomToSpare(call))) {
+      const id = await this.#newId(call)
+      const small = { ...options, base64: peeked.bytes.toString('base64') }
+      try {
+        const changed = await this.send({ small, edits: after }, call, id)
+        // A write without an effect has stored nothing. It goes on, because writing a file again repairs its copies.
+        if (changed.isCommitted) return versionOf(changed)
+      } catch (error) {
+        if (errorCode(error) !== 'bad-request') throw error
+        // The leader is too old. The ID stays, in case a newer leader before it has applied the write.
+        repeated = { ...id, isRepeat: true }
+      }
+    }
+    using upload = await this.#upload(this.#owned, call, repeated)
     const format = await this.#formatOf(options, call)
     const blocks = new BlockQueue()
     const putting = upload.put(blocks)
     putting.catch((error: unknown) => blocks.fail(error))
-    const importing = importWriteData(content, format, (block) => blocks.push(block)).finally(() => blocks.end())
+    const importing = importWriteData(peeked.content, format, (block) => blocks.push(block)).finally(() => blocks.end())
     // Both must end before the upload is disposed of.
     await Promise.allSettled([putting, importing])
     const [, data] = await Promise.all([putting, importing])
     return await upload.commitImport([data.cid], [{ ...options, op: 'write', data }, ...after])
+  }
+
+  /** Near its quota, an owner's content must be counted while it arrives, so that refused writes cannot fill a disk. */
+  async #hasRoomToSpare(call: AbortOptions): Promise<boolean> {
+    if (this.#tree === '') return true
+    // This throws if the owner may not upload at the moment.
+    using _room = await this.#owned?.upload(0, call)
+    const { bytes, quotaBytes } = await this.#parts.api.owners.get(this.#tree, call)
+    return quotaBytes === 0 || bytes + MAX_SENT_BYTES <= quotaBytes
   }
 
   async copy(source: string, editsFor: EditsFor, call: AbortOptions = {}): Promise<TreeVersion & { cid: CidString }> {

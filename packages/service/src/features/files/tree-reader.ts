@@ -41,18 +41,21 @@ export async function readBlock(
  * @param refuse - throws for a block that the edits may not read. This keeps `touch` or `write` from giving denied
  *   content a new CID. It is not called for the root, so that the denial of a snapshot cannot block the whole tree
  * @param owner - the owner on whose behalf it works
+ * @param unstored - blocks that exist only in memory so far
  */
 export function openEditor(
   connector: IpfsConnector,
   root: CidString,
   signal: AbortSignal,
   refuse?: (cid: CidString) => void,
-  owner = ''
+  owner = '',
+  unstored?: ReadonlyMap<CidString, Uint8Array>
 ): ThreadEditor {
   /** All changes of a batch share an editor, and they should not each wait for the same lost block. */
   const failures = new Map<CidString, unknown>()
   const read = async (cid: CidString): Promise<Uint8Array> => {
     if (cid !== root) refuse?.(cid)
+    if (unstored?.has(cid)) return unstored.get(cid)!
     if (failures.has(cid)) throw failures.get(cid)
     return await readBlock(connector, cid, signal).catch((error: unknown) => {
       failures.set(cid, error)

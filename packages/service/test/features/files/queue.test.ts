@@ -154,6 +154,38 @@ describe('the queue of a tree', () => {
     assert.deepEqual(cluster.log, [])
   })
 
+  it('commits without a read barrier later in its term, but refuses nothing without one', async (context) => {
+    const cluster = new Cluster(context)
+    const loseQuorum = () => (cluster.hooks.barrier = () => Promise.reject(new NoLeaderError('no quorum')))
+    await cluster.send(mkdir('/a'))
+    loseQuorum()
+    assert.deepEqual(await outcomes(['/a', '/b'].map((path) => cluster.send(mkdir(path)))), ['exists', 'ok'])
+    await assert.rejects(cluster.send(mkdir('/a'), { id: 'again' }), { code: 'no-leader' })
+    await assert.rejects(cluster.send(mkdir('/a'), { id: 'again', isRepeat: true }), { code: 'exists' })
+    cluster.queue.endTerm()
+    loseQuorum()
+    await assert.rejects(cluster.send(mkdir('/c')), { code: 'no-leader' })
+  })
+
+  it('gives a small write the format that its folder has in the batch, and stores no refused one', async (context) => {
+    const cluster = new Cluster(context)
+    const write = (path: string, text: string, more = {}): Change => ({
+      small: { path, create: true, base64: btoa(text), ...more }
+    })
+    const changes: Change[] = [
+      { edits: [{ op: 'mkdir', path: '/v1', cidVersion: 1 }] },
+      write('/v1/a', 'hello'),
+      write('/v1/a', 'refused', { ifCid: '' }),
+      write('/missing/a', 'refused'),
+      write('/large', 'refused'.repeat(10_000))
+    ]
+    const sent = changes.map((change) => cluster.send(change))
+    assert.deepEqual(await outcomes(sent), ['ok', 'ok', 'changed', 'not-found', 'bad-request'])
+    using editor = openEditor(cluster.connector, cluster.tree.current!.root, never)
+    assert.equal(String(Buffer.from(cluster.blocks.get((await editor.linkAt('/v1/a'))!.cid)!)), 'hello')
+    assert.ok(!Buffer.concat([...cluster.blocks.values()]).includes('refused'))
+  })
+
   for (const step of ['store', 'stage', 'copies', 'measure', 'switch'] as const)
     it(`changes nothing if the step "${step}" fails, and judges the dependent changes again`, async (context) => {
       const cluster = new Cluster(context)
