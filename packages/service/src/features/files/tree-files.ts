@@ -175,7 +175,7 @@ export class TreeFiles implements FilesApi {
   ): Promise<TreeVersion> {
     await using peeked = await peekWrite(content)
     let repeated: ChangeId | undefined
-    if (peeked.bytes !== undefined && (await this.#hasRoomToSpare(call))) {
+    if (peeked.bytes !== undefined && (await this.#mayLeaderImport(call))) {
       const id = await this.#newId(call)
       const small = { ...options, base64: peeked.bytes.toString('base64') }
       try {
@@ -183,9 +183,10 @@ export class TreeFiles implements FilesApi {
         // A write without an effect has stored nothing. It goes on, because writing a file again repairs its copies.
         if (changed.isCommitted) return versionOf(changed)
       } catch (error) {
-        if (errorCode(error) !== 'bad-request') throw error
         // The leader is too old. The ID stays, in case a newer leader before it has applied the write.
-        repeated = { ...id, isRepeat: true }
+        if (errorCode(error) === 'bad-request') repeated = { ...id, isRepeat: true }
+        // Without its content, the change may still fit into a full queue.
+        else if (errorCode(error) !== 'rate-limited') throw error
       }
     }
     using upload = await this.#upload(this.#owned, call, repeated)
@@ -200,12 +201,14 @@ export class TreeFiles implements FilesApi {
     return await upload.commitImport([data.cid], [{ ...options, op: 'write', data }, ...after])
   }
 
-  /** Near its quota, an owner's content must be counted while it arrives, so that refused writes cannot fill a disk. */
-  async #hasRoomToSpare(call: AbortOptions): Promise<boolean> {
+  async #mayLeaderImport(call: AbortOptions): Promise<boolean> {
+    // The leader may not have this peer's denylist files.
+    if (this.#parts.denyFiles.statuses().length > 0) return false
     if (this.#tree === '') return true
     // This throws if the owner may not upload at the moment.
     using _room = await this.#owned?.upload(0, call)
     const { bytes, quotaBytes } = await this.#parts.api.owners.get(this.#tree, call)
+    // Near its quota, an owner's content must be counted while it arrives, so that refused writes cannot fill a disk.
     return quotaBytes === 0 || bytes + MAX_SENT_BYTES <= quotaBytes
   }
 
