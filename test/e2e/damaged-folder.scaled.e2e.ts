@@ -3,7 +3,7 @@
  * after the recovery that the error names, and a copy that is known to be missing must not be `pinned`.
  *
  * Every tier begins with the cases in `ALWAYS`. `release` adds a cluster of three, and all kinds of files and harms, in an order that
- * the seed (`QUORATE_SEED`) selects.
+ * the seed (`QUORATE_SEED`) selects. The peers are simulated, unless `QUORATE_REAL` is set.
  */
 
 import assert from 'node:assert/strict'
@@ -11,7 +11,9 @@ import { randomBytes } from 'node:crypto'
 import { cp, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { it, type TestContext } from 'node:test'
 import { randomOf } from '../../packages/ipfs/test/embedded/store/churn.ts'
+import { simulate } from '../platform/simulate.ts'
 import { readContent, whileFrozen } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, READY, run, until } from './support/daemon.ts'
 import {
@@ -26,12 +28,8 @@ import {
 } from './support/folder-damage.ts'
 import { tier } from './support/tier.ts'
 
-// The full set of cases needs hundreds of starts, and one simulation would keep gigabytes of memory for them.
-const { after, before, describe, it } = await (tier === 'release'
-  ? import('node:test')
-  : import('../platform/suite.ts'))
-
 const SEED = Number(process.env.QUORATE_SEED ?? 1)
+const ONLY = process.env.QUORATE_DAMAGE
 /** In each upload. One peer has so many that its tracker is still pinning them again when the first collection begins. */
 const SMALL_FILES = { 1: 75, 3: 8 }
 const PACKS = 'ipfs/packs/N.pack'
@@ -49,7 +47,6 @@ const ALWAYS: Readonly<Record<number, readonly Case[]>> = {
   ],
   3: [[PACKS, 'truncate']]
 }
-const FURTHER_CASES = tier === 'release' ? Infinity : 0
 const env = { CLUSTER_STATELESS_CONCURRENTPINS: '1' }
 
 interface File {
@@ -138,106 +135,105 @@ async function victimsOf({ file, harm, from, to }: Damage, intact: string, files
   return { possible, known: harm === 'flip' ? [] : hit }
 }
 
-for (const count of tier === 'release' ? ([1, 3] as const) : ([1] as const)) {
-  describe(`a damaged data folder in a cluster of ${count}, seed ${SEED}`, () => {
-    const random = randomOf(SEED)
-    let daemons: readonly Daemon[] = []
-    let scratch = ''
-    let files: readonly File[] = []
-    const copyOf = (daemon: Daemon, age: 'older' | 'intact'): string => join(scratch, `${daemon.name}-${age}`)
+/** Runs the cases of one harm that hit the peer at `position`. Without a harm, the cases are those in `ALWAYS`. */
+async function runCases(t: TestContext, count: 1 | 3, position: number, chosen?: Harm): Promise<void> {
+  const random = randomOf(SEED)
+  await using open = new AsyncDisposableStack()
+  const scratch = await mkdtemp(join(tmpdir(), 'quorate-damage-'))
+  open.defer(() => rm(scratch, { recursive: true, force: true }))
+  const daemons = open.adopt(await bootstrapCluster(count, { env }), cleanUp)
+  let files: readonly File[] = []
+  const copyOf = (daemon: Daemon, age: 'older' | 'intact'): string => join(scratch, `${daemon.name}-${age}`)
 
-    before(async () => {
-      scratch = await mkdtemp(join(tmpdir(), 'quorate-damage-'))
-      daemons = await bootstrapCluster(count, { env })
-      const addSome = async (smallFiles: number = SMALL_FILES[count]): Promise<void> => {
-        files = [...files, ...(await add(daemons[0]!, someContents(smallFiles)))]
-        for (const daemon of daemons) await untilPinned(daemon, files)
-      }
-      await addSome()
-      for (const daemon of daemons)
-        await whileFrozen([daemon], () => copyFolder(daemon.folder, copyOf(daemon, 'older')))
-      await addSome()
-      // LevelDB makes tables at a start, and a further upload gives each store a log too.
-      for (const daemon of daemons) {
-        await daemon.stop()
-        await daemon.start().ready()
-      }
-      await addSome()
-      // So that the log of the index has locations after most of its pins.
-      await addSome(1)
-      await Promise.all(daemons.map((daemon) => daemon.stop()))
-      for (const daemon of daemons) await copyFolder(daemon.folder, copyOf(daemon, 'intact'))
-    })
+  const addSome = async (smallFiles: number = SMALL_FILES[count]): Promise<void> => {
+    files = [...files, ...(await add(daemons[0]!, someContents(smallFiles)))]
+    for (const daemon of daemons) await untilPinned(daemon, files)
+  }
+  await addSome()
+  for (const daemon of daemons) await whileFrozen([daemon], () => copyFolder(daemon.folder, copyOf(daemon, 'older')))
+  await addSome()
+  // LevelDB makes tables at a start, and a further upload gives each store a log too.
+  for (const daemon of daemons) {
+    await daemon.stop()
+    await daemon.start().ready()
+  }
+  await addSome()
+  // So that the log of the index has locations after most of its pins.
+  await addSome(1)
+  await Promise.all(daemons.map((daemon) => daemon.stop()))
+  for (const daemon of daemons) await copyFolder(daemon.folder, copyOf(daemon, 'intact'))
 
-    after(async () => {
-      await cleanUp(daemons)
-      await rm(scratch, { recursive: true, force: true })
-    })
-
-    async function survives(victim: Daemon, [kind, harm]: Case, report: (text: string) => void): Promise<void> {
-      const others = daemons.filter((daemon) => daemon !== victim)
-      const intact = copyOf(victim, 'intact')
-      await Promise.all(daemons.map((daemon) => daemon.stop('SIGKILL')))
-      for (const daemon of daemons) await copyFolder(copyOf(daemon, 'intact'), daemon.folder)
-      let done: Damage = { file: INDEX, harm, from: 0, to: 0 }
-      if (kind === INDEX) await rm(join(victim.folder, INDEX), { recursive: true })
-      else {
-        const candidates = (await filesByKind(intact)).get(kind)!
-        const file = candidates[Math.floor(random() * candidates.length)]!
-        for (const each of kind === WITHOUT_DATA ? candidates : [file])
-          done = await damage(victim.folder, each, harm, { older: copyOf(victim, 'older'), random })
-      }
-      report(JSON.stringify(done))
-      for (const daemon of others) daemon.start()
-      await startOrRecover(victim, done, intact, count === 1)
-
-      const { possible, known } = count === 1 ? await victimsOf(done, intact, files) : { possible: [], known: [] }
-      const collect = async (): Promise<void> => {
-        const [result] = Object.values((await victim.client.repoGc({ local: true })).peerMap)
-        if (result!.error !== '') throw new Error(result!.error)
-      }
-      // It may refuse to run, but must not delete content.
-      await collect().catch(() => undefined)
-      if (known.length > 0) {
-        const pinned = await pinnedAt(victim)
-        assert.deepEqual(
-          known.filter(({ cid }) => pinned.has(cid)).map(({ cid }) => cid),
-          []
-        )
-        await until('doctor reports the loss', async () => /PROBLEM pins/.test((await victim.ctl('doctor')).stdout))
-      }
-      const safe = files.filter((file) => !possible.includes(file))
-      await untilPinned(victim, safe)
-      const added = await add(victim, [randomBytes(500), ...possible.map(({ content }) => content)])
-      await untilPinned(victim, [...files, ...added])
-      await until('a collection succeeds', () => collect().then(() => true))
-      // A read finds a flipped byte, and repairs it from another peer.
-      if (count > 1 && harm === 'flip') await assertReadable(victim, files)
-      await whileFrozen(others, () => assertReadable(victim, [...files, ...added]))
+  async function survives(victim: Daemon, [kind, harm]: Case, report: (text: string) => void): Promise<void> {
+    const others = daemons.filter((daemon) => daemon !== victim)
+    const intact = copyOf(victim, 'intact')
+    await Promise.all(daemons.map((daemon) => daemon.stop('SIGKILL')))
+    for (const daemon of daemons) await copyFolder(copyOf(daemon, 'intact'), daemon.folder)
+    let done: Damage = { file: INDEX, harm, from: 0, to: 0 }
+    if (kind === INDEX) await rm(join(victim.folder, INDEX), { recursive: true })
+    else {
+      const candidates = (await filesByKind(intact)).get(kind)!
+      const file = candidates[Math.floor(random() * candidates.length)]!
+      for (const each of kind === WITHOUT_DATA ? candidates : [file])
+        done = await damage(victim.folder, each, harm, { older: copyOf(victim, 'older'), random })
     }
+    report(JSON.stringify(done))
+    for (const daemon of others) daemon.start()
+    await startOrRecover(victim, done, intact, count === 1)
 
-    it('loses no content, and reports no copy that is missing', { timeout: 7_000_000 }, async (t) => {
-      const kinds = await Promise.all(daemons.map((daemon) => filesByKind(copyOf(daemon, 'intact'))))
-      const hasChanged = (kind: string): boolean =>
-        daemons.some((daemon, at) =>
-          kinds[at]!.get(kind)!.some((file) => hasOlderVersion(copyOf(daemon, 'intact'), file, copyOf(daemon, 'older')))
-        )
-      const all = [...kinds[0]!.keys()]
-        .filter((kind) => kinds.every((each) => each.has(kind)))
-        .flatMap((kind) => HARMS.map((harm) => ({ order: random(), which: [kind, harm] as const })))
-        .sort((a, b) => a.order - b.order)
-        .map(({ which }) => which)
-        .filter(([kind, harm]) => harm !== 'older copy' || hasChanged(kind))
-      t.diagnostic(`the full set has ${all.length} cases`)
-      const only = process.env.QUORATE_DAMAGE
-      const cases =
-        only === undefined
-          ? [...ALWAYS[count]!, ...all.slice(0, FURTHER_CASES)]
-          : all.filter(([kind, harm]) => new RegExp(only).test(`${kind}: ${harm}`))
-      for (const [at, which] of cases.entries()) {
-        const victim = daemons[at % count]!
-        await t.test(`${which[0]}: ${which[1]}`, (each) => survives(victim, which, (text) => each.diagnostic(text)))
-      }
-    })
+    const { possible, known } = count === 1 ? await victimsOf(done, intact, files) : { possible: [], known: [] }
+    const collect = async (): Promise<void> => {
+      const [result] = Object.values((await victim.client.repoGc({ local: true })).peerMap)
+      if (result!.error !== '') throw new Error(result!.error)
+    }
+    // It may refuse to run, but must not delete content.
+    await collect().catch(() => undefined)
+    if (known.length > 0) {
+      const pinned = await pinnedAt(victim)
+      assert.deepEqual(
+        known.filter(({ cid }) => pinned.has(cid)).map(({ cid }) => cid),
+        []
+      )
+      await until('doctor reports the loss', async () => /PROBLEM pins/.test((await victim.ctl('doctor')).stdout))
+    }
+    const safe = files.filter((file) => !possible.includes(file))
+    await untilPinned(victim, safe)
+    const added = await add(victim, [randomBytes(500), ...possible.map(({ content }) => content)])
+    await untilPinned(victim, [...files, ...added])
+    await until('a collection succeeds', () => collect().then(() => true))
+    // A read finds a flipped byte, and repairs it from another peer.
+    if (count > 1 && harm === 'flip') await assertReadable(victim, files)
+    await whileFrozen(others, () => assertReadable(victim, [...files, ...added]))
+  }
+
+  const kinds = await Promise.all(daemons.map((daemon) => filesByKind(copyOf(daemon, 'intact'))))
+  const hasChanged = (kind: string): boolean =>
+    daemons.some((daemon, at) =>
+      kinds[at]!.get(kind)!.some((file) => hasOlderVersion(copyOf(daemon, 'intact'), file, copyOf(daemon, 'older')))
+    )
+  const all = [...kinds[0]!.keys()]
+    .filter((kind) => kinds.every((each) => each.has(kind)))
+    .filter((kind) => chosen !== 'older copy' || hasChanged(kind))
+    .map((kind) => ({ order: random(), kind }))
+    .sort((a, b) => a.order - b.order)
+  const cases = chosen === undefined ? ALWAYS[count]! : all.map(({ kind }): Case => [kind, chosen])
+  for (const [at, which] of cases.entries()) {
+    const name = which.join(': ')
+    if (at % count === position && new RegExp(ONLY ?? '').test(name))
+      await t.test(name, (each) => survives(daemons[position]!, which, (text) => each.diagnostic(text)))
+  }
+}
+
+/** A simulation keeps memory for every process that it has started, and slows down. So each one gets only some cases. */
+function addTest(count: 1 | 3, position: number, harm?: Harm): void {
+  const which = `peer ${position + 1} of ${count}, ${harm ?? 'common cases'}, seed ${SEED}`
+  it(`a damaged data folder loses no content, and reports no copy that is missing: ${which}`, async (t) => {
+    const test = () => runCases(t, count, position, harm)
+    await (process.env.QUORATE_REAL ? test() : simulate(SEED, test))
   })
+}
+
+for (const count of tier === 'release' ? ([1, 3] as const) : ([1] as const)) {
+  if (ONLY === undefined) addTest(count, 0)
+  if (tier === 'release' || ONLY !== undefined)
+    for (const harm of HARMS) for (let position = 0; position < count; position++) addTest(count, position, harm)
 }

@@ -238,11 +238,12 @@ function copyFileSync(from: Loose, to: Loose, mode = 0): void {
   writeFileSync(to, real.readFileSync(from), { flag, mode: real.statSync(from).mode })
 }
 
-function cpSync(from: string, to: string): void {
+function cpSync(from: string, to: string, options?: Loose): void {
+  if (options?.filter?.(from) === false) return
   const isFolder = real.statSync(from).isDirectory()
   mkdirSync(isFolder ? to : dirname(to), { recursive: true })
   if (!isFolder) copyFileSync(from, to)
-  else for (const name of real.readdirSync(from)) cpSync(join(from, name), join(to, name))
+  else for (const name of real.readdirSync(from)) cpSync(join(from, name), join(to, name), options)
 }
 
 /** Unlike the real one, it lists in the order of the names. */

@@ -49,8 +49,10 @@ export async function damage(
   const bytes = await readFile(path)
   const to = bytes.length
   // Logs end with zeros that were written in advance.
-  const at = Math.floor(random() * (bytes.findLastIndex((byte) => byte !== 0) + 1))
+  let at = Math.floor(random() * (bytes.findLastIndex((byte) => byte !== 0) + 1))
   if (harm === 'flip') {
+    // A flip inside a key or a value can leave a valid file with other addresses, which looks like an operator's edit.
+    if (file === 'service.json') at = Math.max(0, bytes.lastIndexOf('"', at))
     if (to > 0) bytes[at]! ^= 1 << Math.floor(random() * 8)
     await writeFile(path, bytes)
     return { file, harm, from: at, to: at + 1 }
