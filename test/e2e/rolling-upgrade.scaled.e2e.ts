@@ -1,8 +1,11 @@
-/** Upgrades a cluster of each earlier release of the manual under load, one peer at a time where it allows that. The release is built from the git history. */
+/**
+ * Upgrades a peer of each earlier release of the manual under load, one peer at a time where it allows that. Up to three
+ * releases of one feature level share a cluster. The releases are built from the git history.
+ */
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { mkdirSync, readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,7 +14,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { createClient } from '@quorate/client'
 import { SUPPORTED_LEVEL } from '../../packages/service/src/state/feature-levels.ts'
 import { allocationsOf, inlineCid, readContent, untilStatus, whileFrozen } from './support/content.ts'
-import { bootstrapCluster, cleanUp, Daemon, defaultPrograms, type Programs, secret, until } from './support/daemon.ts'
+import { bootstrap, cleanUp, Daemon, defaultPrograms, type Programs, secret, until } from './support/daemon.ts'
 import { Section } from './support/manual.ts'
 import { makeLeader } from './support/released-folders.ts'
 import { buildRelease } from './support/releases.ts'
@@ -100,13 +103,21 @@ async function checkOwners(server: Daemon, old: Daemon, folder: string): Promise
   await succeed(server, 'backup', 'verify', target)
 }
 
-async function upgrade(t: TestContext, from: Release): Promise<void> {
+async function upgrade(t: TestContext, releases: readonly Release[]): Promise<void> {
+  const from = releases[0]!
   await using parts = new AsyncDisposableStack()
   const folder = await mkdtemp(join(tmpdir(), 'quorate-release-'))
   parts.defer(() => rm(folder, { recursive: true, force: true }))
-  const release = buildRelease(folder, from.commit)
+  const built = releases.map(({ commit }) =>
+    buildRelease(mkdirSync(join(folder, commit), { recursive: true })!, commit)
+  )
+  const release = built[0]!
   const env = { CLUSTER_SECRET: secret(), ...(from.level >= LEVEL_OF_TREES && { CLUSTER_KEEPREMOVED: '1h' }) }
-  const peers = await bootstrapCluster(3, { programs: release, env })
+  const peers = await bootstrap(
+    await Promise.all(
+      [0, 1, 2].map((at) => Daemon.init({ name: `peer${at + 1}`, programs: built[at] ?? release, env }))
+    )
+  )
   parts.defer(() => cleanUp(peers))
 
   const acknowledged = new Map<string, Buffer>()
@@ -163,7 +174,9 @@ async function upgrade(t: TestContext, from: Release): Promise<void> {
   } else {
     await restart(first, defaultPrograms)
     const { version } = await first.client.id()
-    const oldVersion = JSON.parse(readFileSync(join(folder, 'built/package.json'), 'utf8')).version
+    const oldVersion = JSON.parse(
+      readFileSync(join(folder, releases.at(-1)!.commit, 'built/package.json'), 'utf8')
+    ).version
     await until('`members` shows both versions', async () => {
       const { stdout } = await first.ctl('members')
       return stdout.includes(` ${oldVersion}`) && stdout.includes(` ${version}`) && version !== oldVersion
@@ -220,5 +233,15 @@ async function upgrade(t: TestContext, from: Release): Promise<void> {
   await checkOwners(second, old, folder)
 }
 
-for (const from of RELEASES.filter((release) => (release === LAST_WITHOUT_OWNERS) !== (tier === 'release')))
-  it(`loses no acknowledged file while the peers of ${from.commit} are upgraded`, (t) => upgrade(t, from))
+/** The latest release has a cluster to itself, because most users upgrade from it. */
+function* clusters(): Generator<Release[]> {
+  const others = RELEASES.filter((release) => release !== LAST_WITHOUT_OWNERS)
+  for (const same of Map.groupBy(others, ({ level, commit }, at) =>
+    at === 0 || level === 0 ? commit : level
+  ).values())
+    while (same.length > 0) yield same.splice(0, 3)
+}
+
+for (const releases of tier === 'release' ? clusters() : [[LAST_WITHOUT_OWNERS]])
+  it(`loses no acknowledged file while the peers of ${releases.map(({ commit }) => commit).join(', ')} are upgraded`, (t) =>
+    upgrade(t, releases))

@@ -349,7 +349,11 @@ export function initPeers(
  * @throws {SetupError} if one of them does not become ready
  */
 export async function bootstrapCluster(...peers: Parameters<typeof initPeers>): Promise<readonly Daemon[]> {
-  const daemons = await initPeers(...peers)
+  return await bootstrap(await initPeers(...peers))
+}
+
+/** Like `bootstrapCluster`, for peers that are initialised already. */
+export async function bootstrap(daemons: readonly Daemon[]): Promise<readonly Daemon[]> {
   try {
     await daemons[0]!.start().ready()
     for (const daemon of daemons.slice(1)) await daemon.start(['--bootstrap', daemons[0]!.address]).ready()
