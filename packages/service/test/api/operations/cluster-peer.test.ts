@@ -522,7 +522,10 @@ describe('a search by status', () => {
   }
   const wanted = copies.map(({ record }) => decodePin(record).pin).filter(({ name }) => name === 'wanted')
 
-  it('continues where the last one ended, also at peers that send everything again', async () => {
+  it('continues where the last one ended, also at peers that send everything again', async (t) => {
+    // A search would end early on a busy machine.
+    const nowMs = performance.now()
+    t.mock.method(performance, 'now', () => nowMs)
     const begun: (string | undefined)[] = []
     const pages = await searchAll((_filter, { after } = {}) => {
       begun.push(after)
