@@ -39,6 +39,8 @@ export interface WalkInit {
   readonly root: CID
   /** The nodes that were already visited. Several walks may share this set. */
   readonly seen: Pick<NodeSet, 'add'>
+  /** Returns true for a link that needs no visit. It gets the encoding of `packCid`, which is much cheaper. */
+  readonly skips?: ((link: string) => boolean) | undefined
   /**
    * Visits a block. It resolves to the block's bytes, or to undefined to skip the block's links. If it rejects, the
    * walk fails.
@@ -188,6 +190,7 @@ class Frontier {
         this.#remove(node)
         continue
       }
+      if (node.cid !== undefined && this.#init.skips?.(packed) === true) continue
       const link = unpackCid(packed)
       if (isLeafCodec(link) || this.#init.seen.add(link)) return link
     }

@@ -122,7 +122,7 @@ export class PinFetcher {
     const visit = async (cid: CID, visitSignal: AbortSignal): Promise<Uint8Array | undefined> => {
       if (isSmall && (blocks >= SMALL.blocks || bytes > SMALL.bytes)) throw NOT_SMALL
       if (counts?.isFull === true) await counts.makeRoom()
-      if ((shared ?? counts)?.up(cid) === false) {
+      if (counts?.up(cid) === false) {
         // In a new table, only this walk can have counted the node. Otherwise the branch is skipped without a check.
         if (move?.from !== undefined) noteUnread()
         return undefined
@@ -180,7 +180,12 @@ export class PinFetcher {
             Math.max(CONCURRENT_VISITS, this.#components.usefulWants()),
             Math.ceil(Math.min(MAX_FETCHES, bandwidth.usefulWants) / this.#fetching)
           )
-        const walk = { root, seen: seen ?? EVERY_LINK, visit: visitBelow, reread, signal }
+        const skips = (link: string): boolean => {
+          const isShared = shared?.count(link, 1) === true
+          if (isShared) noteUnread()
+          return isShared
+        }
+        const walk = { root, seen: seen ?? EVERY_LINK, skips, visit: visitBelow, reread, signal }
         await walkDag({ ...walk, concurrency: isSmall ? () => SMALL.wants : concurrency })
       }
       if (move?.from !== undefined) await this.#countDown(move.from, move.counts, shared!, signal, noteUnread)
@@ -214,11 +219,12 @@ export class PinFetcher {
     }
     const visit = async (cid: CID): Promise<Uint8Array | undefined> => {
       if (counts.isFull) await counts.makeRoom()
-      if (!shared.down(cid)) return undefined
+      if (!counts.down(cid)) return undefined
       onRemoved()
       return blocks.leaves.isLeaf(cid) ? undefined : await read(cid)
     }
-    await walkDag({ root, seen: EVERY_LINK, visit, reread: read, concurrency: () => 1, signal })
+    const skips = (link: string): boolean => shared.count(link, -1)
+    await walkDag({ root, seen: EVERY_LINK, skips, visit, reread: read, concurrency: () => 1, signal })
     await shared.finish()
   }
 }

@@ -28,8 +28,8 @@ import type { Upkeep } from './upkeep.ts'
 
 const HEAD_PREFIX = '/counted/'
 const ENTRY_PREFIX = '/count/'
-/** A DAG with fewer blocks gets no table, because walking it takes only a few milliseconds. */
-const MIN_BLOCKS = 512
+/** A DAG with fewer blocks gets no table, because walking it is quick. A lineage may change many times a second. */
+const MIN_BLOCKS = { update: 512, lineage: 32 } as const
 /** Limits on the number of all tables, and of those whose anchor is not pinned. The least recently used go first. */
 const MAX_TABLES = 4096
 const MAX_UNPINNED_TABLES = 16
@@ -193,7 +193,7 @@ export class CountTables {
 
   #move(table: Table, root: CID): TableMove {
     const { blocks } = this.#parts
-    const { minBlocks = MIN_BLOCKS, batchEntries } = this.#limits
+    const { minBlocks = MIN_BLOCKS[table.lineage === undefined ? 'update' : 'lineage'], batchEntries } = this.#limits
     const since = blocks.mark
     /** False while the entries in the index may not be those of `table.head`. */
     let isConsistent = table.head !== undefined

@@ -65,22 +65,15 @@ export class SharedLinks {
     return this.#kept.get(packCid(cid))
   }
 
-  /** Like `BlockCounts.up`. All links must be counted up before the first one is counted down. */
-  up(cid: CID): boolean {
-    const key = packCid(cid)
-    const waiting = this.#known.get(key)
-    if (waiting === undefined) return this.#counts.up(cid)
-    this.#known.set(key, waiting + 1)
-    return false
-  }
-
-  /** Like `BlockCounts.down`. */
-  down(cid: CID): boolean {
-    const key = packCid(cid)
-    const waiting = this.#known.get(key) ?? 0
-    if (waiting === 0) return this.#counts.down(cid)
-    this.#known.set(key, waiting - 1)
-    return false
+  /**
+   * Counts a link in memory. If that returns false, the caller must count it in the table. All links must be counted up
+   * before the first one is counted down.
+   */
+  count(link: string, step: 1 | -1): boolean {
+    const waiting = this.#known.get(link)
+    if (waiting === undefined || waiting + step < 0) return false
+    this.#known.set(link, waiting + step)
+    return true
   }
 
   /** Counts the links that nothing has cancelled. @throws {StaleTableError} if the table lacks one of their nodes */
