@@ -112,6 +112,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Consensus.status': null,
     'Tracker.status': { cid },
     'Tracker.offer': { cid, blocks: [{ cid, bytes: Uint8Array.of(1) }] },
+    'Tracker.offers': { offers: [{ cid, blocks: [{ cid, bytes: Uint8Array.of(1) }] }] },
     'Tracker.statusAll': { filter: ['pinned'] },
     'Tracker.count': null,
     'Tracker.releaseKept': null,

@@ -90,6 +90,9 @@ export interface BlockCopies {
 /** An upload is *small* if its blocks stay within these limits. They can then be passed to `pin` as `blocks`. */
 export const SMALL_UPLOAD = { blocks: 32, bytes: 128 * 1024 } as const
 
+export const sizeOfBlocks = (blocks: readonly Pick<IpfsBlock, 'bytes'>[]): number =>
+  blocks.reduce((sum, { bytes }) => sum + bytes.length, 0)
+
 export interface PutBlocksOptions extends AbortOptions {
   /** Other nodes that should receive the blocks too. The Kubo connector ignores this option. */
   readonly copyTo?: BlockCopies
@@ -507,7 +510,10 @@ export interface EmbeddedFeatures {
    * and returns within seconds. The outcome is undefined for a DAG that it has not pinned, for example because the DAG
    * is large or a block is missing. It is `fetched` if every block was fetched or read, and `pinned` otherwise.
    */
-  pinSmall?(cids: readonly CidString[], options?: AbortOptions): Promise<readonly ('fetched' | 'pinned' | undefined)[]>
+  pinSmall?(
+    cids: readonly CidString[],
+    options?: AbortOptions & Pick<IpfsPinOptions, 'blocks'>
+  ): Promise<readonly ('fetched' | 'pinned' | undefined)[]>
   /** Returns the CIDs whose root block is stored on this node or on one of its sources. */
   findNear(cids: readonly CidString[], options?: AbortOptions): Promise<readonly CidString[]>
   /**

@@ -66,10 +66,10 @@ export interface PinTracker extends Startable {
   /** Returns the status of this peer's copy of a pin. The status is `unpinned` if the CID is not in the pinset. */
   status(cid: CidString, options?: StatusOptions): Promise<CopyStatus>
   /**
-   * Provides the blocks for a pin that is about to be committed, and waits briefly for that pin. Resolves to true if
-   * this peer has completed its copy. False says nothing about the copy.
+   * Provides the blocks for pins that are about to be committed, and waits briefly for those pins. An answer is true
+   * if this peer has completed its copy. False says nothing about the copy.
    */
-  offer(cid: CidString, blocks: readonly IpfsBlock[]): Promise<boolean>
+  offer(offers: readonly { readonly cid: CidString; readonly blocks: readonly IpfsBlock[] }[]): Promise<boolean[]>
   /**
    * Yields the status of every copy, or only of the copies whose status is in `filter`. Pins that are being removed are
    * included.

@@ -141,7 +141,8 @@ export class Uploads implements BlockSink {
    * Stores the blocks that were sent along with a pin, and protects them while `pin` runs. A block that cannot be
    * stored is left out, so that the pin fetches it or fails in the usual way.
    */
-  async before(blocks: readonly IpfsBlock[], pin: () => Promise<void>): Promise<void> {
+  async before<T>(blocks: readonly IpfsBlock[], pin: () => Promise<T>): Promise<T> {
+    if (blocks.length === 0) return await pin()
     const hold = this.hold()
     try {
       for (const block of blocks) {
@@ -152,7 +153,7 @@ export class Uploads implements BlockSink {
           break
         }
       }
-      await pin()
+      return await pin()
     } finally {
       this.release(hold)
     }

@@ -32,7 +32,7 @@ export interface AddFilesInit extends ImportCall {
    * Called with all blocks of a small upload that has one root, just before they are stored. If it returns true, the
    * caller takes care of the copies, and `copyTo` is not used.
    */
-  readonly copySmall?: ((root: CidString, blocks: readonly IpfsBlock[]) => boolean) | undefined
+  readonly copySmall?: ((root: CidString, blocks: readonly IpfsBlock[]) => Promise<boolean>) | undefined
   /**
    * Called with each block before it is stored. The block is stored once the returned promise resolves. The callback
    * must not keep a reference to the bytes.
@@ -99,7 +99,7 @@ export async function* addFiles({
       if (step.done === true) {
         queue.end()
         top.delete(step.value)
-        putting ??= put(signal, top.size === 0 && copySmall?.(step.value, queue.blocks) === true ? undefined : copyTo)
+        putting ??= put(signal, top.size === 0 && (await copySmall?.(step.value, queue.blocks)) ? undefined : copyTo)
         const { release } = await putting
         finished = true
         return { root: step.value, others: [...top], release }

@@ -170,8 +170,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       connector,
       copyTo: plan?.copyTo,
       copySmall: mayOffer
-        ? (root, blocks) => {
-            offer = copies.offers.send(root, blocks, plan.holders)
+        ? async (root, blocks) => {
+            offer = await copies.offers.sendInGroup(root, blocks, plan.holders)
             return offer !== undefined
           }
         : undefined,

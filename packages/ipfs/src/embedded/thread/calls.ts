@@ -71,10 +71,10 @@ export const directCalls = {
 export const calls = {
   ...directCalls,
   pin({ node, signal, progress }: NodeCall<never, PinProgress>, cid: CidString, options: NodePinOptions) {
-    const pin = () => node.pinner.pin(cid, options, signal, progress)
-    return options.blocks?.length ? node.uploads.before(options.blocks, pin) : pin()
+    return node.uploads.before(options.blocks ?? [], () => node.pinner.pin(cid, options, signal, progress))
   },
-  pinSmall: ({ node, signal }, cids: readonly CidString[]) => node.pinner.pinSmall(cids, signal),
+  pinSmall: ({ node, signal }, cids: readonly CidString[], blocks: readonly IpfsBlock[]) =>
+    node.uploads.before(blocks, () => node.pinner.pinSmall(cids, signal)),
   unpin: ({ node }, cid: CidString) => node.pinner.unpin(cid),
   pinLs: ({ node }) => node.pinner.list(),
   pinLsMany: async ({ node }, cids: string) => {

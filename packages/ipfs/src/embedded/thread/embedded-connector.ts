@@ -97,7 +97,7 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
         signal,
         onProgress
       }),
-    pinSmall: (cids, options) => thread.ask('pinSmall', [cids], options, SMALL_PINS_TIMEOUT_MS),
+    pinSmall: (cids, options) => thread.ask('pinSmall', [cids, options?.blocks ?? []], options, SMALL_PINS_TIMEOUT_MS),
     async unpin(cid, options) {
       if (limits.unpinDisable)
         throw new IpfsRequestError('ipfs unpinning is disallowed by configuration on this peer', 'bad-request')

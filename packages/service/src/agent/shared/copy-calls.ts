@@ -43,7 +43,16 @@ export function connectCopyCalls(parts: CopyCallsComponents): AllCopyCalls {
     return await tracker().check(request, caller !== id && storingOf(caller) !== undefined, options)
   }
   rpc.handle(rpcMethods.tracker.check, (request, { peer, signal }) => check(peer, request, { signal }))
-  rpc.handle(rpcMethods.tracker.offer, ({ cid, blocks }) => tracker().offer(cid, blocks))
+  rpc.handle(rpcMethods.tracker.offer, async (offer) => (await tracker().offer([offer]))[0] === true)
+  rpc.handleStream(
+    rpcMethods.tracker.offers,
+    async function* ({ offers }) {
+      const answers = tracker().offer(offers)
+      yield []
+      yield await answers
+    },
+    0
+  )
   rpc.handle(rpcMethods.ipfs.checkContent, async ({ roots }, { signal }) => ({
     states: await checkContent(connector, roots, { signal })
   }))

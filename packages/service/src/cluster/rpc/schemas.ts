@@ -20,7 +20,7 @@ import {
   trackerStatuses
 } from '@quorate/client/api'
 import { MAX_PEERNAME_BYTES } from '@quorate/config'
-import { SMALL_UPLOAD } from '@quorate/ipfs'
+import { SMALL_UPLOAD, sizeOfBlocks } from '@quorate/ipfs'
 import type { CopyLabel, CopyStatus, ListedCopy } from '@quorate/ports'
 import { MAX_PROOF_BYTES } from '@quorate/raft'
 import * as z from 'zod'
@@ -267,11 +267,20 @@ export const pinRecord = z.custom<Uint8Array>((value) => value instanceof Uint8A
 /** Bytes that are decoded elsewhere, such as the request of a forwarded call. */
 export const encoded = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
 
-export const smallUpload = z
+const smallUpload = z
   .array(z.object({ cid, bytes: encoded }))
   .max(SMALL_UPLOAD.blocks)
-  .refine((blocks) => blocks.reduce((sum, { bytes }) => sum + bytes.length, 0) <= SMALL_UPLOAD.bytes, {
+  .refine((blocks) => sizeOfBlocks(blocks) <= SMALL_UPLOAD.bytes, {
     error: `the blocks have more than ${SMALL_UPLOAD.bytes} bytes`
+  })
+export const offer = z.object({ cid, blocks: smallUpload })
+/** The limits of the offers that share one call. */
+export const OFFER_GROUP = { maxItems: 32, maxBytes: 256 * 1024 } as const
+export const offers = z
+  .array(offer)
+  .max(OFFER_GROUP.maxItems)
+  .refine((group) => sizeOfBlocks(group.flatMap(({ blocks }) => blocks)) <= OFFER_GROUP.maxBytes, {
+    error: `the offers have more than ${OFFER_GROUP.maxBytes} bytes`
   })
 /** An access token in the encoding of `state/access-token.ts`. */
 export const tokenRecord = z.custom<Uint8Array>((value) => value instanceof Uint8Array)

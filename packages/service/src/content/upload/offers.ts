@@ -6,16 +6,17 @@
  * An offer only saves time. A holder that refuses or misses it fetches the blocks like those of any other pin.
  */
 
-import { sendLimit } from '@quorate/base'
+import { CallGroups, sendLimit } from '@quorate/base'
 import type { CidString, PeerIdString } from '@quorate/client/api'
-import type { IpfsBlock } from '@quorate/ipfs'
+import { type IpfsBlock, sizeOfBlocks } from '@quorate/ipfs'
 import type { PinTracker } from '@quorate/ports'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { OFFER_GROUP } from '../../cluster/rpc/schemas.ts'
 import { STATUS_TIMEOUT_MS } from '../../pins/status/global-status.ts'
 
 /**
- * Maximum size of the blocks in all unanswered offers to one peer. They share a connection with the heartbeats of
+ * Maximum size of the blocks that may be on their way to one peer. They share a connection with the heartbeats of
  * consensus, which must not wait long behind them on a slow link.
  */
 const MAX_SENT_BYTES = 512 * 1024
@@ -24,11 +25,22 @@ const ANSWER_MS = 250
 
 type Answers = ReadonlyMap<PeerIdString, Promise<boolean>>
 
+interface Upload {
+  readonly cid: CidString
+  readonly blocks: readonly IpfsBlock[]
+  readonly holders: readonly PeerIdString[]
+}
+
 export class Offers {
   readonly #parts: { readonly tracker: Pick<PinTracker, 'offer'>; readonly rpc: PeerRpc }
   readonly #self: PeerIdString
   readonly #answers = new Map<CidString, Answers>()
   readonly #sentBytes = new Map<PeerIdString, number>()
+  readonly #groups = new CallGroups(async (uploads: () => readonly Upload[]) => this.#sendAll(uploads()), {
+    ...OFFER_GROUP,
+    bytesOf: ({ blocks }) => sizeOfBlocks(blocks),
+    busyCount: () => this.#answers.size
+  })
 
   constructor(parts: { readonly tracker: Pick<PinTracker, 'offer'>; readonly rpc: PeerRpc }, self: PeerIdString) {
     this.#parts = parts
@@ -42,22 +54,66 @@ export class Offers {
    *   or if `send_bandwidth` is set
    */
   send(cid: CidString, blocks: readonly IpfsBlock[], holders: readonly PeerIdString[]): Disposable | undefined {
+    const upload = { cid, blocks, holders }
+    return this.#sendAll([upload]).get(upload)
+  }
+
+  /**
+   * Like `send`, but while other uploads are in progress it waits briefly for more. The uploads of a group share one
+   * call to each holder. They also continue at the same moment, and so share a sync and a log entry.
+   */
+  async sendInGroup(
+    cid: CidString,
+    blocks: readonly IpfsBlock[],
+    holders: readonly PeerIdString[]
+  ): Promise<Disposable | undefined> {
+    if (this.#answers.size === 0) return this.send(cid, blocks, holders)
+    const upload = { cid, blocks, holders }
+    // The wait cannot be aborted, because nobody would dispose of the result.
+    return (await this.#groups.add(upload, undefined)).get(upload)
+  }
+
+  #sendAll(uploads: readonly Upload[]): ReadonlyMap<Upload, Disposable> {
     // The IPFS node obeys the limit when it pushes the blocks instead.
-    if (sendLimit.isOn) return undefined
-    const size = blocks.reduce((sum, { bytes }) => sum + bytes.length, 0)
-    if (holders.some((peer) => (this.#sentBytes.get(peer) ?? 0) + size > MAX_SENT_BYTES)) return undefined
-    const request = { cid, blocks: blocks.map((block) => ({ cid: block.cid, bytes: block.bytes })) }
-    const ask = async (peer: PeerIdString): Promise<boolean> => {
-      // This peer's node has the blocks already.
-      if (peer === this.#self) return await this.#parts.tracker.offer(cid, [])
-      this.#count(peer, size)
-      return await this.#parts.rpc
-        .call(peer, rpcMethods.tracker.offer, request, { timeoutMs: STATUS_TIMEOUT_MS })
-        .finally(() => this.#count(peer, -size))
+    const sent = sendLimit.isOn ? [] : uploads.filter((upload) => this.#reserve(upload))
+    const answers = new Map(sent.map((upload) => [upload, new Map<PeerIdString, Promise<boolean>>()]))
+    for (const peer of new Set(sent.flatMap(({ holders }) => holders))) {
+      const own = sent.filter(({ holders }) => holders.includes(peer))
+      const asking = this.#ask(peer, own).catch(() => [])
+      const isPinned = async (at: number): Promise<boolean> => (await asking)[at] === true
+      for (const [at, upload] of own.entries()) answers.get(upload)!.set(peer, isPinned(at))
     }
-    const answers = new Map(holders.map((peer) => [peer, ask(peer).catch(() => false)]))
+    return new Map(sent.map((upload) => [upload, this.#remember(upload.cid, answers.get(upload)!)]))
+  }
+
+  #reserve({ blocks, holders }: Upload): boolean {
+    const size = sizeOfBlocks(blocks)
+    if (holders.some((peer) => (this.#sentBytes.get(peer) ?? 0) + size > MAX_SENT_BYTES)) return false
+    for (const peer of new Set(holders)) if (peer !== this.#self) this.#count(peer, size)
+    return true
+  }
+
+  #remember(cid: CidString, answers: Answers): Disposable {
     this.#answers.set(cid, answers)
     return { [Symbol.dispose]: () => void (this.#answers.get(cid) === answers && this.#answers.delete(cid)) }
+  }
+
+  async #ask(peer: PeerIdString, uploads: readonly Upload[]): Promise<readonly boolean[]> {
+    const { tracker, rpc } = this.#parts
+    // This peer's node has the blocks already.
+    if (peer === this.#self) return await tracker.offer(uploads.map(({ cid }) => ({ cid, blocks: [] })))
+    using reserved = new DisposableStack()
+    const size = sizeOfBlocks(uploads.flatMap(({ blocks }) => blocks))
+    reserved.defer(() => this.#count(peer, -size))
+    const offers = uploads.map(({ cid, blocks }) => ({ cid, blocks: blocks.map(({ cid, bytes }) => ({ cid, bytes })) }))
+    const call = { timeoutMs: STATUS_TIMEOUT_MS }
+    if (offers.length === 1) return [await rpc.call(peer, rpcMethods.tracker.offer, offers[0]!, call)]
+    const rows: boolean[][] = []
+    for await (const row of rpc.stream(peer, rpcMethods.tracker.offers, { offers }, call)) {
+      reserved.dispose()
+      if (rows.push(row) > 2) break
+    }
+    return rows[1] ?? []
   }
 
   /**

@@ -2,7 +2,7 @@
 
 import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
 import { ApiError, type CidString, defaultPinOptions, type PeerIdString } from '@quorate/client/api'
-import { type BlockCopies, type IpfsBlock, type IpfsConnector, SMALL_UPLOAD } from '@quorate/ipfs'
+import { type BlockCopies, type IpfsBlock, type IpfsConnector, SMALL_UPLOAD, sizeOfBlocks } from '@quorate/ipfs'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { preparePin } from '../../pins/requests/pin-request.ts'
 import type { PeerParts } from '../feature.ts'
@@ -67,8 +67,7 @@ export async function sendVersion(
 ): Promise<{ release(): void }> {
   const { members, connector, copies } = peer
   const [first, second] = newRoots
-  const size = blocks.reduce((sum, { bytes }) => sum + bytes.length, 0)
-  const isSmall = blocks.length <= SMALL_UPLOAD.blocks && size <= SMALL_UPLOAD.bytes
+  const isSmall = blocks.length <= SMALL_UPLOAD.blocks && sizeOfBlocks(blocks) <= SMALL_UPLOAD.bytes
   const alive = members
     .list()
     .flatMap(({ id, status }) => (status === 'alive' && placement.holders.includes(id) ? id : []))

@@ -24,10 +24,16 @@ const LONGEST_WAIT_MS = 1_000
  */
 const MAX_WAITS = 64
 
+interface Offer {
+  readonly id: string
+  readonly blocks: readonly IpfsBlock[]
+  isTaken: boolean
+}
+
 export class AwaitedPins {
   readonly #clock: TrackerClock
   readonly #waits = new Map<string, Set<(isMade: boolean) => void>>()
-  readonly #offers = new Map<string, { readonly blocks: readonly IpfsBlock[]; isTaken: boolean }>()
+  readonly #offers = new Map<string, Offer>()
   #count = 0
 
   constructor(clock: TrackerClock) {
@@ -57,44 +63,57 @@ export class AwaitedPins {
   ): Promise<S> {
     if (this.#count >= MAX_WAITS) return await read(false)
     // Start listening before the status is read, so that no change is missed in between.
-    const { promise, resolve } = Promise.withResolvers<boolean>()
-    const giveUp = (): void => resolve(false)
-    const cancelTimer = this.#clock.after(LONGEST_WAIT_MS, giveUp)
-    options.signal?.addEventListener('abort', giveUp)
-    const waits = this.#waits.get(id) ?? new Set()
-    this.#waits.set(id, waits.add(resolve))
-    this.#count++
-    try {
-      const status = await read(false)
-      return isOpen(status) ? await read(await promise) : status
-    } finally {
-      cancelTimer()
-      options.signal?.removeEventListener('abort', giveUp)
-      this.#count--
-      waits.delete(resolve)
-      if (waits.size === 0) this.#waits.delete(id)
-    }
+    using wait = this.#wait([id], options)
+    const status = await read(false)
+    return isOpen(status) ? await read(await wait.isMade[0]!) : status
   }
 
   /**
-   * Keeps the blocks for the next attempt to pin `id`, and waits like `read`. Resolves to true if an attempt that got
-   * these blocks has completed the pin.
+   * Keeps the blocks of each offer for the next attempt to pin it, and waits like `read`. An answer is true if an
+   * attempt that got the offered blocks has completed the pin.
    */
-  async offer(id: string, blocks: readonly IpfsBlock[]): Promise<boolean> {
-    if (this.#offers.has(id) || this.#count >= MAX_WAITS) return false
-    const offer = { blocks, isTaken: false }
-    this.#offers.set(id, offer)
-    try {
-      const isMade = await this.read(
-        id,
-        async (made) => made,
-        (made) => !made,
-        {}
-      )
-      return isMade && offer.isTaken
-    } finally {
+  async offer(offers: readonly Omit<Offer, 'isTaken'>[]): Promise<boolean[]> {
+    if (this.#count >= MAX_WAITS) return offers.map(() => false)
+    using wait = this.#wait(offers.map(({ id }) => id))
+    const answers = offers.map(async ({ id, blocks }, at) => {
+      if (this.#offers.has(id)) return false
+      const offer = { id, blocks, isTaken: false }
+      this.#offers.set(id, offer)
+      const isMade = await wait.isMade[at]!
       this.#offers.delete(id)
+      return isMade && offer.isTaken
+    })
+    return await Promise.all(answers)
+  }
+
+  #wait(ids: readonly string[], { signal }: AbortOptions = {}): Disposable & { readonly isMade: Promise<boolean>[] } {
+    const own = ids.map((id) => ({ id, ...Promise.withResolvers<boolean>() }))
+    const giveUp = (): void => {
+      for (const { resolve } of own) resolve(false)
     }
+    const cancelTimer = this.#clock.after(LONGEST_WAIT_MS, giveUp)
+    signal?.addEventListener('abort', giveUp)
+    for (const { id, resolve } of own)
+      this.#waits.set(id, (this.#waits.get(id) ?? new Set<typeof resolve>()).add(resolve))
+    this.#count++
+    return {
+      isMade: own.map(({ promise }) => promise),
+      [Symbol.dispose]: () => {
+        cancelTimer()
+        signal?.removeEventListener('abort', giveUp)
+        this.#count--
+        for (const { id, resolve } of own) {
+          const waits = this.#waits.get(id)!
+          waits.delete(resolve)
+          if (waits.size === 0) this.#waits.delete(id)
+        }
+      }
+    }
+  }
+
+  /** Whether there is an offer that no attempt has taken yet. */
+  isOffered(id: string): boolean {
+    return this.#offers.get(id)?.isTaken === false
   }
 
   /** Returns the offered blocks to an attempt that is about to pin `id` recursively. */

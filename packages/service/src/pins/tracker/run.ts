@@ -5,10 +5,11 @@
 
 import { errorMessage } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
-import { type IpfsBlock, type IpfsConnector, IpfsRequestError, type PinProgress, type PinRoot } from '@quorate/ipfs'
+import { type IpfsConnector, IpfsRequestError, type PinProgress, type PinRoot } from '@quorate/ipfs'
 import { clusterClock, type KeptLookUp, type Retention } from '@quorate/ports'
 import type { TrackerClock } from '../../node/clock.ts'
 import { awaitsParts, lineageOf, MIRRORED_FROM } from '../../state/marks.ts'
+import type { AwaitedPins } from './awaited.ts'
 import type { KuboRepair } from './kubo-repair.ts'
 import type { LastVersions } from './last-versions.ts'
 import { failedOperation, formatSeconds, type Operation, postponedOperation, type TrackerConfig } from './operation.ts'
@@ -68,8 +69,8 @@ export interface RunComponents {
    * it.
    */
   readonly onFetched: (root: PinRoot) => void
-  /** Returns the blocks that an upload has sent ahead of its pin. */
-  readonly offered: (id: string) => readonly IpfsBlock[] | undefined
+  /** The blocks that uploads have sent ahead of their pins. */
+  readonly offers: Pick<AwaitedPins, 'isOffered' | 'take'>
   readonly reasonToKeep: ReasonToKeep
   readonly versions: Pick<LastVersions, 'whilePinning' | 'failedForSpace' | 'unpinned' | 'has'>
   readonly repairInKubo: KuboRepair
@@ -285,7 +286,7 @@ export class Run {
       origins: pin.origins.slice(0, MAX_ORIGINS),
       isAtRemote: MIRRORED_FROM in pin.metadata,
       updateFrom,
-      blocks: pin.mode === 'recursive' ? this.#components.offered(this.id) : undefined,
+      blocks: pin.mode === 'recursive' ? this.#components.offers.take(this.id) : undefined,
       // The tree of a mirrored datacenter has the same mark as this cluster's tree, but is unrelated to it.
       lineage: lineage === undefined || source === undefined ? lineage : `${lineage} from ${source}`,
       pinnedAtMs: pin.timestampMs - clusterClock.offsetMs(),

@@ -29,7 +29,7 @@ import {
   type StatusCounts,
   type TrackerStatus
 } from '@quorate/client/api'
-import type { IpfsBlock, IpfsConnector, PinRoot } from '@quorate/ipfs'
+import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
 import type {
   CopyLabel,
   CopyStatus,
@@ -208,7 +208,7 @@ export class LocalPinTracker implements PinTracker {
         onIpfsBack: () => comparisons.compare(),
         onPinned: (id) => this.#listings.pinned(id),
         onFetched: (root) => checks.fetched(root),
-        offered: (id) => this.#awaited.take(id),
+        offers: this.#awaited,
         repairInKubo,
         versions,
         reasonToKeep: this.#components.reasonToKeep ?? (async () => undefined),
@@ -418,8 +418,8 @@ export class LocalPinTracker implements PinTracker {
     return { ...info, blockCount: runner.attemptOf(id)?.blocks ?? 0, ...(isFull && { isFull }) }
   }
 
-  offer(cid: CidString, blocks: readonly IpfsBlock[]): Promise<boolean> {
-    return this.#awaited.offer(idOf(cid), blocks)
+  offer(offers: Parameters<PinTracker['offer']>[0]): Promise<boolean[]> {
+    return this.#awaited.offer(offers.map(({ cid, blocks }) => ({ id: idOf(cid), blocks })))
   }
 
   async *statusAll(

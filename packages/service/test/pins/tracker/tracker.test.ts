@@ -252,7 +252,7 @@ describe('the tracker', () => {
     const cids = [1, 2, 3, 4].map(testCid)
     const blocksOf = (cid: string) => [{ cid, bytes: Buffer.from(cid) }]
     for (const cid of cids) peer.ipfs.hangs.add(cid)
-    const answers = cids.map((cid) => peer.tracker.offer(cid, blocksOf(cid)))
+    const answers = peer.tracker.offer(cids.map((cid) => ({ cid, blocks: blocksOf(cid) })))
     peer.pin(1)
     peer.pin(2, { mode: 'direct' })
     peer.pin(3, { allocations: ['peerA'] })
@@ -266,7 +266,7 @@ describe('the tracker', () => {
     for (const pin of running) pin.resolve()
     await peer.settle()
     await peer.clock.advance(1_000)
-    assert.deepEqual(await Promise.all(answers), [true, false, false, false])
+    assert.deepEqual(await answers, [true, false, false, false])
     peer.pin(4)
     await peer.settle()
     assert.equal(peer.ipfs.pending(cids[3]!)!.options.blocks, undefined, 'the blocks are forgotten after a second')
@@ -275,7 +275,9 @@ describe('the tracker', () => {
   it('keeps the blocks of only a limited number of offers', async (t) => {
     const peer = await Peer.start(t)
     let refused = 0
-    const offers = Array.from({ length: 200 }, (_, at) => peer.tracker.offer(testCid(at), []).then(() => refused++))
+    const offers = Array.from({ length: 200 }, (_, at) =>
+      peer.tracker.offer([{ cid: testCid(at), blocks: [] }]).then(() => refused++)
+    )
     await peer.settle()
     assert.equal(refused, 200 - 64)
     await peer.clock.advance(1_000)
@@ -1024,9 +1026,11 @@ describe('a long queue of small pins', () => {
   async function start(t: TestContext, onRound: (cids: readonly string[], peer: Peer) => unknown = () => undefined) {
     const rounds: (readonly string[])[] = []
     const large = new Set<string>()
+    const given: string[] = []
     const peer = await Peer.start(t, {}, (peer) =>
       peer.ipfs.embed({
-        async pinSmall(cids) {
+        async pinSmall(cids, { blocks = [] } = {}) {
+          given.push(...blocks.map(({ cid }) => cid))
           rounds.push(cids)
           await onRound(cids, peer)
           return cids.map((cid) => {
@@ -1037,7 +1041,7 @@ describe('a long queue of small pins', () => {
         }
       })
     )
-    return { peer, rounds, large }
+    return { peer, rounds, large, given }
   }
   const numbers = (length: number): number[] => Array.from({ length }, (_, number) => number)
 
@@ -1053,6 +1057,24 @@ describe('a long queue of small pins', () => {
     assert.equal(new Set(rounds.flat()).size, rounds.flat().length, 'no pin is in two rounds')
     assert.ok(peer.ipfs.mostAtOnce <= config.concurrentPins)
     assert.deepEqual(peer.reported, [], 'no pin has failed')
+  })
+
+  it('has the blocks of offered pins, each of which completes or fails alone', async (t) => {
+    const { peer, rounds, large, given } = await start(t)
+    const offers = numbers(20)
+      .map(testCid)
+      .map((cid) => ({ cid, blocks: [{ cid, bytes: Buffer.from(cid) }] }))
+    const answers = peer.tracker.offer([...offers, offers[0]!])
+    for (const number of [5, 6]) large.add(testCid(number))
+    peer.ipfs.failsToPin.set(testCid(6), 'broken')
+    // The pin of number 7 is never committed.
+    for (const number of numbers(20)) if (number !== 7) peer.pin(number)
+    await peer.settle()
+    await peer.clock.advance(1_000)
+    assert.deepEqual(await answers, [...numbers(20).map((number) => number !== 6 && number !== 7), false])
+    assert.equal(rounds.length, 1)
+    assert.deepEqual(given, rounds[0])
+    assert.equal(peer.ipfs.pins.size, 18)
   })
 
   it('causes no round if nobody has the content', async (t) => {
