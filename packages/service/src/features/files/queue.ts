@@ -10,7 +10,7 @@ import { type AbortOptions, BoundedMap, errorMessage, Semaphore, Tasks, untilAbo
 import { ApiError, type CidString, type PeerIdString } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 
-import type { IpfsBlock, TreeEdit } from '@quorate/ipfs'
+import { type IpfsBlock, sizeOfBlocks, type TreeEdit } from '@quorate/ipfs'
 import { clusterClock, type TreeCopies, type TreeVersion } from '@quorate/ports'
 
 import { NotLeaderError, OutcomeUnknownError } from '@quorate/raft'
@@ -32,6 +32,7 @@ import { MissingCopiesError } from './copies.ts'
 import type { TreeHolders } from './holders.ts'
 import { type LostFile, LostFilesError, removalsOf, unlessLost } from './lost-files.ts'
 import type { PurgedEntry } from './purged-files.ts'
+import { awaitReturning } from './returning-writers.ts'
 import { onlyRemoves, rootsOfChange, type TreeSpace } from './tree-space.ts'
 
 /** The next version of a tree while it is being built. Implemented in `draft.ts`. */
@@ -135,8 +136,6 @@ const isUncertain = (error: unknown): boolean =>
 
 const versionOf = ({ current, revision }: StoredTree): TreeVersion => ({ root: current?.root ?? EMPTY_ROOT, revision })
 
-const sizeOf = (blocks: readonly IpfsBlock[]): number => blocks.reduce((sum, { bytes }) => sum + bytes.length, 0)
-
 const isRemoved = (file: LostFile): boolean => file.isRemoved
 
 /** Marks a failure of consensus, after which the sender repeats its change. It is no verdict. */
@@ -208,8 +207,11 @@ export class TreeQueue {
     this.#waiting.set(id, waiting)
     this.#tasks.run(async () => {
       await Promise.resolve()
-      do await this.#runBatch(id, waiting)
-      while (waiting.size > 0)
+      do {
+        const [count, beganMs] = [waiting.size, performance.now()]
+        await this.#runBatch(id, waiting)
+        await awaitReturning(waiting, count, performance.now() - beganMs, this.#term.signal)
+      } while (waiting.size > 0)
       this.#waiting.delete(id)
     })
     return waiting
@@ -330,7 +332,7 @@ export class TreeQueue {
         space.noteUnused(
           tree.id,
           [...rootsOf(version), ...version.content.map(({ cid }) => cid)],
-          version.builtBytes + sizeOf(version.content)
+          version.builtBytes + sizeOfBlocks(version.content)
         )
     })
     const { root, outer, placement, signal } = version
@@ -419,7 +421,7 @@ export class TreeQueue {
     if (changing.length === 0) return undefined
     const signal = AbortSignal.any([term, ...changing.map((one) => one.signal)])
     const { blocks: builtBlocks, ...built } = await draft.finish(attempt.memory)
-    const builtBytes = sizeOf(builtBlocks)
+    const builtBytes = sizeOfBlocks(builtBlocks)
     const blocks = [...content, ...builtBlocks]
     const changes = changing.map(({ change }) => change)
     space.refuseOversized(tree, changes, builtBytes)
