@@ -13,6 +13,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import { randomOf } from '../../packages/ipfs/test/embedded/store/churn.ts'
+import { freeEndedSimulations } from '../platform/memory.ts'
 import { simulate } from '../platform/simulate.ts'
 import { readContent, whileFrozen } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, READY, run, until } from './support/daemon.ts'
@@ -227,6 +228,7 @@ async function runCases(t: TestContext, count: 1 | 3, position: number, chosen?:
 function addTest(count: 1 | 3, position: number, harm?: Harm): void {
   const which = `peer ${position + 1} of ${count}, ${harm ?? 'common cases'}, seed ${SEED}`
   it(`a damaged data folder loses no content, and reports no copy that is missing: ${which}`, async (t) => {
+    await freeEndedSimulations()
     const test = () => runCases(t, count, position, harm)
     await (process.env.QUORATE_REAL ? test() : simulate(SEED, test))
   })

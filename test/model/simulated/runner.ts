@@ -1,7 +1,6 @@
 /** Runs each script in a simulation of its own, so that the same script always takes the same course. */
 
-import { Session } from 'node:inspector/promises'
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { freeEndedSimulations } from '../../platform/memory.ts'
 import { simulate } from '../../platform/simulate.ts'
 import { INPUTS, learnItems, UNFETCHABLE, unknownItems, VERSIONS } from '../items.ts'
 import { type Result, Runner } from '../runner.ts'
@@ -10,21 +9,6 @@ import { amidFaults } from './faults.ts'
 import { checkHealth } from './health.ts'
 
 const PLATFORM = { around: amidFaults, afterwards: checkHealth }
-
-const LARGE_HEAP_BYTES = 2 ** 30
-
-/** V8's caches keep ended simulations alive through ordinary collections, until a long search runs out of memory. */
-async function freeEndedSimulations(): Promise<void> {
-  if (process.memoryUsage().heapUsed < LARGE_HEAP_BYTES) return
-  const session = new Session()
-  session.connect()
-  // The request alone does not keep the process running.
-  using _alive = setInterval(() => undefined, 1000)
-  await session.post('HeapProfiler.collectGarbage')
-  // Disconnecting inside the inspector's callback would block the thread.
-  await nextTurn()
-  session.disconnect()
-}
 
 export class SimulatedRunner {
   readonly #patienceMs: number
