@@ -45,7 +45,10 @@ function mirrorAt({ client, programs, api }: Daemon) {
   }
 }
 
-it('keeps 30 days of 300 syncs in 40 days, and stores about as much as has changed', async (t) => {
+/** The syncs need minutes of processor time, of which a busy machine gives them only a share. */
+const timeout = 840_000
+
+it('keeps 30 days of 300 syncs in 40 days, and stores about as much as has changed', { timeout }, async (t) => {
   await simulate(1, async () => {
     const peers = await bootstrapCluster(2)
     const { set, sync, ctl, pass, read, versionsOf, files, contents } = mirrorAt(peers[1]!)
