@@ -69,7 +69,7 @@ export class Offers {
   ): Promise<Disposable | undefined> {
     if (this.#answers.size === 0) return this.send(cid, blocks, holders)
     const upload = { cid, blocks, holders }
-    // The wait cannot be aborted, because nobody would dispose of the result.
+    // This call passes no signal. An upload that stopped waiting would leave its entry in `#answers` forever.
     return (await this.#groups.add(upload, undefined)).get(upload)
   }
 

@@ -93,7 +93,7 @@ export class Rounds {
     return this.#begin(waiting)
   }
 
-  /** Like `take`, for those of the waiting pins `ids` whose blocks have been offered. */
+  /** Takes pins from `ids` for a round, if uploads have sent their blocks ahead. The caller continues as for `take`. */
   async takeOffered(ids: ReadonlySet<string>, skip: (id: string) => boolean): Promise<readonly StoredOperation[]> {
     const { store, connector, offers } = this.#parts
     if (connector.embedded?.pinSmall === undefined || this.#running.size >= CONCURRENT_ROUNDS * MAX_PINS) return []
