@@ -6,7 +6,7 @@
  * An offer only saves time. A holder that refuses or misses it fetches the blocks like those of any other pin.
  */
 
-import { CallGroups, sendLimit } from '@quorate/base'
+import { CallGroups, Deadline, sendLimit } from '@quorate/base'
 import type { CidString, PeerIdString } from '@quorate/client/api'
 import { type IpfsBlock, sizeOfBlocks } from '@quorate/ipfs'
 import type { PinTracker } from '@quorate/ports'
@@ -22,6 +22,8 @@ import { STATUS_TIMEOUT_MS } from '../../pins/status/global-status.ts'
 const MAX_SENT_BYTES = 512 * 1024
 /** If the holders have not answered this long after the commit, the upload asks them for their status instead. */
 const ANSWER_MS = 250
+/** Limits the whole call for a group. Its timeout only limits silence, which a holder could fill with empty frames. */
+const GROUP_CALL_MS = 30_000
 
 type Answers = ReadonlyMap<PeerIdString, Promise<boolean>>
 
@@ -109,7 +111,9 @@ export class Offers {
     const call = { timeoutMs: STATUS_TIMEOUT_MS }
     if (offers.length === 1) return [await rpc.call(peer, rpcMethods.tracker.offer, offers[0]!, call)]
     const rows: boolean[][] = []
-    for await (const row of rpc.stream(peer, rpcMethods.tracker.offers, { offers }, call)) {
+    using deadline = new Deadline(GROUP_CALL_MS, undefined)
+    const { signal } = deadline
+    for await (const row of rpc.stream(peer, rpcMethods.tracker.offers, { offers }, { ...call, signal })) {
       reserved.dispose()
       if (rows.push(row) > 2) break
     }
