@@ -42,8 +42,21 @@ const wide = (name: string): Record<string, Buffer> =>
 /** Two versions of that folder, which differ in one file. Only one feature has them. */
 const WIDE: typeof INPUTS = { wide: wide('wide'), wide2: wide('wide2') }
 
+/** Small files that are uploaded at the same time. */
+export const SMALL: typeof INPUTS = Object.fromEntries(
+  ['s1', 's2', 's3', 's4', 's5'].map((name) => [name, { [name]: bytesOf(name, 10_000) }])
+)
+
 /** An item that sequences pin, and never add. */
 export const UNFETCHABLE = 'unfetchable'
+
+const ALL_INPUTS: typeof INPUTS = {
+  ...INPUTS,
+  ...VERSIONS,
+  ...WIDE,
+  ...SMALL,
+  [UNFETCHABLE]: { [UNFETCHABLE]: bytesOf(UNFETCHABLE, 60) }
+}
 
 export const ENCODINGS: Readonly<Record<string, Partial<AddOptions>>> = {
   v1: { cidVersion: 1, rawLeaves: true },
@@ -127,8 +140,7 @@ export class Items {
   async #encode(name: string): Promise<Item> {
     const [input = '', encodingName] = name.split(':')
     const encoding = encodingName === undefined ? {} : ENCODINGS[encodingName]
-    const contents =
-      input === UNFETCHABLE ? { [input]: bytesOf(input, 60) } : (INPUTS[input] ?? VERSIONS[input] ?? WIDE[input])
+    const contents = ALL_INPUTS[input]
     if (contents === undefined || encoding === undefined) throw new Error(`There is no item "${name}"`)
     const sources = Object.entries(contents).map(([path, content]) => ({ path, content }))
     await this.#peer.ready()
@@ -165,7 +177,7 @@ export async function stopItems(): Promise<void> {
 
 /** Filters words for the names of items that have not been encoded yet. */
 export function unknownItems(words: readonly string[]): string[] {
-  const inputs = [...Object.keys({ ...INPUTS, ...VERSIONS, ...WIDE }), UNFETCHABLE]
+  const inputs = Object.keys(ALL_INPUTS)
   return [...new Set(words)].filter((word) => inputs.includes(word.split(':')[0]!) && !known.has(word))
 }
 

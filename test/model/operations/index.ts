@@ -62,6 +62,9 @@ export const TREES: Feature = {
   options: ['offset', 'keep']
 }
 
+/** Every fifth sequence also has this. */
+export const TOGETHER: Feature = { operations: ['add-together', 'add-together', 'rm-small', 'tree-write-together'] }
+
 export const TREE_FEATURES: readonly Feature[] = [
   { operations: ['snapshot', 'share', 'snapshot-rm', 'tree-unpin'], options: ['item'] },
   { operations: ['tree-rm', 'tree-keep', 'tree-restore', 'tree-restore', 'tree-purge'], options: ['item'] },

@@ -70,3 +70,9 @@ export function lacksPeers({ cluster }: World, entry: Entry, claim: Claim): bool
   const counts = [claim, ...entry.claims.values()].map(({ copies }) => (copies === Infinity ? 1 : copies))
   return !cluster.isWhole || Math.max(...counts) > cluster.takers.length
 }
+
+/** Like `Promise.all`, but it leaves no request running when one of them fails. */
+export async function allEnded<T>(requests: readonly Promise<T>[]): Promise<T[]> {
+  await Promise.allSettled(requests)
+  return await Promise.all(requests)
+}

@@ -7,6 +7,7 @@ import { collect } from '../../../packages/ipfs/test/blocks.ts'
 import { inlineCid } from '../../e2e/support/content.ts'
 import { until } from '../../e2e/support/daemon.ts'
 import { watchUpload } from '../copies.ts'
+import { SMALL } from '../items.ts'
 import { GOLD } from '../mirror.ts'
 import { mirroredPins, untilFollowed } from '../mirroring.ts'
 import { ALL } from '../model.ts'
@@ -14,9 +15,20 @@ import type { Peer } from '../peer.ts'
 import { settleReplacements } from '../replacements.ts'
 import type { Args } from '../script.ts'
 import { demand, demandNow, type World } from '../world.ts'
-import { COPIES, FLAG, ITEM, lacksPeers, type Operation, type Operations, PEER, pinOptions } from './operation.ts'
+import {
+  allEnded,
+  COPIES,
+  FLAG,
+  ITEM,
+  lacksPeers,
+  type Operation,
+  type Operations,
+  PEER,
+  pinOptions,
+  UNDER_GC
+} from './operation.ts'
 import { peerOperations } from './peers.ts'
-import { pinOperations } from './pins.ts'
+import { pinOperations, upload } from './pins.ts'
 import { undoOperations } from './undo.ts'
 
 /** A collection of this many small blocks takes longer than a step. */
@@ -128,6 +140,37 @@ export const overlapOperations: Operations = {
       entry.claim('operator', claim)
       entry.store(ALL)
       return true
+    }
+  },
+
+  /** Small uploads that reach one peer at the same time, and so travel as a group. One of them is sent twice. */
+  'add-together': {
+    usesClaims: true,
+    args: { at: PEER },
+    options: { ...COPIES, ...UNDER_GC },
+    async run(world, args) {
+      const entries = await Array.fromAsync(Object.keys(SMALL), (name) => world.entry(name))
+      const { options, claim } = pinOptions(world, args)
+      // The step has one answer for all uploads, so none of them may have a reason to be refused.
+      if (entries.some((entry) => entry.mayBePinned || entry.isOwned || lacksPeers(world, entry, claim))) return false
+      const client = world.cluster.client(args.at)
+      const sent = [...entries, entries.at(-1)!]
+      await world.request(false, () => allEnded(sent.map((entry) => upload(client, entry, options))))
+      for (const entry of entries) {
+        entry.claim('operator', claim)
+        entry.store(ALL)
+      }
+      return true
+    }
+  },
+
+  /** Removes what `add-together` has added, so that it applies again. */
+  'rm-small': {
+    usesClaims: true,
+    async run(world) {
+      const added = world.entries.filter(({ item, claims }) => item.name in SMALL && claims.size > 0)
+      for (const { item } of added) await pinOperations.rm!.run(world, { item: item.name })
+      return added.length > 0
     }
   },
 

@@ -15,7 +15,7 @@ import type { Content, Tree } from '../tree.ts'
 import { canChange, clientFor, followTree, isOnRunningPeers, minimumOf } from '../trees.ts'
 import { demandNow, type World } from '../world.ts'
 import { faultOperations } from './faults.ts'
-import { COPIES, FLAG, FULL, ITEM, type Operation, type Operations, PEER, UNDER_GC } from './operation.ts'
+import { allEnded, COPIES, FLAG, FULL, ITEM, type Operation, type Operations, PEER, UNDER_GC } from './operation.ts'
 import { setLimits } from './owners.ts'
 import { pinOperations } from './pins.ts'
 
@@ -134,6 +134,24 @@ export const treeOperations: Operations = {
       }
     }
   ),
+
+  /** Writes that share a batch. Most of them create a file, and one in their middle may overwrite one. */
+  'tree-write-together': ofTree({ args: { path: PATH } }, (world, tree, { path = '/p' }) => {
+    // A quota could refuse only some of the writes.
+    if (tree.contents.get(path)?.has('') === false || world.owners.get(tree.owner ?? '')?.quotaBytes) return undefined
+    const writes = Array.from({ length: 6 }, (_, at) => ({
+      to: at === 3 ? path : `/many/${world.treeChanges}`,
+      data: fresh(world)
+    }))
+    const options = { create: true, parents: true, truncate: true }
+    return {
+      bytes: writes.reduce((sum, { data }) => sum + data.length, 0),
+      send: (files) => allEnded(writes.map(({ to, data }) => files.write(to, data, options))),
+      apply() {
+        for (const { to, data } of writes) tree.put(to, new Map([['', data]]))
+      }
+    }
+  }),
 
   /** Copies an item that the cluster has, usually as a pin. */
   'tree-cp': ofTree({ args: { item: ITEM, path: PATH } }, async (world, tree, { path = '/p', item }) => {

@@ -5,6 +5,7 @@ import type { AddedOutput } from '@quorate/client'
 import { real } from '../../platform/disk.ts'
 import { cacheOf } from '../../platform/page-cache.ts'
 import { machineOf } from '../../platform/simulate.ts'
+import { SMALL } from '../items.ts'
 import type { Entry } from '../model.ts'
 import type { Peer } from '../peer.ts'
 import type { Step } from '../script.ts'
@@ -50,23 +51,25 @@ export async function claimsOf(
   { name, args }: Step
 ): Promise<((it: Acknowledgement) => void) | undefined> {
   if (world.harmed.size > 0) return undefined
-  if (/^(?:sync|tree-(?:write|cp|mv|rm|restore|purge))$/.test(name)) {
+  if (/^(?:sync|tree-(?:write|write-together|cp|mv|rm|restore|purge))$/.test(name)) {
     const before = world.trees.get(args['tree-of'])?.roots ?? []
     return (given) => {
       const tree = world.tree(args['tree-of'])
       for (const root of tree.roots) if (!before.includes(root)) checkCopies(root, minimumOf(world, tree.copies), given)
     }
   }
-  if (!['add', 'add-slowly', 'owner-add', 'publish'].includes(name)) return undefined
-  const entry = await world.entry(args.item)
+  if (!['add', 'add-slowly', 'add-together', 'owner-add', 'publish'].includes(name)) return undefined
+  const isGroup = name === 'add-together'
+  const entries = await Array.fromAsync(isGroup ? Object.keys(SMALL) : [args.item], (item) => world.entry(item))
   // Without `copies`, a new pin is for all peers. A pin that exists keeps its own minimum, and an owner may have a limit.
-  const isUsual = !entry.mayBePinned && !entry.isOwned && name !== 'owner-add'
+  const isUsual = !entries.some((entry) => entry.mayBePinned || entry.isOwned) && name !== 'owner-add'
   const usual = isUsual ? Math.floor(world.cluster.takers.length / 2) + 1 : 1
   const asked = args.local ? 1 : args.copies && !args['no-pin'] ? Number.parseInt(args.copies, 10) : usual
   return (given) => {
     // An owner's upload that exceeds its quota is answered with false.
     if (given.answer === false) return
-    const added = (Array.isArray(given.answer) ? given.answer.at(-1) : given.answer) as AddedOutput
-    checkCopies(entry, added?.shortfall?.copies ?? asked, given)
+    const lines = [given.answer].flat() as AddedOutput[]
+    for (const [at, entry] of entries.entries())
+      checkCopies(entry, lines.at(isGroup ? at : -1)?.shortfall?.copies ?? asked, given)
   }
 }

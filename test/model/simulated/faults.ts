@@ -73,9 +73,9 @@ const SPACE_CHECK_MS = 2000
 
 /** The steps that get faults. The others stop or replace peers themselves, or depend on their own timing. */
 const TARGETS =
-  /^(?:add|add-no-pin|pin|rm|gc|replace|restore|purge|publish|owner-add|sync|tree-(?:write|cp|mv|rm|purge))$/
+  /^(?:add|add-together|add-no-pin|pin|rm|gc|replace|restore|purge|publish|owner-add|sync|tree-(?:write|write-together|cp|mv|rm|purge))$/
 /** The steps that a caller may simply repeat if it does not know their outcome. */
-const REPEATABLE = ['add', 'add-no-pin', 'pin', 'gc', 'purge', 'owner-add', 'publish']
+const REPEATABLE = ['add', 'add-together', 'add-no-pin', 'pin', 'gc', 'purge', 'owner-add', 'publish']
 /** The steps whose request is refused if it has succeeded before. */
 const REFUSED_IF_DONE = ['rm', 'tree-cp', 'tree-mv', 'tree-rm']
 

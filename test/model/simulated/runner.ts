@@ -2,7 +2,7 @@
 
 import { freeEndedSimulations } from '../../platform/memory.ts'
 import { simulate } from '../../platform/simulate.ts'
-import { INPUTS, learnItems, UNFETCHABLE, unknownItems, VERSIONS } from '../items.ts'
+import { INPUTS, learnItems, SMALL, UNFETCHABLE, unknownItems, VERSIONS } from '../items.ts'
 import { type Result, Runner } from '../runner.ts'
 import type { Script } from '../script.ts'
 import { amidFaults } from './faults.ts'
@@ -24,7 +24,7 @@ export class SimulatedRunner {
   async run(script: Script): Promise<Result & { readonly trace: string }> {
     // Otherwise the first sequence that needs an item would take another course than its replay.
     const words = script.flatMap(({ args }) => Object.values(args).map(String))
-    const unknown = unknownItems([...Object.keys({ ...INPUTS, ...VERSIONS }), UNFETCHABLE, ...words])
+    const unknown = unknownItems([...Object.keys({ ...INPUTS, ...VERSIONS, ...SMALL }), UNFETCHABLE, ...words])
     if (unknown.length > 0) await simulate(0, () => learnItems(unknown))
     const run = () => new Runner(this.#patienceMs, this.#trace, PLATFORM).run(script)
     const { value, trace } = await simulate(Number(script[0]?.args.seed ?? 0), run)
