@@ -147,7 +147,7 @@ export class Difference {
         throw new BadRequestError(`the block ${cid} is neither raw nor valid DAG-PB`)
       for (const link of linksOf(node)) await this.#link(link)
       if (!this.#fresh.addBytes(cid.bytes)) throw new BadRequestError(`the block ${cid} was sent twice`)
-      yield { cid: cidText(cid), packedCid: packCid(cid), bytes, isHashed: true }
+      yield { cid: cidText(cid), packedCid: packCid(cid), bytes, isHashed: true, isTransferable: true }
     }
     if (root === undefined) return void this.root
     await this.#link(parseCid(root).bytes)
