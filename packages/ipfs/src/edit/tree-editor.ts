@@ -110,13 +110,17 @@ export class TreeEditor {
     return await replacedEntries(this.#context.blocks, linkTo(older, 0), linkTo(newer, 0))
   }
 
-  /** Returns the format in which to import the data of a write. @throws {TreeEditError} if the write cannot succeed */
-  async writeFormat(options: WriteOptions): Promise<WriteFormat> {
+  /**
+   * Returns the format in which to import the data of a write, and whether the write would create its file.
+   *
+   * @throws {TreeEditError} if the write cannot succeed
+   */
+  async writeFormat(options: WriteOptions): Promise<WriteFormat & { readonly isNew: boolean }> {
     await this.#begin()
-    const { file } = await this.#fileToWrite(options)
+    const { file, slot } = await this.#fileToWrite(options)
     checkOffset(file, options)
     const rawLeaves = file.type === 'bytes' || hasRawLeaves(file, options)
-    return { cidVersion: file.format.version, hash: file.format.hash.name, rawLeaves }
+    return { cidVersion: file.format.version, hash: file.format.hash.name, rawLeaves, isNew: slot === undefined }
   }
 
   /**

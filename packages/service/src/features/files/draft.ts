@@ -36,6 +36,11 @@ export async function openDraft(
   let mayReadDenied = true
   /** The roots after the last change that has succeeded. Undefined before the first one. */
   let roots: { readonly files: CidString; readonly removed: CidString } | undefined
+  /** Whether files have been created since `roots` was computed. */
+  let hasCreated = false
+  /** The change that was imported last, if it does nothing but create a file. */
+  let creation: Change | undefined
+  let wasReopened = false
   const storedRoot = current?.root ?? EMPTY_FOLDER
   const imported = new Map<CidString, Uint8Array>()
   let files = openEditor(
@@ -56,6 +61,8 @@ export async function openDraft(
   async function startOf(lostRoots: readonly CidString[]): Promise<NonNullable<typeof roots>> {
     await Promise.all(lostRoots.map((cid) => confirmLost(connector, cid, signal)))
     const unlessLost = (cid: CidString): CidString => (lostRoots.includes(cid) ? EMPTY_FOLDER : cid)
+    if (hasCreated) roots = { ...roots!, files: await rootOf(files) }
+    hasCreated = false
     const isOuterLost = lostRoots.some((cid) => cid === current?.outer)
     if (roots === undefined && !isOuterLost) storedRemoved ??= removedRootOf(files, current?.outer)
     const start = roots ?? { files: storedRoot, removed: isOuterLost ? EMPTY_FOLDER : await storedRemoved! }
@@ -83,7 +90,9 @@ export async function openDraft(
   }
 
   function reopen(at: NonNullable<typeof roots>): void {
-    files = files.fork(at.files)
+    // The first editor is kept if possible, because an import may have decoded the folders in it already.
+    if (wasReopened || at.files !== storedRoot) files = files.fork(at.files)
+    wasReopened = true
     removed = forkRemoved(files, at.removed)
   }
 
@@ -128,7 +137,7 @@ export async function openDraft(
       if (small === undefined) return { change, content }
       const { base64, ...options } = small
       mayReadDenied = false
-      const format = await files.writeFormat(options).finally(() => {
+      const { isNew, ...format } = await files.writeFormat(options).finally(() => {
         mayReadDenied = true
       })
       const source = ReadableStream.from([Buffer.from(base64, 'base64')])
@@ -138,10 +147,19 @@ export async function openDraft(
         content.push({ cid, bytes, isHashed: true })
       })
       const edits: TreeEdit[] = [{ ...options, op: 'write', data }, ...(change.edits ?? [])]
-      return { change: { ...change, edits, arrivedBytes: data.dagBytes }, content }
+      const whole = { ...change, edits, arrivedBytes: data.dagBytes }
+      const isAlone = edits.length === 1 && (change.removed ?? change.from ?? change.synced) === undefined
+      creation = isNew && isAlone ? whole : undefined
+      return { change: whole, content }
     },
 
     async apply(whole, batch) {
+      // A new file always alters the tree and replaces nothing, so its folders need not be encoded to find that out.
+      if (whole === creation && roots !== undefined) {
+        await edit(whole, batch)
+        hasCreated = true
+        return true
+      }
       const { change, lostRoots } = splitLostRoots(whole)
       const before = await (change.from === undefined ? startOf(lostRoots) : startAt(change.from))
       const hasLost = lostRoots.length > 0 || change.from !== undefined

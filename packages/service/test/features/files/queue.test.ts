@@ -186,6 +186,32 @@ describe('the queue of a tree', () => {
     assert.ok(!Buffer.concat([...cluster.blocks.values()]).includes('refused'))
   })
 
+  it('gives new files among other changes the same results in one batch as one by one', async (context) => {
+    const write = (path: string, text = path, more = {}): Change => ({
+      small: { path, create: true, parents: true, truncate: true, base64: btoa(text), ...more }
+    })
+    const others: Change[] = [
+      mkdir('/d'),
+      write('/d/0'),
+      write('/d/0', 'another text'),
+      write('/refused/file', 'text', { ifCid: EMPTY_FOLDER }),
+      { ...write('/half'), edits: [{ op: 'rm', path: '/missing' }] },
+      { ...write('/undone'), edits: [{ op: 'rm', path: '/undone' }] },
+      { edits: [{ op: 'mv', from: '/d', path: '/moved' }] }
+    ]
+    const changes = [...others.flatMap((other, at) => [write(`/d/${at}`), write(`/e/${at}`), other]), write('/last')]
+    const [together, alone] = [new Cluster(context), new Cluster(context)]
+    const sendTo = (cluster: Cluster) => (change: Change) =>
+      cluster.send(change).then(
+        ({ isCommitted }) => isCommitted,
+        ({ code }) => code
+      )
+    assert.deepEqual(await Promise.all(changes.map(sendTo(together))), await Array.fromAsync(changes, sendTo(alone)))
+    assert.deepEqual(together.log, ['stage', 'switch'])
+    assert.equal(together.tree.current!.root, alone.tree.current!.root)
+    assert.deepEqual(await together.names(), ['e', 'last', 'moved'])
+  })
+
   for (const step of ['store', 'stage', 'copies', 'measure', 'switch'] as const)
     it(`changes nothing if the step "${step}" fails, and judges the dependent changes again`, async (context) => {
       const cluster = new Cluster(context)
