@@ -12,7 +12,7 @@
 
 import { hash } from 'node:crypto'
 import { DAG_PB, PbNode, RAW, unpackCid } from '@quorate/backup/blocks'
-import { errorCode } from '@quorate/base'
+import { errorCode, freeBytes } from '@quorate/base'
 import { formatBytes } from '@quorate/base/format-bytes'
 import {
   ApiError,
@@ -205,7 +205,8 @@ export class Difference {
         await this.#replace(some, some.map(packText), options)
       } else {
         const leaves = this.#upTo(Math.min(this.#limit, Math.max(partBytes, this.sentBytes / 4)))
-        this.#ahead.splice(0, await this.#replace([], [], options, leaves))
+        const count = await this.#replace([], [], options, leaves)
+        for (const { bytes } of this.#ahead.splice(0, count)) freeBytes(bytes)
       }
     } catch (error) {
       if (!(error instanceof ApiError && NO_PARTS.includes(error.code)) || error.reason === 'starting') throw error

@@ -82,6 +82,8 @@ export class LocalFolder {
   readonly #encoded = new Map<Folder, FolderBlocks>()
   /** The paths of the files whose CIDs must not be cached. */
   readonly #unsettled = new Set<string>()
+  /** All files share this buffer. They are read one at a time, and the encoder copies their bytes into its blocks. */
+  readonly #firstPiece = Buffer.allocUnsafe(READ_BYTES)
   #hasNews = false
   #turnAtMs = 0
 
@@ -322,7 +324,8 @@ export class LocalFolder {
   /** Reads a file to its end. `size` only chooses the buffers, because the file may be growing or shrinking. */
   async *#pieces(size: number, read: (buffer: Buffer) => number, put: Put | undefined): AsyncGenerator<Uint8Array> {
     for (let left = size; ; ) {
-      const buffer = Buffer.allocUnsafe(left < 0 ? READ_BYTES : Math.min(left + 1, READ_BYTES))
+      const buffer =
+        left === size ? this.#firstPiece : Buffer.allocUnsafe(left < 0 ? READ_BYTES : Math.min(left + 1, READ_BYTES))
       const count = read(buffer)
       if (count === 0) return
       left -= count
