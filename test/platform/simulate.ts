@@ -126,6 +126,13 @@ export async function simulate<T>(
 /** Returns the machine of a daemon. Its fields inject faults. */
 export const machineOf = ({ folder }: { readonly folder: string }): Machine => kernel.machine(folder)
 
+/** Gives the machines a round trip of 80 ms, and lets the time pass in which their peers measure it. */
+export async function moveApart(daemons: readonly { readonly folder: string }[]): Promise<void> {
+  const near = daemons.map(machineOf).filter(({ latencyMs }) => latencyMs < 20)
+  for (const machine of near) machine.latencyMs = 20
+  if (near.length > 0) await new Promise((resolve) => setTimeout(resolve, 35_000))
+}
+
 /**
  * Cuts the power of machines at the same moment. Their processes end without a word to anybody, and their disks lose
  * writes that were not synced. A machine is on again when a process is started on it.

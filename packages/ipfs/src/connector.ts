@@ -59,6 +59,11 @@ export interface IpfsPinOptions extends AbortOptions {
    */
   readonly blocks?: readonly IpfsBlock[] | undefined
   /**
+   * Only for the embedded node: makes the DAG complete and durable, but writes no pin. The caller must keep later
+   * garbage collections from deleting it.
+   */
+  readonly isOnlyCopy?: boolean | undefined
+  /**
    * Called when the pin makes progress. Pinning has no timeout of its own, so the caller must cancel a pin that has
    * stalled.
    */

@@ -3,6 +3,8 @@
  *
  * - `amid=FAULT victim=PEER after=MS for=MS`: the fault hits one peer while the step runs, and ends by itself.
  * - `blackout`: all machines lose power at the moment when the step's request is acknowledged.
+ *
+ * With the option `far` of the cluster, its peers are 80 ms apart, so that small writes get early copies.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
@@ -10,7 +12,7 @@ import { ApiError } from '@quorate/client'
 import { absentCid } from '../../e2e/support/content.ts'
 import { Random } from '../../nemesis/random.ts'
 import type { Machine } from '../../platform/machine.ts'
-import { cutPower, machineOf } from '../../platform/simulate.ts'
+import { cutPower, machineOf, moveApart } from '../../platform/simulate.ts'
 import { pathOf } from '../operations/names.ts'
 import { setLimits } from '../operations/owners.ts'
 import type { Peer } from '../peer.ts'
@@ -94,7 +96,7 @@ export function withFaults([setup, ...steps]: Script, seed: number): Script {
     return { amid: random.pick(kinds), victim: String(1 + random.below(3)), after, for: length }
   }
   return [
-    { name: 'cluster', args: { ...setup!.args, seed: String(seed) } },
+    { name: 'cluster', args: { ...setup!.args, ...(seed % 12 === 2 && { far: 'yes' }), seed: String(seed) } },
     ...steps.map((step) => ({ ...step, args: { ...step.args, ...faultOf(step) } }))
   ]
 }
@@ -177,6 +179,7 @@ export async function amidFaults(world: World, step: Step, run: () => Promise<bo
   const { cluster } = world
   const { name, args } = step
   if (args.amid !== undefined && FAULTS[args.amid] === undefined) throw new Error(`There is no fault "${args.amid}"`)
+  if (cluster.setup.far) await moveApart(cluster.members.map(({ daemon }) => daemon))
   if (!cluster.isWhole || world.takedown !== undefined) return await run()
   // The fault is meant for the step's own request, which comes after the creation of its owner or name.
   const owner = args['tree-of'] ?? (name === 'owner-add' ? (args.owner ?? 'x') : undefined)

@@ -45,6 +45,7 @@ export interface NodePinOptions extends TableHint {
   /** Set by `pinSmall`. The pin then fails if the DAG is large, or if the sources do not deliver a block at once. */
   readonly isSmall?: boolean
   readonly blocks?: readonly IpfsBlock[] | undefined
+  readonly isOnlyCopy?: boolean | undefined
 }
 
 export interface PinnerComponents {
@@ -92,8 +93,9 @@ export class Pinner {
     assertHashKnown(cid)
     if (options.mode === 'recursive') assertCodecKnown(cid)
     // If the CID is already pinned, its DAG need not be walked again. The exception is when the store has lost blocks
-    // and has not yet found out which pins needed them, because this pin could be one of those.
-    if (!blocks.hasLoss && pins.get(cid) === options.mode) {
+    // and has not yet found out which pins needed them, because this pin could be one of those. A copy without a pin
+    // cannot rely on a pin either, which may be about to end.
+    if (!blocks.hasLoss && !options.isOnlyCopy && pins.get(cid) === options.mode) {
       // An earlier `unpin` of this CID may have been interrupted while its deletion was still waiting to be written.
       // Wait for all pending writes, and then check that the pin still exists.
       await blocks.commit().catch(() => undefined)
@@ -197,19 +199,19 @@ export class Pinner {
       const write = (changes: readonly Change[]): Promise<void> => {
         // The blocks of a cancelled version are announced too, because the next version will skip them.
         this.#parts.onFetched(pin, added)
-        isWritten = !wanted.aborted
+        isWritten = !wanted.aborted && !options.isOnlyCopy
         // A direct pin replaces a recursive one.
         if (pin.mode === 'direct') this.#beforeEnd(cid)
         return isWritten ? pins.put(cid, pin.mode, since, bytes, changes) : blocks.commit(changes, since)
       }
       await (move === undefined ? write([]) : move.finish(write))
     })
-    if (!isWritten) return
+    if (!isWritten && !options.isOnlyCopy) return
     // When the store loses a block, it checks all stored pins for completeness. A pin that is still being fetched is
     // not stored yet, so that check misses it. If a block was lost during the fetch, this pin is therefore checked
     // here.
     if (blocks.losses !== losses && !(await isComplete(blocks, pin, this.#parts.stopped))) {
-      await pins.markIncomplete(cid)
+      if (isWritten) await pins.markIncomplete(cid)
       throw new IpfsRequestError(`a block of ${cid} was lost on this disk while it was being pinned`, 'corrupt')
     }
   }

@@ -92,8 +92,11 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     setEmbedder(embedder) {
       thread.embedder = embedder
     },
-    pin: (cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom, blocks, signal, onProgress }) =>
-      thread.call('pin', [cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom, blocks }], {
+    pin: (
+      cid,
+      { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom, blocks, isOnlyCopy, signal, onProgress }
+    ) =>
+      thread.call('pin', [cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom, blocks, isOnlyCopy }], {
         signal,
         onProgress
       }),

@@ -3,13 +3,14 @@
  * peers. Called by `holder.ts`.
  */
 
-import { type AbortOptions, errorCode } from '@quorate/base'
+import { type AbortOptions, Deadline, errorCode } from '@quorate/base'
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
 import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
 import { clusterClock, type Members, type Pins, type TrashEntry } from '@quorate/ports'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_ROOTS } from '../../cluster/rpc/schemas.ts'
+import { type ConfirmedPinset, EARLY_COPY_MS } from '../../pins/placement/confirmed-pinset.ts'
 import type { HandOverComponents } from '../../pins/placement/hand-over.ts'
 import { covers } from '../../pins/tracker/decide.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
@@ -27,6 +28,7 @@ export interface CopyCallsComponents {
   readonly members: Members
   readonly pins: Pick<Pins, 'refresh'>
   readonly connector: IpfsConnector
+  readonly confirmed: ConfirmedPinset
   readonly tracker: () => LocalPinTracker
   readonly storingOf: (peer: PeerIdString) => StoringCopies | undefined
   /** Lists all entries of the trash. Undefined on a client. */
@@ -43,7 +45,20 @@ export function connectCopyCalls(parts: CopyCallsComponents): AllCopyCalls {
     return await tracker().check(request, caller !== id && storingOf(caller) !== undefined, options)
   }
   rpc.handle(rpcMethods.tracker.check, (request, { peer, signal }) => check(peer, request, { signal }))
-  rpc.handle(rpcMethods.tracker.offer, async (offer) => (await tracker().offer([offer]))[0] === true)
+  rpc.handle(rpcMethods.tracker.offer, async ({ cid, blocks, earlyAs }, { peer, signal }) => {
+    const isOfServer = (): boolean => parts.members.list().some((one) => one.id === peer && one.role === 'server')
+    const isEarly = earlyAs && connector.embedded && isOfServer()
+    const answers = tracker().offer([{ cid, blocks: isEarly ? [] : blocks }])
+    const isPinned = answers.then(([answer]) => answer === true)
+    if (!isEarly) return await isPinned
+    parts.confirmed.noteEarlyCopy(isPinned)
+    using deadline = new Deadline(EARLY_COPY_MS, signal)
+    const copy = { mode: 'recursive', lineage: earlyAs, blocks, isOnlyCopy: true, signal: deadline.signal } as const
+    return await connector.pin(cid, copy).then(
+      () => true,
+      () => isPinned
+    )
+  })
   rpc.handleStream(
     rpcMethods.tracker.offers,
     async function* ({ offers }) {

@@ -3,13 +3,13 @@
  * deleted.
  */
 
-import type { AbortOptions } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, StoringCopies } from '@quorate/client/api'
 import { parseCid } from '@quorate/ipfs/dag'
 import type { Pins, Retention } from '@quorate/ports'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { OpenFeatures } from '../../features/feature.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
+import { ConfirmedPinset } from '../../pins/placement/confirmed-pinset.ts'
 import {
   type CopiesConfirmedComponents,
   reasonToAwaitCheck,
@@ -40,14 +40,11 @@ export function createHolder(
   const { id, rpc } = network
   const { clusterId, members, pins, trash, holdsPins } = sources
   const storingOf = (peer: PeerIdString): StoringCopies | undefined => storingIn(network, peer)
-  let isCaughtUp = false
-  const caughtUp = async (options: AbortOptions): Promise<void> => {
-    if (!isCaughtUp) await pins.refresh('linearizable', options)
-    isCaughtUp = true
-  }
+  const confirmed = new ConfirmedPinset(pins)
+  const { caughtUp } = confirmed
   const folders = folderLayout(config.folder)
   const { lookUp } = trash
-  const calls = connectCopyCalls({ ...sources, id, rpc, connector, storingOf, tracker: () => tracker })
+  const calls = connectCopyCalls({ ...sources, id, rpc, connector, storingOf, confirmed, tracker: () => tracker })
   const sizeOf: CopiesConfirmedComponents['sizeOf'] = async (pin, options) => {
     const request = { pins: [{ cid: pin.cid, mode: pin.mode }] }
     for (const peer of stayingPeers(members, id).filter((peer) => concerns(pin, peer))) {

@@ -273,7 +273,8 @@ const smallUpload = z
   .refine((blocks) => sizeOfBlocks(blocks) <= SMALL_UPLOAD.bytes, {
     error: `the blocks have more than ${SMALL_UPLOAD.bytes} bytes`
   })
-export const offer = z.object({ cid, blocks: smallUpload })
+/** `earlyAs` asks for an early copy, and names its lineage. Peers up to release 0.20.2 ignore it. */
+export const offer = z.object({ cid, blocks: smallUpload, earlyAs: z.enum(['files', 'outer']).optional() })
 /** The limits of the offers that share one call. */
 export const OFFER_GROUP = { maxItems: 32, maxBytes: 256 * 1024 } as const
 export const offers = z

@@ -13,6 +13,7 @@ import type { PinTracker } from '@quorate/ports'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { OFFER_GROUP } from '../../cluster/rpc/schemas.ts'
+import { EARLY_COPY_MS } from '../../pins/placement/confirmed-pinset.ts'
 import { STATUS_TIMEOUT_MS } from '../../pins/status/global-status.ts'
 
 /**
@@ -25,12 +26,20 @@ const ANSWER_MS = 250
 /** Limits the whole call for a group. Its timeout only limits silence, which a holder could fill with empty frames. */
 const GROUP_CALL_MS = 30_000
 
-type Answers = ReadonlyMap<PeerIdString, Promise<boolean>>
+/** An early copy saves a round trip but costs a further sync, so it pays only if a holder is this far away. */
+const FAR_MS = 30
+
+interface Answers {
+  readonly byPeer: ReadonlyMap<PeerIdString, Promise<boolean>>
+  /** The answers count only for a pin that is committed before this `performance.now()`. */
+  readonly validUntilMs: number
+}
 
 interface Upload {
   readonly cid: CidString
   readonly blocks: readonly IpfsBlock[]
   readonly holders: readonly PeerIdString[]
+  readonly earlyAs?: 'files' | 'outer' | undefined
 }
 
 export class Offers {
@@ -52,11 +61,18 @@ export class Offers {
   /**
    * Sends the blocks to the holders, before the pin of `cid` is committed. Dispose of the result when the upload ends.
    *
+   * @param lineage - for a version of the operators' tree. Distant holders then answer before they get its pin
    * @returns undefined, without sending anything, if too many bytes are already on their way to one of the holders,
    *   or if `send_bandwidth` is set
    */
-  send(cid: CidString, blocks: readonly IpfsBlock[], holders: readonly PeerIdString[]): Disposable | undefined {
-    const upload = { cid, blocks, holders }
+  send(
+    cid: CidString,
+    blocks: readonly IpfsBlock[],
+    holders: readonly PeerIdString[],
+    lineage?: Upload['earlyAs']
+  ): Disposable | undefined {
+    const isFar = lineage && holders.some((peer) => this.#parts.rpc.roundTripMs(peer) >= FAR_MS)
+    const upload = { cid, blocks, holders, earlyAs: isFar ? lineage : undefined }
     return this.#sendAll([upload]).get(upload)
   }
 
@@ -76,6 +92,7 @@ export class Offers {
   }
 
   #sendAll(uploads: readonly Upload[]): ReadonlyMap<Upload, Disposable> {
+    const sentAtMs = performance.now()
     // The IPFS node obeys the limit when it pushes the blocks instead.
     const sent = sendLimit.isOn ? [] : uploads.filter((upload) => this.#reserve(upload))
     const answers = new Map(sent.map((upload) => [upload, new Map<PeerIdString, Promise<boolean>>()]))
@@ -85,7 +102,7 @@ export class Offers {
       const isPinned = async (at: number): Promise<boolean> => (await asking)[at] === true
       for (const [at, upload] of own.entries()) answers.get(upload)!.set(peer, isPinned(at))
     }
-    return new Map(sent.map((upload) => [upload, this.#remember(upload.cid, answers.get(upload)!)]))
+    return new Map(sent.map((upload) => [upload, this.#remember(upload, answers.get(upload)!, sentAtMs)]))
   }
 
   #reserve({ blocks, holders }: Upload): boolean {
@@ -95,7 +112,8 @@ export class Offers {
     return true
   }
 
-  #remember(cid: CidString, answers: Answers): Disposable {
+  #remember({ cid, earlyAs }: Upload, byPeer: Answers['byPeer'], sentAtMs: number): Disposable {
+    const answers = { byPeer, validUntilMs: earlyAs ? sentAtMs + EARLY_COPY_MS : Number.POSITIVE_INFINITY }
     this.#answers.set(cid, answers)
     return { [Symbol.dispose]: () => void (this.#answers.get(cid) === answers && this.#answers.delete(cid)) }
   }
@@ -107,7 +125,11 @@ export class Offers {
     using reserved = new DisposableStack()
     const size = sizeOfBlocks(uploads.flatMap(({ blocks }) => blocks))
     reserved.defer(() => this.#count(peer, -size))
-    const offers = uploads.map(({ cid, blocks }) => ({ cid, blocks: blocks.map(({ cid, bytes }) => ({ cid, bytes })) }))
+    const offers = uploads.map(({ cid, blocks, earlyAs }) => ({
+      cid,
+      blocks: blocks.map(({ cid, bytes }) => ({ cid, bytes })),
+      ...(earlyAs && { earlyAs })
+    }))
     const call = { timeoutMs: STATUS_TIMEOUT_MS }
     if (offers.length === 1) return [await rpc.call(peer, rpcMethods.tracker.offer, offers[0]!, call)]
     const rows: boolean[][] = []
@@ -121,7 +143,7 @@ export class Offers {
   }
 
   /**
-   * Waits until `count` of the holders have answered that they have pinned the offered content.
+   * Waits until `count` of the holders have answered that they have the offered content. Call it after the commit.
    *
    * @returns those holders, or undefined if the content was not offered, or if too few have answered so in time
    */
@@ -130,7 +152,9 @@ export class Offers {
     holders: readonly PeerIdString[],
     count: number
   ): Promise<PeerIdString[] | undefined> {
-    const asked = [...(this.#answers.get(cid) ?? [])].filter(([peer]) => holders.includes(peer))
+    const answers = this.#answers.get(cid)
+    if (answers === undefined || performance.now() > answers.validUntilMs) return undefined
+    const asked = [...answers.byPeer].filter(([peer]) => holders.includes(peer))
     if (asked.length < Math.max(1, count)) return undefined
     const { promise, resolve } = Promise.withResolvers<PeerIdString[] | undefined>()
     const timer = setTimeout(() => resolve(undefined), ANSWER_MS)

@@ -5,6 +5,7 @@ import { ApiError, type CidString, defaultPinOptions, type PeerIdString } from '
 import { type BlockCopies, type IpfsBlock, type IpfsConnector, SMALL_UPLOAD, sizeOfBlocks } from '@quorate/ipfs'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { preparePin } from '../../pins/requests/pin-request.ts'
+import type { TreeRoots } from '../../state/stored-tree.ts'
 import type { PeerParts } from '../feature.ts'
 import type { Placement } from './calls.ts'
 
@@ -49,21 +50,24 @@ export async function sendBlocks(
   }
 }
 
+export interface VersionCall extends AbortOptions {
+  readonly isRemoval: boolean
+  readonly newRoots: readonly CidString[]
+  readonly early: TreeRoots | undefined
+}
+
 /**
  * Like `sendBlocks`, for the blocks of a version that is about to be staged. If they are few, they travel as an offer
  * (`content/upload/offers.ts`), for which the staging need not wait.
  *
- * @param call - `newRoots` are the roots that the holders will have to pin
+ * @param call - `newRoots` are the roots that the holders will have to pin. With `early`, which has all roots of the
+ *   version, they may make early copies
  */
 export async function sendVersion(
   peer: Pick<PeerParts, 'id' | 'members' | 'ipfsNodeOf' | 'connector' | 'copies'>,
   blocks: readonly IpfsBlock[],
   placement: Placement,
-  {
-    newRoots,
-    isRemoval,
-    ...call
-  }: AbortOptions & { readonly isRemoval: boolean; readonly newRoots: readonly CidString[] }
+  { newRoots, early, isRemoval, ...call }: VersionCall
 ): Promise<{ release(): void }> {
   const { members, connector, copies } = peer
   const [first, second] = newRoots
@@ -72,8 +76,10 @@ export async function sendVersion(
     .list()
     .flatMap(({ id, status }) => (status === 'alive' && placement.holders.includes(id) ? id : []))
   using open = new DisposableStack()
-  if (isSmall && !isRemoval && connector.embedded && first && open.use(copies.offers.send(first, blocks, alive))) {
-    if (second !== undefined) open.use(copies.offers.send(second, [], alive))
+  const offer = (cid: CidString, some: readonly IpfsBlock[]) =>
+    open.use(copies.offers.send(cid, some, alive, early && (cid === early.root ? 'files' : 'outer')))
+  if (isSmall && !isRemoval && connector.embedded && first && offer(first, blocks)) {
+    if (second !== undefined) offer(second, [])
     try {
       const shared = blocks.map((block) => ({ ...block, isTransferable: false }))
       open.adopt(await connector.putBlocks(ReadableStream.from(shared), call), (held) => held.release())

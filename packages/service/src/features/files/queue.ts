@@ -28,7 +28,7 @@ import {
 import { switchLimits } from '../../state/tree-ops.ts'
 import type { Placement } from './calls.ts'
 import { type Change, type ChangeRequest, decodeChange, refusalFor, unknownOutcome, type Verdict } from './change.ts'
-import { MissingCopiesError } from './copies.ts'
+import { MissingCopiesError, type VersionCall } from './copies.ts'
 import type { TreeHolders } from './holders.ts'
 import { type LostFile, LostFilesError, removalsOf, unlessLost } from './lost-files.ts'
 import type { PurgedEntry } from './purged-files.ts'
@@ -72,11 +72,7 @@ export interface TreeQueueComponents {
   /** @throws if the change brings in content that is denied */
   readonly refuseDenied: (change: Change) => void
   /** Stores blocks and sends them to the holders, as `sendVersion` in `copies.ts` describes. */
-  readonly store: (
-    blocks: readonly IpfsBlock[],
-    to: Placement,
-    call: AbortOptions & { readonly isRemoval: boolean; readonly newRoots: readonly CidString[] }
-  ) => Promise<{ release(): void }>
+  readonly store: (blocks: readonly IpfsBlock[], to: Placement, call: VersionCall) => Promise<{ release(): void }>
   /** Commits additions to the list of a tree's purged files. */
   readonly logPurged: (tree: StoredTree, purged: readonly PurgedEntry[], call: AbortOptions) => Promise<unknown>
   /** @throws {MissingCopiesError} */
@@ -431,8 +427,10 @@ export class TreeQueue {
     attempt.placement = placement
     const isRemoval = changing.every(({ change }) => change.isRewrite === true || onlyRemoves(change))
     const newRoots = rootsOf(built).filter((cid) => !rootsOf(tree.current).includes(cid))
+    // The size of an owner's version is read from its pins, so early copies would gain nothing there.
+    const early = tree.id === '' && changing.every(({ sent }) => sent.small) ? built : undefined
     // A caller that leaves does not interrupt this, because blocks without their root could not be found and deleted.
-    const held = await store(blocks, placement, { signal: term, isRemoval, newRoots })
+    const held = await store(blocks, placement, { signal: term, isRemoval, newRoots, early })
     const newBlocks = new Set(blocks.map(({ cid }) => cid))
     return { ...built, builtBytes, content, newBlocks, placement, signal, release: () => held.release() }
   }

@@ -21,7 +21,7 @@ export interface WantedPinsComponents {
   readonly folders: { readonly ipfs: string; readonly imports: string }
   readonly pinset: Pick<PinsetReader, 'list'>
   /**
-   * Resolves once `pinset` reflects all changes that were committed before this peer started.
+   * Resolves once `pinset` names every copy that this peer has confirmed (`confirmed-pinset.ts`).
    *
    * @throws if no leader responds
    */
@@ -78,7 +78,8 @@ async function assertComparable(
   signal: AbortSignal
 ): Promise<void> {
   await caughtUp({ signal }).catch((cause: unknown) => {
-    throw new Error(`no leader has confirmed the pinset since this peer started: ${errorMessage(cause)}`, { cause })
+    const since = 'since this peer started, or since a write to a tree was interrupted'
+    throw new Error(`no leader has confirmed the pinset ${since}: ${errorMessage(cause)}`, { cause })
   })
   if (await isStaged(folders.imports)) throw new Error('the pins of `state import` are not in the cluster yet')
   // Record this cluster in the node's folder. The node uses that record to detect whether it also stores blocks of

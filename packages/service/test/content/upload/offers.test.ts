@@ -1,4 +1,4 @@
-/** Groups of offers to a holder that answers wrongly. */
+/** Offers whose answers are wrong or late. */
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -42,4 +42,18 @@ it('ends a call that a holder keeps open without a row, so that it can get offer
   await turn()
   assert.notEqual(sendMore(), undefined)
   assert.equal(await offers.confirmed('a', HOLDERS, 1), undefined)
+})
+
+it('counts an early copy only if its pin is committed within a second', async (t) => {
+  let nowMs = 0
+  t.mock.method(performance, 'now', () => nowMs)
+  const rpc = { call: async () => true, roundTripMs: () => 80 }
+  const offers = new Offers({ rpc: rpc as unknown as PeerRpc, tracker: { offer: async () => [] } }, 'self')
+  offers.send('early', [], HOLDERS, 'files')
+  offers.send('pinned', [], HOLDERS)
+  const ask = () => Promise.all(['early', 'pinned'].map((cid) => offers.confirmed(cid, HOLDERS, 1)))
+  nowMs = 1000
+  assert.deepEqual(await ask(), [HOLDERS, HOLDERS])
+  nowMs = 1001
+  assert.deepEqual(await ask(), [undefined, HOLDERS])
 })
