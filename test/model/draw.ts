@@ -31,7 +31,7 @@ export function draw(seed: number, setup = drawSetup(seed)): Script {
   const strides = STRIDES.slice(0, random.pick([2, 3, 4, 4, 5]))
   const chosen = [BASICS, ...new Set(strides.map((it) => features[Math.floor(features.length * ((seed * it) % 1))]!))]
   if (seed % SEEDS_PER_SETUP === SEEDS_PER_SETUP - 1) chosen.push(TREES, random.pick(TREE_FEATURES))
-  if (seed % 5 === 0) chosen.push(TOGETHER)
+  if (seed % 7 === 6) chosen.push(TOGETHER)
   const hasVersions = chosen.some((feature) => feature.hasVersions)
   const lists =
     chosen.find(({ items }) => items)?.items ?? (hasVersions ? [['a'], ['a', 'ab'], ['a', 'folder']] : undefined)

@@ -62,7 +62,7 @@ export const TREES: Feature = {
   options: ['offset', 'keep']
 }
 
-/** Every fifth sequence also has this. */
+/** Every seventh sequence also has this. */
 export const TOGETHER: Feature = { operations: ['add-together', 'add-together', 'rm-small', 'tree-write-together'] }
 
 export const TREE_FEATURES: readonly Feature[] = [
