@@ -22,7 +22,16 @@ interface Manifest {
 }
 
 /** What only the tests of a private package use. */
-const FOR_TESTS = ['@types/dns-packet', 'consul', 'fast-check', 'ipfs-unixfs-importer']
+const FOR_TESTS = [
+  '@ipld/car',
+  '@ipld/dag-pb',
+  '@types/dns-packet',
+  'consul',
+  'fast-check',
+  'ipfs-unixfs',
+  'ipfs-unixfs-exporter',
+  'ipfs-unixfs-importer'
+]
 
 const packages = fileURLToPath(new URL('../../packages', import.meta.url))
 const manifests = globSync(join(packages, '*/package.json')).map(
@@ -97,7 +106,6 @@ it('keeps ctl at 14 outside packages, none of which belongs to an IPFS node', ()
     [
       '@chainsafe/libp2p-noise',
       '@ipld/dag-cbor',
-      '@ipld/dag-pb',
       '@libp2p/tcp',
       '@libp2p/yamux',
       '@multiformats/multiaddr',

@@ -4,6 +4,7 @@
  */
 
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { after, before, describe, it } from 'node:test'
 import { inspect } from 'node:util'
 import { crc32 } from 'node:zlib'
@@ -15,6 +16,7 @@ import { Random } from '../nemesis/random.ts'
 import { type Content, makeContent } from './support/content.ts'
 import { DIFFERENCES, type Difference, expectedOutcome } from './support/differences.ts'
 import { type Case, COMMANDS, generate } from './support/generate.ts'
+import { oddFolder } from './support/odd-dags.ts'
 import { agree, type Outcome } from './support/outcomes.ts'
 import { type Call, must, pinsOf, resultOf, send, urlOf } from './support/rpc.ts'
 
@@ -179,4 +181,39 @@ describe('the proxy answers as Kubo does, and leaves the same pins', { skip: wit
     if (OF_CLUSTER.includes(command))
       it(`for ${command}, with Kubo as the connector`, () => compare(command, connected, Math.ceil(CASES / 3) * weight))
   }
+
+  // This comes last, because it leaves the pins of a tree behind.
+  it('for generated DAGs that no importer would write, on every path that reads or edits them', async () => {
+    const { client } = peersByPort.get(embedded)!
+    for (let round = 0; round < CASES / 3; round++) {
+      const random = new Random(crc32(`${SEED} odd ${round}`))
+      const { root, files, car } = oddFolder(random)
+      const ask = async (command: string, args: string[], options = {}, port = embedded) =>
+        String(await must(port, { command, args, options }))
+      for (const port of [kubo, embedded])
+        await must(port, {
+          command: 'dag/import',
+          parts: [{ path: '', content: car }],
+          options: { 'pin-roots': 'false' }
+        })
+      const input = await must(embedded, { command: 'get', args: [root] })
+      assert.equal(String(execFileSync('tar', ['-xO'], { input })), files.map((file) => file.content).join(''))
+      await ask('files/cp', [`/ipfs/${root}`, '/odd'])
+      for (const { name, content: text } of files) {
+        const path = `/ipfs/${root}/${name}`
+        const range = { offset: String(text.length >> 1), length: String(random.pick([1, 5, 400])) }
+        assert.equal(await ask('cat', [path], {}, kubo), text)
+        assert.equal(await ask('cat', [path], range), await ask('cat', [path], range, kubo))
+        assert.deepEqual(
+          JSON.parse(await ask('files/stat', [path])),
+          JSON.parse(await ask('files/stat', [path], {}, kubo))
+        )
+        assert.equal(String(Buffer.concat(await Array.fromAsync(client.content.read(path)))), text)
+        const parts = [{ path: '', content: '!' }]
+        await must(embedded, { command: 'files/write', args: [`/odd/${name}`], options: { offset: '1' }, parts })
+        assert.equal(await ask('files/read', [`/odd/${name}`]), `<!${text.slice(2)}`)
+      }
+      await ask('files/rm', ['/odd'], { recursive: 'true' })
+    }
+  })
 })

@@ -6,13 +6,4 @@
  * @packageDocumentation
  */
 
-export {
-  DAG_PB,
-  inlineBytes,
-  loadEncoder,
-  MAX_BLOCK_BYTES,
-  matchesCid,
-  PbNode,
-  RAW,
-  unpackCid
-} from '@quorate/ipfs/blocks'
+export * from '@quorate/ipfs/blocks'

@@ -4,24 +4,24 @@
  * @see https://ipld.io/specs/transport/car/carv1/
  */
 
-import { encode as encodeCbor } from '@ipld/dag-cbor'
-import { ByteWriter } from '@quorate/base'
 import { BadRequestError } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import {
   BLOCK_WORK,
+  type BlockSource,
+  blocksOfRange,
+  carHeader,
   inlineBytes,
   LinkStack,
   markOnlyUse,
   NodeSet,
-  PbNode,
   packedLinksOf,
-  type ReadableBlocks,
+  sectionHead,
+  UnixFsBlock,
   unlimited
 } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import { ReadAhead } from './read-ahead.ts'
-import { loadUnixfs } from './walk.ts'
 
 /**
  * Skipping this many links to blocks that were already written takes about as long as reading one block. The read
@@ -70,7 +70,7 @@ export interface CarContent {
   readonly skipsMissing?: boolean
 }
 
-export async function* carFile(content: CarContent, blocks: ReadableBlocks): AsyncGenerator<Uint8Array> {
+export async function* carFile(content: CarContent, blocks: BlockSource): AsyncGenerator<Uint8Array> {
   const { root, from = [], bytes: range, withInlined = false, hasDuplicates = false } = content
   const above = from.length > 0 ? [] : content.above
   const next = new LinkStack(blocks.allowance ?? unlimited)
@@ -84,16 +84,15 @@ export async function* carFile(content: CarContent, blocks: ReadableBlocks): Asy
   // Read the first block before yielding anything. If it is unavailable, the caller then gets a proper error instead of
   // a truncated response.
   await blocks.read(above[0] ?? first)
-  yield* section(new Uint8Array(), encodeCbor({ version: 1, roots: [root] }))
+  yield carHeader(root)
   const onPath = new NodeSet()
   const isBlock = (cid: CID): boolean => withInlined || inlineBytes(cid) === undefined
   for (const cid of above)
-    if (isBlock(cid) && !cid.equals(root) && onPath.add(cid)) yield* section(cid.bytes, await blocks.read(cid))
-  const { blocksOfRange } = await loadUnixfs()
+    if (isBlock(cid) && !cid.equals(root) && onPath.add(cid)) yield* section(cid, await blocks.read(cid))
   const below =
     range === undefined ? blocksBelow(first, next, content, blocks) : blocksOfRange(root, range, blocks, hasDuplicates)
   for await (const [cid, bytes] of below)
-    if (isBlock(cid) && (hasDuplicates || onPath.size === 0 || !onPath.has(cid))) yield* section(cid.bytes, bytes)
+    if (isBlock(cid) && (hasDuplicates || onPath.size === 0 || !onPath.has(cid))) yield* section(cid, bytes)
 }
 
 /**
@@ -106,7 +105,7 @@ async function* blocksBelow(
   first: CID,
   next: LinkStack,
   { links, hasDuplicates, readsAhead, skipsMissing }: CarContent,
-  blocks: ReadableBlocks
+  blocks: BlockSource
 ): AsyncGenerator<readonly [CID, Uint8Array]> {
   const { read, allowance = unlimited } = blocks
   const ahead = readsAhead ? new ReadAhead(next, blocks) : undefined
@@ -130,7 +129,7 @@ async function* blocksBelow(
     // the block is malformed, it is still yielded, and the error is thrown afterwards.
     let failure: { readonly error: unknown } | undefined
     try {
-      if (links !== 'none') next.pushPacked(links === 'all' ? packedLinksOf(cid, bytes) : await shardsOf(bytes))
+      if (links !== 'none') next.pushPacked(links === 'all' ? packedLinksOf(cid, bytes) : shardsOf(cid, bytes))
     } catch (error) {
       failure = { error }
     }
@@ -141,22 +140,14 @@ async function* blocksBelow(
   }
 }
 
-/**
- * A large directory is spread over a tree of blocks, called its shards. This function returns the links from one such
- * block to its child shards. The name of such a link is just a branch number. In a link to a directory entry, the
- * entry's name follows that number.
- */
-async function shardsOf(shard: Uint8Array): Promise<string[]> {
-  const { UnixFS } = await import('ipfs-unixfs')
-  const node = new PbNode(shard)
-  const { fanout } = UnixFS.unmarshal(node.data ?? new Uint8Array())
-  if (fanout === undefined) throw new Error('a shard of the directory does not say how many branches it has')
-  const digits = (fanout - 1n).toString(16).length
-  return node.links().filter((_, at) => node.name(at)?.length === digits)
+/** Returns the links from one block of a large directory to its other blocks. */
+function shardsOf(cid: CID, bytes: Uint8Array): string[] {
+  const shard = new UnixFsBlock(cid, bytes)
+  if (shard.kind !== 'shard') throw new Error(`${cid} is linked as a shard of a directory, but is none`)
+  return shard.links.links().filter((_, at) => shard.entryName(at) === undefined)
 }
 
-/** Encodes one section of a CAR file: its length as a varint, then the CID and the bytes. */
-function section(cid: Uint8Array, bytes: Uint8Array): Uint8Array[] {
-  const head = [new ByteWriter(8).varint(cid.length + bytes.length).finish(), cid]
-  return bytes.length > MAX_COPIED_BYTES ? [Buffer.concat(head), bytes] : [Buffer.concat([...head, bytes])]
+function section(cid: CID, bytes: Uint8Array): Uint8Array[] {
+  const parts = [sectionHead(cid, bytes), bytes]
+  return bytes.length > MAX_COPIED_BYTES ? parts : [Buffer.concat(parts)]
 }

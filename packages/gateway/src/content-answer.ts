@@ -8,17 +8,22 @@ import { escapeName } from '@quorate/base/byte-names'
 import { ApiError, decodeText } from '@quorate/client/api'
 import { codeOf, headersOf } from '@quorate/http'
 import {
+  type BlockSource,
   type ByteCache,
   cidText,
   contentOf,
+  entriesOf,
+  findEntry,
+  followPath,
+  type IpldPath,
   inlineBytes,
-  isSymlink,
   type NodeCache,
+  noting,
+  type OpenEntry,
   type OpenFile,
-  type ReadableBlocks
+  openEntry
 } from '@quorate/ipfs/dag'
 import type { FastifyReply } from 'fastify'
-import type { ObjectNode, UnixFSDirectory } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import { contentDisposition, FOR_A_WEEK, INERT_HEADERS, rangeOf } from './answer.ts'
 import { conditionalStatus, lastModified } from './conditions.ts'
@@ -32,7 +37,6 @@ import { findRule, locationOf, MAX_REDIRECTS_BYTES, pagesOf, type Rule } from '.
 import { type ContentRequest, refuseBelow } from './request.ts'
 import { Responder } from './responder.ts'
 import { type SmallAnswer, SmallAnswers } from './small-answers.ts'
-import { loadUnixfs, noting, type Walked, walk } from './walk.ts'
 
 /**
  * Caches that all requests share. Content is immutable, so the cached entries stay correct. A request may use the
@@ -60,13 +64,7 @@ export class ContentAnswer extends Responder {
    */
   #isInert = false
 
-  constructor(
-    caches: Caches,
-    reply: FastifyReply,
-    wanted: ContentRequest,
-    blocks: ReadableBlocks,
-    signal: AbortSignal
-  ) {
+  constructor(caches: Caches, reply: FastifyReply, wanted: ContentRequest, blocks: BlockSource, signal: AbortSignal) {
     super(reply, wanted, blocks, signal)
     this.#caches = caches
     // Do not cache the response for content that is inlined in its CID. Browsers may run scripts in such content only
@@ -94,22 +92,22 @@ export class ContentAnswer extends Responder {
     this.#isInert = form === 'file' && !(await isStored())
     if (this.#isInert) this.reply.headers(INERT_HEADERS)
     const above: CID[] = []
-    let walked: Walked
+    let walked: IpldPath
     try {
       const blocks = form === 'car' ? noting(this.blocks, above) : this.blocks
-      walked = await walk(root, base.length === 0 ? names : [...base, ...names], blocks, this.signal)
+      walked = await followPath(root, [...base, ...names], blocks)
     } catch (error) {
       const hasRules = hasOwnHost && form === 'file' && !this.#isInert && codeOf(error) === 'content-not-found'
       const rule = hasRules ? await this.#redirectRule() : undefined
       if (rule === undefined) throw error
       return this.#followRule(rule)
     }
-    const cid = walked.path.at(-1)!
+    const cid = walked.cids.at(-1)!
     // Check the final block against the deny list explicitly, because some responses, such as 304, never read it.
     this.blocks.guard?.check(cid)
     this.#pathHeaders = {
       'x-ipfs-path': [start, ...names.map(escapeName)].join('/') + (address.isDirectoryPath ? '/' : ''),
-      'x-ipfs-roots': walked.path.map(cidText).join(',')
+      'x-ipfs-roots': walked.cids.map(cidText).join(',')
     }
     this.reply.headers(this.#pathHeaders)
     if (form !== 'file' && !address.query.has('format')) {
@@ -123,7 +121,7 @@ export class ContentAnswer extends Responder {
     }
     if (form === 'raw') return sendRaw(this, cid)
     if (form === 'car') return sendCar(this, cid, above)
-    if (walked.isInside)
+    if (walked.rest.length > 0)
       throw new ApiError(
         'bad-request',
         `${quoted(names.join('/'))} is a value inside ${cid}, and not a link: ask for that CID`,
@@ -133,10 +131,9 @@ export class ContentAnswer extends Responder {
     if (formatOfCodec(cid.code) !== undefined) return sendDocument(this, cid)
     // The formats `json` and `cbor` are not refused here, because an ordinary file may contain plain JSON or CBOR.
     if (form === 'dag-json' || form === 'dag-cbor') throw notConvertible(cid, form)
-    const { openEntry } = await loadUnixfs()
     const entry = await openEntry(cid, this.blocks)
     if (entry.type === 'directory') return this.#sendDirectory(entry, names)
-    return this.#sendFile(entry, names.at(-1) ?? base.at(-1) ?? '', { ...entry, cid })
+    return this.#sendFile(entry, names.at(-1) ?? base.at(-1) ?? '', entry)
   }
 
   /**
@@ -147,15 +144,13 @@ export class ContentAnswer extends Responder {
    */
   async #redirectRule(): Promise<Rule | undefined> {
     const { base, names } = this.wanted
-    const { exporter } = await loadUnixfs()
     const cid = await this.#find([...base, '_redirects']).catch(ifMissing(() => undefined))
     if (cid === undefined) return undefined
-    const file = await exporter(cid, this.blocks, { signal: this.signal })
-    if (file.type === 'directory' || file.type === 'object') return undefined
+    const file = await openEntry(cid, this.blocks)
+    if (file.type !== 'file') return undefined
     if (file.size > MAX_REDIRECTS_BYTES)
       throw new Error(`could not parse _redirects: the redirects file size cannot exceed ${MAX_REDIRECTS_BYTES} bytes`)
-    const parts: Uint8Array[] = []
-    for await (const part of contentOf(file, { signal: this.signal })) parts.push(part)
+    const parts = await Array.fromAsync(contentOf(file))
     return findRule(
       decodeText(Buffer.concat(parts)),
       names.filter((name) => name !== '')
@@ -171,15 +166,10 @@ export class ContentAnswer extends Responder {
     const { path, cid } = await find(written).catch(ifMissing(() => find(asUrl)))
     const target = path.split('/')
     this.#refuse(target)
-    const entry = await (await loadUnixfs()).openEntry(cid, this.blocks)
+    const entry = await openEntry(cid, this.blocks)
     if (entry.type !== 'directory') {
       const otherName = status === 200 ? (names.at(-1) ?? '') : 'index.html'
-      return this.#sendFile(
-        entry,
-        hasType(path) ? path.slice(path.lastIndexOf('/') + 1) : otherName,
-        { ...entry, cid },
-        status
-      )
+      return this.#sendFile(entry, hasType(path) ? path.slice(path.lastIndexOf('/') + 1) : otherName, entry, status)
     }
     if (status === 200) return this.#sendDirectory(entry, target, status)
     const page = await this.#indexOf(cid, target)
@@ -192,7 +182,7 @@ export class ContentAnswer extends Responder {
   }
 
   async #find(names: readonly string[]): Promise<CID> {
-    return (await walk(this.wanted.root, names, this.blocks, this.signal)).path.at(-1)!
+    return (await followPath(this.wanted.root, names, this.blocks)).cids.at(-1)!
   }
 
   /**
@@ -204,7 +194,7 @@ export class ContentAnswer extends Responder {
    *   exist
    */
   async #sendFile(
-    entry: OpenFile | ObjectNode,
+    entry: Exclude<OpenEntry, { type: 'directory' }>,
     name: string,
     tagged: Version,
     rewritten?: number
@@ -224,29 +214,29 @@ export class ContentAnswer extends Responder {
     const modified = isError || this.wanted.ttlMs !== undefined ? undefined : lastModified(tagged.mtimeSeconds)
     const instead = isError ? undefined : conditionalStatus(this.request.raw, etag, modified)
     if (instead !== undefined) return instead === 304 ? this.notModified(etag) : this.reply.code(instead).send()
-    const size = Number(entry.size)
+    const { size } = entry
+    const whole = entry.links.length === 0 && entry.ends.length === 0 ? entry.data : undefined
     const range = isError ? undefined : rangeOf(this.request.raw, size, etag, modified)
     if (range === 'unsatisfiable') return this.unsatisfiable(size)
     const { start, length } = range ?? { start: 0, length: size }
     const filename = (!isError && query.get('filename')) || name
     const kind = query.get('download') === 'true' ? 'attachment' : 'inline'
     const isHead = this.request.method === 'HEAD'
-    const content = (offset: number, count: number) => contentOf(entry, { offset, length: count, signal: this.signal })
+    const content = (offset: number, count: number) => contentOf(entry, { offset, length: count })
     const sniffedBytes = Math.min(size, SNIFFED_BYTES)
     // A HEAD request also reads the first block, so that it fails if the content is unavailable.
     const [from, count] = isHead ? [0, sniffedBytes] : [start, length]
-    const chunks = entry.bytes === undefined ? content(from, count) : undefined
+    const chunks = whole === undefined ? content(from, count) : undefined
     await using _chunks = chunks
-    const first: Uint8Array =
-      entry.bytes?.subarray(from, from + count) ?? (await chunks?.next())?.value ?? new Uint8Array()
+    const first: Uint8Array = whole?.subarray(from, from + count) ?? (await chunks?.next())?.value ?? new Uint8Array()
     // As in Kubo, a symbolic link is not followed.
-    let type = isSymlink(entry) ? 'inode/symlink' : mediaTypeOfName(filename)
+    let type = entry.isSymlink ? 'inode/symlink' : mediaTypeOfName(filename)
     if (type === undefined && from === 0 && count >= sniffedBytes) type = mediaTypeOf(filename, first, size)
     else if (type === undefined) {
       const key = `${cidText(entry.cid)} ${extensionOf(filename)}`
       type = this.#caches.types.get(key)
       if (type === undefined) {
-        type = mediaTypeOf(filename, entry.bytes ?? (await firstOf(content(0, sniffedBytes))), size)
+        type = mediaTypeOf(filename, whole ?? (await firstOf(content(0, sniffedBytes))), size)
         this.#caches.types.add(key, type, 2 * (key.length + type.length))
       }
     }
@@ -271,7 +261,7 @@ export class ContentAnswer extends Responder {
     const answer = { headers: Object.assign(headers, this.#pathHeaders), body: first }
     // Cache the response only if the file was read as a single block. A streamed chunk cannot be cached, because its
     // buffer is reused for other data.
-    if (this.#key !== undefined && rewritten === undefined && entry.bytes !== undefined)
+    if (this.#key !== undefined && rewritten === undefined && whole !== undefined)
       this.#caches.answers.add(this.#key, answer)
     return this.#sendAtOnce(status, answer)
   }
@@ -299,8 +289,6 @@ export class ContentAnswer extends Responder {
     if (index !== undefined) return this.#sendFile(index, 'index.html', version, rewritten)
     const etag = `"DirIndex-${PAGE_VERSION}_CID-${cid}"`
     if (this.isCached(etag)) return this.notModified(etag, FOR_A_WEEK)
-    const { exporter } = await loadUnixfs()
-    const directory = (await exporter(cid, this.blocks, { signal: this.signal })) as UnixFSDirectory
     const listing = {
       path: [start, ...names].join('/'),
       // Under `/ipfs/…` or `/ipns/…`, use relative links. A proxy may have removed a prefix from the path, and absolute
@@ -311,9 +299,9 @@ export class ContentAnswer extends Responder {
             .map((name) => `${escapeName(name)}/`)
             .join('')}`
         : './',
-      cid: directory.cid.toString(),
+      cid: cid.toString(),
       hasParent: names.length > 0,
-      entries: directory.entries({ signal: this.signal })
+      entries: entriesOf(cid, this.blocks, this.signal)
     }
     return this.sendPage(etag, await directoryPage(listing, this.blocks.allowance))
   }
@@ -324,16 +312,11 @@ export class ContentAnswer extends Responder {
    * @param at - the path of the directory, for the deny list check
    */
   async #indexOf(directory: CID, at: readonly string[]): Promise<OpenFile | undefined> {
-    const { followPath, openEntry } = await loadUnixfs()
-    try {
-      const path = await followPath(directory, ['index.html'], this.blocks)
-      this.#refuse([...at, 'index.html'])
-      const entry = await openEntry(path.at(-1)!, this.blocks)
-      return entry.type === 'directory' || entry.type === 'object' ? undefined : entry
-    } catch (error) {
-      if ((error as Error).name === 'NotFoundError') return undefined
-      throw error
-    }
+    const cid = await findEntry(directory, 'index.html', this.blocks)
+    if (cid === undefined) return undefined
+    this.#refuse([...at, 'index.html'])
+    const entry = await openEntry(cid, this.blocks)
+    return entry.type === 'file' ? entry : undefined
   }
 }
 

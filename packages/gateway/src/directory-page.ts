@@ -2,7 +2,7 @@
 
 import { escapeName } from '@quorate/base/byte-names'
 import { formatBytes } from '@quorate/base/format-bytes'
-import { type Allowance, unlimited } from '@quorate/ipfs/dag'
+import { type Allowance, type DirectoryEntry, unlimited } from '@quorate/ipfs/dag'
 
 /** Part of the ETag of the generated pages. Increase it when their HTML changes, so that browsers reload them. */
 export const PAGE_VERSION = 2
@@ -18,11 +18,6 @@ const MAX_ROW_CHARACTERS = 8_000_000
 /** Rendering lets other requests run after about this many characters. */
 const CHARACTERS_PER_TURN = 32 * 1024
 
-export interface PageEntry {
-  readonly name: string
-  readonly size: bigint
-}
-
 export interface DirectoryPage {
   /** The path for the page's title, such as `/ipfs/bafy…/a`. It is not URL-escaped. */
   readonly path: string
@@ -30,7 +25,7 @@ export interface DirectoryPage {
   readonly linkBase: string
   readonly cid: string
   readonly hasParent: boolean
-  readonly entries: AsyncIterable<PageEntry>
+  readonly entries: AsyncIterable<Pick<DirectoryEntry, 'name' | 'size'>>
 }
 
 const STYLE = `:root{color-scheme:light dark}body{font:16px/1.5 system-ui,sans-serif;max-width:60rem;margin:2rem auto;padding:0 1rem}
@@ -50,7 +45,7 @@ export async function directoryPage(
     // For a very long name, charge the read budget for the work before escaping the name. Escaping is slow, and can
     // turn one character into nine.
     if (name.length > CHARACTERS_PER_TURN) await allowance.turn(16 * name.length)
-    const row = `<tr><td><a href="${linkBase}${escapeName(name)}">${escapeHtml(name)}</a><td>${formatBytes(Number(size), 'binary')}`
+    const row = `<tr><td><a href="${linkBase}${escapeName(name)}">${escapeHtml(name)}</a><td>${formatBytes(size, 'binary')}`
     rows.push(row)
     nameCharacters += name.length
     rowCharacters += row.length

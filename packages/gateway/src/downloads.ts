@@ -7,7 +7,7 @@
 
 import { hash } from 'node:crypto'
 import { ApiError } from '@quorate/client/api'
-import { DAG_PB, RAW, type ReadableBlocks } from '@quorate/ipfs/dag'
+import { type BlockSource, DAG_PB, openEntry, RAW } from '@quorate/ipfs/dag'
 import type { NameRecord } from '@quorate/ports'
 import type { FastifyReply } from 'fastify'
 import type { CID } from 'multiformats/cid'
@@ -17,7 +17,6 @@ import { quoted } from './errors.ts'
 import { type Address, acceptedCars, MEDIA_TYPES } from './request.ts'
 import type { Responder } from './responder.ts'
 import { tarFile } from './tar.ts'
-import { loadUnixfs } from './walk.ts'
 
 const CAR_OPTIONS = { version: ['1'], order: ['dfs', 'unk'], dups: ['n', 'y'] }
 
@@ -43,7 +42,7 @@ export async function sendCar(to: Responder, root: CID, above: readonly CID[]): 
   // file. The ETag then changes, and caches do not keep outdated files.
   const etag = `W/"${root}.car2.${range === null ? scope : `bytes.${encodeURIComponent(range)}`}${hasDuplicates ? '.dups' : ''}"`
   if (to.isCached(etag)) return to.notModified(etag)
-  const selected = await selectBlocks(root, scope, range, to.blocks, to.signal)
+  const selected = await selectBlocks(root, scope, range, to.blocks)
   const headers = {
     'Content-Type': `${MEDIA_TYPES.car}; version=1; order=dfs; dups=${hasDuplicates ? 'y' : 'n'}`,
     'Accept-Ranges': 'none',
@@ -62,19 +61,17 @@ export async function selectBlocks(
   root: CID,
   scope: string,
   range: string | null,
-  blocks: ReadableBlocks,
-  signal: AbortSignal
+  blocks: BlockSource
 ): Promise<Pick<CarContent, 'links' | 'bytes'>> {
-  const { exporter } = await loadUnixfs()
   const entry =
     (range !== null || scope === 'entity') && (root.code === DAG_PB || root.code === RAW)
-      ? await exporter(root, blocks, { signal })
+      ? await openEntry(root, blocks)
       : undefined
-  const isFile = entry !== undefined && entry.type !== 'directory' && entry.type !== 'object'
-  const bytes = range === null ? undefined : entityBytes(range, isFile ? Number(entry.size) : 0)
+  const isFile = entry?.type === 'file'
+  const bytes = range === null ? undefined : entityBytes(range, isFile ? entry.size : 0)
   if (range !== null && bytes === undefined)
     throw new ApiError('bad-request', `entity-bytes ${JSON.stringify(range.slice(0, 40))} is not <from>:<to>`)
-  const isSharded = entry?.type === 'directory' && entry.unixfs.type === 'hamt-sharded-directory'
+  const isSharded = entry?.type === 'directory' && entry.branches !== undefined
   const links = isSharded ? 'shards' : isFile || (scope === 'all' && range === null) ? 'all' : 'none'
   return { links, bytes: isFile ? bytes : undefined }
 }
@@ -112,8 +109,7 @@ function wantsDuplicates({ request, wanted }: Responder): boolean {
 export async function sendTar(to: Responder, cid: CID, name: string): Promise<FastifyReply> {
   const etag = `W/"${cid}.x-tar"`
   if (to.isCached(etag)) return to.notModified(etag)
-  const { exporter } = await loadUnixfs()
-  const entry = await exporter(cid, to.blocks, { signal: to.signal })
+  const entry = await openEntry(cid, to.blocks)
   const headers = { 'Content-Type': 'application/x-tar', ...archiveHeaders(to, `${name}.tar`, etag) }
   return to.stream(200, headers, tarFile(entry, name, to.blocks, to.signal))
 }

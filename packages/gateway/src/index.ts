@@ -1,6 +1,6 @@
 /**
  * The HTTP gateway, which serves the content of the cluster to browsers and to IPFS clients, and delegated routing
- * (`/routing/v1`) on the same listener. It also exports its writers, path walker and block locator for other APIs.
+ * (`/routing/v1`) on the same listener. It also exports its writers and block locator for other APIs.
  *
  * @packageDocumentation
  */
@@ -14,4 +14,3 @@ export { createGateway } from './gateway.ts'
 export { mediaTypeOf, SNIFFED_BYTES } from './media-type.ts'
 export { MEDIA_TYPES } from './request.ts'
 export { tarFile } from './tar.ts'
-export { loadUnixfs, noting, walk } from './walk.ts'

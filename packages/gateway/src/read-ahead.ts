@@ -3,7 +3,7 @@
  * it, a CAR file would wait for the disk or for another peer once for every block. Used by `car.ts`.
  */
 
-import { type LinkStack, type ReadableBlocks, unlimited } from '@quorate/ipfs/dag'
+import { type BlockSource, type LinkStack, unlimited } from '@quorate/ipfs/dag'
 
 /** Maximum number of links at the top of the stack that are read ahead. */
 const MAX_DEPTH = 16
@@ -19,12 +19,12 @@ interface Reading {
 
 export class ReadAhead {
   readonly #stack: LinkStack
-  readonly #blocks: ReadableBlocks
+  readonly #blocks: BlockSource
   /** The reads that have begun, by the index of their link in the stack. */
   readonly #readings = new Map<number, Reading>()
   #bytes = 0
 
-  constructor(stack: LinkStack, blocks: ReadableBlocks) {
+  constructor(stack: LinkStack, blocks: BlockSource) {
     this.#stack = stack
     this.#blocks = blocks
   }

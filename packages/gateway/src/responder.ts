@@ -5,7 +5,7 @@
 
 import { sendLimit } from '@quorate/base'
 import { answerBytes, headersOf } from '@quorate/http'
-import type { ReadableBlocks } from '@quorate/ipfs/dag'
+import type { BlockSource } from '@quorate/ipfs/dag'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { CID } from 'multiformats/cid'
 import { cacheFor, FOR_A_WEEK, FOREVER, isCached, rangeOf } from './answer.ts'
@@ -15,10 +15,10 @@ export class Responder {
   readonly request: FastifyRequest
   readonly reply: FastifyReply
   readonly wanted: ContentRequest
-  readonly blocks: ReadableBlocks
+  readonly blocks: BlockSource
   readonly signal: AbortSignal
 
-  constructor(reply: FastifyReply, wanted: ContentRequest, blocks: ReadableBlocks, signal: AbortSignal) {
+  constructor(reply: FastifyReply, wanted: ContentRequest, blocks: BlockSource, signal: AbortSignal) {
     this.request = reply.request
     this.reply = reply
     this.wanted = wanted

@@ -6,10 +6,17 @@
 
 import { nameOfBytes } from '@quorate/base/byte-names'
 import { ApiError, BadRequestError } from '@quorate/client/api'
-import { contentOf, leastEntries, type ReadableBlocks, unlimited } from '@quorate/ipfs/dag'
-import type { UnixFSDirectoryEntry, UnixFSEntry } from 'ipfs-unixfs-exporter'
+import {
+  type BlockSource,
+  contentOf,
+  type DirectoryEntry,
+  entriesOf,
+  leastEntries,
+  type OpenEntry,
+  openEntry,
+  unlimited
+} from '@quorate/ipfs/dag'
 import { quoted } from './errors.ts'
-import { loadUnixfs } from './walk.ts'
 
 const BLOCK_BYTES = 512
 /** Maximum length of a path in the archive. No operating system can unpack a longer one. */
@@ -24,7 +31,7 @@ const MAX_REPEATED_ENTRIES = 10_000_000
 /** Estimated memory of a directory that is being traversed, not counting its path and its links. */
 const DIRECTORY_BYTES = 4096
 
-type Child = Pick<UnixFSDirectoryEntry, 'name' | 'cid'>
+type Child = Pick<DirectoryEntry, 'name' | 'cid'>
 
 /**
  * Yields the bytes of a TAR archive that contains `root` and everything below it.
@@ -33,23 +40,22 @@ type Child = Pick<UnixFSDirectoryEntry, 'name' | 'cid'>
  * @param only - the entries of the root directory to include. The default is all of them
  */
 export async function* tarFile(
-  root: UnixFSEntry,
+  root: OpenEntry,
   name: string,
-  blocks: ReadableBlocks,
+  blocks: BlockSource,
   signal: AbortSignal,
   only?: readonly Child[]
 ): AsyncGenerator<Uint8Array> {
-  const { exporter } = await loadUnixfs()
   const { tarHeader } = await import('./tar-header.ts')
   const { allowance = unlimited } = blocks
   /** The stack of directories that are being traversed, from the root to the current entry. */
   const open: { readonly path: string; readonly entries: AsyncIterator<Child> | Iterator<Child> }[] = []
-  const nextEntry = async (): Promise<{ entry: UnixFSEntry; path: string } | undefined> => {
+  const nextEntry = async (): Promise<{ entry: OpenEntry; path: string } | undefined> => {
     for (let directory = open.at(-1); directory !== undefined; directory = open.at(-1)) {
       const step = await directory.entries.next()
       if (step.done !== true) {
         const path = pathOf(directory.path, step.value.name)
-        return { path, entry: await exporter(step.value.cid, blocks, { signal }) }
+        return { path, entry: await openEntry(step.value.cid, blocks) }
       }
       open.pop()
       allowance.hold(-DIRECTORY_BYTES - 2 * directory.path.length)
@@ -57,7 +63,11 @@ export async function* tarFile(
     return undefined
   }
   if (root.type === 'directory') {
-    for await (const child of only ?? root.entries({ length: CHECKED_NAMES, signal })) pathOf(name, child.name)
+    let checked = 0
+    for await (const child of only ?? entriesOf(root.cid, blocks, signal)) {
+      pathOf(name, child.name)
+      if (++checked === CHECKED_NAMES) break
+    }
     const count = await leastEntries(root.cid, blocks.read, signal)
     if (count > MAX_REPEATED_ENTRIES)
       throw new ApiError(
@@ -71,24 +81,19 @@ export async function* tarFile(
     next = await nextEntry()
   ) {
     const { entry, path } = next
-    const unixfs = 'unixfs' in entry ? entry.unixfs : undefined
-    const common = { path, mode: unixfs?.mode, mtimeSeconds: Number(unixfs?.mtime?.secs ?? 0n) }
     if (entry.type === 'object') throw new BadRequestError(`${entry.cid} is neither a file nor a directory`)
+    const common = { path, mode: entry.mode, mtimeSeconds: entry.mtimeSeconds ?? 0 }
     if (entry.type === 'directory') {
-      yield* tarHeader({ ...common, type: 'Directory', mode: unixfs?.mode ?? 0o755 })
-      open.push({ path, entries: open.length === 0 && only !== undefined ? only.values() : entry.entries({ signal }) })
+      yield* tarHeader({ ...common, type: 'Directory', mode: entry.mode ?? 0o755 })
+      const chosen = open.length === 0 ? only?.values() : undefined
+      open.push({ path, entries: chosen ?? entriesOf(entry.cid, blocks, signal) })
       allowance.hold(DIRECTORY_BYTES + 2 * path.length)
-    } else if (unixfs?.type === 'symlink') {
-      yield* tarHeader({
-        ...common,
-        type: 'SymbolicLink',
-        mode: 0o777,
-        target: nameOfBytes(Buffer.from(unixfs.data ?? []))
-      })
+    } else if (entry.isSymlink) {
+      yield* tarHeader({ ...common, type: 'SymbolicLink', mode: 0o777, target: nameOfBytes(Buffer.from(entry.data)) })
     } else {
-      const size = Number(entry.size)
+      const { size } = entry
       yield* tarHeader({ ...common, type: 'File', size })
-      if (size > 0) yield* contentOf(entry, { signal })
+      yield* contentOf(entry)
       yield new Uint8Array(padding(size))
     }
   }

@@ -81,10 +81,11 @@ describe('the limits of the gateway', { timeout: 120_000 }, () => {
 
   it('refuse a request that reads many blocks and sends nothing', async (t) => {
     const gateway = await serve(t, (dags) => {
-      const empty = dags.folder([], new UnixFS({ type: 'directory', data: new Uint8Array(MIB) }))
-      return dags.shard(
-        ['0', '1'].map((digit) => [`0${digit}`, dags.shard(Array.from({ length: 100 }, () => [`${digit}0`, empty]))])
+      const empty = dags.folder(
+        [],
+        new UnixFS({ type: 'hamt-sharded-directory', fanout: 256n, data: new Uint8Array(MIB) })
       )
+      return dags.shard(Array.from({ length: 200 }, (_, at) => [(16 + at).toString(16).toUpperCase(), empty]))
     })
     const { status, body } = await gateway.hostile('/')
     assert.equal(status, 429)

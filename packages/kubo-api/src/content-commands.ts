@@ -8,7 +8,7 @@ import { createGzip } from 'node:zlib'
 import { BadRequestError } from '@quorate/client/api'
 import { tarFile } from '@quorate/gateway'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { type ContentRange, contentOf, type OpenFile, statOf, type UnixFsStat } from '@quorate/ipfs/dag'
+import { type ContentRange, contentOf, type OpenFile, UnixFsBlock } from '@quorate/ipfs/dag'
 import { bases } from 'multiformats/basics'
 import type { CID } from 'multiformats/cid'
 import { type BytesAnswer, type CommandParts, type Commands, command, FOR_READERS, type ProxyCall } from './commands.ts'
@@ -64,12 +64,12 @@ export function contentCommands(parts: CommandParts): Commands {
         const path = ipfsPath(call.args[0]!)
         const entry = await entryOf(connector, call, path)
         // With `--compress` but without `--archive`, a single file is sent as plain gzip, without a TAR archive.
-        const isPlain = compress && !archive && entry.type !== 'directory' && entry.type !== 'object'
+        const isPlain = compress && !archive && entry.type === 'file'
         const name = withoutScheme(call.args[0]!)
           .split('/')
           .findLast((part) => part !== '')!
         const bytes = isPlain
-          ? contentOf(entry, { signal })
+          ? contentOf(entry)
           : tarFile(entry, /^\.\.?$/.test(name) ? path.split('/').at(-1)! : name, blocksOf(connector, call), signal)
         return { bytes: compress ? gzipped(bytes, level, signal) : bytes }
       }
@@ -94,7 +94,7 @@ export function contentCommands(parts: CommandParts): Commands {
       options: FILES_STAT_OPTIONS,
       async run(call) {
         const cid = await locate(parts, call, call.args[0]!, isContentPath)
-        const stat = statOf(cid, await blocksOf(connector, call).read(cid))
+        const stat = new UnixFsBlock(cid, await blocksOf(connector, call).read(cid))
         const locality = { WithLocality: true, Local: true as true | undefined, SizeLocal: 0 }
         if (call.options['with-local'])
           for await (const { size } of walkMembers(peer, [cid], call, { readsAll: true })) {
@@ -109,7 +109,7 @@ export function contentCommands(parts: CommandParts): Commands {
           Hash: call.cidText(cid),
           Size: stat.size,
           CumulativeSize: stat.cumulativeSize,
-          Blocks: stat.linkCount,
+          Blocks: stat.links.linkCount,
           Type: stat.type === 'directory' ? 'directory' : 'file',
           ...(call.options['with-local'] && locality),
           Mtime: stat.mtime?.seconds || undefined,
@@ -128,7 +128,7 @@ export function contentCommands(parts: CommandParts): Commands {
         const path = call.args[0]!
         const found = await locate(parts, call, path, isValidContentPath, `${path}: ${NOT_EXIST}`)
         if (!isValidContentPath(path)) {
-          const { type } = statOf(found, await blocksOf(connector, call).read(found))
+          const { type } = new UnixFsBlock(found, await blocksOf(connector, call).read(found))
           if (type !== 'file')
             throw new BadRequestError(`${path} ${type === 'symlink' ? 'is a symbolic link' : 'was not a file'}`)
         }
@@ -147,7 +147,7 @@ const [GO_DIRECTORY, GO_SYMLINK] = [2 ** 31, 2 ** 27]
  * Converts a UnixFS mode to Go's `os.FileMode`. That format includes the file type, and uses different bits for setuid,
  * setgid and the sticky bit.
  */
-export function goMode({ type, mode }: UnixFsStat): number {
+export function goMode({ type, mode = 0 }: UnixFsBlock): number {
   if (mode === 0) return 0
   const kind = type === 'directory' ? GO_DIRECTORY : type === 'symlink' ? GO_SYMLINK : 0
   return kind + (((mode & 0o6000) << 12) | ((mode & 0o1000) << 11) | (mode & 0o777))
@@ -195,8 +195,8 @@ async function concatenate(
   for (const path of paths) {
     if (length === limit) break
     const file = await fileAt(connector, call, path)
-    const start = Math.min(offset - skipped, Number(file.size))
-    const range = { offset: start, length: Math.min(limit - length, Number(file.size) - start), signal: call.signal }
+    const start = Math.min(offset - skipped, file.size)
+    const range = { offset: start, length: Math.min(limit - length, file.size - start) }
     skipped += start
     length += range.length
     if (range.length > 0) parts.push(parts.length === 0 ? contentOf(file, range) : later(file.cid.toString(), range))

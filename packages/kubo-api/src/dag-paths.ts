@@ -5,17 +5,7 @@
 
 import { parseContentPath } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import {
-  DAG_CBOR,
-  DAG_JSON,
-  DAG_PB,
-  followIpldPath,
-  hasIpldPaths,
-  noLink,
-  PbNode,
-  parseCid,
-  unpackCid
-} from '@quorate/ipfs/dag'
+import { DAG_CBOR, DAG_JSON, DAG_PB, followIpldPath, hasIpldPaths, noLink, parseCid } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import type { ProxyCall } from './commands.ts'
 import { blocksOf, ipfsPath, resolve, resolveWithRest } from './reading.ts'
@@ -32,15 +22,10 @@ export interface PathEnd {
 export const valueAt = (call: ProxyCall, { cid, rest }: PathEnd, bytes: Uint8Array, to: number): Promise<Uint8Array> =>
   recode(call, { bytes, from: cid.code, to, shown: { cid: cid.toString(), path: rest } })
 
-/** Whether a node is a sharded directory. The UnixFS data starts with its type field, and type 5 is a HAMT shard. */
-const isSharded = ({ data }: PbNode): boolean => data?.[0] === 0x08 && data[1] === 5
-
 /** Resolves a path to its last block and the segments that remain inside that block. */
 export async function pathEnd(connector: IpfsConnector, call: ProxyCall, path: string): Promise<PathEnd> {
   const { namespace, root, segments } = parseContentPath(ipfsPath(path))
-  // If a denylist rule explicitly allows this path, use `resolveWithRest`, which can pass through a denied directory.
-  if (namespace === 'ipfs' && call.guard?.along({ namespace, root, segments }) !== call.guard)
-    return await resolveWithRest(connector, call, path)
+  if (namespace !== 'ipld') return await resolveWithRest(connector, call, path)
   const { read } = blocksOf(connector, call)
   let cid = await resolve(connector, call, `/${namespace}/${root}`)
   let rest: readonly string[] = segments
@@ -50,20 +35,12 @@ export async function pathEnd(connector: IpfsConnector, call: ProxyCall, path: s
       ;[cid, rest] = [found.cids.at(-1)!, found.rest]
       if (hasIpldPaths(cid)) break
     } else if (cid.code !== DAG_PB) throw noLink(rest[0]!, cid)
-    else if (namespace === 'ipld') {
+    else {
       // The only path to a link is `Links/N/Hash`. Any other path is only checked.
       const isLink = rest[2] === 'Hash'
       const value = await valueAt(call, { cid, rest }, await read(cid), isLink ? DAG_JSON : DAG_CBOR)
       if (!isLink) break
       ;[cid, rest] = [parseCid(JSON.parse(Buffer.from(value).toString())['/']), rest.slice(3)]
-    } else {
-      // Match the link names directly, because a DAG-PB node can have named links without being UnixFS.
-      const node = new PbNode(await read(cid))
-      const name = rest[0]!
-      const link = isSharded(node) ? '' : node.links().find((_link, at) => node.name(at) === name)
-      if (link === undefined) throw noLink(name, cid)
-      cid = link === '' ? await resolve(connector, call, `${cid}/${name}`) : unpackCid(link)
-      rest = rest.slice(1)
     }
   }
   call.guard?.check(cid)

@@ -4,18 +4,17 @@ import { posix } from 'node:path'
 import { threadTurns } from '@quorate/base'
 import { nameOfBytes } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
-import { loadUnixfs } from '@quorate/gateway'
 import { IpfsRequestError } from '@quorate/ipfs'
 import {
+  type BlockSource,
   DAG_PB,
+  entriesOf,
   NodeSet,
   PbNode,
   packCid,
   packedLinksOf,
   RAW,
-  type ReadableBlocks,
-  statOf,
-  type UnixFsStat,
+  UnixFsBlock,
   unlimited,
   unpackCid
 } from '@quorate/ipfs/dag'
@@ -87,13 +86,13 @@ export function linkCommands(parts: CommandParts): Commands {
           for await (const link of stream ? links : sorted(links, blocks)) {
             const cid = unpackCid(link.packed)
             const isRead = cid.code === DAG_PB && (size || hasTypes) && !call.guard?.denies(cid)
-            const stat = isRead ? statOf(cid, await blocks.read(cid)) : undefined
+            const stat = isRead ? new UnixFsBlock(cid, await blocks.read(cid)) : undefined
             yield {
               Name: link.name.toWellFormed(),
               Hash: call.cidText(cid),
               Size: cid.code === RAW ? link.size : (stat?.size ?? 0),
               Type: cid.code === RAW ? ENTRY_TYPES.file : stat === undefined ? 0 : ENTRY_TYPES[stat.type],
-              Target: nameOfBytes(Buffer.from(stat?.target ?? [])).toWellFormed(),
+              Target: stat?.type === 'symlink' ? nameOfBytes(Buffer.from(stat.data ?? [])).toWellFormed() : '',
               Mode: stat === undefined ? 0 : goMode(stat),
               ModTime: goTime(stat?.mtime)
             }
@@ -125,7 +124,7 @@ export function linkCommands(parts: CommandParts): Commands {
         const path = call.args[0] ?? '/'
         const blocks = blocksOf(connector, call)
         const root = await locate(parts, call, path, isValidContentPath)
-        const stat = async (cid: CID): Promise<UnixFsStat> => statOf(cid, await blocks.read(cid))
+        const stat = async (cid: CID): Promise<UnixFsBlock> => new UnixFsBlock(cid, await blocks.read(cid))
         const name = posix.basename(posix.normalize(path))
         const isDirectory = (await stat(root)).type === 'directory'
         const links = isDirectory ? linksOf(root, blocks, call.signal) : [{ name, packed: packCid(root) }]
@@ -176,7 +175,7 @@ async function* asJson(items: AsyncIterable<object>): AsyncGenerator<string> {
 }
 
 /** Formats a time as Go does in JSON. A time that is missing or outside the years 0 to 9999 becomes Go's zero time. */
-function goTime(time: UnixFsStat['mtime']): string {
+function goTime(time: UnixFsBlock['mtime']): string {
   const text = time === undefined ? null : (new Date(time.seconds * 1000).toJSON() as string | null)
   if (text?.length !== 24) return '0001-01-01T00:00:00Z'
   return `${text.slice(0, 19)}${`.${String(time!.nanoseconds).padStart(9, '0')}`.replace(/\.?0*$/, '')}Z`
@@ -193,7 +192,7 @@ interface Link {
  * Reads a block and returns an iterator over its links. The block's memory is charged to the request until `close` is
  * called.
  */
-async function openBlock(cid: CID, { read, allowance = unlimited }: ReadableBlocks) {
+async function openBlock(cid: CID, { read, allowance = unlimited }: BlockSource) {
   const bytes = await read(cid)
   const links = packedLinksOf(cid, bytes)
   const named = cid.code === DAG_PB && links.length > 0 ? new PbNode(bytes) : undefined
@@ -212,13 +211,9 @@ async function openBlock(cid: CID, { read, allowance = unlimited }: ReadableBloc
 }
 
 /** Yields the entries of a UnixFS directory, or the links of any other kind of block. */
-async function* linksOf(root: CID, blocks: ReadableBlocks, signal: AbortSignal): AsyncGenerator<Link> {
-  const { exporter } = await loadUnixfs()
-  if (root.code === DAG_PB && statOf(root, await blocks.read(root)).type === 'directory') {
-    const entry = await exporter(root, blocks, { signal })
-    if (entry.type !== 'directory') return
-    for await (const { cid, name, size } of entry.entries({ signal }))
-      yield { name, packed: packCid(cid), size: Number(size) }
+async function* linksOf(root: CID, blocks: BlockSource, signal: AbortSignal): AsyncGenerator<Link> {
+  if (root.code === DAG_PB && new UnixFsBlock(root, await blocks.read(root)).type === 'directory') {
+    for await (const { cid, name, size } of entriesOf(root, blocks, signal)) yield { name, packed: packCid(cid), size }
     return
   }
   const block = await openBlock(root, blocks)
@@ -230,7 +225,7 @@ async function* linksOf(root: CID, blocks: ReadableBlocks, signal: AbortSignal):
  * Yields the links sorted by name. It gives up sorting and keeps the stored order if there are too many links, if
  * memory is short, or if reading the links fails.
  */
-async function* sorted(links: AsyncGenerator<Link>, { allowance = unlimited }: ReadableBlocks): AsyncGenerator<Link> {
+async function* sorted(links: AsyncGenerator<Link>, { allowance = unlimited }: BlockSource): AsyncGenerator<Link> {
   const first: (Link & { readonly key: string })[] = []
   let heldBytes = 0
   try {
@@ -259,7 +254,7 @@ async function* sorted(links: AsyncGenerator<Link>, { allowance = unlimited }: R
 
 /** Traverses a DAG depth-first for the `refs` command. */
 class RefWalk {
-  readonly #blocks: ReadableBlocks
+  readonly #blocks: BlockSource
   readonly #maxDepth: number
   readonly #isUnique: boolean
   readonly #readsLast: boolean
@@ -271,7 +266,7 @@ class RefWalk {
   readonly #depths = new Map<string, number>()
 
   /** @param readsLast - whether to also read the blocks at the maximum depth, to check that they exist */
-  constructor(blocks: ReadableBlocks, maxDepth: number, isUnique: boolean, readsLast: boolean) {
+  constructor(blocks: BlockSource, maxDepth: number, isUnique: boolean, readsLast: boolean) {
     this.#blocks = blocks
     this.#maxDepth = maxDepth
     this.#isUnique = isUnique

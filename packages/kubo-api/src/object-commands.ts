@@ -9,12 +9,12 @@ import { bytesOfName, nameOfBytes } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import {
+  type BlockSource,
   DAG_PB,
-  fanoutOf,
   PbNode,
   packCid,
   parseCid,
-  type ReadableBlocks,
+  UnixFsBlock,
   unlimited,
   unpackCid
 } from '@quorate/ipfs/dag'
@@ -88,7 +88,7 @@ export function objectCommands(parts: CommandParts): Commands {
     async function edit(cid: CID | undefined, path: readonly string[]): Promise<Block> {
       if (cid !== undefined && cid.code !== DAG_PB) throw new BadRequestError('expected protobuf dag node')
       const before = cid === undefined ? EMPTY_DIRECTORY : await read(cid)
-      if (fanoutOf(before) !== undefined) return await editShards(cid!, path)
+      if (cid && orUndefined(() => new UnixFsBlock(cid, before).kind) === 'shard') return await editShards(cid, path)
       const [name, ...rest] = path
       allowance.hold(before.length)
       // Only the codec accepts fields in an unusual order, and it writes them in the usual one.
@@ -154,7 +154,7 @@ function change(type: number, names: readonly string[], before?: CID, after?: CI
 
 /** Yields each difference between two DAGs as JSON. Links are matched by name. */
 async function* changes(
-  blocks: ReadableBlocks,
+  blocks: BlockSource,
   before: CID,
   after: CID,
   names: readonly string[]

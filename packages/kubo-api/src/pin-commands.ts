@@ -10,7 +10,7 @@ import { parseCid } from '@quorate/ipfs/dag'
 import { type ClusterPeer, refuseProtected, updatingPin } from '@quorate/ports'
 import { type CommandParts, type Commands, command, FOR_PINNERS, type ProxyCall } from './commands.ts'
 import { FAST_PROVIDE, flag, noEffect, text } from './options.ts'
-import { absentBlock, blocksOf, inKubosWords, ipfsPath, resolve } from './reading.ts'
+import { absentBlock, blocksOf, ipfsPath, resolve } from './reading.ts'
 import { walkMembers } from './walk-members.ts'
 
 /** `--progress` is ignored. Other peers fetch the content, so this peer has no progress to report. */
@@ -116,19 +116,15 @@ export const isWhole = ({ type }: Pin): boolean => type === 'pin' || type === 'm
 /** Resolves each argument, which is a CID or a path, to a CID. */
 export async function cidsAt(connector: IpfsConnector, call: ProxyCall): Promise<CidString[]> {
   const cids: CidString[] = []
-  try {
-    for (const path of call.args.map(ipfsPath)) {
-      const { namespace, root, segments } = parseContentPath(path)
-      const isName = namespace === 'ipns'
-      if (!isName && segments.length === 0) cids.push(root)
-      // Resolve the path here instead of in Kubo. Kubo's `resolve` would convert a CIDv0 result to the CID version of
-      // the path's root, and that CID would be a different pin.
-      else if (call.isOffline || (connector.kubo !== undefined && !isName))
-        cids.push(String(await resolve(connector, call, path)))
-      else cids.push(await connector.resolve(path, { signal: call.signal }))
-    }
-  } catch (error) {
-    throw inKubosWords(error)
+  for (const path of call.args.map(ipfsPath)) {
+    const { namespace, root, segments } = parseContentPath(path)
+    const isName = namespace === 'ipns'
+    if (!isName && segments.length === 0) cids.push(root)
+    // Resolve the path here instead of in Kubo. Kubo's `resolve` would convert a CIDv0 result to the CID version of
+    // the path's root, and that CID would be a different pin.
+    else if (call.isOffline || (connector.kubo !== undefined && !isName))
+      cids.push(String(await resolve(connector, call, path)))
+    else cids.push(await connector.resolve(path, { signal: call.signal }))
   }
   return cids
 }

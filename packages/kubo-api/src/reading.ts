@@ -2,12 +2,19 @@
 
 import { errorCode, errorMessage } from '@quorate/base'
 import { BadRequestError, formatContentPath, parseContentPath } from '@quorate/client/api'
-import { loadUnixfs } from '@quorate/gateway'
 import { readingAlong } from '@quorate/http'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
-import { givingUp, localBlock, type ReadableBlocks, readableBlocks, resolveToBlock } from '@quorate/ipfs/dag'
+import {
+  type BlockSource,
+  followPath,
+  givingUp,
+  localBlock,
+  type OpenEntry,
+  openEntry,
+  parseCid,
+  readableBlocks
+} from '@quorate/ipfs/dag'
 import { isLostBlock, lostBlockError } from '@quorate/ports'
-import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import type { ProxyCall } from './commands.ts'
 import { quoted } from './options.ts'
@@ -65,7 +72,7 @@ const REACH_CHECK_MS = 1_000
  * - With `--timeout`, it waits until the timeout expires.
  * - Otherwise, it waits as long as some node might still supply the block.
  */
-export function blocksOf(connector: IpfsConnector, call: ProxyCall): ReadableBlocks {
+export function blocksOf(connector: IpfsConnector, call: ProxyCall): BlockSource {
   const { signal, allowance } = call
   const { embedded } = connector
   const getOffline = async (cid: string): Promise<Uint8Array> => {
@@ -101,35 +108,22 @@ export async function resolveWithRest(
 ): Promise<{ readonly cid: CID; readonly rest: readonly string[] }> {
   const { signal } = call
   const [, namespace, root, ...names] = ipfsPath(path).split('/')
-  try {
-    const first = namespace === 'ipns' ? await connector.resolve(`/ipns/${root}`, { signal }) : root
-    const along = { namespace: 'ipfs', root: first!, segments: names } as const
-    const guard = call.guard?.along(along)
-    const { read } =
-      guard === undefined || guard === call.guard
-        ? blocksOf(connector, call)
-        : blocksOf(readingAlong(connector, along), { ...call, guard })
-    const end = await resolveToBlock([first, ...names].join('/'), read, signal)
-    call.guard?.check(end.cid)
-    return end
-  } catch (error) {
-    throw inKubosWords(error)
-  }
-}
-
-/**
- * Rewords an error about a missing link to match Kubo's message, which has no "cannot resolve" prefix. Other errors are
- * returned unchanged.
- */
-export function inKubosWords(cause: unknown): unknown {
-  const [, words] = /^cannot resolve .*?: (no link named ".*)$/.exec(errorMessage(cause)) ?? []
-  return words === undefined ? cause : new IpfsRequestError(words, 'not-found', { cause })
+  const start = namespace === 'ipns' ? await connector.resolve(`/ipns/${root}`, { signal }) : root!
+  const along = { namespace: 'ipfs', root: start, segments: names } as const
+  const guard = call.guard?.along(along)
+  const blocks =
+    guard === undefined || guard === call.guard
+      ? blocksOf(connector, call)
+      : blocksOf(readingAlong(connector, along), { ...call, guard })
+  const { cids, rest } = await followPath(parseCid(start), names, { read: blocks.read })
+  const cid = cids.at(-1)!
+  call.guard?.check(cid)
+  return { cid, rest }
 }
 
 export const resolve = async (connector: IpfsConnector, call: ProxyCall, path: string): Promise<CID> =>
   (await resolveWithRest(connector, call, path)).cid
 
-export async function entryOf(connector: IpfsConnector, call: ProxyCall, path: string): Promise<UnixFSEntry> {
-  const { exporter } = await loadUnixfs()
-  return await exporter(await resolve(connector, call, path), blocksOf(connector, call), { signal: call.signal })
+export async function entryOf(connector: IpfsConnector, call: ProxyCall, path: string): Promise<OpenEntry> {
+  return await openEntry(await resolve(connector, call, path), blocksOf(connector, call))
 }

@@ -7,7 +7,7 @@ import { posix } from 'node:path'
 import { orUndefined } from '@quorate/base'
 import { BadRequestError } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
-import { parseCid, resolvePath, statOf } from '@quorate/ipfs/dag'
+import { parseCid, resolvePath, UnixFsBlock } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import type { CommandParts, ProxyCall } from './commands.ts'
 import { quoted } from './options.ts'
@@ -59,7 +59,7 @@ export async function findInTree(
     })
   let cid = parseCid((await peer.files.version({ signal })).root)
   for (const [at, name] of names.entries()) {
-    if (statOf(cid, await read(cid)).type !== 'directory')
+    if (new UnixFsBlock(cid, await read(cid)).type !== 'directory')
       throw new BadRequestError(`cannot access ${names.slice(0, at + 1).join('/')}: Not a directory`)
     try {
       cid = await resolvePath(`${cid}/${name}`, read, signal)

@@ -8,10 +8,9 @@ import {
   DAG_PB,
   isLeafCodec,
   NodeSet,
-  PbNode,
   packCid,
   packedLinksOf,
-  statOf,
+  UnixFsBlock,
   unlimited,
   unpackCid
 } from '@quorate/ipfs/dag'
@@ -116,8 +115,7 @@ export async function* walkMembers(
 function chunksOf(cid: CID, bytes: Uint8Array): readonly boolean[] {
   if (cid.code !== DAG_PB) return []
   try {
-    const node = new PbNode(bytes)
-    const { blockSizes } = statOf(cid, bytes)
+    const { blockSizes, links: node } = new UnixFsBlock(cid, bytes)
     return blockSizes.map((size, at) => node.size(at) > size && node.size(at) <= size + CHUNK_OVERHEAD_BYTES)
   } catch {
     return []

@@ -6,7 +6,7 @@ import { beforeEach, describe, it } from 'node:test'
 import { encode, type PBLink } from '@ipld/dag-pb'
 import { type Pin, PinNotFoundError } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
-import { DAG_PB, RAW, statOf } from '@quorate/ipfs/dag'
+import { DAG_PB, RAW, UnixFsBlock } from '@quorate/ipfs/dag'
 import fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
@@ -183,7 +183,7 @@ describe("the proxy's commands for files and links", () => {
   it('reads any data of a node, or names the block as malformed', () => {
     const check = (Data: Uint8Array): void => {
       try {
-        assert.equal(typeof statOf(root, encode({ Data, Links: [] })).size, 'number')
+        assert.equal(typeof new UnixFsBlock(root, encode({ Data, Links: [] })).size, 'number')
       } catch (error) {
         assert.ok(error instanceof IpfsRequestError, String(error))
       }

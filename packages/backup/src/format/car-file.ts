@@ -1,18 +1,14 @@
 /**
- * Writes and reads CAR files of version 1 (https://ipld.io/specs/transport/car/carv1/).
+ * Builds and verifies the CAR files of a backup.
  *
  * The checksum in a file's name covers only the framing: every byte except the data of the blocks. The data is already
  * covered by the blocks' CIDs, so each byte is hashed only once.
- *
- * `@ipld/car` is not used, because this module needs access to the framing bytes and must recover the intact blocks of
- * a damaged file.
  */
 
 import { createHash } from 'node:crypto'
-import { encode } from '@ipld/dag-cbor'
-import { ByteReader, ByteWriter, errorMessage, orUndefined } from '@quorate/base'
-import { matchesCid } from '@quorate/ipfs/blocks'
-import { CID } from 'multiformats/cid'
+import { ByteWriter, errorMessage, orUndefined } from '@quorate/base'
+import { CarReader, carHeader, matchesCid, sectionHead } from '@quorate/ipfs/blocks'
+import type { CID } from 'multiformats/cid'
 import { isDamage } from '../errors.ts'
 import type { Block, Target } from '../ports.ts'
 import { type IndexEntry, IndexWriter, storedLinks } from './block-index.ts'
@@ -37,7 +33,7 @@ export class CarBuilder {
   /** Writes the CAR header. The first block is named as the root, because some readers reject a file without a root. */
   constructor(buffer: Buffer, first: CID) {
     this.buffer = buffer
-    this.#append(new ByteWriter().bytes(encode({ roots: [first], version: 1 })).finish())
+    this.#append(carHeader(first))
   }
 
   get length(): number {
@@ -49,10 +45,7 @@ export class CarBuilder {
   }
 
   add({ cid, bytes }: Block, links: IndexEntry['links']): void {
-    let rest = cid.bytes.length + bytes.length
-    for (; rest >= 0x80; rest >>>= 7) this.buffer[this.#length++] = rest | 0x80
-    this.buffer[this.#length++] = rest
-    this.#append(cid.bytes)
+    this.#append(sectionHead(cid, bytes))
     this.#index.add({ cid: cid.bytes, offset: this.#length, length: bytes.length, links })
     this.#bounds.push(this.#length, this.#length + bytes.length)
     this.#append(bytes)
@@ -113,12 +106,11 @@ export async function readCar(target: Target, path: string, signal: AbortSignal)
   const blocks: StoredBlock[] = []
   const bounds: number[] = []
   let reason: string | undefined
-  const reader = new ByteReader(file)
+  const reader = new CarReader([file], { maxBlockBytes: MAX_CAR_BYTES })
   try {
-    reader.bytes()
-    while (reader.remaining > 0) {
-      const [cid, bytes] = CID.decodeFirst(reader.bytes())
-      const offset = file.length - reader.remaining - bytes.length
+    for (let block = await reader.next(); block !== undefined; block = await reader.next()) {
+      const { cid, bytes } = block
+      const offset = reader.position - bytes.length
       bounds.push(offset, offset + bytes.length)
       if (isIntact({ cid, bytes })) blocks.push({ cid, bytes, offset })
       else reason ??= `block ${cid} does not match its CID`

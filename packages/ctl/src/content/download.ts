@@ -6,14 +6,14 @@
  * a broken connection and after an earlier attempt.
  */
 
-import { inlineBytes, matchesCid, unpackCid } from '@quorate/backup/blocks'
+import { CarReader, CutOffError, inlineBytes, matchesCid, unpackCid } from '@quorate/backup/blocks'
+import { MalformedError } from '@quorate/base'
 import { nameOfBytes } from '@quorate/base/byte-names'
 import { backoffMs, pauseOrThrow } from '@quorate/base/pause'
 import { ApiError, parseContentPath, type ReadOptions, TransportError } from '@quorate/client'
 import { CID } from 'multiformats/cid'
 import type { Context } from '../context.ts'
 import { list } from './address.ts'
-import { CarReader, WrongAnswerError } from './car-reader.ts'
 import { quoted } from './files.ts'
 import { BadContentError, decodeNode, type UnixfsNode } from './unixfs.ts'
 
@@ -23,6 +23,11 @@ const FIRST_PAUSE_MS = 250
 /** A limit on the blocks that lead from the CID of a path to its end. Each also counts as `BLOCK_OVERHEAD_BYTES`. */
 const MAX_PATH_BYTES = 32 * 1024 * 1024
 const BLOCK_OVERHEAD_BYTES = 1024
+
+/** The peer has sent something other than the requested content. */
+class WrongAnswerError extends Error {
+  override readonly name = 'WrongAnswerError'
+}
 
 export class Download implements AsyncDisposable {
   /** The CID of the file or folder. */
@@ -53,11 +58,11 @@ export class Download implements AsyncDisposable {
     await withRetries(context.signal, async () => {
       await using stream = openStream(path, { dagScope: 'block' }, context)
       let bytes = 0
-      for (let section = await stream.next(); section !== undefined; section = await stream.next()) {
-        bytes += section.length + BLOCK_OVERHEAD_BYTES
+      for (let block = await nextOf(stream); block !== undefined; block = await nextOf(stream)) {
+        const { cid } = block
+        bytes += cid.bytes.length + block.bytes.length + BLOCK_OVERHEAD_BYTES
         if (bytes > MAX_PATH_BYTES) throw new WrongAnswerError('the peer has sent too many blocks for one path')
-        const [cid, block] = CID.decodeFirst(new Uint8Array(section))
-        blocks.set(keyOf(cid), verified(cid, block))
+        blocks.set(keyOf(cid), verified(cid, new Uint8Array(block.bytes)))
       }
     })
     const { root, segments } = parseContentPath(path)
@@ -70,11 +75,10 @@ export class Download implements AsyncDisposable {
     const find = (folder: CID, name: string): CID | undefined => {
       const shards = new Map([[keyOf(folder), folder]])
       for (const shard of shards.values()) {
-        const { type, links, digits } = nodeOf(shard)
+        const { type, links, entryName } = nodeOf(shard)
         for (let at = 0; type === 'folder' && at < (links?.linkCount ?? 0); at++) {
-          const label = links!.name(at) ?? ''
-          if (label.slice(digits) === name) return unpackCid(links!.link(at))
-          const below = digits > 0 && label.length === digits ? unpackCid(links!.link(at)) : undefined
+          if (entryName(at) === name) return unpackCid(links!.link(at))
+          const below = entryName(at) === undefined ? unpackCid(links!.link(at)) : undefined
           if (below !== undefined && (blocks.has(keyOf(below)) || inlineBytes(below))) shards.set(keyOf(below), below)
         }
       }
@@ -91,10 +95,7 @@ export class Download implements AsyncDisposable {
 
   /** The size of all blocks below the root, as the root declares it. It may be wrong. */
   get declaredBytes(): number {
-    const { links } = this.root
-    let bytes = 0
-    for (let at = 0; at < (links?.linkCount ?? 0); at++) bytes += links!.size(at)
-    return bytes
+    return this.root.links?.linkedBytes ?? 0
   }
 
   /** @throws {BadContentError} unless the content is a file */
@@ -115,10 +116,9 @@ export class Download implements AsyncDisposable {
     return withRetries(this.#context.signal, async () => {
       this.#stream ??= openStream(this.#path, { dups: true, from: position() }, this.#context)
       try {
-        const section = await this.#stream.next()
-        if (section === undefined)
-          throw new TransportError('broken-off', `the answer has ended before the block ${cid}`)
-        return verified(cid, section.subarray(cid.bytes.length))
+        const block = await nextOf(this.#stream)
+        if (block === undefined) throw new TransportError('broken-off', `the answer has ended before the block ${cid}`)
+        return verified(cid, block.bytes)
       } catch (error) {
         // If the peer has stopped on purpose, for example at a denied block, the next request gets the reason.
         await this[Symbol.asyncDispose]()
@@ -137,7 +137,16 @@ export class Download implements AsyncDisposable {
 const keyOf = (cid: CID): string => Buffer.from(cid.multihash.bytes).toString('latin1')
 
 const openStream = (path: string, options: ReadOptions, { client, signal }: Context): CarReader =>
-  new CarReader(client.content.read(path, { ...options, format: 'car', signal }))
+  new CarReader(client.content.read(path, { ...options, format: 'car', signal }), { reusesBuffer: true })
+
+/** Returns undefined if the stream ends before the next block is complete. */
+const nextOf = (stream: CarReader): ReturnType<CarReader['next']> =>
+  stream.next().catch((error: unknown) => {
+    if (error instanceof CutOffError) return undefined
+    throw error instanceof MalformedError
+      ? new WrongAnswerError(`the peer's answer is damaged: ${error.message}`)
+      : error
+  })
 
 function verified(cid: CID, block: Uint8Array): Uint8Array {
   if (matchesCid(cid, block)) return block

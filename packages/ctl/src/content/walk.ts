@@ -70,7 +70,7 @@ export async function walk(download: Download, visitor: Visitor, signal: AbortSi
 
   await visit(download.root, true)
   for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {
-    const { type, digits, partSizes } = level.node
+    const { type, entryName, partSizes } = level.node
     const links = level.node.links!
     const at = ++level.at
     if (at === links.linkCount) {
@@ -81,9 +81,7 @@ export async function walk(download: Download, visitor: Visitor, signal: AbortSi
     if (++blockCount % BLOCKS_PER_TURN === 0) await setImmediate()
     signal.throwIfAborted()
     const cid = unpackCid(links.link(at))
-    const label = type === 'folder' ? (links.name(at) ?? '') : undefined
-    // In a sharded folder, a link that has only a branch number leads to another shard of the same folder.
-    const name = digits > 0 && label?.length === digits ? undefined : label?.slice(digits)
+    const name = type === 'folder' ? entryName(at) : undefined
     const known = inlineBytes(cid) ?? visitor.recall?.(cid, name)
     let block = known ?? (await download.read(cid, position))
     let node = decodeNode(cid, block)
@@ -92,7 +90,7 @@ export async function walk(download: Download, visitor: Visitor, signal: AbortSi
       block = new Uint8Array(block)
       node = decodeNode(cid, block)
     }
-    const fits = type === 'file' ? node.type === 'file' && node.size === partSizes[at] : node.digits > 0
+    const fits = type === 'file' ? node.type === 'file' && node.size === partSizes[at] : node.isShard
     if (name === undefined && !fits)
       throw new BadContentError(`the block ${cid} is not the part of a ${type} that the block above it describes`)
     if (known === undefined) visitor.record?.(block, node)

@@ -58,9 +58,10 @@ export async function compare(
   ) {
     if (node?.type !== 'folder' || node.links === undefined) return into
     const shards: string[] = []
+    node.links.dropRepeatedNames()
     for (let at = 0; at < node.links.linkCount; at++) {
-      const [name, cid] = [(node.links.name(at) ?? '').slice(node.digits), node.links.link(at)]
-      if (name !== '' || node.digits === 0) into.set(name, { cid, size: node.links.size(at) })
+      const [name, cid] = [node.entryName(at), node.links.link(at)]
+      if (name !== undefined) into.set(name, { cid, size: node.links.size(at) })
       else if (!skips(cid)) shards.push(cid)
     }
     await Promise.all(shards.map(async (cid) => void (await entriesOf(await previous.open(cid), skips, into))))

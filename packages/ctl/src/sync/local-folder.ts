@@ -341,10 +341,10 @@ export function namesIn({ cid, blocks }: FolderBlocks, skips: (shard: string) =>
   const names = new Set<string>()
   for (const shards = [cid]; shards.length > 0; ) {
     const shard = shards.pop()!
-    const { links, digits } = decodeNode(unpackCid(shard), blocks.get(shard)!)
+    const { links, entryName } = decodeNode(unpackCid(shard), blocks.get(shard)!)
     for (let at = 0; links !== undefined && at < links.linkCount; at++) {
-      const name = links.name(at)!.slice(digits)
-      if (name !== '') names.add(name)
+      const name = entryName(at)
+      if (name !== undefined) names.add(name)
       else if (!skips(links.link(at))) shards.push(links.link(at))
     }
   }

@@ -1,11 +1,12 @@
 /**
  * A small entry point for verifying a single block and extracting its links. Backups and downloads need nothing
- * else, so `quorate-ctl` does not have to load the code for DAG walks and the UnixFS libraries.
+ * else, so `quorate-ctl` does not have to load the code for DAG walks.
  *
  * @packageDocumentation
  */
 
 export type { TreeEdit, TreeLink } from '../edit/edits.ts'
+export * from './car.ts'
 export {
   builtInBytes,
   DAG_PB,
@@ -19,6 +20,7 @@ export {
 } from './cids.ts'
 export { isLeafCodec, linksOf } from './links.ts'
 export { PbNode } from './pb-node.ts'
+export { UnixFsBlock } from './unixfs-block.ts'
 
 /** Loads the encoder of files and folders. Only `sync` and `publish` need it, so other commands do not wait for it. */
 export const loadEncoder = () => import('../import/encoder.ts')

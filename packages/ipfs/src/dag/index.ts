@@ -1,6 +1,5 @@
 /**
- * CIDs, the links of blocks, and walks through a DAG. The UnixFS reader is large, and so has its own entry point,
- * `./unixfs`.
+ * CIDs, the links of blocks, walks through a DAG, and the reader of files and directories.
  *
  * @packageDocumentation
  */
@@ -13,6 +12,7 @@ export { extendsTable, type RuleTable, releaseTables } from '../deny/rule-table.
 export * from './allowance.ts'
 export { mapBlockBuffers, markOnlyUse, markShared, returnPiece } from './block-buffers.ts'
 export * from './byte-cache.ts'
+export * from './car.ts'
 export * from './cid-text.ts'
 export * from './cids.ts'
 export * from './dag-walk.ts'
@@ -24,8 +24,11 @@ export * from './least-entries.ts'
 export * from './link-stack.ts'
 export * from './links.ts'
 export * from './multihash-set.ts'
-export { decodeNamed } from './pb-links.ts'
 export * from './pb-node.ts'
+export * from './range-blocks.ts'
 export * from './readable-blocks.ts'
-export { readFile, resolvePath, resolveToBlock } from './unixfs.ts'
-export * from './unixfs-stat.ts'
+export * from './unixfs.ts'
+export { UnixFsBlock } from './unixfs-block.ts'
+export type { OpenFile } from './unixfs-content.ts'
+export * from './unixfs-directory.ts'
+export type { BlockSource } from './unixfs-node.ts'

@@ -16,36 +16,18 @@ import {
   type Output,
   quotedKey
 } from './ipld-value.ts'
+import { fieldsOf } from './pb-fields.ts'
 
 /** The protobuf tags of the fields of a node (first line) and of a link (second line). */
 const [DATA, LINK] = [0x0a, 0x12]
 const [HASH, NAME, SIZE] = [0x0a, 0x12, 0x18]
 const LINK_KEYS = ['Hash', 'Name', 'Tsize']
 
-/** Yields the tag of each protobuf field together with its value, which is either bytes or an integer. */
-function* fieldsOf(message: Buffer): Generator<readonly [number, Buffer | bigint]> {
-  let at = 0
-  const varint = (): bigint => {
-    for (let value = 0n, shift = 0n; shift < 64n && at < message.length; shift += 7n) {
-      value |= BigInt(message[at]! & 0x7f) << shift
-      if (message[at++]! < 0x80) return value
-    }
-    throw new Error('a number does not end')
-  }
-  while (at < message.length) {
-    const [tag, number] = [Number(varint()), varint()]
-    if (tag !== SIZE && number > message.length - at) throw new Error('the data ends inside a field')
-    const start = at
-    if (tag !== SIZE) at += Number(number)
-    yield [tag, tag === SIZE ? number : message.subarray(start, at)]
-  }
-}
-
 export function decodePb(bytes: Buffer, decoding: Decoding): IpldMap {
   const node: IpldMap = new Map()
   const links: IpldValue[] = []
   for (const [tag, content] of fieldsOf(bytes)) {
-    if (tag === DATA) decoding.set(node, 'Data', content)
+    if (tag === DATA) decoding.set(node, 'Data', content as Buffer)
     else if (tag === LINK) {
       node.set('Links', links)
       links.push(decodeLink(content as Buffer, decoding))
@@ -56,8 +38,9 @@ export function decodePb(bytes: Buffer, decoding: Decoding): IpldMap {
 
 function decodeLink(bytes: Buffer, decoding: Decoding): IpldMap {
   const link = decoding.keep<IpldMap>(new Map())
-  for (const [tag, content] of fieldsOf(bytes)) {
-    if (typeof content === 'bigint') decoding.set(link, 'Tsize', BigInt.asIntN(64, content))
+  for (const [tag, value] of fieldsOf(bytes)) {
+    const content = value as Buffer
+    if (tag === SIZE) decoding.set(link, 'Tsize', BigInt.asIntN(64, BigInt(value as number | bigint)))
     else if (tag === NAME) decoding.set(link, 'Name', decoding.keep(content.toString('latin1')))
     else if (tag === HASH) decoding.set(link, 'Hash', decoding.keep(new IpldLink(packCid(CID.decodeFirst(content)[0]))))
     else throw new Error(`a link cannot have the tag ${tag}`)

@@ -6,8 +6,7 @@
 import { Deadline, untilAborted } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { DAG_PB, packCid, unpackCid } from './cids.ts'
-import { PbNode } from './pb-node.ts'
-import { fanoutOf, statOf } from './unixfs-stat.ts'
+import { UnixFsBlock } from './unixfs-block.ts'
 
 /** The limits of one count. It follows only the `links` largest links of each block. */
 const LIMITS = { blocks: 256, bytes: 2 * 1024 * 1024, links: 3, ms: 2000 } as const
@@ -28,14 +27,14 @@ export async function leastEntries(
     counts.set(packed, 0)
     const bytes = await untilAborted(read(cid), deadline.signal)
     readBytes += bytes.length
-    if (statOf(cid, bytes).type !== 'directory') return
-    const node = new PbNode(bytes)
+    const { type, kind, links: node } = new UnixFsBlock(cid, bytes)
+    if (type !== 'directory') return
     const links = node.links()
     const sizes = new Map<string, number>()
     for (const [at, link] of links.entries()) sizes.set(link, (sizes.get(link) ?? 0) + node.size(at) + 1)
     const largest = [...sizes].sort((a, b) => b[1] - a[1]).slice(0, LIMITS.links)
     // A link of a shard may lead to another shard, which is no entry itself.
-    const own = fanoutOf(bytes) === undefined ? 1 : 0
+    const own = kind === 'shard' ? 0 : 1
     for (const [link] of largest) await count(link).catch(() => undefined)
     counts.set(
       packed,

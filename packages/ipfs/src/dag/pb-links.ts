@@ -5,41 +5,20 @@
  * @see https://ipld.io/specs/codecs/dag-pb/spec/
  */
 
-import { decode, type PBNode } from '@ipld/dag-pb'
 import { readWhole } from '@quorate/base'
-import { nameOfBytes } from '@quorate/base/byte-names'
 import { CID } from 'multiformats/cid'
+import { BYTES, fieldsOf, VARINT } from './pb-fields.ts'
 
-const [VARINT, BYTES] = [0, 2]
 const NODE = { links: 2, last: 2 } as const
-const LINK = { hash: 1, name: 2, last: 3 } as const
+const LINK = { hash: 1, last: 3 } as const
 
 export function pbLinks(bytes: Uint8Array): CID[] {
   if (isOnlyData(bytes)) return []
-  try {
-    return decode(bytes).Links.map((link) => link.Hash)
-  } catch {
-    return valuesOf(bytes, NODE.links, NODE.last).map((link) => {
-      const [hash, ...others] = valuesOf(link, LINK.hash, LINK.last)
-      if (hash === undefined || others.length > 0) throw new Error('a link does not have exactly one CID')
-      return CID.decodeFirst(hash)[0]
-    })
-  }
-}
-
-/**
- * Decodes a DAG-PB node and preserves the exact bytes of its link names (see `base/src/byte-names.ts`). The library
- * alone would replace bytes that are not valid UTF-8, and drop a byte order mark.
- */
-export function decodeNamed(bytes: Uint8Array): PBNode {
-  const node = decode(bytes)
-  const hasMark = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes('\ufeff')
-  if (!hasMark && !node.Links.some(({ Name }) => Name?.includes('\ufffd'))) return node
-  for (const [at, link] of valuesOf(bytes, NODE.links, NODE.last).entries()) {
-    const [name] = valuesOf(link, LINK.name, LINK.last)
-    if (name !== undefined) node.Links[at]!.Name = nameOfBytes(Buffer.from(name))
-  }
-  return node
+  return valuesOf(bytes, NODE.links, NODE.last).map((link) => {
+    const [hash, ...others] = valuesOf(link, LINK.hash, LINK.last)
+    if (hash === undefined || others.length > 0) throw new Error('a link does not have exactly one CID')
+    return CID.decodeFirst(hash)[0]
+  })
 }
 
 /**
@@ -49,25 +28,11 @@ export function decodeNamed(bytes: Uint8Array): PBNode {
  */
 function valuesOf(message: Uint8Array, wanted: number, last: number): Uint8Array[] {
   const values: Uint8Array[] = []
-  let at = 0
-  const varint = (): number => {
-    for (let value = 0, shift = 0; shift < 64 && at < message.length; shift += 7) {
-      const byte = message[at++]!
-      value += (byte & 0x7f) * 2 ** shift
-      if (byte < 0x80) return value
-    }
-    throw new Error('a number does not end')
-  }
-  while (at < message.length) {
-    const key = varint()
-    const [field, type] = [Math.floor(key / 8), key % 8]
+  for (const [tag, value] of fieldsOf(message)) {
+    const [field, type] = [Math.floor(tag / 8), tag % 8]
     if (field < 1 || field > last || (type !== BYTES && (type !== VARINT || field === wanted)))
       throw new Error(`DAG-PB has no field ${field} of type ${type}`)
-    const length = varint()
-    if (type === VARINT) continue
-    if (length > message.length - at) throw new Error(`the data ends inside field ${field}`)
-    if (field === wanted) values.push(message.subarray(at, at + length))
-    at += length
+    if (field === wanted) values.push(value as Uint8Array)
   }
   return values
 }
@@ -92,7 +57,7 @@ const FILE_TYPE = 2
 
 /**
  * A fast path for the leaf blocks of a file. Returns the content if the block contains only file data and its size, as
- * nearly all leaves do, and otherwise undefined. The libraries take several times as long to decode such a block.
+ * nearly all leaves do, and otherwise undefined.
  */
 export function plainLeafData(block: Uint8Array): Uint8Array | undefined {
   if (block[0] !== PB_DATA) return undefined

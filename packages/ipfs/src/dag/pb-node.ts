@@ -21,7 +21,7 @@ const VERSION_0 = 0x12
 export class PbNode {
   readonly data: Uint8Array | undefined
   readonly #bytes: Buffer
-  readonly #links: number[] = []
+  #links: number[] = []
   #at = 0
 
   /**
@@ -71,6 +71,27 @@ export class PbNode {
 
   size(index: number): number {
     return this.#links[NUMBERS * index + 4]!
+  }
+
+  /** The sum of the sizes that the links declare. */
+  get linkedBytes(): number {
+    let bytes = 0
+    for (let at = 0; at < this.linkCount; at++) bytes += this.size(at)
+    return bytes
+  }
+
+  /** Maps each name to the CID of the first link with that name. */
+  linksByName(): Map<string, string> {
+    const links = new Map<string, string>()
+    for (let at = this.linkCount - 1; at >= 0; at--) links.set(this.name(at) ?? '', this.link(at))
+    return links
+  }
+
+  /** Keeps only the first link of each name, as UnixFS demands of whoever lists or changes a directory. */
+  dropRepeatedNames(): void {
+    const seen = new Set<string>()
+    const isFirst = Array.from({ length: this.linkCount }, (_, at) => seen.size < seen.add(this.name(at) ?? '').size)
+    if (seen.size < this.linkCount) this.#links = this.#links.filter((_, at) => isFirst[Math.floor(at / NUMBERS)])
   }
 
   #readLink(end: number): void {

@@ -1,14 +1,13 @@
 /**
  * Finds the blocks that contain a byte range of a UnixFS file, for a CAR request with the parameter `entity-bytes`.
- * Exported by `unixfs-exporter.ts`.
  */
 
 import type { CID } from 'multiformats/cid'
 import { BLOCK_WORK, unlimited } from './allowance.ts'
 import { RAW, unpackCid } from './cids.ts'
 import { LinkStack } from './link-stack.ts'
-import { corrupt, memoryOfPart, only, type Part, partsOf } from './unixfs-content.ts'
-import { type BlockSource, readBlock, readNode } from './unixfs-node.ts'
+import { corrupt, memoryOfPart, type Part, partsOf } from './unixfs-content.ts'
+import { type BlockSource, readNode } from './unixfs-node.ts'
 
 const SKIPS_PER_TURN = 1024
 
@@ -36,8 +35,8 @@ export async function* blocksOfRange(
    * @param size - the size that the parent declares for this block. Undefined for the root
    */
   const open = async (cid: CID, start: number, size?: number): Promise<Uint8Array> => {
-    const bytes = await readBlock(blocks, cid)
-    const node = await readNode(only(bytes), cid)
+    const bytes = await blocks.read(cid)
+    const node = await readNode({ read: async () => bytes }, cid)
     const file = node instanceof Uint8Array || node.type !== 'file' ? undefined : node
     if (size !== undefined && size !== (cid.code === RAW ? bytes.length : file?.size)) throw corrupt(cid)
     const parts = file === undefined || length === 0 ? [] : partsOf(cid, file, start, from, to)

@@ -31,11 +31,6 @@ const SKIPS_AFTER_MISS = 32
 /** A cache of decoded directories and of the decoded inner blocks of files. */
 export type NodeCache = ByteCache<UnixFsNode>
 
-/** The blocks of one request, in the form that `unixfs-exporter.ts` reads. */
-export interface ReadableBlocks extends BlockSource {
-  readonly read: (cid: CID) => Promise<Uint8Array>
-}
-
 /**
  * Returns a block if the IPFS node has it locally, and otherwise undefined. The block is never fetched from other
  * nodes.
@@ -65,7 +60,7 @@ export function readableBlocks(
   cache?: NodeCache,
   allowance = unlimited,
   guard?: ReadGuard
-): ReadableBlocks {
+): BlockSource {
   let skipCount = 0
   const load = async (cid: CID): Promise<Uint8Array> => {
     const isSkipped = skipCount-- > 0
@@ -88,16 +83,20 @@ export function readableBlocks(
     if (!isLeaf) guard?.remember(cid)
     return bytes
   }
-  return {
-    read,
-    cache,
-    allowance,
-    guard,
-    async *get(cid) {
-      yield await read(cid)
-    }
-  }
+  return { read, cache, allowance, guard }
 }
+
+/**
+ * Wraps `blocks` so that the CID of every block that is read is appended to `needed`. This includes the inner blocks of
+ * large directories. The wrapper does not use the cache of decoded nodes, because a block that is found in that cache
+ * would not be recorded.
+ */
+export const noting = (blocks: BlockSource, needed: CID[]): BlockSource => ({
+  read(cid) {
+    needed.push(cid)
+    return blocks.read(cid)
+  }
+})
 
 /** Returns a source of blocks that reads from the IPFS node's own store and then from `elsewhere`. */
 export function withoutFetching(

@@ -1,10 +1,5 @@
-/**
- * Reads the content of a UnixFS file. `unixfs-exporter.ts` uses this module to replace the function that the library
- * `ipfs-unixfs-exporter` has for this purpose. If a block below the second level of the DAG is unreadable or malformed,
- * the library's function causes an unhandled promise rejection, which would crash the process.
- */
+/** Reads a range of a UnixFS file, and checks that each block has the size that its parent declares. */
 
-import { type ExportContentOptions, exporter, type ReadableStorage } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
 import { BLOCK_WORK, unlimited } from './allowance.ts'
@@ -21,6 +16,12 @@ const LINKS_PER_TURN = 2048
 const NODE_LINKS = 32
 /** The estimated memory of a `Part`, excluding the characters of its link. */
 const PART_BYTES = 160
+const BLOCKS_AT_ONCE = 8
+
+export interface OpenFile extends FileNode {
+  readonly cid: CID
+  readonly blocks: BlockSource
+}
 
 /** A subtree of the file's DAG (a block and its descendants) whose content has not been yielded yet. */
 export interface Part {
@@ -48,15 +49,10 @@ interface Block {
  * @throws any error from reading `blocks`
  * @throws {IpfsRequestError} `corrupt` if a block does not have the size that its parent declares
  */
-export async function* readContent(
-  root: CID,
-  file: FileNode,
-  blocks: BlockSource,
-  { offset: from = 0, length = file.size - from, blockReadConcurrency = 1 }: ExportContentOptions
-): AsyncGenerator<Uint8Array, void, undefined> {
+export async function* readContent(file: OpenFile, from: number, to: number): AsyncGenerator<Uint8Array, void> {
+  const { cid: root, blocks } = file
   if (!Number.isSafeInteger(file.size))
     throw new IpfsRequestError(`cannot read ${root}: a file cannot have ${file.size} bytes`, 'corrupt')
-  const to = from + length
   const within = (bytes: Uint8Array, start: number): Uint8Array =>
     bytes.subarray(Math.max(0, from - start), Math.max(0, to - start))
 
@@ -99,7 +95,7 @@ export async function* readContent(
   const first = open(root, file, 0)
   if (first.length > 0) yield first
   for (;;) {
-    const maxReading = allowance.isShort ? 0 : blockReadConcurrency
+    const maxReading = allowance.isShort ? 0 : BLOCKS_AT_ONCE
     for (let at = waiting.length - 1; at >= 0 && readingCount < maxReading; at--) {
       const part = waiting[at]!
       if (part.reading !== undefined) continue
@@ -115,9 +111,6 @@ export async function* readContent(
     if (reading !== undefined) readingCount--
     let piece: Uint8Array
     if (node instanceof Uint8Array) {
-      // `readNode` returned plain bytes. Unless the block is a raw leaf, this means that it is not valid UnixFS. The
-      // library is then asked to decode it, only because the library's error explains what is wrong.
-      if (cid.code !== RAW) await exporter(cid, only(node))
       if (cid.code !== RAW || node.length !== size) throw corrupt(cid)
       piece = within(node, start)
     } else {
@@ -172,10 +165,3 @@ function firstAbove(numbers: Float64Array, value: number): number {
 
 export const corrupt = (cid: CID): IpfsRequestError =>
   new IpfsRequestError(`block ${cid} is not the part of a file that the block above it describes`, 'corrupt')
-
-/** Creates a block store that returns these bytes for any CID. */
-export const only = (bytes: Uint8Array): ReadableStorage => ({
-  async *get() {
-    yield bytes
-  }
-})

@@ -1,46 +1,43 @@
-/**
- * Reads files and resolves paths from blocks, using `ipfs-unixfs-exporter`. The embedded node and the APIs use it for
- * `cat` and `resolve`.
- */
+/** Resolves paths, and opens the file or directory at their end. Used by the embedded node and by all APIs. */
 
-import type { UnixFSEntry } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
-import { IpfsRequestError, IpfsTimeoutError, IpfsUnavailableError } from '../errors.ts'
-import type { Allowance } from './allowance.ts'
-import { parseCid } from './cids.ts'
+import { IpfsRequestError } from '../errors.ts'
+import { type Allowance, unlimited } from './allowance.ts'
+import { DAG_PB, IDENTITY, parseCid, RAW } from './cids.ts'
 import { contentOf } from './file-content.ts'
-import { followIpldPath, hasIpldPaths } from './ipld-path.ts'
+import { noLink } from './ipld-codecs.ts'
+import { followIpldPath, hasIpldPaths, type IpldPath } from './ipld-path.ts'
+import type { OpenFile } from './unixfs-content.ts'
+import { findEntry } from './unixfs-directory.ts'
+import { type BlockSource, type DirectoryNode, decodeNode, leafNode, readNode } from './unixfs-node.ts'
+
+/**
+ * `followPath` lets other requests run after this many names. Reading a block normally lets them run, but reading a
+ * cached directory does not. A very long path could otherwise block the thread.
+ */
+const NAMES_PER_TURN = 32
+/** Estimated memory of a `CID` object. */
+const CID_BYTES = 1024
 
 export type ReadBlock = (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
 
-/** Adapts a read function to the block store interface that the exporter needs. */
-function storage(read: ReadBlock, signal: AbortSignal, allowance?: Allowance) {
-  return {
-    allowance,
-    async *get(cid: CID): AsyncGenerator<Uint8Array> {
-      yield await read(cid, signal)
-    }
-  }
-}
+/** An `object` is a block with a codec that UnixFS does not use. */
+export type OpenEntry =
+  | OpenFile
+  | (Omit<DirectoryNode, 'links'> & { readonly cid: CID })
+  | { readonly type: 'object'; readonly cid: CID }
 
-async function entryAt(
-  path: string | CID,
-  read: ReadBlock,
-  signal: AbortSignal,
-  allowance?: Allowance
-): Promise<UnixFSEntry> {
-  const { exporter } = await import('./unixfs-exporter.ts')
-  try {
-    return await exporter(path, storage(read, signal, allowance), { signal })
-  } catch (error) {
-    signal.throwIfAborted()
-    if ([IpfsRequestError, IpfsTimeoutError, IpfsUnavailableError].some((kind) => error instanceof kind)) throw error
-    const notFound = (error as Error).name === 'NotFoundError'
-    const [parent, name] = String(path).split('/')
-    // The message matches Kubo's wording, because other programs look for that text.
-    const reason = notFound ? `no link named ${JSON.stringify(name)} under ${parent}` : (error as Error).message
-    throw new IpfsRequestError(`cannot resolve ${path}: ${reason}`, notFound ? 'not-found' : 'failed', { cause: error })
+/** @throws {IpfsRequestError} `corrupt` for a block of DAG-PB that is not UnixFS, or any error from reading `blocks` */
+export async function openEntry(cid: CID, blocks: BlockSource): Promise<OpenEntry> {
+  let node = await readNode(blocks, cid)
+  if (node instanceof Uint8Array) {
+    if (cid.code !== DAG_PB && cid.code !== RAW && cid.code !== IDENTITY) return { type: 'object', cid }
+    node = cid.code === DAG_PB ? decodeNode(cid, node) : leafNode(node)
   }
+  if (node.type === 'file') return { ...node, cid, blocks }
+  // The links are left out, because they can take much memory.
+  const { links: _links, ...directory } = node
+  return { ...directory, cid }
 }
 
 /**
@@ -56,11 +53,40 @@ export async function* readFile(
   allowance?: Allowance,
   offset = 0
 ): AsyncGenerator<Uint8Array> {
-  const entry = await entryAt(cid, read, signal, allowance)
-  if (entry.type !== 'file' && entry.type !== 'raw' && entry.type !== 'identity') {
+  const entry = await openEntry(cid, { read: (block) => read(block, signal), allowance })
+  if (entry.type !== 'file')
     throw new IpfsRequestError(`cannot read ${cid}: it is a ${entry.type}, not a file`, 'bad-request')
+  yield* contentOf(entry, { offset })
+}
+
+/**
+ * Follows names through directories, and through the links in JSON and CBOR documents. Empty names are skipped.
+ *
+ * @throws {IpfsRequestError} `not-found` if the path does not exist
+ */
+export async function followPath(root: CID, names: readonly string[], blocks: BlockSource): Promise<IpldPath> {
+  const { allowance = unlimited } = blocks
+  const cids = [root]
+  let rest: readonly string[] = names.filter((name) => name !== '')
+  while (rest.length > 0) {
+    if (cids.length % NAMES_PER_TURN === 0) {
+      allowance.hold(NAMES_PER_TURN * CID_BYTES)
+      await allowance.turn(NAMES_PER_TURN * CID_BYTES)
+    }
+    const cid = cids.at(-1)!
+    if (hasIpldPaths(cid)) {
+      const followed = await followIpldPath(cid, rest, blocks.read)
+      cids.push(...followed.cids.slice(1))
+      rest = followed.rest
+      if (hasIpldPaths(cids.at(-1)!)) break
+    } else {
+      const entry = await findEntry(cid, rest[0]!, blocks)
+      if (entry === undefined) throw noLink(rest[0]!, cid)
+      cids.push(entry)
+      rest = rest.slice(1)
+    }
   }
-  yield* contentOf(entry, { signal, offset })
+  return { cids, rest }
 }
 
 /**
@@ -70,15 +96,6 @@ export async function* readFile(
  * @throws {IpfsRequestError} if the path is invalid or cannot be resolved
  */
 export async function resolvePath(path: string, read: ReadBlock, signal: AbortSignal): Promise<CID> {
-  return (await resolveToBlock(path, read, signal)).cid
-}
-
-/** Like `resolvePath`, but also returns the remaining segments that lead to a value inside the last block. */
-export async function resolveToBlock(
-  path: string,
-  read: ReadBlock,
-  signal: AbortSignal
-): Promise<{ readonly cid: CID; readonly rest: readonly string[] }> {
   const parts = path.split('/').filter((part) => part !== '')
   if (parts[0] === 'ipns') {
     throw new IpfsRequestError(`cannot resolve ${path}: the embedded node does not resolve IPNS names`, 'unsupported')
@@ -87,17 +104,6 @@ export async function resolveToBlock(
   const root = parts.shift()
   if (root === undefined)
     throw new IpfsRequestError(`cannot resolve "${path}": it does not contain a CID`, 'bad-request')
-  let cid = parseCid(root)
-  for (let rest: readonly string[] = parts; rest.length > 0; ) {
-    if (hasIpldPaths(cid)) {
-      const found = await followIpldPath(cid, rest, (block) => read(block, signal))
-      cid = found.cids.at(-1)!
-      rest = found.rest
-      if (hasIpldPaths(cid)) return { cid, rest }
-    } else {
-      cid = (await entryAt(`${cid}/${rest[0]}`, read, signal)).cid
-      rest = rest.slice(1)
-    }
-  }
-  return { cid, rest: [] }
+  const { cids } = await followPath(parseCid(root), parts, { read: (block) => read(block, signal) })
+  return cids.at(-1)!
 }

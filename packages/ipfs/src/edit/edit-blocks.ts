@@ -20,8 +20,7 @@ import {
   SHA2_256,
   unpackCid
 } from '../dag/cids.ts'
-import { PbNode } from '../dag/pb-node.ts'
-import { fieldsOf, statOf } from '../dag/unixfs-stat.ts'
+import { UnixFsBlock } from '../dag/unixfs-block.ts'
 import type { NamedNode } from '../import/dag-pb.ts'
 import type { CidString, FileStat } from '../types.ts'
 import { type CidOptions, TreeEditError } from './edits.ts'
@@ -35,10 +34,6 @@ const LINK_COST = 192
 /** The editor lets other requests run each time that it has used this much of its budget. */
 const BYTES_PER_TURN = 1024 * 1024
 
-/** The UnixFS types in the order of their numbers, and the tags of the fields that `statOf` does not report. */
-const TYPES = ['raw', 'directory', 'file', undefined, 'symlink', 'shard'] as const
-const [TYPE, DATA, HASH_TYPE, FANOUT] = [0x08, 0x12, 0x28, 0x30]
-
 export type Link = Omit<NamedNode, 'name'>
 
 /** How the CID of a block is made. */
@@ -50,18 +45,13 @@ export interface CidFormat {
 export const VERSION_0: CidFormat = { version: 0, hash: hashFunctionOf(SHA2_256)! }
 
 /** A decoded UnixFS block. */
-export interface DecodedBlock {
+export interface DecodedBlock extends Pick<UnixFsBlock, 'data' | 'blockSizes' | 'fanout' | 'hashType'> {
   /** The link to this block, with the size that the block itself implies. */
   readonly link: Link
   readonly format: CidFormat
-  /** `bytes` stands for a block with the codec `raw`. */
-  readonly type: 'bytes' | NonNullable<(typeof TYPES)[number]>
-  readonly data: Uint8Array | undefined
+  readonly type: Exclude<UnixFsBlock['kind'], 'metadata'>
   readonly links: readonly NamedNode[]
-  readonly blockSizes: readonly number[]
   readonly stat: FileStat
-  readonly fanout?: unknown
-  readonly hashType?: unknown
 }
 
 /** Returns the format that the options ask for, or undefined if they leave it open. */
@@ -173,25 +163,18 @@ export class EditBlocks {
 }
 
 function decode(cid: CID, bytes: Uint8Array): DecodedBlock {
-  const { cumulativeSize, blockSizes, mode, mtime } = statOf(cid, bytes)
-  const common = {
-    link: { packedCid: packCid(cid), dagBytes: bounded(cumulativeSize) },
-    // An inline CID has no hash function that a changed block could inherit.
-    format: { version: cid.version, hash: hashFunctionOf(cid.multihash.code) ?? VERSION_0.hash },
-    stat: { mode: goModeOf(mode), mtime: mtime?.seconds, mtimeNsecs: mtime?.nanoseconds },
-    blockSizes
-  }
-  if (cid.code === RAW) return { ...common, type: 'bytes', data: bytes, links: [] }
-  const node = new PbNode(bytes)
-  const fields = new Map<number, unknown>()
-  for (const [tag, value] of fieldsOf(node.data)) if (tag <= FANOUT) fields.set(tag, value)
-  const type = TYPES[fields.get(TYPE) as number]
-  if (type === undefined) throw new Error('nodes of the type "metadata" are not supported')
-  const links = Array.from({ length: node.linkCount }, (_, at) => ({
-    name: node.name(at) ?? '',
-    packedCid: node.link(at),
-    dagBytes: bounded(node.size(at))
+  const block = new UnixFsBlock(cid, bytes)
+  const { kind, links, data, blockSizes, fanout, hashType, mode = 0, mtime } = block
+  if (kind === 'metadata') throw new Error('nodes of the type "metadata" are not supported')
+  const link = { packedCid: packCid(cid), dagBytes: bounded(block.cumulativeSize) }
+  // An inline CID has no hash function that a changed block could inherit.
+  const format = { version: cid.version, hash: hashFunctionOf(cid.multihash.code) ?? VERSION_0.hash }
+  const stat = { mode: goModeOf(mode), mtime: mtime?.seconds, mtimeNsecs: mtime?.nanoseconds }
+  if (block.type === 'directory') links.dropRepeatedNames()
+  const named = Array.from({ length: links.linkCount }, (_, at) => ({
+    name: links.name(at) ?? '',
+    packedCid: links.link(at),
+    dagBytes: bounded(links.size(at))
   }))
-  const data = fields.get(DATA) as Uint8Array | undefined
-  return { ...common, type, data, links, fanout: fields.get(FANOUT), hashType: fields.get(HASH_TYPE) }
+  return { type: kind, link, format, stat, links: named, data, blockSizes, fanout, hashType }
 }

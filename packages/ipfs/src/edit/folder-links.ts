@@ -3,8 +3,7 @@
 import { orUndefined, threadTurns } from '@quorate/base'
 import { cidText } from '../dag/cid-text.ts'
 import { parseCid, unpackCid } from '../dag/cids.ts'
-import { PbNode } from '../dag/pb-node.ts'
-import { fanoutOf, statOf } from '../dag/unixfs-stat.ts'
+import { UnixFsBlock } from '../dag/unixfs-block.ts'
 import type { CidString } from '../types.ts'
 
 const LINKS_PER_TURN = 1024
@@ -15,18 +14,17 @@ export interface FolderLink {
   readonly cid: CidString
 }
 
-/** Returns undefined if the block is neither a folder nor a shard of one. */
+/**
+ * Returns undefined if the block is neither a folder nor a shard of one. Links that repeat a name are included, because
+ * the folder keeps their content pinned.
+ */
 export async function folderLinks(cid: CidString, bytes: Uint8Array): Promise<FolderLink[] | undefined> {
-  if (orUndefined(() => statOf(parseCid(cid), bytes))?.type !== 'directory') return undefined
-  await threadTurns.next()
-  const node = new PbNode(bytes)
-  const fanout = fanoutOf(bytes)
-  const labelLength = fanout === undefined ? 0 : (fanout - 1).toString(16).length
+  const block = orUndefined(() => new UnixFsBlock(parseCid(cid), bytes))
+  if (block?.type !== 'directory') return undefined
   const links: FolderLink[] = []
-  for (let at = 0; at < node.linkCount; at++) {
-    if (at % LINKS_PER_TURN === LINKS_PER_TURN - 1) await threadTurns.next()
-    const name = (node.name(at) ?? '').slice(labelLength)
-    links.push({ name: labelLength > 0 && name === '' ? undefined : name, cid: cidText(unpackCid(node.link(at))) })
+  for (let at = 0; at < block.links.linkCount; at++) {
+    if (at % LINKS_PER_TURN === 0) await threadTurns.next()
+    links.push({ name: block.entryName(at), cid: cidText(unpackCid(block.links.link(at))) })
   }
   return links
 }

@@ -7,7 +7,7 @@
  */
 
 import { MAX_BLOCK_BYTES } from '../dag/cids.ts'
-import { encodeDirectory, encodeShard, MURMUR3_X64_64, type NamedNode, utf8Of } from '../import/dag-pb.ts'
+import { encodeDirectory, encodeShard, linkLength, MURMUR3_X64_64, type NamedNode, utf8Of } from '../import/dag-pb.ts'
 import { hashOfName, labelOf, levelsOf, slotOf } from '../import/shards.ts'
 import { DEFAULT_FANOUT, FANOUTS, SHARDING_THRESHOLD_BYTES } from '../import/unixfs.ts'
 import type { FileStat } from '../types.ts'
@@ -16,6 +16,8 @@ import { TreeEditError } from './edits.ts'
 
 /** An upper bound on what a link takes in a shard's block in addition to the name and CID of its entry. */
 const LINK_OVERHEAD_BYTES = 128
+/** An upper bound on the tags, lengths and size of one link. */
+const MAX_FRAMING_BYTES = 21
 /** The size of an entry with a name of one byte and a version 0 CID. Only unusual CIDs make an entry smaller. */
 const SMALL_ENTRY_BYTES = 35
 /** No folder whose entries fit into one block has more shards than this. */
@@ -72,7 +74,7 @@ export class Folder {
   static of(context: FolderContext, block: DecodedBlock): Folder | undefined {
     const { type, link, format, stat } = block
     if (type !== 'directory' && type !== 'shard') return undefined
-    const fanout = type === 'shard' ? (block.fanout as number) : undefined
+    const fanout = type === 'shard' ? block.fanout : undefined
     if (type === 'shard' && (!FANOUTS.includes(fanout!) || block.hashType !== MURMUR3_X64_64))
       throw malformed(link, 'its shards have an unknown size or hash function')
     const slots = new Map<string | number, Slot>()
@@ -83,7 +85,7 @@ export class Folder {
       const key = fanout === undefined ? name : Number.parseInt(label, 16)
       if (typeof key === 'number' && !(key >= 0 && key < fanout! && labelOf(key, fanout!) === label))
         throw malformed(link, 'a link of a shard names no slot')
-      if (slots.has(key)) throw malformed(link, 'two of its links have the same name')
+      if (slots.has(key)) throw malformed(link, 'two of its links are in the same slot')
       const slot = fanout !== undefined && name === '' ? shardSlot(target) : entrySlot(name, target)
       slots.set(key, slot)
       bytes += slot.bytes
@@ -268,9 +270,23 @@ export class Folder {
     }
   }
 
+  /**
+   * A folder does not record its import profile, so the version of its CID selects the rule. `unixfs-v0-2015` limits
+   * the bytes of the names and CIDs, and `unixfs-v1-2025` limits the whole block.
+   */
+  #fitsOneBlock(slots: State['slots'], bytes: number): boolean {
+    const { format, stat } = this.#state
+    if (bytes > SHARDING_THRESHOLD_BYTES) return false
+    if (format.version === 0) return true
+    let length = encodeDirectory([], stat).length
+    if (length + bytes + slots.size * MAX_FRAMING_BYTES <= SHARDING_THRESHOLD_BYTES) return true
+    for (const { name, target } of slots.values()) length += linkLength(name!, linkOf(target))
+    return length <= SHARDING_THRESHOLD_BYTES
+  }
+
   async #splitIfLarge(): Promise<void> {
     const { fanout, bytes, slots } = this.#state
-    if (fanout !== undefined || bytes <= SHARDING_THRESHOLD_BYTES) return
+    if (fanout !== undefined || this.#fitsOneBlock(slots, bytes)) return
     this.#change({ fanout: DEFAULT_FANOUT, slots: new Map(), bytes: 0 })
     // In a shard, a link without a name would stand for another shard.
     if (slots.has('')) throw new TreeEditError('malformed', 'a folder that has an entry without a name cannot grow')
@@ -287,7 +303,8 @@ export class Folder {
     if (entries === undefined) return
     const slots = new Map<string | number, Slot>(entries.map((slot) => [slot.name!, slot]))
     const bytes = entries.reduce((sum, slot) => sum + slot.bytes, 0)
-    if (slots.size === entries.length) this.#change({ fanout: undefined, slots, bytes })
+    if (slots.size === entries.length && this.#fitsOneBlock(slots, bytes))
+      this.#change({ fanout: undefined, slots, bytes })
   }
 
   /** Returns all entries, or undefined as soon as it is clear that they have more than `maxBytes`. */

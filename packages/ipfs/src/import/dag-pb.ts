@@ -145,6 +145,12 @@ function statFields(stat: FileStat | undefined, type: 'file' | 'directory' | 'sy
   return modeField + bytesField(UNIXFS.mtime, time)
 }
 
+/** Returns the number of bytes that a link takes in its node, without encoding the link. */
+export function linkLength(name: string, { packedCid, dagBytes }: Omit<NamedNode, 'name'>): number {
+  const framed = (length: number): number => field(0, length).length + length
+  return framed(framed(packedCid.length) + framed(utf8Of(name).length) + field(0, dagBytes).length)
+}
+
 function encodeNode(entries: readonly NamedNode[], data: string): Uint8Array {
   let links = ''
   for (const { name, packedCid, dagBytes } of entries) {

@@ -7,7 +7,10 @@ import { PassThrough, Readable } from 'node:stream'
 import { BoundedMap, threadTurns } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { packCid, parseCid } from '../dag/cids.ts'
-import { contentOf, isSymlink, type OpenFile } from '../dag/file-content.ts'
+import { contentOf } from '../dag/file-content.ts'
+import { openEntry } from '../dag/unixfs.ts'
+import type { OpenFile } from '../dag/unixfs-content.ts'
+import { entriesOf } from '../dag/unixfs-directory.ts'
 import type { BlockSource } from '../dag/unixfs-node.ts'
 import { type NamedNode, utf8Of } from './dag-pb.ts'
 import { type DagNode, type PutBlock, type UnixfsOptions, UnixfsWriter } from './unixfs.ts'
@@ -36,7 +39,6 @@ export async function reimport(
   signal: AbortSignal,
   onBlock?: (at: number, cid: CID) => void
 ): Promise<CID[] | undefined> {
-  const { exporter } = await import('../dag/unixfs-exporter.ts')
   const writers = options.map((one) => new UnixfsWriter(one))
   const puts = options.map(
     (_one, at): PutBlock =>
@@ -54,11 +56,11 @@ export async function reimport(
     const key = packCid(cid)
     const known = files!.get(key) ?? folders!.get(key)
     if (known !== undefined) return known
-    const entry = await exporter(cid, blocks, { signal })
+    const entry = await openEntry(cid, blocks)
     if (entry.type === 'object') return undefined
-    if (entry.type !== 'directory') return files!.set(key, await encodeFile(entry, writers, puts, signal)).get(key)
+    if (entry.type !== 'directory') return files!.set(key, await encodeFile(entry, writers, puts)).get(key)
     const children: { readonly key: string; readonly nodes: readonly NamedNode[] }[] = []
-    for await (const { name, cid } of entry.entries({ signal })) {
+    for await (const { name, cid } of entriesOf(entry.cid, blocks, signal)) {
       if (++openCount > MAX_OPEN_ENTRIES) throw new Error(`it has a folder with more than ${MAX_OPEN_ENTRIES} entries`)
       const nodes = await encode(cid, level + 1)
       if (nodes === undefined) throw new Error(`its entry ${cid} is neither a file nor a folder`)
@@ -83,13 +85,12 @@ export async function reimport(
 async function encodeFile(
   file: OpenFile,
   writers: readonly UnixfsWriter[],
-  puts: readonly PutBlock[],
-  signal: AbortSignal
+  puts: readonly PutBlock[]
 ): Promise<DagNode[]> {
-  if (isSymlink(file)) return writers.map((writer) => writer.symlink(Buffer.from(file.unixfs.data ?? [])).node)
+  if (file.isSymlink) return writers.map((writer) => writer.symlink(Buffer.from(file.data)).node)
   // The file is read once and piped to all writers. Reading proceeds at the speed of the slowest writer, so the whole
   // file is never in memory.
-  const source = Readable.from(contentOf(file, { signal }), { objectMode: false })
+  const source = Readable.from(contentOf(file), { objectMode: false })
   const copies = writers.map(() => source.pipe(new PassThrough()))
   source.once('error', (error) => {
     for (const copy of copies) copy.destroy(error)

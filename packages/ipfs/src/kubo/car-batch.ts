@@ -13,12 +13,12 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import * as CarBufferWriter from '@ipld/car/buffer-writer'
 import { decode, encode } from '@ipld/dag-cbor'
 import { orUndefined } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { IpfsBlock } from '../connector.ts'
+import { carHeader, sectionHead } from '../dag/car.ts'
 import { DAG_CBOR, hashFunctionOf, IDENTITY, inlineBytes, parseCid, RAW, SHA2_256 } from '../dag/cids.ts'
 import type { CidString } from '../types.ts'
 
@@ -86,13 +86,6 @@ export function uploadTime(root: CidString): number | undefined {
  * @param root - the root in the archive's header. It defaults to the first block, because the format requires a root
  */
 export function archiveOf(batch: readonly IpfsBlock[], root = batch[0]!.cid): Uint8Array {
-  const blocks = batch.map(({ cid, bytes }) => ({ cid: parseCid(cid), bytes }))
-  const roots = [parseCid(root)]
-  const length = blocks.reduce(
-    (sum, block) => sum + CarBufferWriter.blockLength(block),
-    CarBufferWriter.headerLength({ roots })
-  )
-  const writer = CarBufferWriter.createWriter(new ArrayBuffer(length), { roots })
-  for (const block of blocks) writer.write(block)
-  return writer.close()
+  const sections = batch.flatMap(({ cid, bytes }) => [sectionHead(parseCid(cid), bytes), bytes])
+  return Buffer.concat([carHeader(parseCid(root)), ...sections])
 }

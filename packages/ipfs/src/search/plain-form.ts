@@ -6,22 +6,18 @@
 import { orUndefined } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { blockKey, DAG_PB } from '../dag/cids.ts'
-import { PbNode } from '../dag/pb-node.ts'
-import { fieldsOf, statOf } from '../dag/unixfs-stat.ts'
+import { UnixFsBlock } from '../dag/unixfs-block.ts'
 import { cidOf, VERSION_0 } from '../edit/edit-blocks.ts'
 import { encodeFile } from '../import/dag-pb.ts'
-
-const DATA = 0x12
 
 /**
  * Returns the `blockKey` that the root of a file would have without its empty chunks, mode and time. Returns undefined
  * if it has none of these, or if the block is something else.
  */
 export function plainFormOf(cid: CID, bytes: Uint8Array): string | undefined {
-  const stat = cid.code === DAG_PB ? orUndefined(() => statOf(cid, bytes)) : undefined
-  if (stat?.type !== 'file' || stat.linkCount !== stat.blockSizes.length || stat.size === 0) return undefined
-  const node = new PbNode(bytes)
-  const data = fieldsOf(node.data).find(([tag]) => tag === DATA)?.[1] as Uint8Array | undefined
+  const stat = cid.code === DAG_PB ? orUndefined(() => new UnixFsBlock(cid, bytes)) : undefined
+  if (stat?.type !== 'file' || stat.links.linkCount !== stat.blockSizes.length || stat.size === 0) return undefined
+  const { links: node, data } = stat
   if (data?.length || !(data || stat.mode || stat.mtime || stat.blockSizes.includes(0))) return undefined
   const parts = stat.blockSizes.flatMap((fileBytes, at) =>
     fileBytes === 0 ? [] : { name: '', packedCid: node.link(at), dagBytes: node.size(at), fileBytes }

@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { UnixFSFile } from 'ipfs-unixfs-exporter'
 import type { CID } from 'multiformats/cid'
 import { parseCid } from '../../src/dag/cids.ts'
 import { type ContentRange, contentOf } from '../../src/dag/file-content.ts'
-import { exporter } from '../../src/dag/unixfs-exporter.ts'
+import { type OpenFile, openEntry } from '../../src/dag/index.ts'
 import { bytesOf, file, importAll, symlink } from '../import/uploads.ts'
 
 const BYTES = 9_000_000
@@ -16,15 +15,15 @@ async function open(options: Parameters<typeof importAll>[1]) {
   const { root, blocks } = await importAll([file('f', content)], options)
   const stored = new Map(blocks.map(({ cid, bytes }) => [cid, bytes]))
   const read: string[] = []
-  const entry = await exporter(parseCid(root), {
-    async *get(cid: CID) {
+  const entry = await openEntry(parseCid(root), {
+    async read(cid: CID) {
       read.push(cid.toString())
       const bytes = stored.get(cid.toString())
       if (bytes === undefined) throw new Error('the block is missing')
-      yield bytes
+      return bytes
     }
   })
-  return { entry: entry as UnixFSFile, read, stored }
+  return { entry: entry as OpenFile, read, stored }
 }
 
 describe('a file', () => {
@@ -68,14 +67,14 @@ describe('a file', () => {
 
   it('that is a symbolic link has its target as content', async () => {
     const { root, blocks } = await importAll([symlink('l', '../target')])
-    const entry = await exporter(parseCid(root), {
-      async *get() {
-        yield blocks[0]!.bytes
+    const entry = await openEntry(parseCid(root), {
+      async read() {
+        return blocks[0]!.bytes
       }
     })
     const parts: Uint8Array[] = []
-    for await (const part of contentOf(entry as UnixFSFile, { offset: 3 })) parts.push(part)
-    assert.deepEqual([Buffer.concat(parts).toString(), Number(entry.size)], ['target', 9])
+    for await (const part of contentOf(entry as OpenFile, { offset: 3 })) parts.push(part)
+    assert.deepEqual([Buffer.concat(parts).toString(), (entry as OpenFile).size], ['target', 9])
   })
 
   it('is not read much further than its reader is', async () => {

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { encode } from '@ipld/dag-pb'
+import { decode, encode } from '@ipld/dag-pb'
+import { bytesOfName } from '@quorate/base/byte-names'
 import fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { create } from 'multiformats/hashes/digest'
 import { unpackCid } from '../../src/dag/cids.ts'
-import { decodeNamed } from '../../src/dag/pb-links.ts'
 import { PbNode } from '../../src/dag/pb-node.ts'
 
 const bytesOf = (length: number) => fc.uint8Array({ minLength: length, maxLength: length })
@@ -23,6 +23,9 @@ const blocks = fc
   .tuple(fc.option(fc.uint8Array({ maxLength: 3 })), links, fc.nat(3))
   .map(([Data, link, count]) => encode({ ...(Data && { Data }), Links: Array(count).fill(link) }))
 
+/** The library replaces bytes that are not UTF-8, and drops a byte order mark. */
+const asLibrary = (name: string | undefined) => name && new TextDecoder().decode(bytesOfName(name))
+
 function outcome(read: () => unknown): unknown {
   try {
     return read()
@@ -38,12 +41,12 @@ it('reads and refuses the same blocks as the library, also with a changed byte o
     if (change !== null && whole.length > 0) whole[change[0] % whole.length] = change[1]
     const block = whole.subarray(0, Math.max(0, whole.length - lostBytes))
     const expected = outcome(() => {
-      const { Data, Links } = decodeNamed(block)
+      const { Data, Links } = decode(block)
       return [Data, Links.map(({ Hash, Name, Tsize = 0 }) => [String(Hash), Name, Tsize])]
     })
     const node = outcome(() => new PbNode(block))
     const linksOf = (from: PbNode) =>
-      from.links().map((link, at) => [`${unpackCid(link)}`, from.name(at), from.size(at)])
+      from.links().map((link, at) => [`${unpackCid(link)}`, asLibrary(from.name(at)), from.size(at)])
     assert.deepEqual(node instanceof PbNode ? [node.data, linksOf(node)] : node, expected)
     outcomes.add(expected === 'malformed')
   }

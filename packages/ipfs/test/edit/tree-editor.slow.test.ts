@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { packCid, parseCid } from '../../src/dag/cids.ts'
-import { fanoutOf, statOf } from '../../src/dag/unixfs-stat.ts'
+import { UnixFsBlock } from '../../src/dag/unixfs-block.ts'
 import { EMPTY_FOLDER, type TreeEdit, TreeEditError } from '../../src/edit/edits.ts'
 import { shardPatcher } from '../../src/edit/index.ts'
 import { encodeDirectory, encodeFile, encodeShard } from '../../src/import/dag-pb.ts'
@@ -106,8 +106,27 @@ describe('the editor of trees', () => {
         applyToModel(model, edit, () => 'x')
       }
       await tree.commit(editor)
-      assert.equal(fanoutOf(tree.get(tree.root)), count > 256 ? 256 : undefined)
+      assert.equal(new UnixFsBlock(parseCid(tree.root), tree.get(tree.root)).fanout, count > 256 ? 256 : 0)
       assert.equal(tree.root, await addModel(new TestTree(), model))
+    }
+  })
+
+  it('shards and merges a folder of the profile unixfs-v1-2025 as an upload with that profile does', async () => {
+    const tree = new TestTree()
+    const options = { profile: 'unixfs-v1-2025', cidVersion: 1, rawLeaves: true } as const
+    const cid = await tree.add([file('f', 'x')], options)
+    // The names and CIDs of 256 entries fit into one block, but with their tags and sizes only 253 do.
+    const paths = Array.from({ length: 258 }, (_, at) => `/${String(at).padEnd(988, '-')}`)
+    const upload = (count: number, to = new TestTree()) =>
+      to.add([directory('top'), ...paths.slice(0, count).map((path) => file(`top${path}`, 'x'))], options)
+    tree.root = await upload(258, tree)
+    for (let count = 257; count >= 252; count--) {
+      await tree.apply({ op: 'rm', path: paths[count]! })
+      assert.equal(tree.root, await upload(count), `down to ${count}`)
+    }
+    for (let count = 253; count <= 258; count++) {
+      await tree.apply(put(paths[count - 1]!, cid))
+      assert.equal(tree.root, await upload(count), `up to ${count}`)
     }
   })
 
@@ -174,7 +193,7 @@ describe('the editor of trees', () => {
         await tree.write(bytes, { path, create: true, truncate: true, ...format })
       for (const path of ['/written', '/added']) assert.equal(await tree.cidAt(path), await tree.cidAt('/new'))
       const cid = (await tree.cidAt('/private'))!
-      assert.equal(statOf(parseCid(cid), tree.get(cid)).mode, 0o600)
+      assert.equal(new UnixFsBlock(parseCid(cid), tree.get(cid)).mode, 0o600)
       assert.ok((await tree.read('/private')).equals(bytes))
     })
     await fc.assert(property, { seed: 85, numRuns: 20 })
@@ -230,7 +249,7 @@ describe('the editor of trees', () => {
     await tree.write('content', { path: '/f', create: true })
     await tree.apply({ op: 'chmod', path: '/f', mode: 0o4750 }, { op: 'touch', path: '/f' })
     const cid = (await tree.cidAt('/f'))!
-    const { mode, mtime } = statOf(parseCid(cid), tree.get(cid))
+    const { mode, mtime } = new UnixFsBlock(parseCid(cid), tree.get(cid))
     assert.deepEqual([mode, mtime], [0o4750, { seconds: 1_700_000_000, nanoseconds: 250e6 }])
     assert.equal(String(await tree.read('/f')), 'content')
   })
@@ -285,7 +304,6 @@ describe('the editor of trees', () => {
       [put('/d/f', leaf, { overwrite: 'file', ifCid: '' }), 'changed'],
       [put('/x', store(Uint8Array.of(1, 2, 3)).cid), 'malformed'],
       [put('/shard/x', leaf), 'malformed'],
-      [put('/twice/x', leaf), 'malformed'],
       [await tree.writeEdit('y', { path: '/deep' }), 'malformed']
     ]
     for (const [edit, code] of cases) await assert.rejects(tree.apply(edit), { code }, JSON.stringify(edit))

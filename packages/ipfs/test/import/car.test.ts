@@ -94,7 +94,7 @@ describe('importFiles of a CAR archive', () => {
       Buffer.concat([archive([leaf.cid], []), section(Buffer.from('zzz'))]),
       {},
       'invalid-content',
-      /Unexpected CID version/
+      /Invalid CID version/
     ],
     [
       'a section that claims to be huge',

@@ -136,6 +136,6 @@ export class AnnouncedContent {
 
 async function isFile(cid: CID, bytes: Uint8Array): Promise<boolean> {
   if (cid.code !== DAG_PB) return false
-  const node = await readNode({ get: () => [bytes].values() as Generator<Uint8Array> }, cid)
+  const node = await readNode({ read: async () => bytes }, cid)
   return !(node instanceof Uint8Array) && node.type === 'file'
 }

@@ -3,9 +3,8 @@
  * `holders.ts`.
  */
 
-import { decode } from '@ipld/dag-pb'
 import type { CidString } from '@quorate/client/api'
-import { DAG_PB } from '@quorate/ipfs/dag'
+import { DAG_PB, PbNode } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 
 /**
@@ -14,6 +13,5 @@ import { CID } from 'multiformats/cid'
  */
 export function dagBytes(cid: CidString, root: Uint8Array): number {
   if (CID.parse(cid).code !== DAG_PB) return root.length
-  const below = decode(root).Links.reduce((sum, { Tsize }) => sum + (Tsize ?? 0), 0)
-  return root.length + below
+  return root.length + new PbNode(root).linkedBytes
 }

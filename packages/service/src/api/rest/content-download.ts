@@ -2,19 +2,9 @@
 
 import { escapeName } from '@quorate/base/byte-names'
 import { ApiError, BadRequestError, type ContentQuery, formatContentPath } from '@quorate/client/api'
-import {
-  carFile,
-  INERT_HEADERS,
-  loadUnixfs,
-  MEDIA_TYPES,
-  piecesFor,
-  rangeOf,
-  selectBlocks,
-  tarFile,
-  walk
-} from '@quorate/gateway'
+import { carFile, INERT_HEADERS, MEDIA_TYPES, piecesFor, rangeOf, selectBlocks, tarFile } from '@quorate/gateway'
 import { answerBytes, headersOf } from '@quorate/http'
-import { contentOf, type OpenFile } from '@quorate/ipfs/dag'
+import { contentOf, followPath, type OpenFile, openEntry } from '@quorate/ipfs/dag'
 import type { FastifyReply } from 'fastify'
 import type { CID } from 'multiformats/cid'
 import type { OpenContent, ReadRequest } from './content-reader.ts'
@@ -75,7 +65,7 @@ async function bodyOf(reply: FastifyReply, content: OpenContent, download: Downl
     return { headers: { 'Content-Type': MEDIA_TYPES.raw, 'Content-Length': String(block.length) }, pieces: [block] }
   }
   if (format === 'car') {
-    const selected = await selectBlocks(cid, download.dagScope ?? 'all', download.entityBytes ?? null, blocks, signal)
+    const selected = await selectBlocks(cid, download.dagScope ?? 'all', download.entityBytes ?? null, blocks)
     return {
       headers: { 'Content-Type': `${MEDIA_TYPES.car}; version=1; order=dfs; dups=${dups ? 'y' : 'n'}` },
       pieces: carFile(
@@ -85,14 +75,14 @@ async function bodyOf(reply: FastifyReply, content: OpenContent, download: Downl
     }
   }
   if (format === 'tar') {
-    const entry = await (await loadUnixfs()).exporter(cid, blocks, { signal })
+    const entry = await openEntry(cid, blocks)
     const name = (download.topName ?? path.segments.at(-1) ?? '').replace(/[/\\\0]/g, '_')
     const only = download.entries && (await findEntries(content, download.entries))
     const pieces = tarFile(entry, /^\.{0,2}$/.test(name) ? cid.toString() : name, blocks, signal, only)
     return { headers: { 'Content-Type': MEDIA_TYPES.tar }, pieces }
   }
   const file = await openFile(content)
-  const [size, etag] = [Number(file.size), `"${cid}"`]
+  const [size, etag] = [file.size, `"${cid}"`]
   const range = rangeOf(reply.request.raw, size, etag)
   if (range === 'unsatisfiable') {
     reply.header('Content-Range', `bytes */${size}`)
@@ -106,12 +96,12 @@ async function bodyOf(reply: FastifyReply, content: OpenContent, download: Downl
     ETag: etag,
     ...(range && { 'Content-Range': `bytes ${start}-${start + length - 1}/${size}` })
   }
-  return { status: range ? 206 : 200, headers, pieces: contentOf(file, { offset: start, length, signal }) }
+  return { status: range ? 206 : 200, headers, pieces: contentOf(file, { offset: start, length }) }
 }
 
 /** Looks up names in a folder. @throws {ApiError} `content-not-found` if one of them does not exist */
 export async function findEntries(
-  { cid, blocks, refuseEntry, signal }: OpenContent,
+  { cid, blocks, refuseEntry }: OpenContent,
   names: readonly string[]
 ): Promise<{ readonly name: string; readonly cid: CID }[]> {
   if (names.length === 0 || names.some((name) => /^\.{0,2}$|\//.test(name)))
@@ -119,19 +109,19 @@ export async function findEntries(
   const found = []
   for (const name of new Set(names)) {
     refuseEntry(name)
-    found.push({ name, cid: (await walk(cid, [name], blocks, signal)).path.at(-1)! })
+    found.push({ name, cid: (await followPath(cid, [name], blocks)).cids.at(-1)! })
   }
   return found
 }
 
 /** @throws {BadRequestError} if the content is not a file */
 export async function openFile({ cid, blocks }: OpenContent): Promise<OpenFile> {
-  const entry = await (await loadUnixfs()).openEntry(cid, blocks)
+  const entry = await openEntry(cid, blocks)
   if (entry.type === 'directory')
     throw new BadRequestError(`cannot read ${cid}: it is a directory, not a file. Use the format tar or car`)
   if (entry.type === 'object')
     throw new BadRequestError(`cannot read ${cid}: it is neither a file nor a directory. Use the format raw or car`)
-  if (!Number.isSafeInteger(Number(entry.size)))
+  if (!Number.isSafeInteger(entry.size))
     throw new BadRequestError(`cannot read ${cid}: a file cannot have ${entry.size} bytes`)
   return entry
 }

@@ -11,9 +11,8 @@ import {
   formatContentPath,
   type ListingQuery
 } from '@quorate/client/api'
-import { loadUnixfs } from '@quorate/gateway'
 import { codeOf } from '@quorate/http'
-import { leastEntries, RAW, statOf } from '@quorate/ipfs/dag'
+import { type DirectoryEntry, entriesOf, leastEntries, RAW, UnixFsBlock } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
 import type { OpenContent } from './content-reader.ts'
 
@@ -30,12 +29,6 @@ const PAGE_LIMITS = { ms: 4000, blockBytes: 16 * 1024 * 1024, characters: 256 * 
 /** The estimated memory of an entry without its name, and of one character, as an object and as JSON text. */
 const [ENTRY_BYTES, CHARACTER_BYTES] = [1024, 8]
 
-interface Link {
-  readonly name: string
-  readonly cid: CID
-  readonly size: bigint
-}
-
 export async function listingOf(content: OpenContent, { after, limit }: ListingQuery): Promise<ContentListing> {
   const { path, cid, blocks, allowance, signal } = content
   const entry = describe(path.segments.at(-1) ?? '', cid, await blocks.read(cid))
@@ -48,23 +41,22 @@ export async function listingOf(content: OpenContent, { after, limit }: ListingQ
     return count > MANY_ENTRIES ? { ...listing, leastEntries: count } : listing
   }
 
-  const { entriesAfter } = await loadUnixfs()
   const endMs = performance.now() + PAGE_LIMITS.ms
   let [blockBytes, characters] = [0, 0]
   const count = (text = ''): void => {
     characters += text.length
     allowance.hold(CHARACTER_BYTES * text.length)
   }
-  const batch: Link[] = []
+  const batch: DirectoryEntry[] = []
   const describeBatch = async (): Promise<void> => {
     using deadline = new Deadline(ENTRY_TIMEOUT_MS, signal)
     const { read } = content.blocksUntil(deadline.signal)
-    const describeLink = async ({ name, cid, size }: Link): Promise<ContentEntry> => {
+    const describeLink = async ({ name, cid, size }: DirectoryEntry): Promise<ContentEntry> => {
       try {
         content.refuseEntry(name)
         blocks.guard?.check(cid)
         // A raw block has no metadata, and its link has its size, so the block need not be read.
-        if (cid.code === RAW && size > 0n) return { name, cid: cid.toString(), type: 'file', size: sizeOf(size) }
+        if (cid.code === RAW && size > 0) return { name, cid: cid.toString(), type: 'file', size: sizeOf(size) }
         const bytes = await read(cid)
         blockBytes += bytes.length
         const described = describe(name, cid, bytes)
@@ -88,7 +80,7 @@ export async function listingOf(content: OpenContent, { after, limit }: ListingQ
 
   let last: readonly number[] | undefined
   let next: string | undefined
-  for await (const link of entriesAfter(cid, position, blocks, signal)) {
+  for await (const link of entriesOf(cid, blocks, signal, position)) {
     if (last !== undefined && isFull()) {
       next = [tagOf(cid), ...last].join('.')
       break
@@ -106,9 +98,9 @@ export async function listingOf(content: OpenContent, { after, limit }: ListingQ
 
 export async function fileStatOf({ path, cid, blocks }: OpenContent): Promise<FileStat> {
   const block = await blocks.read(cid)
-  const { cumulativeSize = block.length, linkCount = 0 } = orUndefined(() => statOf(cid, block)) ?? {}
+  const { cumulativeSize = block.length, links } = orUndefined(() => new UnixFsBlock(cid, block)) ?? {}
   const entry = describe(path.segments.at(-1) ?? '', cid, block)
-  return { ...entry, cumulativeSize: sizeOf(cumulativeSize), childBlocks: linkCount }
+  return { ...entry, cumulativeSize: sizeOf(cumulativeSize), childBlocks: links?.linkCount ?? 0 }
 }
 
 /** A cursor begins with this tag, so that it is not applied to another folder, for example after a name has changed. */
@@ -123,12 +115,12 @@ function positionOf(cursor: string, folder: CID): number[] {
 }
 
 /** Whoever created a DAG chose its sizes, so they may be any number. */
-const sizeOf = (size: number | bigint): number => Math.max(0, Math.min(Number(size), Number.MAX_SAFE_INTEGER))
+const sizeOf = (size: number): number => Math.max(0, Math.min(size, Number.MAX_SAFE_INTEGER))
 
 function describe(name: string, cid: CID, block: Uint8Array): ContentEntry {
-  const stat = orUndefined(() => statOf(cid, block))
+  const stat = orUndefined(() => new UnixFsBlock(cid, block))
   if (stat === undefined) return { name, cid: cid.toString(), type: 'other', size: block.length }
-  const { type, mode, mtime, target } = stat
+  const { type, mode = 0, mtime, data } = stat
   return {
     name,
     cid: cid.toString(),
@@ -137,6 +129,6 @@ function describe(name: string, cid: CID, block: Uint8Array): ContentEntry {
     ...(mode !== 0 && { mode }),
     ...(mtime !== undefined && Number.isSafeInteger(mtime.seconds) && { mtime: mtime.seconds }),
     ...(mtime !== undefined && mtime.nanoseconds > 0 && { mtimeNsecs: mtime.nanoseconds }),
-    ...(type === 'symlink' && { target: nameOfBytes(Buffer.from(target ?? [])) })
+    ...(type === 'symlink' && { target: nameOfBytes(Buffer.from(data ?? [])) })
   }
 }

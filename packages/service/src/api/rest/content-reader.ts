@@ -6,14 +6,16 @@
 
 import type { ServerResponse } from 'node:http'
 import { ApiError, BadRequestError, type ContentPath, formatContentPath, parseContentPath } from '@quorate/client/api'
-import { BlockLocator, noting, walk } from '@quorate/gateway'
+import { BlockLocator } from '@quorate/gateway'
 import { codeOf, type DeniedPathsComponents, readBudget, readingAlong, refusePath } from '@quorate/http'
 import type { IpfsConnector } from '@quorate/ipfs'
 import {
   type Allowance,
+  type BlockSource,
+  followPath,
   givingUp,
+  noting,
   parseCid,
-  type ReadableBlocks,
   ReadGuard,
   readableBlocks,
   withoutFetching
@@ -58,9 +60,9 @@ export interface OpenContent extends Admitted {
   readonly cid: CID
   /** For a CAR file, the blocks that were read to get from the root of the path to `cid`. */
   readonly above: readonly CID[]
-  readonly blocks: ReadableBlocks
+  readonly blocks: BlockSource
   /** Returns the same blocks for reads that should give up earlier than the request. */
-  blocksUntil(signal: AbortSignal): ReadableBlocks
+  blocksUntil(signal: AbortSignal): BlockSource
   /** @throws {ApiError} `content-denied` if a denylist file denies the path of this entry of the folder */
   refuseEntry(name: string): void
 }
@@ -110,7 +112,7 @@ export class ContentReader {
       isOfTree ??= (await this.#parts.peer.pins.claims(path.root, call)).claims.some(({ holder }) => holder === 'tree')
       return isOfTree && (await isLostBlock(node, cid, waitedMs, call)) ? lostBlockError(cid) : undefined
     }
-    const blocksUntil = (until: AbortSignal): ReadableBlocks => {
+    const blocksUntil = (until: AbortSignal): BlockSource => {
       const source = request.isOwner
         ? withoutFetching(node, elsewhere, until)
         : givingUp(node, until, CHECK_MS, whyHopeless)
@@ -119,10 +121,10 @@ export class ContentReader {
     const blocks = blocksUntil(signal)
     const above: CID[] = []
     const onPath = request.reads === 'car' ? noting(blocks, above) : blocks
-    const walked = await walk(parseCid(path.root), path.segments, onPath, signal)
-    const cid = walked.path.at(-1)!
+    const walked = await followPath(parseCid(path.root), path.segments, onPath)
+    const cid = walked.cids.at(-1)!
     guard.check(cid)
-    if (walked.isInside && request.reads === 'entry')
+    if (walked.rest.length > 0 && request.reads === 'entry')
       throw new BadRequestError(`${formatContentPath(path)} is a value inside ${cid}, and not a link. Ask for that CID`)
     const refuseEntry = (name: string): void => {
       for (const spelling of spellings) refusePath(denyList?.get(), spelling, [name])

@@ -6,7 +6,7 @@
 import { type AbortOptions, orUndefined, pause } from '@quorate/base'
 import type { CidString, PeerIdString } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError, type TreeEdit } from '@quorate/ipfs'
-import { DAG_PB, fanoutOf, inlineBytes, NodeSet, PbNode, parseCid, statOf, unpackCid } from '@quorate/ipfs/dag'
+import { DAG_PB, inlineBytes, NodeSet, PbNode, parseCid, UnixFsBlock, unpackCid } from '@quorate/ipfs/dag'
 import { LOST_TREE_ADVICE } from '@quorate/ports'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { copyStatusOf } from '../../content/upload/copies.ts'
@@ -106,18 +106,15 @@ export async function listIncomplete(
     const bytes = inlineBytes(cid) ?? (await readLocal(connector, cid.toString(), call))
     if (bytes === undefined) note(names, entry, cid)
     if (bytes === undefined || isUnread) return bytes !== undefined
-    const node = new PbNode(bytes)
-    const { type, blockSizes = [] } = orUndefined(() => statOf(cid, bytes)) ?? {}
-    const fanout = fanoutOf(bytes)
-    const digits = fanout ? (fanout - 1).toString(16).length : 0
+    const block = orUndefined(() => new UnixFsBlock(cid, bytes))
+    const { type, blockSizes = [], links: node = new PbNode(bytes) } = block ?? {}
     let isIntact = true
     for (let at = 0; at < node.linkCount && found.length < MAX_LOST_FILES; at++) {
-      const [child, name] = [unpackCid(node.link(at)), node.name(at) ?? '']
+      const [child, name] = [unpackCid(node.link(at)), block?.entryName(at)]
       if (type !== 'directory') {
         const isChunk = at < blockSizes.length && node.size(at) - blockSizes[at]! < LINK_BYTES
         if (!(await visit(child, entry, names, depth + 1, isChunk))) return false
-      } else if (name.length > digits)
-        isIntact = (await visit(child, child, [...names, name.slice(digits)], depth + 1)) && isIntact
+      } else if (name) isIntact = (await visit(child, child, [...names, name], depth + 1)) && isIntact
       else if (!(await visit(child, entry, names, depth + 1))) {
         isIntact = false
         const last = found.at(-1)!

@@ -11,9 +11,9 @@ import { hash } from 'node:crypto'
 import { orUndefined } from '@quorate/base'
 import { unescapeName } from '@quorate/base/byte-names'
 import type { CidString } from '@quorate/client/api'
-import { blockKey, parseCid, statOf } from '@quorate/ipfs/dag'
-import { entriesAfter } from '@quorate/ipfs/unixfs'
+import { blockKey, entriesOf, parseCid, UnixFsBlock } from '@quorate/ipfs/dag'
 import type { RemovedFile } from '@quorate/ports'
+import type { CID } from 'multiformats/cid'
 import { MAX_PURGED_BYTES } from '../../state/stored-tree.ts'
 
 const NUMBER_BYTES = 6
@@ -70,15 +70,11 @@ export function withPurged(bytes: Uint8Array | undefined, added: readonly Purged
 /** Returns the entries of a folder, `empty` for a file without content, and otherwise undefined. */
 async function contentOf(read: ReadBlock, cid: CidString, signal: AbortSignal, budget = { listed: Infinity }) {
   const [root, bytes] = [parseCid(cid), await read(cid)]
-  const stat = orUndefined(() => statOf(root, bytes))
+  const stat = orUndefined(() => new UnixFsBlock(root, bytes))
   if (stat?.type !== 'directory') return stat?.size === 0 ? 'empty' : undefined
-  const blocks = {
-    async *get(wanted: unknown) {
-      yield String(wanted) === cid ? bytes : await read(String(wanted))
-    }
-  }
+  const blocks = { read: async (wanted: CID) => (wanted.equals(root) ? bytes : await read(wanted.toString())) }
   const entries = new Map<string, CidString>()
-  for await (const entry of entriesAfter(root, [], blocks, signal)) {
+  for await (const entry of entriesOf(root, blocks, signal)) {
     if (--budget.listed < 0) return undefined
     entries.set(entry.name, entry.cid.toString())
   }

@@ -10,10 +10,10 @@
 import { escapeName, unescapeName } from '@quorate/base/byte-names'
 import type { CidString } from '@quorate/client/api'
 import { EMPTY_FOLDER, type IpfsConnector } from '@quorate/ipfs'
-import { parseCid } from '@quorate/ipfs/dag'
+import { entriesOf, parseCid } from '@quorate/ipfs/dag'
 import { splitPath, type ThreadEditor, TreeEditor } from '@quorate/ipfs/edit'
-import { entriesAfter } from '@quorate/ipfs/unixfs'
 import type { RemovedFile } from '@quorate/ports'
+import type { CID } from 'multiformats/cid'
 import { readBlock } from './tree-reader.ts'
 
 /** Escaping can triple the 4,096 bytes of a path. */
@@ -61,13 +61,8 @@ export class RemovedFiles {
   async *#entries(folder: CidString): AsyncGenerator<{ readonly name: string; readonly cid: CidString }> {
     if (folder === EMPTY_FOLDER) return
     const [connector, signal] = [this.#connector, this.#signal]
-    const blocks = {
-      async *get(cid: unknown) {
-        yield await readBlock(connector, String(cid), signal)
-      }
-    }
-    for await (const { name, cid } of entriesAfter(parseCid(folder), [], blocks, signal))
-      yield { name, cid: cid.toString() }
+    const blocks = { read: (cid: CID) => readBlock(connector, cid.toString(), signal) }
+    for await (const { name, cid } of entriesOf(parseCid(folder), blocks, signal)) yield { name, cid: cid.toString() }
   }
 
   /** Returns the buckets, starting with the one that expires first. */

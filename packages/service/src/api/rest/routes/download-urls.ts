@@ -19,9 +19,9 @@ import {
   UnauthorizedError
 } from '@quorate/client/api'
 import type { RestApiSection } from '@quorate/config'
-import { contentDisposition, loadUnixfs, MEDIA_TYPES, mediaTypeOf, SNIFFED_BYTES } from '@quorate/gateway'
+import { contentDisposition, MEDIA_TYPES, mediaTypeOf, SNIFFED_BYTES } from '@quorate/gateway'
 import { allowsAnybody, headersOf, type RouteServer, requestBudget } from '@quorate/http'
-import { contentOf, isSymlink } from '@quorate/ipfs/dag'
+import { contentOf, openEntry } from '@quorate/ipfs/dag'
 import { type AccessTokens, clusterClock } from '@quorate/ports'
 import type { FastifyRequest } from 'fastify'
 import { BINARY, findEntries, openFile, readsOf, sendContent } from '../content-download.ts'
@@ -180,16 +180,16 @@ function checkedPath(text: string): string {
 }
 
 async function usualFormat({ cid, blocks }: OpenContent): Promise<ContentFormat> {
-  const { type } = await (await loadUnixfs()).openEntry(cid, blocks)
+  const { type } = await openEntry(cid, blocks)
   return type === 'directory' ? 'tar' : type === 'object' ? 'car' : 'file'
 }
 
 /** Determines the media type of a file from its name and its first bytes. */
 async function typeOfFile(content: OpenContent, filename: string): Promise<string> {
   const file = await openFile(content)
-  if (isSymlink(file)) return BINARY
-  const size = Number((file as { size: bigint }).size)
-  for await (const start of contentOf(file, { length: Math.min(size, SNIFFED_BYTES), signal: content.signal }))
+  if (file.isSymlink) return BINARY
+  const { size } = file
+  for await (const start of contentOf(file, { length: Math.min(size, SNIFFED_BYTES) }))
     return mediaTypeOf(filename, start, size)
   return BINARY
 }

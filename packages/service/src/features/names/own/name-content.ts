@@ -8,7 +8,7 @@
 
 import { type AbortOptions, BoundedMap, each, errorMessage } from '@quorate/base'
 import { type CidString, type NameContent, type Pin, parseContentPath } from '@quorate/client/api'
-import { blockKey, DAG_PB, decodeNamed, inlineBytes, linksOf, parseCid, RAW, SHA2_256 } from '@quorate/ipfs/dag'
+import { blockKey, DAG_PB, inlineBytes, linksOf, PbNode, parseCid, RAW, SHA2_256, unpackCid } from '@quorate/ipfs/dag'
 import type { ListedName, OwnerClaims, PinsetReader, ReadBlocks, TrashApi, VersionStore } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import type { CopySurvey } from '../../../pins/status/copy-survey.ts'
@@ -257,5 +257,6 @@ function spellingsOf(cid: CID): CidString[] {
  */
 function linksToScan(cid: CID, bytes: Uint8Array): readonly (readonly [CID, boolean])[] {
   if (cid.code !== DAG_PB) return linksOf(cid, bytes).map((link) => [link, true])
-  return decodeNamed(bytes).Links.map(({ Hash, Name }) => [Hash, Boolean(Name)])
+  const node = new PbNode(bytes)
+  return node.links().map((link, at) => [unpackCid(link), Boolean(node.name(at))])
 }

@@ -5,7 +5,7 @@
 
 import { Deadline, errorMessage, Lock, orUndefined, threadTurns } from '@quorate/base'
 import { addDefaultsOf, type CidString, defaultAddOptions, formatDuration, type Variants } from '@quorate/client/api'
-import { DAG_PB, inlineBytes, isEmptyBlock, PbNode, packCid, parseCid, RAW, statOf } from '@quorate/ipfs/dag'
+import { DAG_PB, inlineBytes, isEmptyBlock, packCid, parseCid, RAW, UnixFsBlock } from '@quorate/ipfs/dag'
 import { reimport } from '@quorate/ipfs/import'
 import type { ReadBlocks } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
@@ -89,12 +89,9 @@ async function hashAgain(
     if (bytes === undefined) throw new Error(`no peer that is up has the block ${cid}`)
     return bytes
   }
-  async function* get(cid: CID): AsyncGenerator<Uint8Array> {
-    yield await read(cid)
-  }
   try {
     const start = root.code === RAW || root.code === DAG_PB ? withOwnCodec(root, await read(root)) : root
-    return { cids: (await reimport(start, SETTINGS, { read, get }, signal, onBlock)) ?? [] }
+    return { cids: (await reimport(start, SETTINGS, { read }, signal, onBlock)) ?? [] }
   } catch (error) {
     outer.throwIfAborted()
     const late = `reading it takes longer than ${formatDuration(timeoutMs)}. Allow more time with --hash-timeout`
@@ -108,6 +105,6 @@ async function hashAgain(
  */
 function withOwnCodec({ multihash }: CID, bytes: Uint8Array): CID {
   const node = CID.createV1(DAG_PB, multihash)
-  const isNode = orUndefined(() => new PbNode(bytes).data !== undefined && statOf(node, bytes))
+  const isNode = orUndefined(() => new UnixFsBlock(node, bytes))
   return isNode ? node : CID.createV1(RAW, multihash)
 }

@@ -5,7 +5,7 @@ import { murmur3128 } from '@multiformats/murmur3'
 import { importer } from 'ipfs-unixfs-importer'
 import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
-import { walkPath } from '../../src/dag/unixfs-exporter.ts'
+import { resolvePath } from '../../src/dag/unixfs.ts'
 
 class Blocks {
   readonly #bytes = new Map<string, Uint8Array>()
@@ -15,14 +15,8 @@ class Blocks {
     return cid
   }
 
-  async *get(cid: CID): AsyncGenerator<Uint8Array> {
-    yield this.#bytes.get(cid.toString())!
-  }
-
   async find(path: string): Promise<string> {
-    let found = ''
-    for await (const { cid } of walkPath(path, this)) found = cid.toString()
-    return found
+    return String(await resolvePath(path, async (cid) => this.#bytes.get(`${cid}`)!, new AbortController().signal))
   }
 }
 
@@ -46,7 +40,7 @@ describe('a path', () => {
     const blocks = new Blocks()
     const entries = [1, 600_000].map((bytes) => ({ path: `${bytes}`, content: Buffer.alloc(bytes) }))
     for await (const { cid } of importer(entries, blocks as never, { rawLeaves: false, reduceSingleLeafToSelf: true }))
-      for (const below of ['x', 'x/y']) await assert.rejects(blocks.find(`${cid}/${below}`), { name: 'NotFoundError' })
+      for (const below of ['x', 'x/y']) await assert.rejects(blocks.find(`${cid}/${below}`), { code: 'not-found' })
   })
 })
 
@@ -59,7 +53,7 @@ describe('the search in a large directory', () => {
     for await (const { path = '', cid } of importer(entries, blocks as never, { shardSplitThresholdBytes: 1 }))
       cids.set(path, cid.toString())
     for (const name of names) assert.equal(await blocks.find(`${cids.get('a')}/${name.slice(2)}`), cids.get(name))
-    await assert.rejects(blocks.find(`${cids.get('a')}/file 300é`), { name: 'NotFoundError' })
+    await assert.rejects(blocks.find(`${cids.get('a')}/file 300é`), { code: 'not-found' })
   })
 
   it('ends if names have the same hash', async () => {
@@ -69,7 +63,7 @@ describe('the search in a large directory', () => {
       sameHash.map((name) => `00${name}`),
       [0x80, 2]
     )
-    await assert.rejects(blocks.find(`${cid}/index.html`), { name: 'NotFoundError' })
+    await assert.rejects(blocks.find(`${cid}/index.html`), { code: 'not-found' })
   })
 
   it('refuses a directory whose tree has no branches', async () => {
