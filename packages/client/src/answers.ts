@@ -71,7 +71,9 @@ export function throwStreamError(response: TransportResponse): void {
   if (message === '') return
   const code = classifyError(500, message, response.trailer(errorCodeHeader))
   const reason = (response.trailer(errorReasonHeader) as ErrorReason | undefined) ?? reasonOf(code, message)
-  throw createApiError(code, message, { status: 500, reason })
+  // A trailer has no status. IPFS Cluster names no code either, and means 500.
+  const isNamed = response.trailer(errorCodeHeader) === code
+  throw createApiError(code, message, { reason, ...(!isNamed && { status: 500 }) })
 }
 
 export async function readObjectAnswer<T>(exchange: Exchange, codec: Codec<T>): Promise<T> {

@@ -90,7 +90,7 @@ export class BackupCalls {
         if (failure === undefined) continue
         const json = parseJson(new TextDecoder().decode(failure.bytes), 'the error')
         const { message, code } = object('the error', { message: text, code: text }).decode(json)
-        throw createApiError(classifyError(500, message, code), message, { status: 500 })
+        throw createApiError(classifyError(500, message, code), message)
       }
     } finally {
       exchange.close()

@@ -27,7 +27,7 @@ const MAX_ALERTS = 5
  * Width of a row in the table of peers, excluding the peer's name and the disk bar. These two share the remaining width
  * of the terminal.
  */
-const OTHER_COLUMNS = 57
+const OTHER_COLUMNS = 58
 const MAX_BAR = 40
 const MAX_NAME = 32
 
@@ -74,7 +74,7 @@ function layoutPeers({ members, leader, alerts, stats }: ClusterOverview, column
   const nameWidth = Math.min(longest, MAX_NAME, Math.max(16, columns - OTHER_COLUMNS - MAX_BAR))
   const barWidth = Math.min(MAX_BAR, Math.max(5, columns - OTHER_COLUMNS - nameWidth))
   const row = (name: string, role: string, health: string, disk: string, copies: string, lag: string): string =>
-    `  ${name.padEnd(nameWidth)}  ${role.padEnd(6)}  ${health}  ${disk.padEnd(barWidth + 17)} ${copies.padStart(9)} ${lag.padStart(6)}`
+    `  ${name.padEnd(nameWidth)}  ${role.padEnd(7)}  ${health}  ${disk.padEnd(barWidth + 17)} ${copies.padStart(9)} ${lag.padStart(6)}`
   const lines = [quiet(row('PEER', 'ROLE', 'HEALTH   ', 'DISK', 'COPIES', 'LAG'))]
   for (const member of members) {
     const own = statsOf.get(member.id)
@@ -82,7 +82,7 @@ function layoutPeers({ members, leader, alerts, stats }: ClusterOverview, column
     lines.push(
       row(
         cut(names.get(member.id)!, nameWidth),
-        member.id === leader ? 'leader' : member.role,
+        member.id === leader ? 'leader' : member.storing ? 'storing' : member.role,
         layoutHealth(
           member,
           isLost,

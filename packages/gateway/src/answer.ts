@@ -22,27 +22,16 @@ export const INERT_HEADERS = {
  */
 export const cacheFor = (ttlMs: number): string => `public, max-age=${Math.max(0, Math.floor(ttlMs / 1000))}`
 
-/**
- * Whether `If-None-Match` shows that the caller already has the version with this ETag. Weak and strong ETags are
- * treated alike.
- */
-export function isCached({ headers }: IncomingMessage, etag: string): boolean {
-  const known = headers['if-none-match']
-  if (known === undefined) return false
-  const plain = (tag: string): string => tag.trim().replace(/^W\//, '')
-  return known.trim() === '*' || known.split(',').some((tag) => plain(tag) === plain(etag))
-}
-
 export interface Range {
   readonly start: number
   readonly length: number
 }
 
 /**
- * Parses the `Range` header. If it lists several ranges, only the first is used.
+ * Parses the `Range` header. If it lists several ranges, the first one that lies in the file is used.
  *
  * @param modified - the value of `Last-Modified`. `If-Range` may contain this date instead of the ETag
- * @returns the range to send, undefined to send the whole file, or `unsatisfiable` if the range starts beyond the end
+ * @returns the range to send, undefined to send the whole file, or `unsatisfiable` if every range starts beyond the end
  *   of the file
  */
 export function rangeOf(
@@ -52,12 +41,17 @@ export function rangeOf(
   modified?: string
 ): Range | 'unsatisfiable' | undefined {
   const ifRange = headers['if-range']
-  const match = /^bytes=(\d*)-(\d*)(?:$|\s*,)/.exec(headers.range ?? '')
+  const match = /^bytes=(.*)/i.exec(headers.range ?? '')
   // The range is also ignored for an empty file. Media players request `0-` without knowing the size, and should not
   // get an error.
   if (match === null || size === 0 || (ifRange !== undefined && ifRange !== etag && ifRange !== modified))
     return undefined
-  const [, first = '', last = ''] = match
+  const ranges = match[1]!.split(',').flatMap((text) => (text.trim() === '' ? [] : [oneRange(text.trim(), size)]))
+  return ranges.find((range) => typeof range === 'object') ?? ranges[0]
+}
+
+function oneRange(text: string, size: number): Range | 'unsatisfiable' | undefined {
+  const [, first = '', last = ''] = /^(\d*)-(\d*)$/.exec(text) ?? []
   if (first === '' && last === '') return undefined
   if (first === '') {
     const length = Math.min(Number(last), size)

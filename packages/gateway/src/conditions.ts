@@ -1,10 +1,8 @@
 /**
- * Evaluates conditional requests (RFC 9110, section 13) against the ETag and the modification time of a file. Called by
- * `content-answer.ts`.
+ * Evaluates conditional requests (RFC 9110, section 13) against the ETag and the modification time of a response.
  */
 
 import type { IncomingMessage } from 'node:http'
-import { isCached } from './answer.ts'
 
 const [EARLIEST_SECONDS, LATEST_SECONDS] = [Date.UTC(1000, 0) / 1000, Date.UTC(10_000, 0) / 1000 - 1]
 /**
@@ -51,11 +49,22 @@ export function conditionalStatus(request: IncomingMessage, etag: string, modifi
   const hasChanged =
     tags === undefined
       ? modifiedMs > timeOf(headers['if-unmodified-since'])
-      : !tags.includes('*') && !tags.includes(etag)
+      : !tags.includes('*') && (etag.startsWith('W/') || !tags.includes(etag))
   if (hasChanged) return 412
   const isKnown =
     headers['if-none-match'] === undefined
       ? modifiedMs <= timeOf(headers['if-modified-since'])
       : isCached(request, etag)
   return isKnown ? 304 : undefined
+}
+
+/**
+ * Whether `If-None-Match` shows that the caller already has the version with this ETag. Weak and strong ETags are
+ * treated alike.
+ */
+function isCached({ headers }: IncomingMessage, etag: string): boolean {
+  const known = headers['if-none-match']
+  if (known === undefined) return false
+  const plain = (tag: string): string => tag.trim().replace(/^W\//, '')
+  return known.trim() === '*' || known.split(',').some((tag) => plain(tag) === plain(etag))
 }

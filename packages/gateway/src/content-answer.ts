@@ -26,7 +26,7 @@ import {
 import type { FastifyReply } from 'fastify'
 import type { CID } from 'multiformats/cid'
 import { contentDisposition, FOR_A_WEEK, INERT_HEADERS, rangeOf } from './answer.ts'
-import { conditionalStatus, lastModified } from './conditions.ts'
+import { lastModified } from './conditions.ts'
 import { directoryPage, PAGE_VERSION } from './directory-page.ts'
 import { formatOfCodec, notConvertible, sendDocument } from './documents.ts'
 import { sendCar, sendRaw, sendTar } from './downloads.ts'
@@ -212,8 +212,7 @@ export class ContentAnswer extends Responder {
     // another file with the same or an earlier modification time. Caches would then conclude that nothing has changed,
     // and keep the old file.
     const modified = isError || this.wanted.ttlMs !== undefined ? undefined : lastModified(tagged.mtimeSeconds)
-    const instead = isError ? undefined : conditionalStatus(this.request.raw, etag, modified)
-    if (instead !== undefined) return instead === 304 ? this.notModified(etag) : this.reply.code(instead).send()
+    if (!isError && this.answersConditions(etag, undefined, modified)) return this.reply
     const { size } = entry
     const whole = entry.links.length === 0 && entry.ends.length === 0 ? entry.data : undefined
     const range = isError ? undefined : rangeOf(this.request.raw, size, etag, modified)
@@ -288,7 +287,7 @@ export class ContentAnswer extends Responder {
     const index = await this.#indexOf(cid, at)
     if (index !== undefined) return this.#sendFile(index, 'index.html', version, rewritten)
     const etag = `"DirIndex-${PAGE_VERSION}_CID-${cid}"`
-    if (this.isCached(etag)) return this.notModified(etag, FOR_A_WEEK)
+    if (this.answersConditions(etag, FOR_A_WEEK)) return this.reply
     const listing = {
       path: [start, ...names].join('/'),
       // Under `/ipfs/…` or `/ipns/…`, use relative links. A proxy may have removed a prefix from the path, and absolute

@@ -46,7 +46,7 @@ export async function sendDocument(to: Responder, cid: CID): Promise<FastifyRepl
   if (type === undefined && form !== 'file') throw notConvertible(cid, form)
   if (type === 'text/html') {
     const etag = `"DagIndex-${PAGE_VERSION}_CID-${cid}"`
-    if (to.isCached(etag)) return to.notModified(etag, FOR_A_WEEK)
+    if (to.answersConditions(etag, FOR_A_WEEK)) return to.reply
     return to.sendPage(etag, documentPage(cid.toString(), own, (await to.blocks.read(cid)).length))
   }
   const format = type === MEDIA_TYPES[plain] ? plain : own

@@ -11,8 +11,9 @@ import { type BlockSource, DAG_PB, openEntry, RAW } from '@quorate/ipfs/dag'
 import type { NameRecord } from '@quorate/ports'
 import type { FastifyReply } from 'fastify'
 import type { CID } from 'multiformats/cid'
-import { cacheFor, contentDisposition, entityBytes, isCached } from './answer.ts'
+import { cacheFor, contentDisposition, entityBytes } from './answer.ts'
 import { type CarContent, carFile } from './car.ts'
+import { conditionalStatus } from './conditions.ts'
 import { quoted } from './errors.ts'
 import { type Address, acceptedCars, MEDIA_TYPES } from './request.ts'
 import type { Responder } from './responder.ts'
@@ -41,7 +42,7 @@ export async function sendCar(to: Responder, root: CID, above: readonly CID[]): 
   // The `2` in `car2` is a version number. Increase it whenever the gateway starts to put different blocks into a CAR
   // file. The ETag then changes, and caches do not keep outdated files.
   const etag = `W/"${root}.car2.${range === null ? scope : `bytes.${encodeURIComponent(range)}`}${hasDuplicates ? '.dups' : ''}"`
-  if (to.isCached(etag)) return to.notModified(etag)
+  if (to.answersConditions(etag)) return to.reply
   const selected = await selectBlocks(root, scope, range, to.blocks)
   const headers = {
     'Content-Type': `${MEDIA_TYPES.car}; version=1; order=dfs; dups=${hasDuplicates ? 'y' : 'n'}`,
@@ -108,7 +109,7 @@ function wantsDuplicates({ request, wanted }: Responder): boolean {
 
 export async function sendTar(to: Responder, cid: CID, name: string): Promise<FastifyReply> {
   const etag = `W/"${cid}.x-tar"`
-  if (to.isCached(etag)) return to.notModified(etag)
+  if (to.answersConditions(etag)) return to.reply
   const entry = await openEntry(cid, to.blocks)
   const headers = { 'Content-Type': 'application/x-tar', ...archiveHeaders(to, `${name}.tar`, etag) }
   return to.stream(200, headers, tarFile(entry, name, to.blocks, to.signal))
@@ -118,7 +119,8 @@ export function sendRecord(reply: FastifyReply, { query }: Address, key: string,
   const etag = `"${hash('sha256', record.bytes, 'base64url')}"`
   const ttlMs = Math.min(record.ttlMs, record.expiresAtMs - Date.now())
   reply.headers({ etag, 'cache-control': cacheFor(ttlMs), vary: 'Origin, Accept' })
-  if (isCached(reply.request.raw, etag)) return reply.code(304).send()
+  const instead = conditionalStatus(reply.request.raw, etag)
+  if (instead !== undefined) return reply.code(instead).send()
   return reply
     .headers({
       'content-type': MEDIA_TYPES['ipns-record'],

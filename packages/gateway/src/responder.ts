@@ -8,7 +8,8 @@ import { answerBytes, headersOf } from '@quorate/http'
 import type { BlockSource } from '@quorate/ipfs/dag'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { CID } from 'multiformats/cid'
-import { cacheFor, FOR_A_WEEK, FOREVER, isCached, rangeOf } from './answer.ts'
+import { cacheFor, FOR_A_WEEK, FOREVER, rangeOf } from './answer.ts'
+import { conditionalStatus } from './conditions.ts'
 import type { ContentRequest } from './request.ts'
 
 export class Responder {
@@ -36,15 +37,12 @@ export class Responder {
     return this.wanted.ttlMs === undefined ? underCid : cacheFor(this.wanted.ttlMs)
   }
 
-  isCached(etag: string): boolean {
-    return isCached(this.request.raw, etag)
-  }
-
-  notModified(etag: string, underCid = FOREVER): FastifyReply {
-    return this.reply
-      .code(304)
-      .headers({ etag, 'cache-control': this.cacheControl(underCid) })
-      .send()
+  /** Answers with 304 or 412 if the conditions of the request ask for that. Returns whether it has answered. */
+  answersConditions(etag: string, underCid = FOREVER, modified?: string): boolean {
+    const status = conditionalStatus(this.request.raw, etag, modified)
+    if (status === 304) this.reply.headers({ etag, 'cache-control': this.cacheControl(underCid) })
+    if (status !== undefined) this.reply.code(status).send()
+    return status !== undefined
   }
 
   unsatisfiable(size: number): FastifyReply {
@@ -63,7 +61,7 @@ export class Responder {
 
   /** Sends a block, or the requested byte range of it. */
   async sendBlock(cid: CID, etag: string, headers: Readonly<Record<string, string>>): Promise<FastifyReply> {
-    if (this.isCached(etag)) return this.notModified(etag)
+    if (this.answersConditions(etag)) return this.reply
     const bytes = await this.blocks.read(cid)
     const range = rangeOf(this.request.raw, bytes.length, etag)
     if (range === 'unsatisfiable') return this.unsatisfiable(bytes.length)

@@ -108,3 +108,25 @@ describe('blocks in the gateway', () => {
     assert.equal(results.filter(({ status }) => status === 'rejected').length, 1100 - 1024 - 4)
   })
 })
+
+it('skips the ranges that lie outside a file or block', async () => {
+  for (const query of ['', '?format=raw']) {
+    const part = await get(`/ipfs/${root}/inner/a${query}`, { Range: 'bytes=100-, -0,0-1' })
+    assert.deepEqual([part.status, String(part.body)], [206, 'th'])
+    assert.equal((await get(`/ipfs/${root}/inner/a${query}`, { Range: 'bytes=100-,8-9' })).status, 416)
+  }
+})
+
+it('obeys If-Match in every format', async () => {
+  const document = await pin(DAG_CBOR, encode([1]))
+  for (const path of [
+    `${root}/`,
+    `${document}`,
+    ...['raw', 'car', 'tar'].map((format) => `${root}?format=${format}`)
+  ]) {
+    const statusOf = async (tag: string) => (await get(`/ipfs/${path}`, { 'If-Match': tag })).status
+    const etag = (await get(`/ipfs/${path}`)).headers.etag!
+    const expected = [412, 200, etag.startsWith('W/') ? 412 : 200]
+    assert.deepEqual([await statusOf('"other"'), await statusOf('*'), await statusOf(etag)], expected, path)
+  }
+})

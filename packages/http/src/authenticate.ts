@@ -65,7 +65,7 @@ export interface Sender {
   readonly token?: { readonly id: string; readonly tokens: KnownTokens; readonly expireAtMs: number | undefined }
 }
 
-export type KnownTokens = Pick<AccessTokens, 'get' | 'onRevoked' | 'refresh'>
+export type KnownTokens = Pick<AccessTokens, 'get' | 'onRevoked' | 'refresh' | 'catchUp'>
 
 /** The error message and the `WWW-Authenticate` header for a request without valid credentials. */
 export interface AuthChallenge {
@@ -241,7 +241,7 @@ export const anonymousRole = ({
  * @param tokens - the access tokens of the cluster, or undefined if the peer has not loaded them yet
  * @param tokenHeader - another header, besides `Authorization`, that may contain an access token
  * @returns the sender, or a challenge if the credentials are missing or invalid. The result is a promise only for a
- *   JSON Web Token, so that all other requests are handled synchronously
+ *   JSON Web Token and for an unknown access token, so that all other requests are handled synchronously
  */
 export function authenticate(
   config: HttpApiSection,
@@ -259,7 +259,11 @@ export function authenticate(
   const basic = basicOf(request)
   const token = bearer ?? basic?.password
   const tokenId = token === undefined ? undefined : idOfToken(token)
-  if (token !== undefined && tokenId !== undefined) return senderWithToken(token, tokenId, tokens)
+  if (token !== undefined && tokenId !== undefined) {
+    const check = (): Sender | AuthChallenge => senderWithToken(token, tokenId, tokens)
+    // The token may just have been created through another peer.
+    return tokens !== undefined && tokens.get(tokenId) === undefined ? tokens.catchUp().then(check) : check()
+  }
 
   if (passwords !== undefined && basic !== undefined) {
     const expected = Object.hasOwn(passwords, basic.user) ? passwords[basic.user]! : ''

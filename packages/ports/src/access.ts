@@ -48,4 +48,9 @@ export interface AccessTokens {
    * Without a quorum, nothing is updated.
    */
   refresh(id: string, options?: AbortOptions): Promise<void>
+  /**
+   * Waits until `get` and `list` know the tokens that were created through other peers before this call. It gives up
+   * after a moment if there is no quorum. Concurrent calls share their work, so anybody may cause them.
+   */
+  catchUp(): Promise<void>
 }

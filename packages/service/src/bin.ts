@@ -14,6 +14,14 @@ if (process.argv.includes('daemon') || process.argv.includes('agent')) restartWi
 // of ending the process.
 if (process.argv.includes('agent')) process.on('SIGHUP', () => undefined)
 
+// A reader such as `head` may close the pipe early. The command still finishes, because it may be changing files.
+for (const stream of [process.stdout, process.stderr])
+  stream.on('error', ({ code, message }: NodeJS.ErrnoException) => {
+    if (code === 'EPIPE' || stream === process.stderr) return
+    process.stderr.write(`error: cannot write the output: ${message}\n`)
+    process.exitCode = 1
+  })
+
 const { main } = await import('./cli/main.ts')
 const exitCode = await main(
   process.argv.slice(2),
@@ -33,4 +41,4 @@ const exitCode = await main(
 // Everything is closed by now, but libraries may still have pending timers. So the process exits explicitly once its
 // output is flushed.
 await Promise.all([process.stdout, process.stderr].map((stream) => new Promise((resolve) => stream.write('', resolve))))
-process.exit(exitCode)
+process.exit(exitCode || process.exitCode)

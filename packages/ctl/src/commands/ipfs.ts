@@ -2,7 +2,8 @@
 
 import { globalRepoGcCodec } from '@quorate/client'
 import type { CommandEntry } from '../command.ts'
-import { layoutRepoGc } from '../layout.ts'
+import { exitCodes, QuietExit } from '../io.ts'
+import { layoutRepoGc, printable } from '../layout.ts'
 
 /**
  * Maximum number of deleted CIDs to list. At 70 bytes per CID, this fits in the largest response that the API client
@@ -17,6 +18,7 @@ export const commands: readonly CommandEntry[] = [
     examples: ['ipfs gc'],
     options: {
       local: { type: 'boolean', describe: 'Only on this peer' },
+      strict: { type: 'boolean', describe: 'Exit with 2 if a peer refuses or fails' },
       'collect-unknown': {
         type: 'boolean',
         describe: 'With --local: also delete unpinned blocks from disks and packs of unknown origin'
@@ -30,6 +32,12 @@ export const commands: readonly CommandEntry[] = [
         signal: context.signal
       })
       await context.print(globalRepoGcCodec, gc, layoutRepoGc)
+      const failures = Object.entries(gc.peerMap).flatMap(([id, { peername, error, keys }]) => {
+        const cause = error || keys.find((key) => key.error !== '')?.error
+        return cause ? `${peername || id} has not collected all garbage: ${cause}` : []
+      })
+      for (const failure of failures) await context.warn(printable(failure))
+      if (failures.length > 0 && args.flag('strict')) throw new QuietExit(exitCodes.refused)
     }
   }
 ]

@@ -6,7 +6,8 @@
  * therefore rejects tokens that have limits.
  */
 
-import { type AccessTokens, isLimited, type StoredToken } from '@quorate/ports'
+import { ApiError } from '@quorate/client/api'
+import { type AccessTokens, isLimited, type Pins, type StoredToken } from '@quorate/ports'
 import { clusterTokens } from '../cluster/access/cluster-tokens.ts'
 import { type RpcResponse, rpcMethods } from '../cluster/rpc/methods.ts'
 import { decodeTokenRecord, encodeTokenRecord } from '../state/access-token.ts'
@@ -99,10 +100,15 @@ export class TokenReceiver {
 }
 
 /** Creates the access tokens of a client. Tokens are checked against the local table, and changed through a server. */
-export function remoteTokens(link: ServerLink): { api: AccessTokens; receive(news: TokenNews): void } {
+export function remoteTokens(
+  link: ServerLink,
+  pins: Pick<Pins, 'allFollowed'>,
+  onlyStores: () => boolean
+): { api: AccessTokens; receive(news: TokenNews): void } {
   const known = new TokenReceiver()
   const api = clusterTokens({
     records: () => known.table,
+    catchUp: async (options) => onlyStores() || (await pins.allFollowed(options)),
     create: async (record, options) => {
       const method = rpcMethods.tokens[isLimited(record) ? 'createLimited' : 'create']
       await link.call('create a token', method, { record: encodeTokenRecord(record) }, options)
@@ -127,8 +133,12 @@ export function remoteTokens(link: ServerLink): { api: AccessTokens; receive(new
       if (answer?.isRevoked === true) known.forget(tokenId)
     }
   })
+  const list: AccessTokens['list'] = () => {
+    if (!onlyStores()) return api.list()
+    throw new ApiError('forbidden', 'this member only stores, and is not told the access tokens. Ask another member')
+  }
   return {
-    api,
+    api: { ...api, list },
     receive(news) {
       known.receive(news)
       api.changed()

@@ -30,6 +30,7 @@ import { writeFoundingId } from '../../node/data-folder/founding-file.ts'
 import { ChangeFeed } from '../../state/change-feed.ts'
 import type { OpenNode } from '../open-node.ts'
 import type { RoleParts } from '../role.ts'
+import { storingIn } from '../shared/components.ts'
 import type { IpfsNode } from '../shared/ipfs-node.ts'
 import { noteMembers } from '../shared/swarm-news.ts'
 
@@ -83,7 +84,7 @@ export async function openClientParts(
   const leader = (): PeerIdString | undefined => seen.leader
   let wasRemoved = false
   let hasStarted = false
-  const tokens = remoteTokens(link)
+  const tokens = remoteTokens(link, pins, () => storingIn(network, network.id) !== undefined)
   const notReady = (): string | undefined => (hasStarted ? undefined : 'this peer is not ready yet: it is starting')
   const follower = new Follower({
     receivers: () => features.all.flatMap(({ receiver }) => receiver ?? []),

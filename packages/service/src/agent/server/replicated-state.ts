@@ -174,6 +174,7 @@ function tokensIn(state: PinsetState, consensus: RaftConsensus, pins: Pins): Acc
     create: (record, options) => consensus.createToken(record, options),
     revoke: (id, options) => consensus.revokeToken(id, options),
     spend: (text, options) => spendOnServer({ tokens: () => state.tokens(), consensus }, text, options),
+    catchUp: (options) => pins.allFollowed(options),
     refresh: (_id, options) => pins.refresh('default', options)
   })
   state.watchTokens(tokens.changed)

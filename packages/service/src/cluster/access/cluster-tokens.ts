@@ -5,10 +5,13 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
+import { Deadline } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import { type AccessTokens, clusterClock, idOfToken, isTokenOf, type StoredToken } from '@quorate/ports'
 import { createToken } from '../../state/access-token.ts'
 import type { TokenTable } from '../../state/token-table.ts'
+
+const CATCH_UP_MS = 2000
 
 type Records = Pick<TokenTable, 'get' | 'has'> & { values(): Iterable<StoredToken> }
 
@@ -25,6 +28,8 @@ export interface TokenStore {
   readonly spend?: (text: string, options: AbortOptions) => Promise<StoredToken | undefined>
   /** Brings the record of a token up to date. It can be left out if the records are never stale. */
   readonly refresh?: (id: string, options: AbortOptions) => Promise<unknown>
+  /** Waits for all records that were committed before the call. It can be left out if the records are never stale. */
+  readonly catchUp?: (options: AbortOptions) => Promise<unknown>
 }
 
 export interface ClusterTokens extends AccessTokens {
@@ -47,7 +52,20 @@ export function clusterTokens(store: TokenStore): ClusterTokens {
       throw new ApiError('not-ready', 'this peer does not know the access tokens yet: it has no connection to a server')
     return known
   }
+  let running: Promise<void> = Promise.resolve()
+  let next: Promise<void> | undefined
+  /** A round that has already begun may miss the caller's token, so the caller waits for the next round. */
+  function catchUp(): Promise<void> {
+    next ??= running.then(async () => {
+      next = undefined
+      using deadline = new Deadline(CATCH_UP_MS, undefined)
+      await store.catchUp?.({ signal: deadline.signal }).catch(() => undefined)
+    })
+    running = next
+    return next
+  }
   return {
+    catchUp,
     get: (id) => records().get(id),
     list: () =>
       [...records().values()].filter(({ upload }) => upload === undefined).sort((a, b) => a.createdMs - b.createdMs),
@@ -59,6 +77,7 @@ export function clusterTokens(store: TokenStore): ClusterTokens {
     spend: async (text, options = {}) =>
       idOfToken(text) === undefined ? undefined : await store.spend?.(text, options),
     async revoke(id, options = {}) {
+      if (!records().has(id)) await catchUp()
       if (!records().has(id)) throw new ApiError('token-not-found', `no access token has the ID ${JSON.stringify(id)}`)
       await store.revoke(id, options)
       changed()

@@ -20,6 +20,7 @@ import { AddressBook } from './address-book.ts'
 import { openAddressStore } from './address-store.ts'
 import { BandwidthMeter } from './bandwidth.ts'
 import { type ClusterHost, type OpenedClusterHost, openClusterHost } from './host.ts'
+import { checkMulticastRoute } from './multicast-route.ts'
 import { createReporter } from './reporter.ts'
 import { newSession, Sessions } from './sessions.ts'
 import { StaleConnections } from './stale-connections.ts'
@@ -135,6 +136,7 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
     }
   })
   const { libp2p } = host
+  if (cluster.mdnsIntervalMs > 0) await checkMulticastRoute(logger('cluster'))
   const disconnect = (): void => {
     for (const connection of libp2p.getConnections()) {
       const peer = connection.remotePeer.toString()

@@ -9,7 +9,7 @@ import { type AbortOptions, Backoff, errorMessage, type Logger } from '@quorate/
 import {
   type AddOptions,
   type CidString,
-  NotEnoughAllocationsError,
+  createApiError,
   olderPeers,
   type PeerIdString,
   type Pin,
@@ -139,7 +139,7 @@ export class Copies {
    *
    * @returns a report of the missing copies, if there are fewer than the minimum or if a holder is down. Otherwise
    *   undefined
-   * @throws {NotEnoughAllocationsError} if there is no copy at all. The upload must then fail, because this peer may
+   * @throws {ApiError} if there is no copy at all. The upload must then fail, because this peer may
    *   delete the uploaded blocks unless it is a holder itself
    */
   async wait(pin: Pin, { ifShort, ...call }: WaitOptions): Promise<Shortfall | undefined> {
@@ -206,7 +206,8 @@ export class Copies {
       // Only a sharded upload contains the block that lists a shard, and only operators can send one.
       const remedy = pin.type === 'shard-pin' ? 'an operator should add the content again with --shard' : 'add it again'
       const message = `no peer has stored ${cid} yet. It stays pinned, but ${remedy} to be safe`
-      throw new NotEnoughAllocationsError([message, ...causes].join('. '))
+      const code = full.isDisjointFrom(missing) ? 'not-enough-allocations' : 'disk-full'
+      throw createApiError(code, [message, ...causes].join('. '))
     }
     if (copies < count)
       logger.warn({ cid, copies, wanted: count, causes }, 'added content has fewer copies than it should')

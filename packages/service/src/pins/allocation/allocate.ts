@@ -237,5 +237,5 @@ export function allocate(input: AllocationInput): readonly PeerIdString[] {
   throw new Failure(`not enough peers to allocate CID. ${counts} ${passedOver}`)
 }
 
-/** There would be enough peers if the full ones had room. API callers get it as its base class. */
+/** There would be enough peers if the full ones had room. Uploads report it as `disk-full`. */
 export class NoRoomError extends NotEnoughAllocationsError {}

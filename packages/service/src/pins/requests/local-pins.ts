@@ -54,6 +54,7 @@ import type { ClaimScope } from '../../state/ops.ts'
 import { encodePin } from '../../state/pin-codec.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { isPart } from '../../state/removed-pin.ts'
+import { NoRoomError } from '../allocation/allocate.ts'
 import type { AllocationRequest } from '../allocation/candidates.ts'
 import type { ShardClaims } from '../shards/shard-claims.ts'
 import {
@@ -375,7 +376,11 @@ export class LocalPins implements Pins {
 
   async plan(options: PinOptions, { receiver }: PlanCall = {}): Promise<Pin> {
     const pin = preparePin('', options, undefined, this.#init.replication, clusterClock.now())
-    return this.#allocated(pin, undefined, receiver)
+    try {
+      return this.#allocated(pin, undefined, receiver)
+    } catch (cause) {
+      throw cause instanceof NoRoomError ? new ApiError('disk-full', cause.message, { cause }) : cause
+    }
   }
 
   #allocated(pin: Pin, existing: Pin | undefined, receiver?: PeerIdString): Pin {

@@ -104,7 +104,7 @@ export function downloadUrlRoutes(
     return `${signed}.${signatureOf(ticket, signed)}`
   }
 
-  function readTicket(text: string): Ticket {
+  async function readTicket(text: string): Promise<Ticket> {
     const [, signed, json, expireAtMs, signature] = /^((eyJ[\w-]+)\.(\d{1,16}))\.([\w-]{43})$/.exec(text) ?? []
     let ticket: Ticket
     try {
@@ -115,6 +115,7 @@ export function downloadUrlRoutes(
     // Only these two fields are used before the signature has been verified.
     if (![ticket.token, ticket.user].every((field) => field === undefined || typeof field === 'string'))
       throw invalidUrl()
+    if (ticket.token !== undefined && tokens?.get(ticket.token) === undefined) await tokens?.catchUp()
     const isGenuine = timingSafeEqual(Buffer.from(signatureOf(ticket, signed!)), Buffer.from(signature!))
     if (!isGenuine || clusterClock.now() >= Number(expireAtMs)) throw invalidUrl()
     return ticket
@@ -150,7 +151,7 @@ export function downloadUrlRoutes(
 
   server.raw(routes.download, async ({ params, signal: gone }, _request, reply) => {
     reply.headers({ 'Cache-Control': 'private, no-store', 'Referrer-Policy': 'no-referrer' })
-    const { path, format, filename, entries, shownAs, token, owner } = readTicket(params.ticket)
+    const { path, format, filename, entries, shownAs, token, owner } = await readTicket(params.ticket)
     const response = reply.raw
     if (owner !== undefined) requestBudget.begin(`the owner ${owner}`, response)
     const revoked = new AbortController()

@@ -27,7 +27,7 @@ const kept: NameContent = { state: 'kept', reason: '', advice: '' }
 const unknown = (reason: string, advice = ''): NameContent => ({ state: 'unknown', reason, advice })
 const notKept = (reason: string, advice: string): NameContent => ({ state: 'not-kept', reason, advice })
 
-export interface NameContentComponents extends Pick<PeerParts, 'members' | 'connector'> {
+export interface NameContentComponents extends Pick<PeerParts, 'members' | 'connector' | 'denyList'> {
   readonly pins: Pick<PinsetReader, 'get' | 'list'>
   readonly trash: Pick<TrashApi, 'list'>
   readonly versions: Pick<VersionStore, 'list'>
@@ -223,18 +223,28 @@ export class NameContents {
     const call = { signal: AbortSignal.timeout(STEP_MS) }
     const [removed] = (await Array.fromAsync(trash.list({ cids: spellingsOf(root) }, call)).catch(() => [])).flat()
     const earlier = await versions.list(name.name, call).catch(() => undefined)
-    const remedies = [
+    const keep =
       removed === undefined || isDirect
         ? `pin it: quorate-ctl pin add ${root}`
-        : `restore the pin: quorate-ctl pin restore ${removed.pin.cid}`,
+        : `restore the pin: quorate-ctl pin restore ${removed.pin.cid}`
+    const replace =
       earlier?.versions.some(({ isCurrent }) => !isCurrent) === true
         ? `switch to another version: quorate-ctl name rollback ${name.label}`
         : `publish other content: quorate-ctl name publish ${name.label} <CID>`
-    ].join(', or ')
+    const remedies = this.#mayBeTakenDown(root, isDirect || removed !== undefined) ? replace : `${keep}, or ${replace}`
     if (isDirect) return notKept(`only the first block of ${root} is pinned`, remedies)
     if (removed !== undefined) return notKept(`the pin of ${removed.pin.cid} was removed`, remedies)
     if (isCertain) return notKept(`${root} is not pinned`, remedies)
     return unknown(`${root} has no pin of its own, and a partial search did not find it inside another pin`, remedies)
+  }
+
+  /**
+   * Whether pinning the root again may be refused. An erasure leaves no record of the pins that it has ended, so in a
+   * cluster that has erased something, any root that is neither pinned nor in the trash may be one of them.
+   */
+  #mayBeTakenDown(root: CID, hasRecord: boolean): boolean {
+    const list = this.#parts.denyList.get()
+    return list.block(root) !== 'allowed' || (!hasRecord && list.data.blocks.values().some((one) => one === 'erased'))
   }
 }
 
