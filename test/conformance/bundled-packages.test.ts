@@ -16,7 +16,7 @@ interface Manifest {
   readonly optionalDependencies?: Versions
   readonly devDependencies?: Versions
   readonly bundleDependencies?: readonly string[]
-  /** For a private package of which the library contains a single entry, that entry. See `packages/link-bundled.mjs`. */
+  /** For a private package of which the library contains a single entry, that entry. See `packages/quorate/link-bundled.mjs`. */
   readonly bundleOnly?: Readonly<Record<string, string>>
   readonly exports?: Readonly<Record<string, { readonly 'quorate-source': string }>>
 }

@@ -22,18 +22,19 @@ const entries = ['bin', 'index']
 
 const endpoints = ['api/rest', 'api/pinning-service', 'api/metrics', 'api/dashboard']
 /** The files without state that endpoints may import too. */
-const forEndpoints = ['state/(ops|recent-list)']
+const forEndpoints = ['state/(log/ops|pins/recent-list)']
 
-const apiPackages = ['http', 'config', 'ports', 'ipfs', 'client', 'wire', 'base']
+const apiPackages = ['http', 'config', 'rules', 'ports', 'ipfs', 'client', 'wire', 'base']
 
 /** The packages that the sources of each package may import. */
 const packages = {
   service: ['kubo-api', 'gateway', 'discovery', 'dashboard', 'backup', 'raft', 'gossip', ...apiPackages],
   'kubo-api': ['gateway', ...apiPackages],
   gateway: apiPackages,
-  discovery: ['http', 'config', 'ports', 'client', 'base'],
-  http: ['config', 'ports', 'ipfs', 'client', 'wire', 'base'],
+  discovery: ['http', 'config', 'rules', 'ports', 'client', 'base'],
+  http: ['config', 'rules', 'ports', 'ipfs', 'client', 'wire', 'base'],
   config: ['ipfs', 'client', 'base'],
+  rules: ['ports', 'ipfs', 'client', 'base'],
   ports: ['ipfs', 'client', 'base'],
   ctl: ['backup', 'client', 'wire', 'base'],
   backup: ['ipfs', 'client', 'base'],
@@ -106,7 +107,7 @@ export default {
     },
     rule(
       'relative-import-of-a-package',
-      'Import another package by its name. Only the simulator, which is never published, reaches into the cores of Raft and gossip.',
+      'Import another package by its name. Only the simulator, which is no package of its own, reaches into the cores of Raft and gossip.',
       { path: '^packages/([^/]+)/src/', pathNot: '^packages/simulator/' },
       { path: '^packages/', pathNot: '^packages/$1/', dependencyTypes: ['local'] }
     ),

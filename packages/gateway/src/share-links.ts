@@ -1,7 +1,7 @@
 /** Answers `/share/<ID>`, which leads to the shared content only while the share lasts. Called by `gateway.ts`. */
 
 import { ApiError, parseCid, readShareId } from '@quorate/client/api'
-import { clusterClock } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import type { HeldContentComponents } from './held-content.ts'
 import type { Address } from './request.ts'
 

@@ -24,7 +24,8 @@ import {
   UnauthorizedError
 } from '@quorate/client/api'
 import type { HttpApiSection } from '@quorate/config'
-import { type AccessTokens, type ClusterPeer, clusterClock, idOfToken, isTokenOf } from '@quorate/ports'
+import type { AccessTokens, ClusterPeer } from '@quorate/ports'
+import { clusterClock, idOfToken, isTokenOf } from '@quorate/rules'
 import { callerOf } from './forwarded.ts'
 import { verifyJwt } from './json-web-token.ts'
 

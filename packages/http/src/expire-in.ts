@@ -3,7 +3,7 @@
  * receives the request.
  */
 
-import { clusterClock } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 
 /**
  * Parses a query with `read`, passing it the cluster's time as the current time.

@@ -13,7 +13,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Backoff, limitGarbageInSteps, longTurns, pause } from '@quorate/base'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { ApiError } from '@quorate/client/api'
-import { memoryBySignal, type RequestMemory, type Reservation } from '@quorate/ports'
+import { memoryBySignal, type RequestMemory, type Reservation } from '@quorate/rules'
 import { RightOfWay } from './right-of-way.ts'
 
 const MIB = 1024 * 1024

@@ -3,13 +3,13 @@
  * token that is restricted to certain IPNS names. Used by `ipfs-proxy.ts`.
  */
 
-import { type AbortOptions, Backoff } from '@quorate/base'
+import { type AbortOptions, Backoff, forwardTo } from '@quorate/base'
 import { type CidString, type Pin, PinNotFoundError, parseContentPath } from '@quorate/client/api'
 import { BlockLocator } from '@quorate/gateway'
 import { peerFor, type Sender } from '@quorate/http'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { localBlock, parseCid, resolvePath } from '@quorate/ipfs/dag'
-import { type ClusterPeer, forwardTo, type Names, type OwnerClaims, type OwnNames, type PinsApi } from '@quorate/ports'
+import type { ClusterPeer, Names, OwnerClaims, OwnNames, PinsApi } from '@quorate/ports'
 import type { CommandParts } from './commands.ts'
 import { absentBlock } from './reading.ts'
 

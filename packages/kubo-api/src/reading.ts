@@ -14,7 +14,7 @@ import {
   parseCid,
   readableBlocks
 } from '@quorate/ipfs/dag'
-import { isLostBlock, lostBlockError } from '@quorate/ports'
+import { isLostBlock, lostBlockError } from '@quorate/rules'
 import type { CID } from 'multiformats/cid'
 import type { ProxyCall } from './commands.ts'
 import { quoted } from './options.ts'

@@ -6,7 +6,7 @@
 import { BadRequestError, defaultPinOptions } from '@quorate/client/api'
 import { type HashFunction, IDENTITY, MAX_BLOCK_BYTES, packedLinksOf, unlimited } from '@quorate/ipfs/dag'
 import type { Recoding } from '@quorate/ipfs/edit'
-import { memoryBySignal } from '@quorate/ports'
+import { memoryBySignal } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { ProxyCall } from './commands.ts'

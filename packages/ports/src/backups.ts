@@ -17,7 +17,7 @@ export type RestoreResult = { readonly pin: Pin; readonly isNew: boolean } | Err
 export interface PinsetRecords extends PinsetHead, AsyncDisposable {
   /**
    * Yields the snapshot in batches, and can be iterated only once. The pins come first, encoded as in
-   * `service/src/state/pin-codec.ts` and without anything from owners' claims. The owners' claims follow as
+   * `service/src/state/pins/pin-codec.ts` and without anything from owners' claims. The owners' claims follow as
    * `SavedClaim` objects.
    */
   records(): AsyncIterable<readonly (Uint8Array | SavedClaim)[]>

@@ -6,9 +6,6 @@
  * `Members`, `Pins` and `PinTracker` separate what a peer does from how it learns about the cluster: a server takes
  * part in consensus and stores the pinset, whereas a client asks a server. The terminology follows IPFS Cluster.
  *
- * The package also contains the few rules that both sides of an interface must apply identically, such as the clock for
- * deadlines and the syntax of tokens and labels.
- *
  * @packageDocumentation
  */
 
@@ -16,27 +13,17 @@ export type * from './access.ts'
 export type * from './agent.ts'
 export type * from './backups.ts'
 export type * from './block-reader.ts'
-export * from './cluster-clock.ts'
 export type * from './cluster-peer.ts'
 export type * from './content.ts'
 export type * from './events.ts'
 export type * from './files.ts'
-export * from './forward-to.ts'
 export type * from './http-datacenters.ts'
-export * from './lost-tree.ts'
 export type * from './members.ts'
 export type * from './monitor.ts'
-export * from './name-rules.ts'
-export * from './name-signatures.ts'
 export type * from './names.ts'
 export type * from './owners.ts'
 export type * from './pins.ts'
-export * from './protection.ts'
-export * from './request-memory.ts'
 export type * from './takedown.ts'
-export * from './token-text.ts'
 export type * from './tracker.ts'
 export type * from './trash.ts'
-export { TrustedTime } from './trusted-time.ts'
-export * from './updated-pin.ts'
 export type * from './versions.ts'

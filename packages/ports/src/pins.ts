@@ -28,7 +28,7 @@ export interface PinsetReader {
   count(): number
 }
 
-/** A pin in its stored binary encoding (see `service/src/state/pin-codec.ts`). */
+/** A pin in its stored binary encoding (see `service/src/state/pins/pin-codec.ts`). */
 export interface PinRecord {
   /** The bytes of the CID, in hexadecimal. Lists are sorted by this ID. */
   readonly id: string
@@ -66,7 +66,7 @@ export interface ReplicatedPinset {
 }
 
 /**
- * Identifies who has a claim on a CID (see `service/src/state/claims.ts`):
+ * Identifies who has a claim on a CID (see `service/src/state/pins/claims.ts`):
  *
  * - `operators`: a pin by the operators.
  * - `upload`: an incomplete upload, such as part of a DAG or shards that have no root yet.

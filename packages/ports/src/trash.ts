@@ -21,7 +21,7 @@ export interface Retention {
  * Returns both the pin of a CID and the retention of its trash entry in one read. With two separate reads, a removal
  * between them could be missed.
  *
- * With the `lineage` of a tree of files (`service/src/state/marks.ts`), `latest` is the pin of that tree's current
+ * With the `lineage` of a tree of files (`service/src/state/pins/marks.ts`), `latest` is the pin of that tree's current
  * root. `versionAtMs` is then the time at which the version with the given CID was made, or 0 if the CID is neither a
  * current nor a staged root of that tree. Servers up to release 0.16.1 do not report that time.
  */

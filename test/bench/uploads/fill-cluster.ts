@@ -10,9 +10,9 @@ import { type FileBlock, holdersOf, leafOf, SHAPES } from '../../../packages/ipf
 import { folderLayout } from '../../../packages/service/src/node/data-folder/paths.ts'
 import { type Entry, OperationStore } from '../../../packages/service/src/pins/tracker/operation-store.ts'
 import { placeholderPin } from '../../../packages/service/src/pins/tracker/reconcile.ts'
-import { openCurrentGeneration } from '../../../packages/service/src/state/generations.ts'
-import { encodePin } from '../../../packages/service/src/state/pin-codec.ts'
-import { PIN_PREFIX, StateStore } from '../../../packages/service/src/state/state-store.ts'
+import { encodePin } from '../../../packages/service/src/state/pins/pin-codec.ts'
+import { openCurrentGeneration } from '../../../packages/service/src/state/store/generations.ts'
+import { PIN_PREFIX, StateStore } from '../../../packages/service/src/state/store/state-store.ts'
 import type { Daemon } from '../../e2e/support/daemon.ts'
 import { fill } from '../store/nodes.ts'
 

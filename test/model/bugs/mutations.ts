@@ -14,7 +14,7 @@ const read = (path: string): string => readFileSync(new URL(`../../../${path}`, 
 const FURTHER_FILES = [
   'packages/service/src/content/upload/copies.ts',
   'packages/service/src/pins/tracker/decide.ts',
-  'packages/service/src/state/pin-writes.ts',
+  'packages/service/src/state/pins/pin-writes.ts',
   'packages/ipfs/src/embedded/store/garbage.ts',
   'packages/ipfs/src/embedded/store/marker.ts',
   'packages/ipfs/src/embedded/store/pack-writer.ts'

@@ -24,7 +24,7 @@ const bug = (area: Bug['area'], file: string, text: string, replacement: string)
 const race = (...parts: Parameters<typeof bug>): Bug => ({ ...bug(...parts), isRace: true })
 
 const GATE = 'ipfs/embedded/store/deletion-gate.ts'
-const PIN_WRITES = 'service/state/pin-writes.ts'
+const PIN_WRITES = 'service/state/pins/pin-writes.ts'
 const REPLACEMENTS = 'service/pins/placement/replacements.ts'
 const MIRROR_PLAN = 'service/features/datacenters/mirrors/plan.ts'
 const COPIES_CONFIRMED = 'service/pins/placement/copies-confirmed.ts'
@@ -41,7 +41,7 @@ export const BUGS: Readonly<Record<string, Bug>> = {
   /** A version that leaves its list takes the claims of the operators and of follows with it. */
   'version-ends-all-claims': bug(
     'claims',
-    'service/state/series-writes.ts',
+    'service/state/names/series-writes.ts',
     'this.#pins.release(step, stored, (claim) => claim.claimant === claimant)',
     'this.#pins.release(step, stored, isOfOperators)'
   ),
@@ -113,7 +113,7 @@ export const BUGS: Readonly<Record<string, Bug>> = {
   /** The removal of a direct pin overwrites the kept entry of the recursive one, so a restore brings back only the first block. */
   'direct-pin-narrows-entry': bug(
     'trash',
-    'service/state/removed-pin.ts',
+    'service/state/pins/removed-pin.ts',
     'keepsAllOf(pin, old.pin) ? record : old.record',
     'record'
   ),
@@ -127,7 +127,7 @@ export const BUGS: Readonly<Record<string, Bug>> = {
   /** An owner's trash has entries, but keeps no content. */
   'owner-trash-keeps-nothing': bug(
     'trash',
-    'service/state/owned-content.ts',
+    'service/state/owners/owned-content.ts',
     'if (keptUntilMs === undefined) return trashed',
     'if (keptUntilMs !== 0) return trashed'
   ),
@@ -164,14 +164,14 @@ export const BUGS: Readonly<Record<string, Bug>> = {
   /** `pin rm` of a snapshot also ends the claim of the tree, if the tree has not changed since. */
   'unpin-ends-tree': bug(
     'trees',
-    'service/state/claims.ts',
+    'service/state/pins/claims.ts',
     '!isOfOwner(claim) && !isSuperseded(claim) && !isOfTree(claim)',
     '!isOfOwner(claim) && !isSuperseded(claim)'
   ),
   /** A change that keeps the root, such as a new number of copies or a purge, ends the claim on that root. */
   'switch-releases-kept-root': bug(
     'trees',
-    'service/state/tree-writes.ts',
+    'service/state/trees/tree-writes.ts',
     'if (!rootsOf(current).includes(cid)) this.#release(',
     'this.#release('
   )

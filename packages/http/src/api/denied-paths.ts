@@ -3,11 +3,11 @@
  * code that reads a block refuses it.
  */
 
-import { orUndefined } from '@quorate/base'
+import { forwardTo, orUndefined } from '@quorate/base'
 import { ApiError, parseContentPath } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { DenyList, NamedPath } from '@quorate/ipfs/dag'
-import { type CurrentDenyList, forwardTo, type Names, type ResolveOptions } from '@quorate/ports'
+import type { CurrentDenyList, Names, ResolveOptions } from '@quorate/ports'
 import { codeOf } from '../error-response.ts'
 
 export interface DeniedPathsComponents {

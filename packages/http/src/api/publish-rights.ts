@@ -2,7 +2,8 @@
 
 import { type AbortOptions, errorCode } from '@quorate/base'
 import { ApiError, formatDuration, type RecordTimes } from '@quorate/client/api'
-import { idIn, LONGEST_MS, type OwnNames, withoutOwner } from '@quorate/ports'
+import type { OwnNames } from '@quorate/ports'
+import { idIn, LONGEST_MS, withoutOwner } from '@quorate/rules'
 import type { Sender } from '../authenticate.ts'
 
 /**

@@ -11,7 +11,7 @@ export async function withLockedFolder(
   command: (config: ServiceConfig, questions: Questions) => Promise<number>
 ): Promise<number> {
   const { lockDataFolder } = await import('../node/data-folder/markers.ts')
-  const { refuseNewerStores } = await import('../state/stored-versions.ts')
+  const { refuseNewerStores } = await import('../state/store/stored-versions.ts')
   await requireConfig(folder)
   const lock = await lockDataFolder(folder)
   try {

@@ -13,7 +13,7 @@ import { folderLayout } from '../node/data-folder/paths.ts'
 import { isIpfsClusterRaft } from '../node/data-folder/raft-folder.ts'
 import { loadCommandConfig, lockUnlessRunning } from '../node/terminal/command-config.ts'
 import type { CommandIo } from '../node/terminal/io.ts'
-import { isOuterLineage, lineageOf, withoutLineage } from '../state/marks.ts'
+import { isOuterLineage, lineageOf, withoutLineage } from '../state/pins/marks.ts'
 import { withLockedFolder } from './locked-folder.ts'
 
 /** An export is written in chunks of about this many characters. */
@@ -147,8 +147,8 @@ async function exportStopped(
   write: WritePins,
   withoutOwners: boolean
 ): Promise<number> {
-  const { stagedPins, isStaged } = await import('../state/imported-pins.ts')
-  const { refuseNewerStores } = await import('../state/stored-versions.ts')
+  const { stagedPins, isStaged } = await import('../state/import/imported-pins.ts')
+  const { refuseNewerStores } = await import('../state/store/stored-versions.ts')
   await refuseNewerStores(config)
   const { dataFolder, backupsRotate } = config.consensus.raft
   const { imports } = folderLayout(config.folder)
@@ -174,7 +174,7 @@ async function exportStopped(
   noteNames(stored.nameCount, io)
   noteDenials([...stored.pinset.denials.all.values()], io)
   checkOwners(stored.ownerCount, withoutOwners, io)
-  const { decodePin } = await import('../state/pin-codec.ts')
+  const { decodePin } = await import('../state/pins/pin-codec.ts')
   async function* ofOperators(): AsyncGenerator<Pin> {
     for await (const [, record] of stored.pinset.recordsWithoutOwners()) yield decodePin(record).pin
   }
@@ -182,7 +182,7 @@ async function exportStopped(
 }
 
 async function exportIpfsCluster(dataFolder: string, io: CommandIo, write: WritePins): Promise<number> {
-  const { findIpfsClusterSnapshot, readIpfsClusterSnapshot } = await import('../state/ipfs-cluster-snapshot.ts')
+  const { findIpfsClusterSnapshot, readIpfsClusterSnapshot } = await import('../state/import/ipfs-cluster-snapshot.ts')
   const snapshot = await findIpfsClusterSnapshot(dataFolder)
   if (snapshot === undefined) {
     throw new Error(
@@ -206,7 +206,7 @@ async function exportIpfsCluster(dataFolder: string, io: CommandIo, write: Write
   }
   const count = await write(counted())
   // IPFS Cluster reuses one object when it decodes the pins of its log, so a pin can inherit the expiry of an earlier
-  // one (see `state/pin-codec.ts`).
+  // one (see `state/pins/pin-codec.ts`).
   if (expiring > 0) {
     io.err(
       `Warning: ${expiring} pins expire, the first at ${new Date(firstMs).toISOString()}. IPFS Cluster may have given them the expiry ` +
@@ -218,7 +218,7 @@ async function exportIpfsCluster(dataFolder: string, io: CommandIo, write: Write
 
 /** Writes pins to standard output, or atomically to a file. @returns the number of pins */
 async function writePins(pins: AsyncIterable<Pin>, path: string | undefined, io: CommandIo): Promise<number> {
-  const { writePinLine } = await import('../state/pin-json.ts')
+  const { writePinLine } = await import('../state/import/pin-json.ts')
   let count = 0
   async function* chunks(): AsyncGenerator<string> {
     let text = ''
@@ -281,8 +281,8 @@ export async function runStateImport(init: ImportArguments, io: CommandIo): Prom
   const allocations = init.allocations.map(parsePeerId)
   const { refuseForeignRaft } = await import('../node/data-folder/raft-folder.ts')
   const { readClientFile } = await import('../node/data-folder/client-file.ts')
-  const { stagePins } = await import('../state/imported-pins.ts')
-  const { readPins } = await import('../state/pin-json.ts')
+  const { stagePins } = await import('../state/import/imported-pins.ts')
+  const { readPins } = await import('../state/import/pin-json.ts')
   return await withLockedFolder(init.folder, io, async (config, questions) => {
     await refuseForeignRaft(config.consensus.raft.dataFolder)
     if ((await readClientFile(init.folder)) !== undefined) {
@@ -326,7 +326,7 @@ async function* changed(
     ...(allocations.length > 0 || replicationMin === -1 ? { allocations } : {})
   }
   if (Object.keys(changes).length === 0) return yield* lists
-  const { checkFactors } = await import('../state/replication-factors.ts')
+  const { checkFactors } = await import('../state/pins/replication-factors.ts')
   for await (const pins of lists) {
     yield pins.map((pin) => {
       const { replicationFactorMin: min, replicationFactorMax: max } = { ...pin, ...changes }

@@ -2,8 +2,8 @@
 
 import type { Trash, TrashEntry } from '@quorate/ports'
 import { rpcMethods } from '../cluster/rpc/methods.ts'
-import { encodePin } from '../state/pin-codec.ts'
-import { encodeEntry } from '../state/removed-pin.ts'
+import { encodePin } from '../state/pins/pin-codec.ts'
+import { encodeEntry } from '../state/pins/removed-pin.ts'
 import type { ClientChecks } from './client-checks.ts'
 
 export function answerTrash(trash: Trash, { handleStream, withIndex }: ClientChecks): void {

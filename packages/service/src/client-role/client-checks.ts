@@ -12,7 +12,7 @@ import { ApiError, type CidString, type PeerIdString } from '@quorate/client/api
 import type { Raft, SessionStamp } from '@quorate/raft'
 import { ClientSessionExpiredError } from '../cluster/consensus/raft-consensus.ts'
 import type { CallContext, PeerRpc } from '../cluster/rpc/peer-rpc.ts'
-import type { OpResult } from '../state/ops.ts'
+import type { OpResult } from '../state/log/ops.ts'
 import type { PeerRecords } from '../state/pinset-state.ts'
 
 export interface ClientChecks {

@@ -7,11 +7,12 @@
  */
 
 import { ApiError } from '@quorate/client/api'
-import { type AccessTokens, isLimited, type Pins, type StoredToken } from '@quorate/ports'
+import type { AccessTokens, Pins, StoredToken } from '@quorate/ports'
+import { isLimited } from '@quorate/rules'
 import { clusterTokens } from '../cluster/access/cluster-tokens.ts'
 import { type RpcResponse, rpcMethods } from '../cluster/rpc/methods.ts'
-import { decodeTokenRecord, encodeTokenRecord } from '../state/access-token.ts'
-import { type TokenChange, TokenTable } from '../state/token-table.ts'
+import { decodeTokenRecord, encodeTokenRecord } from '../state/access/access-token.ts'
+import { type TokenChange, TokenTable } from '../state/access/token-table.ts'
 import { awaitArrival } from './arrival.ts'
 import type { ServerLink } from './server-link.ts'
 

@@ -20,28 +20,28 @@ import {
   pinClaimsCodec,
   type Replacement
 } from '@quorate/client/api'
-import {
-  type ClaimOptions,
-  clusterClock,
-  type PageOptions,
-  type PinCall,
-  type PinRecord,
-  type PinRecordReader,
-  type Pins,
-  type PinsetListener,
-  type PinsetRequest,
-  type ReadConsistency,
-  type RemovalOptions
+import type {
+  ClaimOptions,
+  PageOptions,
+  PinCall,
+  PinRecord,
+  PinRecordReader,
+  Pins,
+  PinsetListener,
+  PinsetRequest,
+  ReadConsistency,
+  RemovalOptions
 } from '@quorate/ports'
 import type { SessionCommand, SessionStamp } from '@quorate/raft'
+import { clusterClock } from '@quorate/rules'
 import type { WriteSession } from '../cluster/consensus/write-session.ts'
 import type { RpcRequest, RpcResponse, UnaryMethod } from '../cluster/rpc/methods.ts'
 import { rpcMethods } from '../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
 import { MAX_PINS_AT_ONCE } from '../cluster/rpc/schemas.ts'
-import type { ChangeFeed } from '../state/change-feed.ts'
-import { UPLOAD } from '../state/claims.ts'
-import { decodePin, readPinKey } from '../state/pin-codec.ts'
+import type { ChangeFeed } from '../state/pins/change-feed.ts'
+import { UPLOAD } from '../state/pins/claims.ts'
+import { decodePin, readPinKey } from '../state/pins/pin-codec.ts'
 import { asApiError, type CallPolicy, isOfServer, mayHaveArrived, type ServerLink } from './server-link.ts'
 
 const methods = rpcMethods.pins

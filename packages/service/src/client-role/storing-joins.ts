@@ -7,7 +7,7 @@ import { orUndefined } from '@quorate/base'
 import { ApiError, type PeerIdString, parseMultiaddr } from '@quorate/client/api'
 import { withPeerId } from '../cluster/network/address-book.ts'
 import { nameOfPeer } from '../cluster/peer-names.ts'
-import type { PeerRecord } from '../state/peer-record.ts'
+import type { PeerRecord } from '../state/access/peer-record.ts'
 
 const MAX_ADDRESSES = 16
 const MAX_ADDRESS_LENGTH = 320

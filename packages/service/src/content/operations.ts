@@ -24,7 +24,7 @@ import {
 import { type AddedFiles, addFiles, importFiles } from '@quorate/ipfs/import'
 import type { AddCall, CatCall, ContentApi, Pins, RefusedUpload, UploadPinOptions } from '@quorate/ports'
 import { resolvePath } from '../pins/requests/resolve-path.ts'
-import { PARTS_UNTIL } from '../state/marks.ts'
+import { PARTS_UNTIL } from '../state/pins/marks.ts'
 import { awaitingParts, CarBlocks, CarParts } from './upload/car-parts.ts'
 import { type Copies, type CopyPlan, worse } from './upload/copies.ts'
 import { TopNames, withDefaultName } from './upload/default-name.ts'

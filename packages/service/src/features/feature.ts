@@ -43,10 +43,10 @@ import type { AllocatePin, LocalPins } from '../pins/requests/local-pins.ts'
 import type { ShardClaims } from '../pins/shards/shard-claims.ts'
 import type { LocalPinTracker } from '../pins/tracker/tracker.ts'
 import type { KeptContent } from '../pins/trash/kept-content.ts'
-import type { MayImport } from '../state/imported-pins.ts'
-import type { OpResult } from '../state/ops.ts'
+import type { MayImport } from '../state/import/imported-pins.ts'
+import type { OpResult } from '../state/log/ops.ts'
+import type { StoredPublication } from '../state/names/stored-name.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
-import type { StoredPublication } from '../state/stored-name.ts'
 
 export interface Feature {
   /** The RPC methods that the feature uses between peers. A peer refuses calls to methods that are not declared. */

@@ -21,25 +21,34 @@ import { assertFree, isDamage, spaceOf } from '@quorate/base/disk'
 import type { CidString, PeerIdString, Pin, PinPage, PinSearch } from '@quorate/client/api'
 import type { PageOptions, PinRecord, PinRecordReader, PinsetListener, PinsetView, TrashEntry } from '@quorate/ports'
 import { type Command, SessionTable, type StateMachine, type StateSnapshot, StorageFailedError } from '@quorate/raft'
-import { decodeTokenRecord } from './access-token.ts'
-import type { ClaimedPin } from './claims.ts'
-import { DenialsState } from './denials-state.ts'
-import { keepAsDamaged, makeCurrent, nextGeneration, openCurrentGeneration } from './generations.ts'
-import { readKey, scan, scanPages } from './level-store.ts'
-import { isOuterLineage, lineageFor } from './marks.ts'
-import type { OpResult } from './ops.ts'
-import { decodeOwned, type OwnedContent } from './owned-content.ts'
-import { OwnersState } from './owners-state.ts'
-import { decodePeerRecord, type PeerRecord } from './peer-record.ts'
-import { PinBatch } from './pin-batch.ts'
-import { cidToBytes, decodePin } from './pin-codec.ts'
-import { scanPins } from './pin-scan.ts'
-import { pinKey, trashKey } from './pin-writes.ts'
-import { decodeOperation } from './read-op.ts'
-import { decodeEntry } from './removed-pin.ts'
-import { decodeSeries, type Series } from './series.ts'
-import { writeSnapshot } from './snapshot-format.ts'
-import { fill, recordsOf } from './snapshot-records.ts'
+import { decodeTokenRecord } from './access/access-token.ts'
+import { decodePeerRecord, type PeerRecord } from './access/peer-record.ts'
+import { TokenTable } from './access/token-table.ts'
+import type { OpResult } from './log/ops.ts'
+import { PinBatch } from './log/pin-batch.ts'
+import { decodeOperation } from './log/read-op.ts'
+import { decodeSeries, type Series } from './names/series.ts'
+import { decodeName, type StoredName, type StoredNames } from './names/stored-name.ts'
+import { decodeOwned, type OwnedContent } from './owners/owned-content.ts'
+import { OwnersState } from './owners/owners-state.ts'
+import type { ClaimedPin } from './pins/claims.ts'
+import { isOuterLineage, lineageFor } from './pins/marks.ts'
+import { cidToBytes, decodePin } from './pins/pin-codec.ts'
+import { scanPins } from './pins/pin-scan.ts'
+import { pinKey, trashKey } from './pins/pin-writes.ts'
+import { decodeEntry } from './pins/removed-pin.ts'
+import {
+  decodeClaims,
+  hasSuperseded,
+  isHidden,
+  listedRecordIn,
+  recordIn,
+  recordWithoutOwners
+} from './pins/stored-claims.ts'
+import { keepAsDamaged, makeCurrent, nextGeneration, openCurrentGeneration } from './store/generations.ts'
+import { readKey, scan, scanPages } from './store/level-store.ts'
+import { writeSnapshot } from './store/snapshot-format.ts'
+import { fill, recordsOf } from './store/snapshot-records.ts'
 import {
   NAME_PREFIX,
   type OnDamagedTable,
@@ -53,18 +62,9 @@ import {
   TOKEN_PREFIX,
   TRASH_PREFIX,
   TREE_PREFIX
-} from './state-store.ts'
-import {
-  decodeClaims,
-  hasSuperseded,
-  isHidden,
-  listedRecordIn,
-  recordIn,
-  recordWithoutOwners
-} from './stored-claims.ts'
-import { decodeName, type StoredName, type StoredNames } from './stored-name.ts'
-import { decodePurged, decodeTree, purgedKey, type StoredTree, type StoredTrees } from './stored-tree.ts'
-import { TokenTable } from './token-table.ts'
+} from './store/state-store.ts'
+import { DenialsState } from './takedown/denials-state.ts'
+import { decodePurged, decodeTree, purgedKey, type StoredTree, type StoredTrees } from './trees/stored-tree.ts'
 
 /** The replicated records of the members, with the name and addresses that each member has published. */
 export interface PeerRecords {

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { ApiError, type Pin } from '@quorate/client/api'
 import { withSnapshot } from '../../src/cli/state-command.ts'
-import { EMPTY_ROOT as root } from '../../src/state/stored-tree.ts'
-import { pinOfTree } from '../../src/state/tree-writes.ts'
+import { EMPTY_ROOT as root } from '../../src/state/trees/stored-tree.ts'
+import { pinOfTree } from '../../src/state/trees/tree-writes.ts'
 
 const tree = pinOfTree('', { root, replicationFactorMin: 1, replicationFactorMax: 1, timestampMs: 0 }, root)
 const lineWith = (pin: Pin | undefined): Promise<Pin> =>

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { isTokenOf } from '@quorate/ports'
-import { createToken, MAX_TOKENS } from '../../src/state/access-token.ts'
+import { isTokenOf } from '@quorate/rules'
+import { createToken, MAX_TOKENS } from '../../src/state/access/access-token.ts'
 import { openPinsetState } from '../../src/state/pinset-state.ts'
 import { collect, commands, stream, temporaryFolder } from './fixtures.ts'
 

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { OperationStore } from '../../src/pins/tracker/operation-store.ts'
-import { PIN_PREFIX, StateStore } from '../../src/state/state-store.ts'
+import { PIN_PREFIX, StateStore } from '../../src/state/store/state-store.ts'
 
 interface Store {
   has(ids: readonly string[]): Promise<boolean[]>

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { PinsetChange } from '@quorate/ports'
-import { ChangeFeed } from '../../src/state/change-feed.ts'
+import { ChangeFeed } from '../../src/state/pins/change-feed.ts'
 
 const change = (cid: string): PinsetChange => ({ type: 'unpin', cid, pin: {} as never })
 

@@ -1,7 +1,7 @@
 /** A program that applies entries to a state until it is killed, and prints the index after each batch. */
 
 import { writeSync } from 'node:fs'
-import type { Operation } from '../../src/state/ops.ts'
+import type { Operation } from '../../src/state/log/ops.ts'
 import { openPinsetState } from '../../src/state/pinset-state.ts'
 import { commands, testCid, testPin } from './fixtures.ts'
 

@@ -4,16 +4,16 @@ import { type Denial, denialLimits, denialsOfLine, linesOfDenials } from '@quora
 import fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { DenialReceiver, DenialSender } from '../../src/features/takedown/deny/followed-denials.ts'
-import { encodeOperation, type Operation } from '../../src/state/ops.ts'
+import { encodeOperation, type Operation } from '../../src/state/log/ops.ts'
+import { decodeOperation } from '../../src/state/log/read-op.ts'
 import { openPinsetState, type PinsetState } from '../../src/state/pinset-state.ts'
-import { decodeOperation } from '../../src/state/read-op.ts'
 import {
   type DenialOperation,
   hashOfCid,
   NOT_ERASED,
   type StoredDenial,
   shownDenial
-} from '../../src/state/stored-denial.ts'
+} from '../../src/state/takedown/stored-denial.ts'
 import { commands, temporaryFolder, testCid } from './fixtures.ts'
 
 const RUNS = { numRuns: 200 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { DIGEST_RESET } from '../../src/state/ops.ts'
+import { DIGEST_RESET } from '../../src/state/log/ops.ts'
 import { openPinsetState, type PinsetState } from '../../src/state/pinset-state.ts'
 import { collect, commands, stream, temporaryFolder, testPin } from './fixtures.ts'
 

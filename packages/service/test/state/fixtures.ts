@@ -9,7 +9,7 @@ import type { Pin } from '@quorate/client/api'
 import type { Command } from '@quorate/raft'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import { encodeOperation, type Operation } from '../../src/state/ops.ts'
+import { encodeOperation, type Operation } from '../../src/state/log/ops.ts'
 
 /** Creates a folder that is deleted when the test ends. */
 export async function temporaryFolder(t: TestContext): Promise<string> {

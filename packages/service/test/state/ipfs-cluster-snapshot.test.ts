@@ -11,7 +11,7 @@ import { base32upper } from 'multiformats/bases/base32'
 import { base58btc } from 'multiformats/bases/base58'
 import { CID } from 'multiformats/cid'
 import { main } from '../../src/cli/main.ts'
-import { findIpfsClusterSnapshot, readIpfsClusterSnapshot } from '../../src/state/ipfs-cluster-snapshot.ts'
+import { findIpfsClusterSnapshot, readIpfsClusterSnapshot } from '../../src/state/import/ipfs-cluster-snapshot.ts'
 import { collect, temporaryFolder, testCid, testPin } from './fixtures.ts'
 
 const peer = '12D3KooWQYV9dGMFoRzNStwpXztXaBUjtPqi6aU76ZgUriHhKust'

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { hash } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { KeyFilter } from '../../src/state/key-filter.ts'
+import { KeyFilter } from '../../src/state/store/key-filter.ts'
 
 const keysOf = (name: string): string[] => Array.from({ length: 20_000 }, (_, at) => `/p/${hash('sha256', name + at)}`)
 const [stored, written, missing] = [keysOf('stored'), keysOf('written'), keysOf('missing')]

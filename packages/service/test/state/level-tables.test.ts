@@ -6,8 +6,8 @@ import { afterEach, beforeEach, describe, it } from 'node:test'
 import { makeDurable } from '@quorate/base/disk'
 import fc from 'fast-check'
 import { temporaryFolder } from '../../../ipfs/test/embedded/embedded-node.ts'
-import { openLevelStore } from '../../src/state/level-store.ts'
-import { DamagedTableError, isIntactTable, openVerifiedStore } from '../../src/state/level-tables.ts'
+import { openLevelStore } from '../../src/state/store/level-store.ts'
+import { DamagedTableError, isIntactTable, openVerifiedStore } from '../../src/state/store/level-tables.ts'
 
 describe('the tables of LevelDB', () => {
   let folder: string

@@ -9,7 +9,7 @@ import { describe, it, type TestContext } from 'node:test'
 import type { Logger } from '@quorate/base'
 import { isDamage } from '@quorate/base/disk'
 import { readRegistered } from '../../../discovery/src/catalog/registered-file.ts'
-import { openLevelStore, readKey } from '../../src/state/level-store.ts'
+import { openLevelStore, readKey } from '../../src/state/store/level-store.ts'
 
 const silent = { error: () => undefined } as unknown as Logger
 const sourceOf = (path: string): string => JSON.stringify(new URL(`../../src/${path}`, import.meta.url).href)
@@ -52,7 +52,7 @@ describe('too few file descriptors', () => {
       const errors = sweepDescriptors(
         `import { LevelDatastore } from ${JSON.stringify(import.meta.resolve('datastore-level'))}
          import { openDatabase } from ${JSON.stringify(import.meta.resolve('@quorate/base/disk'))}
-         import { repair } from ${sourceOf('state/renewable-store.ts')}
+         import { repair } from ${sourceOf('state/store/renewable-store.ts')}
          const folder = ${JSON.stringify(folder)}`,
         `const store = new LevelDatastore(folder); ${start}`
       )

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { encodeOperation } from '../../src/state/ops.ts'
-import { decodePin, encodePin } from '../../src/state/pin-codec.ts'
-import { decodeOperation } from '../../src/state/read-op.ts'
+import { encodeOperation } from '../../src/state/log/ops.ts'
+import { decodeOperation } from '../../src/state/log/read-op.ts'
+import { decodePin, encodePin } from '../../src/state/pins/pin-codec.ts'
 import { testCid, testPin } from './fixtures.ts'
 
 const text = fc.string({ unit: 'binary' })

@@ -2,8 +2,13 @@
 
 import assert from 'node:assert/strict'
 import type { Pin } from '@quorate/client/api'
-import { type Claimant, ownerIn, withOwner } from '@quorate/ports'
+import type { Claimant } from '@quorate/ports'
+import { ownerIn, withOwner } from '@quorate/rules'
 import fc from 'fast-check'
+import type { Operation } from '../../src/state/log/ops.ts'
+import { cidsOf, claimantOf, type Series } from '../../src/state/names/series.ts'
+import { isListed, type OwnedContent } from '../../src/state/owners/owned-content.ts'
+import type { NewClaim } from '../../src/state/owners/owner-ops.ts'
 import {
   type ClaimedPin,
   claimOf,
@@ -13,13 +18,9 @@ import {
   ownerClaimant,
   ownerOf,
   successorOf
-} from '../../src/state/claims.ts'
-import type { Operation } from '../../src/state/ops.ts'
-import { isListed, type OwnedContent } from '../../src/state/owned-content.ts'
-import type { NewClaim } from '../../src/state/owner-ops.ts'
-import { cidToBytes, encodePin } from '../../src/state/pin-codec.ts'
+} from '../../src/state/pins/claims.ts'
+import { cidToBytes, encodePin } from '../../src/state/pins/pin-codec.ts'
 import type { PinsetState } from '../../src/state/pinset-state.ts'
-import { cidsOf, claimantOf, type Series } from '../../src/state/series.ts'
 import { PEERS } from '../pins/single-server.ts'
 import { testCid, testPin } from './fixtures.ts'
 

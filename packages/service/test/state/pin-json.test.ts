@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Pin } from '@quorate/client/api'
 import fc from 'fast-check'
-import { decodePin, encodePin } from '../../src/state/pin-codec.ts'
-import { readPins, writePinLine } from '../../src/state/pin-json.ts'
+import { readPins, writePinLine } from '../../src/state/import/pin-json.ts'
+import { decodePin, encodePin } from '../../src/state/pins/pin-codec.ts'
 import { testPin } from './fixtures.ts'
 
 /** Reads a text in pieces of this size. */

@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { it } from 'node:test'
 import { LevelDatastore } from 'datastore-level'
 import { openAddressStore } from '../../src/cluster/network/address-store.ts'
-import { levelKey, makeDurable, openLevelStore } from '../../src/state/level-store.ts'
-import { openRenewable, openRepaired } from '../../src/state/renewable-store.ts'
+import { levelKey, makeDurable, openLevelStore } from '../../src/state/store/level-store.ts'
+import { openRenewable, openRepaired } from '../../src/state/store/renewable-store.ts'
 import { temporaryFolder } from './fixtures.ts'
 
 const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }

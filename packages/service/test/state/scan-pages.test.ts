@@ -5,7 +5,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
-import { beginBatch, openLevelStore, scanPages } from '../../src/state/level-store.ts'
+import { beginBatch, openLevelStore, scanPages } from '../../src/state/store/level-store.ts'
 
 it('reads shorter pages while many lists are read, so that slow readers do not fill the memory', async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'quorate-scan-'))

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import type { LevelDatastore } from 'datastore-level'
-import { beginBatch, openLevelStore, ShortReads } from '../../src/state/level-store.ts'
+import { beginBatch, openLevelStore, ShortReads } from '../../src/state/store/level-store.ts'
 
 describe('short reads', () => {
   const keys = Array.from({ length: 500 }, (_, number) => `/k/${number}`)

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { readSnapshot, type StoredRecord, writeSnapshot } from '../../src/state/snapshot-format.ts'
+import { readSnapshot, type StoredRecord, writeSnapshot } from '../../src/state/store/snapshot-format.ts'
 import { collect } from './fixtures.ts'
 
 const RECORDS = 3000

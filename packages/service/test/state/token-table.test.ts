@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { isTokenOf, type TokenRequest } from '@quorate/ports'
+import type { TokenRequest } from '@quorate/ports'
+import { isTokenOf } from '@quorate/rules'
 import { TokenReceiver, TokenSender } from '../../src/client-role/followed-tokens.ts'
-import { createToken, decodeTokenRecord, encodeTokenRecord } from '../../src/state/access-token.ts'
-import { addToken, MAX_UPLOADS_OF_OWNER, TokenTable } from '../../src/state/token-table.ts'
+import { createToken, decodeTokenRecord, encodeTokenRecord } from '../../src/state/access/access-token.ts'
+import { addToken, MAX_UPLOADS_OF_OWNER, TokenTable } from '../../src/state/access/token-table.ts'
 
 const create = (request: Partial<TokenRequest>, nowMs = 1) =>
   createToken({ name: '', role: 'pin', expireAtMs: undefined, ...request }, nowMs)

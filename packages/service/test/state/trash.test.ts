@@ -6,10 +6,10 @@ import { describe, it, type TestContext } from 'node:test'
 import { defaultPinOptions, type Pin } from '@quorate/client/api'
 import { LocalTrash, type LocalTrashComponents } from '../../src/pins/trash/local-trash.ts'
 import { OldEntries } from '../../src/pins/trash/old-entries.ts'
-import { encodeOperation, type Operation } from '../../src/state/ops.ts'
-import { cidToBytes } from '../../src/state/pin-codec.ts'
+import { encodeOperation, type Operation } from '../../src/state/log/ops.ts'
+import { decodeOperation } from '../../src/state/log/read-op.ts'
+import { cidToBytes } from '../../src/state/pins/pin-codec.ts'
 import { openPinsetState, type PinsetState } from '../../src/state/pinset-state.ts'
-import { decodeOperation } from '../../src/state/read-op.ts'
 import { silent, until } from '../cluster/consensus/fakes.ts'
 
 const DAY_MS = 86_400_000

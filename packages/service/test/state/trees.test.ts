@@ -3,14 +3,21 @@
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import fc from 'fast-check'
-import { claimOf, isOfTree, OPERATORS, treeClaimant } from '../../src/state/claims.ts'
-import { lineageFor } from '../../src/state/marks.ts'
-import { encodeOperation, type Operation } from '../../src/state/ops.ts'
-import { cidToBytes } from '../../src/state/pin-codec.ts'
+import { encodeOperation, type Operation } from '../../src/state/log/ops.ts'
+import { decodeOperation } from '../../src/state/log/read-op.ts'
+import { claimOf, isOfTree, OPERATORS, treeClaimant } from '../../src/state/pins/claims.ts'
+import { lineageFor } from '../../src/state/pins/marks.ts'
+import { cidToBytes } from '../../src/state/pins/pin-codec.ts'
 import { openPinsetState, type PinsetState } from '../../src/state/pinset-state.ts'
-import { decodeOperation } from '../../src/state/read-op.ts'
-import { EMPTY_ROOT, rootsOf, type StagedVersion, treeIn, wasApplied, withEdits } from '../../src/state/stored-tree.ts'
-import type { TreeOperation } from '../../src/state/tree-ops.ts'
+import {
+  EMPTY_ROOT,
+  rootsOf,
+  type StagedVersion,
+  treeIn,
+  wasApplied,
+  withEdits
+} from '../../src/state/trees/stored-tree.ts'
+import type { TreeOperation } from '../../src/state/trees/tree-ops.ts'
 import { collect, commands, temporaryFolder, testCid, testPin } from './fixtures.ts'
 import { CIDS, DIRECT, drawMoves, NO_LIMITS, OWNERS, readContents } from './owner-fixtures.ts'
 

@@ -5,8 +5,9 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
+import { forwardTo } from '@quorate/base'
 import type { PeerIdString, PeerInfo, RaftPeer } from '@quorate/client/api'
-import { type ClusterPeer, type CurrentDenyList, forwardTo, type HttpAgent, type PeersApi } from '@quorate/ports'
+import type { ClusterPeer, CurrentDenyList, HttpAgent, PeersApi } from '@quorate/ports'
 import { unknownPeer } from '../../cluster/consensus/leadership.ts'
 import { featureRoutes } from '../../features/index.ts'
 import type { StartProgress } from './start-progress.ts'

@@ -12,7 +12,7 @@ import { readLastStart } from '../../node/data-folder/last-start.ts'
 import { writeMarker } from '../../node/data-folder/markers.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import { tryStores } from '../../node/data-folder/try-stores.ts'
-import { refuseNewerStores } from '../../state/stored-versions.ts'
+import { refuseNewerStores } from '../../state/store/stored-versions.ts'
 import { OLD_FOLDERS } from './old-repository.ts'
 
 /**

@@ -7,17 +7,17 @@
 
 import { type Logger, orUndefined } from '@quorate/base'
 import { ApiError, type CidString, type Pin } from '@quorate/client/api'
-import { ownerIn } from '@quorate/ports'
+import { ownerIn } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import type { ShardClaims } from '../../pins/shards/shard-claims.ts'
-import { type ClaimedPin, claimOf, idIn, OPERATORS, UPLOAD } from '../../state/claims.ts'
-import { commitStagedPins, type ImportTarget, isStaged } from '../../state/imported-pins.ts'
-import { cidFromBytes, decodePin } from '../../state/pin-codec.ts'
+import { commitStagedPins, type ImportTarget, isStaged } from '../../state/import/imported-pins.ts'
+import type { StoredNames } from '../../state/names/stored-name.ts'
+import { type ClaimedPin, claimOf, idIn, OPERATORS, UPLOAD } from '../../state/pins/claims.ts'
+import { cidFromBytes, decodePin } from '../../state/pins/pin-codec.ts'
+import { keepsAllOf } from '../../state/pins/removed-pin.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
-import { keepsAllOf } from '../../state/removed-pin.ts'
-import { hashOfCid } from '../../state/stored-denial.ts'
-import type { StoredNames } from '../../state/stored-name.ts'
+import { hashOfCid } from '../../state/takedown/stored-denial.ts'
 
 export interface FinishImportInit {
   /** The folder in which `state import` staged the pins. */

@@ -6,7 +6,7 @@
 import { flushCompileCache } from 'node:module'
 import type { BackgroundWorker, Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import { clusterClock, type TrustedTime } from '@quorate/ports'
+import { clusterClock, type TrustedTime } from '@quorate/rules'
 import type { JoinedServer } from '../../cluster/bootstrap/server.ts'
 import { keepTrustedTime, readTrustedTime } from '../../cluster/consensus/clock-file.ts'
 import { ClockWatch } from '../../cluster/consensus/clock-watch.ts'

@@ -10,7 +10,7 @@ import type { AbortOptions } from '@quorate/base'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import type { Network } from '../../cluster/network/network.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
-import { isStaged, type MayImport } from '../../state/imported-pins.ts'
+import { isStaged, type MayImport } from '../../state/import/imported-pins.ts'
 
 const ANSWER_TIMEOUT_MS = 3_000
 

@@ -22,9 +22,9 @@ import type { JoinedServer } from '../../cluster/bootstrap/server.ts'
 import { Grants } from '../../cluster/consensus/grants.ts'
 import type { Network } from '../../cluster/network/network.ts'
 import { nameIn, seedOf } from '../../node/data-folder/group-file.ts'
-import { blankKeys } from '../../state/blank-keys.ts'
 import { SUPPORTED_LEVEL } from '../../state/feature-levels.ts'
-import type { OpResult } from '../../state/ops.ts'
+import { blankKeys } from '../../state/log/blank-keys.ts'
+import type { OpResult } from '../../state/log/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 
 /** The file that stores what this server has seen of the other servers' logs (`PeersSeen` of `@quorate/raft`). */

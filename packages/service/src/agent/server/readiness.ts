@@ -13,7 +13,7 @@ import { StartError } from '@quorate/config/errors'
 import { type NodeId, peerOf, type Raft } from '@quorate/raft'
 import { describeQuorum } from '../../cluster/consensus/quorum-report.ts'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
-import type { OpResult } from '../../state/ops.ts'
+import type { OpResult } from '../../state/log/ops.ts'
 
 const CHECK_TIMEOUT_MS = 1_000
 const LONGEST_CHECK_MS = 16_000

@@ -1,9 +1,9 @@
 /** Starts the IPFS node that the configuration selects: either the embedded node, or a connection to a Kubo daemon. */
 
-import { errorMessage, type Logger, sendLimit } from '@quorate/base'
+import { errorMessage, forwardTo, type Logger, sendLimit } from '@quorate/base'
 import { type ServiceConfig, tcpAddress } from '@quorate/config'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { clusterClock, forwardTo } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import { offeredForIpfs } from '../../cluster/network/ipfs-addresses.ts'
 import { SwarmPeering } from '../../cluster/swarm/swarm-peering.ts'
 import type { NameResolver } from '../../features/names/index.ts'

@@ -5,7 +5,8 @@
 
 import { BadRequestError, pinSearchQuery, type QueryCodec, routes } from '@quorate/client/api'
 import { headersOf, peerFor, type RouteServer } from '@quorate/http'
-import { type ClusterEvents, type ClusterPeer, reserveMemory } from '@quorate/ports'
+import type { ClusterEvents, ClusterPeer } from '@quorate/ports'
+import { reserveMemory } from '@quorate/rules'
 import { type DateSearch, pinsByDate } from './pins-by-date.ts'
 
 /** Unlike the files of the dashboard, these paths need the pinset. */

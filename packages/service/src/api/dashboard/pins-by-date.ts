@@ -6,7 +6,7 @@
 import { threadTurns } from '@quorate/base'
 import type { Pin, PinPage, PinSearch } from '@quorate/client/api'
 import type { PinsApi } from '@quorate/ports'
-import { approximateBytes } from '../../state/recent-list.ts'
+import { approximateBytes } from '../../state/pins/recent-list.ts'
 
 /** Approximate maximum size of the pins in one page, so that many concurrent requests need little memory. */
 const PAGE_BYTES = 256 * 1024

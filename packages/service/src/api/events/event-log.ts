@@ -4,7 +4,7 @@
  */
 
 import { type ClusterEvent, clusterEventCodec, type EventType, encodeJson } from '@quorate/client/api'
-import { approximateBytes, RecentList, type Sized } from '../../state/recent-list.ts'
+import { approximateBytes, RecentList, type Sized } from '../../state/pins/recent-list.ts'
 
 const KEPT_EVENTS = 10_000
 const KEPT_BYTES = 16 * 1024 * 1024

@@ -24,7 +24,7 @@ import type { Registry } from 'prom-client'
 import type { IpfsCounts } from '../../node/telemetry/metrics/metered-connector.ts'
 import { addProcessMetrics, createRegistry } from '../../node/telemetry/metrics/registry.ts'
 import type { Observed, PinStates } from '../../node/telemetry/metrics/table.ts'
-import type { OpResult } from '../../state/ops.ts'
+import type { OpResult } from '../../state/log/ops.ts'
 
 /** Maximum number of connections, which is enough for several Prometheus servers. */
 const MAX_CONNECTIONS = 32

@@ -12,7 +12,7 @@ import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { latestRoot } from '../../pins/placement/latest-root.ts'
 import { concerns } from '../../pins/tracker/decide.ts'
-import { decodePin } from '../../state/pin-codec.ts'
+import { decodePin } from '../../state/pins/pin-codec.ts'
 import { dagBytes } from './dag-size.ts'
 
 /**

@@ -5,8 +5,9 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
+import { forwardTo } from '@quorate/base'
 import type { CidString, PinInfoShort } from '@quorate/client/api'
-import { forwardTo, type ListOptions, type Pins } from '@quorate/ports'
+import type { ListOptions, Pins } from '@quorate/ports'
 import { globalOf, synthesize } from '../../pins/status/global-status.ts'
 import type { PinOperationsComponents } from './pins.ts'
 

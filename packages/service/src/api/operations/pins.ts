@@ -17,9 +17,9 @@ import { MAX_BATCHES, pinLines } from '../../pins/requests/pin-lines.ts'
 import { refusalOf, refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import { resolvePath } from '../../pins/requests/resolve-path.ts'
 import type { ClusterStatus } from '../../pins/status/cluster-status.ts'
-import { cidToBytes, idOfCid } from '../../state/pin-codec.ts'
-import { matcherOf, SCAN_RESULT_BYTES } from '../../state/pin-scan.ts'
-import { approximateBytes } from '../../state/recent-list.ts'
+import { cidToBytes, idOfCid } from '../../state/pins/pin-codec.ts'
+import { matcherOf, SCAN_RESULT_BYTES } from '../../state/pins/pin-scan.ts'
+import { approximateBytes } from '../../state/pins/recent-list.ts'
 
 /**
  * Time limit for one page of a pin search that filters by status. When the time is up, the page is returned as it is,

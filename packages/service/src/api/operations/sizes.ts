@@ -24,7 +24,7 @@ import { MAX_LARGEST, rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../../cluster/rpc/schemas.ts'
 import { concerns } from '../../pins/tracker/decide.ts'
-import { approximateBytes } from '../../state/recent-list.ts'
+import { approximateBytes } from '../../state/pins/recent-list.ts'
 
 /**
  * Limits on the number of pins, and on their memory, in one page of a list. The sizes for a page are requested

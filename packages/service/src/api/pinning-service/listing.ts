@@ -9,7 +9,7 @@
 import { errorMessage } from '@quorate/base'
 import { BadRequestError, type CidString, type Pin, PinNotFoundError, parseCid, parseTime } from '@quorate/client/api'
 import type { ClusterPeer } from '@quorate/ports'
-import { approximateBytes } from '../../state/recent-list.ts'
+import { approximateBytes } from '../../state/pins/recent-list.ts'
 import {
   createdOf,
   decidingCopies,

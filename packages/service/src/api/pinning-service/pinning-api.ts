@@ -37,7 +37,8 @@ import {
   userToken,
   withWarning
 } from '@quorate/http'
-import { type AccessTokens, type ClusterPeer, refuseProtected, reserveMemory, updatingPin } from '@quorate/ports'
+import type { AccessTokens, ClusterPeer } from '@quorate/ports'
+import { refuseProtected, reserveMemory, updatingPin } from '@quorate/rules'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { delegatesOf } from './delegates.ts'
 import { listPins, readListQuery } from './listing.ts'

@@ -20,7 +20,8 @@ import {
   readableBlocks,
   withoutFetching
 } from '@quorate/ipfs/dag'
-import { type CatCall, type ClusterPeer, isLostBlock, lostBlockError } from '@quorate/ports'
+import type { CatCall, ClusterPeer } from '@quorate/ports'
+import { isLostBlock, lostBlockError } from '@quorate/rules'
 import type { CID } from 'multiformats/cid'
 
 /** How often a read that waits for a block checks whether that block belongs to a lost tree. */

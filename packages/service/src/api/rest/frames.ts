@@ -24,7 +24,7 @@ import {
   type RouteServer,
   type Sender
 } from '@quorate/http'
-import { reserveMemory } from '@quorate/ports'
+import { reserveMemory } from '@quorate/rules'
 
 export async function* readFrames(request: IncomingMessage, sender: Sender | undefined): AsyncGenerator<BlockFrame> {
   const type = request.headers['content-type']

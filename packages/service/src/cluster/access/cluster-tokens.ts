@@ -7,9 +7,10 @@
 import type { AbortOptions } from '@quorate/base'
 import { Deadline } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
-import { type AccessTokens, clusterClock, idOfToken, isTokenOf, type StoredToken } from '@quorate/ports'
-import { createToken } from '../../state/access-token.ts'
-import type { TokenTable } from '../../state/token-table.ts'
+import type { AccessTokens, StoredToken } from '@quorate/ports'
+import { clusterClock, idOfToken, isTokenOf } from '@quorate/rules'
+import { createToken } from '../../state/access/access-token.ts'
+import type { TokenTable } from '../../state/access/token-table.ts'
 
 const CATCH_UP_MS = 2000
 

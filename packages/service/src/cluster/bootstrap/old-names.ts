@@ -8,8 +8,8 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorMessage } from '@quorate/base'
 import { exists } from '@quorate/base/disk'
+import type { StoredNames } from '../../state/names/stored-name.ts'
 import { openPinsetState } from '../../state/pinset-state.ts'
-import type { StoredNames } from '../../state/stored-name.ts'
 
 /**
  * Writes the key of each name to a file in the backup.

@@ -10,7 +10,7 @@ import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { AbortOptions, Logger } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
-import { decodePin } from '../../state/pin-codec.ts'
+import { decodePin } from '../../state/pins/pin-codec.ts'
 import { openPinsetState, type PinsetState } from '../../state/pinset-state.ts'
 import { saveOldKeys } from './old-names.ts'
 

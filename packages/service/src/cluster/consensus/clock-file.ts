@@ -6,7 +6,7 @@
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorMessage, type Logger, nextBeat, Tasks } from '@quorate/base'
-import { type ClusterClock, TrustedTime } from '@quorate/ports'
+import { type ClusterClock, TrustedTime } from '@quorate/rules'
 import * as z from 'zod'
 import { readChecked, writeChecked } from '../../node/data-folder/group-file.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'

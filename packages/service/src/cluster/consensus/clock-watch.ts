@@ -6,7 +6,7 @@
 
 import { type AbortOptions, errorCode, Tasks, untilBeat, Wakeup } from '@quorate/base'
 import { olderPeers, type PeerIdString, type RaftPeer } from '@quorate/client/api'
-import { type ClockReading, type ClusterClock, jumpSince, type TrustedTime } from '@quorate/ports'
+import { type ClockReading, type ClusterClock, jumpSince, type TrustedTime } from '@quorate/rules'
 
 /** Timeout for a clock request. A slower response would give too imprecise a reading. */
 const ANSWER_MS = 5_000

@@ -10,7 +10,7 @@
 import type { Logger } from '@quorate/base'
 import { errorMessage } from '@quorate/base'
 import type { Raft } from '@quorate/raft'
-import { DIGEST_RESET, encodeOperation, type OpResult } from '../../state/ops.ts'
+import { DIGEST_RESET, encodeOperation, type OpResult } from '../../state/log/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 
 /** Proposes the reset whenever this peer is the leader and has no digest. @returns a function that stops this */

@@ -10,7 +10,7 @@ import { type AbortOptions, errorMessage, Lock, type Logger, pause, Tasks } from
 import { ApiError, type Founding } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import { FEATURE_LEVELS } from '../../state/feature-levels.ts'
-import { encodeOperation, type OpResult } from '../../state/ops.ts'
+import { encodeOperation, type OpResult } from '../../state/log/ops.ts'
 import type { PeerRecords } from '../../state/pinset-state.ts'
 
 /**

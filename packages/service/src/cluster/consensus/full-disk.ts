@@ -6,8 +6,8 @@
 import { errorCode } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { Committed, Raft } from '@quorate/raft'
-import type { OpResult } from '../../state/ops.ts'
-import { decodeOperation } from '../../state/read-op.ts'
+import type { OpResult } from '../../state/log/ops.ts'
+import { decodeOperation } from '../../state/log/read-op.ts'
 
 /** A voter that has not responded for this long is not considered able to take over as leader. */
 const SILENT_MS = 2000

@@ -15,9 +15,10 @@ import {
   type RaftRole,
   type RaftVoice
 } from '@quorate/client/api'
-import { type AdmissionRequest, clusterClock, type OwnRaftState, type Servers } from '@quorate/ports'
+import type { AdmissionRequest, OwnRaftState, Servers } from '@quorate/ports'
 import { type ClusterConfig, type CoreStatus, type NodeId, NotLeaderError, peerOf, type Raft } from '@quorate/raft'
-import type { OpResult } from '../../state/ops.ts'
+import { clusterClock } from '@quorate/rules'
+import type { OpResult } from '../../state/log/ops.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'

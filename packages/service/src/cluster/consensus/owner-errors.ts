@@ -1,8 +1,9 @@
 /** Converts the refusals of owners' log commands to API errors. */
 
 import { ApiError, type CidString, InvalidPinError } from '@quorate/client/api'
-import { clusterClock, type TrashEntry } from '@quorate/ports'
-import type { Refused } from '../../state/ops.ts'
+import type { TrashEntry } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
+import type { Refused } from '../../state/log/ops.ts'
 
 /** Whether the retention period of a trash entry is still running, so that its content is kept. */
 export const keepsContent = (entry: TrashEntry | undefined): boolean => !clusterClock.hasPassed(entry?.keptUntilMs ?? 0)

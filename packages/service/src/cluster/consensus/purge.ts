@@ -2,9 +2,9 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { TrashEntry } from '@quorate/ports'
-import { ownerClaimant } from '../../state/claims.ts'
-import { batchLimits } from '../../state/ops.ts'
-import { cidToBytes } from '../../state/pin-codec.ts'
+import { batchLimits } from '../../state/log/ops.ts'
+import { ownerClaimant } from '../../state/pins/claims.ts'
+import { cidToBytes } from '../../state/pins/pin-codec.ts'
 import type { RaftConsensus } from './raft-consensus.ts'
 
 /**

@@ -23,7 +23,7 @@ import {
   type Pin,
   PinNotFoundError
 } from '@quorate/client/api'
-import { isLimited, type Removal, type RemovalOptions, type StoredToken } from '@quorate/ports'
+import type { Removal, RemovalOptions, StoredToken } from '@quorate/ports'
 import {
   type ClusterConfig,
   NotLeaderError,
@@ -32,7 +32,8 @@ import {
   type SessionCommand,
   type SessionStamp
 } from '@quorate/raft'
-import { isOfOwner, OPERATORS } from '../../state/claims.ts'
+import { isLimited } from '@quorate/rules'
+import type { PeerRecord } from '../../state/access/peer-record.ts'
 import {
   FEATURE_LEVELS,
   FeatureOffError,
@@ -47,13 +48,13 @@ import {
   type Operation,
   type OpResult,
   splitBatch
-} from '../../state/ops.ts'
-import type { PeerRecord } from '../../state/peer-record.ts'
-import { cidToBytes, decodePin, encodePin, isProtected } from '../../state/pin-codec.ts'
-import { checkCommand } from '../../state/read-op.ts'
-import { MAX_BY_LENGTH } from '../../state/removed-pin.ts'
-import { claimantOf, type SeriesWrite } from '../../state/series.ts'
-import type { TreeOperation } from '../../state/tree-ops.ts'
+} from '../../state/log/ops.ts'
+import { checkCommand } from '../../state/log/read-op.ts'
+import { claimantOf, type SeriesWrite } from '../../state/names/series.ts'
+import { isOfOwner, OPERATORS } from '../../state/pins/claims.ts'
+import { cidToBytes, decodePin, encodePin, isProtected } from '../../state/pins/pin-codec.ts'
+import { MAX_BY_LENGTH } from '../../state/pins/removed-pin.ts'
+import type { TreeOperation } from '../../state/trees/tree-ops.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import type { ProposeOutcome } from '../rpc/schemas.ts'
@@ -285,7 +286,7 @@ export class RaftConsensus {
   }
 
   /**
-   * Commits a change to the versions of a name or a follow (a series, see `state/series.ts`). Pins that the change
+   * Commits a change to the versions of a name or a follow (a series, see `state/names/series.ts`). Pins that the change
    * removes are moved to the trash.
    *
    * @throws {ApiError} `not-ready` while a server does not support series, and `over-quota` if the change exceeds an
@@ -306,7 +307,7 @@ export class RaftConsensus {
   }
 
   /**
-   * Commits a command that changes a tree (`state/tree-ops.ts`).
+   * Commits a command that changes a tree (`state/trees/tree-ops.ts`).
    *
    * @returns false if the tree has another revision or another staged version than the command expects. Nothing has
    *   changed then

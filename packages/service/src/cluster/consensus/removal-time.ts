@@ -5,8 +5,9 @@
  */
 
 import { ByteWriter } from '@quorate/base'
-import { clusterClock, type Removal } from '@quorate/ports'
-import { writeRemoval } from '../../state/removed-pin.ts'
+import type { Removal } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
+import { writeRemoval } from '../../state/pins/removed-pin.ts'
 
 /** A removal time that is off by at most this much is left unchanged, because forwarding a command takes some time. */
 const MARGIN_MS = 5_000

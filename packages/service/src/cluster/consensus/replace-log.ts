@@ -4,7 +4,7 @@
  */
 
 import { ApiError, type CidString, checkPin, InvalidPinError, type Pin, PinNotFoundError } from '@quorate/client/api'
-import { OPERATORS } from '../../state/claims.ts'
+import { OPERATORS } from '../../state/pins/claims.ts'
 import type { RaftConsensus, UnpinOptions } from './raft-consensus.ts'
 
 export type ReplacingConsensus = Pick<RaftConsensus, 'commit' | 'removal'>

@@ -8,7 +8,7 @@ import { ApiError, BadRequestError, type PeerIdString } from '@quorate/client/ap
 import type { AdmissionRequest, Members } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
 import { FEATURE_LEVELS } from '../../state/feature-levels.ts'
-import { INVITE_ONLY_ID, type OpResult } from '../../state/ops.ts'
+import { INVITE_ONLY_ID, type OpResult } from '../../state/log/ops.ts'
 import type { PeerRecords } from '../../state/pinset-state.ts'
 import type { RightsSource, Trust } from '../access/trust.ts'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'

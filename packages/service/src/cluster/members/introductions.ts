@@ -6,7 +6,7 @@
 
 import { ApiError, type PeerIdString } from '@quorate/client/api'
 import { type PeersSeen, peerOf, type Raft } from '@quorate/raft'
-import type { OpResult } from '../../state/ops.ts'
+import type { OpResult } from '../../state/log/ops.ts'
 import { notInvited, type Trust } from '../access/trust.ts'
 import { namesOf } from '../consensus/member-names.ts'
 import type { JoinAnswer, Membership } from '../consensus/membership.ts'

@@ -18,7 +18,7 @@
 import { errorMessage, type Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { NodeId, NodeStart, Raft } from '@quorate/raft'
-import type { OpResult } from '../../state/ops.ts'
+import type { OpResult } from '../../state/log/ops.ts'
 import { namesIn, namesOf } from '../consensus/member-names.ts'
 import { withPeerId } from '../network/address-book.ts'
 import { nameOfPeer } from '../peer-names.ts'

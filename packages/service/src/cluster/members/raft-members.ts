@@ -9,7 +9,7 @@
 import type { GroupMember, PeerIdString } from '@quorate/client/api'
 import { DEFAULT_DATACENTER } from '@quorate/config'
 import type { Member, Members } from '@quorate/ports'
-import type { PeerRecord } from '../../state/peer-record.ts'
+import type { PeerRecord } from '../../state/access/peer-record.ts'
 
 export interface RaftMembersComponents {
   /**

@@ -156,7 +156,7 @@ export const clientMethods = {
   },
   /**
    * Calls with which clients access the trash of removed pins (`client-role/remote-trash.ts`). Entries are encoded as
-   * in `state/removed-pin.ts`.
+   * in `state/pins/removed-pin.ts`.
    */
   trash: {
     /** Lists entries of the trash. If `last` is set, the list starts after the entry with that ID. */

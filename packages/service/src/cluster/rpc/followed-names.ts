@@ -3,9 +3,9 @@
  * the names feature reuse these schemas.
  */
 
-import { MAX_RECORD_BYTES } from '@quorate/ports'
+import { MAX_RECORD_BYTES } from '@quorate/rules'
 import * as z from 'zod'
-import { MAX_NAMES } from '../../state/stored-name.ts'
+import { MAX_NAMES } from '../../state/names/stored-name.ts'
 
 const count = z.int().nonnegative()
 

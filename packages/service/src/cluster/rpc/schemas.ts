@@ -24,7 +24,7 @@ import { SMALL_UPLOAD, sizeOfBlocks } from '@quorate/ipfs'
 import type { CopyLabel, CopyStatus, ListedCopy } from '@quorate/ports'
 import { MAX_PROOF_BYTES } from '@quorate/raft'
 import * as z from 'zod'
-import { MAX_TOKENS } from '../../state/access-token.ts'
+import { MAX_TOKENS } from '../../state/access/access-token.ts'
 import { followedNames } from './followed-names.ts'
 
 export const peerId = z.string().min(1).max(128)
@@ -262,7 +262,7 @@ export const joined = z.object({
   proof: z.custom<Uint8Array>((value) => value instanceof Uint8Array && value.length <= MAX_PROOF_BYTES)
 })
 
-/** A pin in the encoding of `state/pin-codec.ts`. */
+/** A pin in the encoding of `state/pins/pin-codec.ts`. */
 export const pinRecord = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
 /** Bytes that are decoded elsewhere, such as the request of a forwarded call. */
 export const encoded = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
@@ -283,7 +283,7 @@ export const offers = z
   .refine((group) => sizeOfBlocks(group.flatMap(({ blocks }) => blocks)) <= OFFER_GROUP.maxBytes, {
     error: `the offers have more than ${OFFER_GROUP.maxBytes} bytes`
   })
-/** An access token in the encoding of `state/access-token.ts`. */
+/** An access token in the encoding of `state/access/access-token.ts`. */
 export const tokenRecord = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
 
 /** The names of the pin options that a request has stated explicitly. */

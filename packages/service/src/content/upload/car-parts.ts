@@ -7,7 +7,7 @@
  * like any other content. The pin of the list is removed when an upload completes the DAG. If that never happens, the
  * pin expires.
  *
- * The parts are recorded only in the pinset, through metadata keys (`state/marks.ts`). No peer keeps a record of its
+ * The parts are recorded only in the pinset, through metadata keys (`state/pins/marks.ts`). No peer keeps a record of its
  * own, so each part can be uploaded to a different peer.
  */
 
@@ -38,11 +38,12 @@ import {
   walkDag
 } from '@quorate/ipfs/dag'
 import { AddError, LargeBlockSet, Scratch, SpillingStack } from '@quorate/ipfs/import'
-import { clusterClock, type Pins } from '@quorate/ports'
+import type { Pins } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import { UPLOAD } from '../../state/claims.ts'
-import { PART_OF, PARTS_UNTIL } from '../../state/marks.ts'
+import { UPLOAD } from '../../state/pins/claims.ts'
+import { PART_OF, PARTS_UNTIL } from '../../state/pins/marks.ts'
 import type { Copies, CopyPlan } from './copies.ts'
 
 /**

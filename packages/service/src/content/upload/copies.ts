@@ -25,7 +25,7 @@ import { holderIds, holdersOf, leastCopies, onlyStores } from '../../pins/holder
 import type { CheckQuery, CopyCalls } from '../../pins/placement/checked-copy.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { STATUS_TIMEOUT_MS } from '../../pins/status/global-status.ts'
-import { PARTS_UNTIL } from '../../state/marks.ts'
+import { PARTS_UNTIL } from '../../state/pins/marks.ts'
 import { Offers } from './offers.ts'
 import { repairCopy } from './repair-copies.ts'
 

@@ -36,7 +36,8 @@ import {
   parseCid,
   RAW
 } from '@quorate/ipfs/dag'
-import { type BlockReader, holdMemory, memoryBySignal, nextTurnOf } from '@quorate/ports'
+import type { BlockReader } from '@quorate/ports'
+import { holdMemory, memoryBySignal, nextTurnOf } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
 
 /** Maximum number of blocks that are opened with one read, and that one request may ask for. */

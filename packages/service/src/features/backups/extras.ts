@@ -5,18 +5,11 @@
 
 import { each, errorCode, errorMessage } from '@quorate/base'
 import { accessTokenCodec, BadRequestError, encodeJson, type PeerIdString } from '@quorate/client/api'
-import {
-  type BackupState,
-  clusterClock,
-  isLimited,
-  type Member,
-  type Members,
-  type SavedServices,
-  type StoredToken
-} from '@quorate/ports'
+import type { BackupState, Member, Members, SavedServices, StoredToken } from '@quorate/ports'
+import { clusterClock, isLimited } from '@quorate/rules'
 import * as z from 'zod'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
-import { decodeTokenRecord, encodeTokenRecord, tokenLimits } from '../../state/access-token.ts'
+import { decodeTokenRecord, encodeTokenRecord, tokenLimits } from '../../state/access/access-token.ts'
 import { backupMethods } from './calls.ts'
 
 const VERSION = 1

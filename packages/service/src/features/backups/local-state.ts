@@ -6,30 +6,24 @@
 import { createHash } from 'node:crypto'
 import { asError, orUndefined, threadTurns } from '@quorate/base'
 import { ApiError, type CidString, checkPin, InvalidPinError, isDenialsLine, type Pin } from '@quorate/client/api'
-import {
-  type BackupState,
-  clusterClock,
-  type Pins,
-  type PinsetRecords,
-  type SavedClaim,
-  type StoredToken
-} from '@quorate/ports'
+import type { BackupState, Pins, PinsetRecords, SavedClaim, StoredToken } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
+import { clusterClock } from '@quorate/rules'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { type AllocatePin, isExpired } from '../../pins/requests/local-pins.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import type { ShardClaims } from '../../pins/shards/shard-claims.ts'
-import { type ClaimedPin, claimOf, merge, OPERATORS, withoutOwners } from '../../state/claims.ts'
 import { FEATURE_LEVELS } from '../../state/feature-levels.ts'
-import type { MayImport } from '../../state/imported-pins.ts'
-import { LINEAGE, SHARD_OF, TREE_RETENTION, withoutLineage } from '../../state/marks.ts'
-import type { OpResult } from '../../state/ops.ts'
-import { decodePin, encodePin } from '../../state/pin-codec.ts'
+import type { MayImport } from '../../state/import/imported-pins.ts'
+import type { OpResult } from '../../state/log/ops.ts'
+import { type ClaimedPin, claimOf, merge, OPERATORS, withoutOwners } from '../../state/pins/claims.ts'
+import { LINEAGE, SHARD_OF, TREE_RETENTION, withoutLineage } from '../../state/pins/marks.ts'
+import { decodePin, encodePin } from '../../state/pins/pin-codec.ts'
+import { checkFactors } from '../../state/pins/replication-factors.ts'
+import { isMarked } from '../../state/pins/stored-claims.ts'
 import type { PinsetState, StateView } from '../../state/pinset-state.ts'
-import { checkFactors } from '../../state/replication-factors.ts'
-import { isMarked } from '../../state/stored-claims.ts'
-import { isEmptyVersion } from '../../state/stored-tree.ts'
-import { pinOfTree } from '../../state/tree-writes.ts'
+import { isEmptyVersion } from '../../state/trees/stored-tree.ts'
+import { pinOfTree } from '../../state/trees/tree-writes.ts'
 import { restoreSeries, type SavedSeriesComponents, SeriesWriter, saveSeries } from '../names/index.ts'
 import {
   findClaimed,

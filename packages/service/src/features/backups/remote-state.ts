@@ -10,10 +10,10 @@ import type { CallPolicy, ServerLink } from '../../client-role/server-link.ts'
 import type { RpcRequest, RpcResponse, StreamMethod, UnaryMethod } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../../cluster/rpc/schemas.ts'
-import { decodeTokenRecord, encodeTokenRecord } from '../../state/access-token.ts'
+import { decodeTokenRecord, encodeTokenRecord } from '../../state/access/access-token.ts'
 import { OWNERS_ARE_OFF } from '../../state/feature-levels.ts'
-import { splitBatch } from '../../state/ops.ts'
-import { decodePin, encodePin } from '../../state/pin-codec.ts'
+import { splitBatch } from '../../state/log/ops.ts'
+import { decodePin, encodePin } from '../../state/pins/pin-codec.ts'
 import { backupMethods as backup } from './calls.ts'
 
 /** Timeout for the pinset stream. It is long because the server reads all pins before it sends the header. */

@@ -14,8 +14,8 @@ import {
   pinCodec
 } from '@quorate/client/api'
 import type { BackupState, RestoreResult, SavedClaim } from '@quorate/ports'
-import { completePin, OWNER_PIN } from '../../state/complete-pin.ts'
-import { decodePin } from '../../state/pin-codec.ts'
+import { completePin, OWNER_PIN } from '../../state/import/complete-pin.ts'
+import { decodePin } from '../../state/pins/pin-codec.ts'
 
 export interface SavedPin {
   readonly pin: Pin

@@ -4,7 +4,8 @@
  * `wide-area-link.ts`.
  */
 
-import { type AnswerRequest, type DatacenterApi, forwardTo, type HttpDatacenters } from '@quorate/ports'
+import { forwardTo } from '@quorate/base'
+import type { AnswerRequest, DatacenterApi, HttpDatacenters } from '@quorate/ports'
 
 export function openOnRequest(closed: HttpDatacenters, open: () => Promise<HttpDatacenters>): HttpDatacenters {
   let current = closed

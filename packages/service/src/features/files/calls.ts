@@ -7,7 +7,7 @@ import { syncLimits } from '@quorate/client/api'
 import * as z from 'zod'
 import { stream, unary } from '../../cluster/rpc/method.ts'
 import { cid, count, encoded, nothing, peerId } from '../../cluster/rpc/schemas.ts'
-import { MAX_PURGED_BYTES } from '../../state/stored-tree.ts'
+import { MAX_PURGED_BYTES } from '../../state/trees/stored-tree.ts'
 import { MAX_CHANGE_LENGTH, verdict } from './change.ts'
 
 /** The name of an owner, or '' for the operators' tree. */

@@ -11,8 +11,8 @@ import type { TreeCopies, TreeVersion } from '@quorate/ports'
 import * as z from 'zod'
 import { asApiError } from '../../client-role/server-link.ts'
 import { cid, count, peerId } from '../../cluster/rpc/schemas.ts'
-import type { TreeRoots } from '../../state/stored-tree.ts'
-import { switchLimits } from '../../state/tree-ops.ts'
+import type { TreeRoots } from '../../state/trees/stored-tree.ts'
+import { switchLimits } from '../../state/trees/tree-ops.ts'
 import { PURGE_ADVICE } from '../owners/index.ts'
 
 /** Maximum length of the JSON text of one change. */

@@ -5,7 +5,7 @@ import { ApiError, type CidString, defaultPinOptions, type PeerIdString } from '
 import { type BlockCopies, type IpfsBlock, type IpfsConnector, SMALL_UPLOAD, sizeOfBlocks } from '@quorate/ipfs'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { preparePin } from '../../pins/requests/pin-request.ts'
-import type { TreeRoots } from '../../state/stored-tree.ts'
+import type { TreeRoots } from '../../state/trees/stored-tree.ts'
 import type { PeerParts } from '../feature.ts'
 import type { Placement } from './calls.ts'
 

@@ -14,7 +14,7 @@ import type { CidString } from '@quorate/client/api'
 import { blockKey, entriesOf, parseCid, UnixFsBlock } from '@quorate/ipfs/dag'
 import type { RemovedFile } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
-import { MAX_PURGED_BYTES } from '../../state/stored-tree.ts'
+import { MAX_PURGED_BYTES } from '../../state/trees/stored-tree.ts'
 
 const NUMBER_BYTES = 6
 const ENTRY_BYTES = 3 * NUMBER_BYTES

@@ -11,9 +11,9 @@ import { ApiError, type CidString, type PeerIdString } from '@quorate/client/api
 import { codeOf } from '@quorate/http'
 
 import { type IpfsBlock, sizeOfBlocks, type TreeEdit } from '@quorate/ipfs'
-import { clusterClock, type TreeCopies, type TreeVersion } from '@quorate/ports'
-
+import type { TreeCopies, TreeVersion } from '@quorate/ports'
 import { NotLeaderError, OutcomeUnknownError } from '@quorate/raft'
+import { clusterClock } from '@quorate/rules'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { hasSameFactors, isEverywhere } from '../../pins/requests/pin-request.ts'
 import {
@@ -24,8 +24,8 @@ import {
   type TreeRoots,
   treeIn,
   wasApplied
-} from '../../state/stored-tree.ts'
-import { switchLimits } from '../../state/tree-ops.ts'
+} from '../../state/trees/stored-tree.ts'
+import { switchLimits } from '../../state/trees/tree-ops.ts'
 import type { Placement } from './calls.ts'
 import { type Change, type ChangeRequest, decodeChange, refusalFor, unknownOutcome, type Verdict } from './change.ts'
 import { MissingCopiesError, type VersionCall } from './copies.ts'

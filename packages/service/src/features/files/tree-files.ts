@@ -22,7 +22,7 @@ import { holderIds, holdersOf } from '../../pins/holders.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import { resolvePath } from '../../pins/requests/resolve-path.ts'
 
-import type { TreeRoots } from '../../state/stored-tree.ts'
+import type { TreeRoots } from '../../state/trees/stored-tree.ts'
 
 import type { PeerParts } from '../feature.ts'
 import { broughtBy, type Change, type Changed, type ChangeRequest, encodeChange, resultOf } from './change.ts'

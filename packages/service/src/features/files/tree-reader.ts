@@ -5,7 +5,7 @@ import { ApiError, type CidString } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
 import { editInThread, type ThreadEditor } from '@quorate/ipfs/edit'
-import { clusterClock, LOST_TREE_ADVICE } from '@quorate/ports'
+import { clusterClock, LOST_TREE_ADVICE } from '@quorate/rules'
 
 /** Some member has every block of a tree, so a read that takes this long means that its holders are down. */
 const READ_MS = 15_000

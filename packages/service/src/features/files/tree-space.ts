@@ -2,7 +2,7 @@
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import { ApiError, type CidString, errorCodes } from '@quorate/client/api'
-import type { StoredTree } from '../../state/stored-tree.ts'
+import type { StoredTree } from '../../state/trees/stored-tree.ts'
 import type { Hooks } from '../feature.ts'
 import { broughtBy, type Change } from './change.ts'
 

@@ -5,8 +5,8 @@
 
 import { type AbortOptions, LoopWorker, nextBeat, pause, type WorkerStatus } from '@quorate/base'
 import type { IpfsConnector, TreeEdit } from '@quorate/ipfs'
-import { clusterClock } from '@quorate/ports'
-import type { StoredTree, StoredTrees } from '../../state/stored-tree.ts'
+import { clusterClock } from '@quorate/rules'
+import type { StoredTree, StoredTrees } from '../../state/trees/stored-tree.ts'
 import type { Change } from './change.ts'
 import type { TreeQueue } from './queue.ts'
 import { RemovedFiles } from './removed-files.ts'

@@ -4,7 +4,7 @@
  * Kubo daemon or a pinning service. The first two prepare the data folder, and the running peer completes their work.
  */
 
-import { withoutOwners } from '../../state/claims.ts'
+import { withoutOwners } from '../../state/pins/claims.ts'
 import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
 import { migrationMethods } from './calls.ts'
 import { type MigrationComponents, openMigration } from './ipfs-cluster/migration.ts'

@@ -6,10 +6,10 @@
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import { ApiError, type CidString, errorCodes } from '@quorate/client/api'
-import { ownerClaimant } from '../../state/claims.ts'
-import { ownClaim } from '../../state/owned-content.ts'
+import { ownClaim } from '../../state/owners/owned-content.ts'
+import type { StoredOwner } from '../../state/owners/stored-owner.ts'
+import { ownerClaimant } from '../../state/pins/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
-import type { StoredOwner } from '../../state/stored-owner.ts'
 
 /** Returns the total size of an owner's uploads, or undefined if one of them has no temporary claim. */
 export async function uploadedBytes(

@@ -11,8 +11,8 @@ import { encoded } from '../../client-role/answer-trash.ts'
 import { type ClientChecks, collectWarnings } from '../../client-role/client-checks.ts'
 import type { RpcResponse } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
-import { encodePin } from '../../state/pin-codec.ts'
-import { encodeEntry } from '../../state/removed-pin.ts'
+import { encodePin } from '../../state/pins/pin-codec.ts'
+import { encodeEntry } from '../../state/pins/removed-pin.ts'
 import { ownerMethods as methods } from './calls.ts'
 
 /**

@@ -9,7 +9,7 @@ import { IpfsRequestError, type PinRoot } from '@quorate/ipfs'
 import type { PinsetChange } from '@quorate/ports'
 import { type RpcRequest, type RpcResponse, rpcMethods } from '../../cluster/rpc/methods.ts'
 import { DISCARD_MS } from '../../cluster/rpc/schemas.ts'
-import { lineageOf } from '../../state/marks.ts'
+import { lineageOf } from '../../state/pins/marks.ts'
 import type { PeerParts } from '../feature.ts'
 
 /**

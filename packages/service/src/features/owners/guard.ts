@@ -4,9 +4,10 @@
  */
 
 import type { Pin } from '@quorate/client/api'
-import { type ClusterPeer, memoryBySignal, type PageOptions, reserveMemory } from '@quorate/ports'
-import { cidToBytes, idOfCid } from '../../state/pin-codec.ts'
-import { approximateBytes } from '../../state/recent-list.ts'
+import type { ClusterPeer, PageOptions } from '@quorate/ports'
+import { memoryBySignal, reserveMemory } from '@quorate/rules'
+import { cidToBytes, idOfCid } from '../../state/pins/pin-codec.ts'
+import { approximateBytes } from '../../state/pins/recent-list.ts'
 
 const SHORT_LIST_BYTES = 128 * 1024
 

@@ -30,9 +30,7 @@ import { isExpired } from '../../pins/requests/local-pins.ts'
 import { weakening } from '../../pins/requests/pin-request.ts'
 import { whyNotReplaced } from '../../pins/requests/why.ts'
 import { failure, isSelected, renewed } from '../../pins/trash/local-trash.ts'
-import { ownerClaimant } from '../../state/claims.ts'
-import { LINEAGE, MANAGED_BY } from '../../state/marks.ts'
-import { splitBatch } from '../../state/ops.ts'
+import { splitBatch } from '../../state/log/ops.ts'
 import {
   listedPin,
   noContent,
@@ -40,12 +38,14 @@ import {
   type OwnedTrashEntry,
   ownClaim,
   usageOf
-} from '../../state/owned-content.ts'
-import type { NewClaim } from '../../state/owner-ops.ts'
-import { visibleEntry } from '../../state/owners-state.ts'
-import { encodePin } from '../../state/pin-codec.ts'
-import { approximateBytes } from '../../state/recent-list.ts'
-import { excessOf, NO_USAGE, withUsage } from '../../state/stored-owner.ts'
+} from '../../state/owners/owned-content.ts'
+import type { NewClaim } from '../../state/owners/owner-ops.ts'
+import { visibleEntry } from '../../state/owners/owners-state.ts'
+import { excessOf, NO_USAGE, withUsage } from '../../state/owners/stored-owner.ts'
+import { ownerClaimant } from '../../state/pins/claims.ts'
+import { LINEAGE, MANAGED_BY } from '../../state/pins/marks.ts'
+import { encodePin } from '../../state/pins/pin-codec.ts'
+import { approximateBytes } from '../../state/pins/recent-list.ts'
 import type { ServerParts } from '../feature.ts'
 import { refuseExcess } from './allowance.ts'
 import type { OwnerLog } from './owner-log.ts'

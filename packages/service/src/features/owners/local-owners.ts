@@ -2,8 +2,9 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type Owner, type OwnerChanges, type OwnerLimits } from '@quorate/client/api'
-import { clusterClock, type OwnerRemovalOptions, type OwnersApi } from '@quorate/ports'
-import type { StoredOwner } from '../../state/stored-owner.ts'
+import type { OwnerRemovalOptions, OwnersApi } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
+import type { StoredOwner } from '../../state/owners/stored-owner.ts'
 import type { ServerParts } from '../feature.ts'
 import type { OwnerLog } from './owner-log.ts'
 

@@ -24,7 +24,7 @@ import {
   parseCid,
   walkDag
 } from '@quorate/ipfs/dag'
-import { nextTurnOf } from '@quorate/ports'
+import { nextTurnOf } from '@quorate/rules'
 import type { CID } from 'multiformats/cid'
 import { type BaseCounts, NoCountsError } from './base-counts.ts'
 

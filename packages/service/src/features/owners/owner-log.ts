@@ -1,5 +1,5 @@
 /**
- * Commits the commands that change owners and their claims (`state/owner-ops.ts`), and turns refusals into API errors.
+ * Commits the commands that change owners and their claims (`state/owners/owner-ops.ts`), and turns refusals into API errors.
  * Removing a single pin is not here, because it uses `logUnpin` of the consensus.
  */
 
@@ -12,16 +12,17 @@ import {
   type OwnerLimits,
   type Pin
 } from '@quorate/client/api'
-import { clusterClock, type Measurement, ownerIn, type RemovalOptions, type TrashEntry } from '@quorate/ports'
+import type { Measurement, RemovalOptions, TrashEntry } from '@quorate/ports'
+import { clusterClock, ownerIn } from '@quorate/rules'
 import { errorOfOwner, keepsContent, keptContentError } from '../../cluster/consensus/owner-errors.ts'
 import { purgeEntries } from '../../cluster/consensus/purge.ts'
 import type { RaftConsensus, WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
-import { ownerClaimant, successorOf } from '../../state/claims.ts'
-import type { Operation, OpResult } from '../../state/ops.ts'
-import { type OwnedContent, ownClaim } from '../../state/owned-content.ts'
-import { MAX_ERROR_LENGTH, type NewClaim, type SweptLeftover } from '../../state/owner-ops.ts'
+import type { Operation, OpResult } from '../../state/log/ops.ts'
+import { type OwnedContent, ownClaim } from '../../state/owners/owned-content.ts'
+import { MAX_ERROR_LENGTH, type NewClaim, type SweptLeftover } from '../../state/owners/owner-ops.ts'
+import { ownerClaimant, successorOf } from '../../state/pins/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
-import { EMPTY_ROOT } from '../../state/stored-tree.ts'
+import { EMPTY_ROOT } from '../../state/trees/stored-tree.ts'
 
 /**
  * Maximum number of leftovers in one command. A leftover is content that its owner has stopped claiming but that

@@ -14,7 +14,7 @@ import {
   type PinOptions,
   type PinRequest
 } from '@quorate/client/api'
-import { clusterClock } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import {
   isEverywhere,
@@ -23,8 +23,8 @@ import {
   prepareUpdate,
   type ReplicationDefaults
 } from '../../pins/requests/pin-request.ts'
-import { withoutMarks } from '../../state/marks.ts'
-import { checkFactors } from '../../state/replication-factors.ts'
+import { withoutMarks } from '../../state/pins/marks.ts'
+import { checkFactors } from '../../state/pins/replication-factors.ts'
 import type { ServerParts } from '../feature.ts'
 
 export interface OwnerRequestsComponents extends Pick<ServerParts, 'allocate' | 'holderCount'> {

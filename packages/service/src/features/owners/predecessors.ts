@@ -1,6 +1,6 @@
 /**
  * Tells a holder which version an owner's pin follows, so that it can pin the difference. The shared pin of a CID does
- * not say so, because its other claimants must not learn what else an owner has (`bare` in `state/claims.ts`). The
+ * not say so, because its other claimants must not learn what else an owner has (`bare` in `state/pins/claims.ts`). The
  * answer is only a hint for the IPFS node, which itself knows whether it has all blocks of that version.
  */
 
@@ -8,7 +8,7 @@ import { Deadline } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import { isLeafCodec, parseCid } from '@quorate/ipfs/dag'
 import type { PredecessorOf } from '../../pins/tracker/run.ts'
-import { ownerOf } from '../../state/claims.ts'
+import { ownerOf } from '../../state/pins/claims.ts'
 import type { ServerCalls, ServerParts } from '../feature.ts'
 import { ownerMethods } from './calls.ts'
 

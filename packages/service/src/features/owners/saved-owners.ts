@@ -16,17 +16,18 @@ import {
   parseOwnerName,
   pinCodec
 } from '@quorate/client/api'
-import { clusterClock, type RestoreResult, type SavedClaim } from '@quorate/ports'
+import type { RestoreResult, SavedClaim } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import { isExpired } from '../../pins/requests/local-pins.ts'
-import { merge, ownerClaimant, successorOf } from '../../state/claims.ts'
-import { completePin } from '../../state/complete-pin.ts'
-import { isManaged } from '../../state/marks.ts'
-import { splitBatch } from '../../state/ops.ts'
-import { listedPin, type OwnedContent, ownClaim } from '../../state/owned-content.ts'
-import type { NewClaim } from '../../state/owner-ops.ts'
-import { encodePin } from '../../state/pin-codec.ts'
+import { completePin } from '../../state/import/complete-pin.ts'
+import { splitBatch } from '../../state/log/ops.ts'
+import { listedPin, type OwnedContent, ownClaim } from '../../state/owners/owned-content.ts'
+import type { NewClaim } from '../../state/owners/owner-ops.ts'
+import { merge, ownerClaimant, successorOf } from '../../state/pins/claims.ts'
+import { isManaged } from '../../state/pins/marks.ts'
+import { encodePin } from '../../state/pins/pin-codec.ts'
+import { keepsAllOf } from '../../state/pins/removed-pin.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
-import { keepsAllOf } from '../../state/removed-pin.ts'
 import type { OwnerLog } from './owner-log.ts'
 
 const VERSION = 1

@@ -10,7 +10,7 @@
 
 import { Backoff } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
-import type { StoredOwner } from '../../state/stored-owner.ts'
+import type { StoredOwner } from '../../state/owners/stored-owner.ts'
 import { isBehind, LEFTOVER_WAIT_MS } from './room.ts'
 
 /** A younger stray is not deleted, because its upload may still protect its blocks. */

@@ -6,7 +6,7 @@
  * blocks of refused uploads that are passed to its `discard` method, and the strays (`strays.ts`) that it has
  * listed as the leader.
  *
- * A small change of an owner's tree leaves no record (`state/tree-writes.ts`). Every server remembers the old roots of
+ * A small change of an owner's tree leaves no record (`state/trees/tree-writes.ts`). Every server remembers the old roots of
  * such trees instead, and the leader has them deleted in large groups.
  */
 
@@ -15,10 +15,10 @@ import { ApiError } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { Member, Members, PinsetChange } from '@quorate/ports'
 import { DISCARD_MS, MAX_DISCARDED_BLOCKS, MAX_DISCARDED_ROOTS, MAX_SPARED_ROOTS } from '../../cluster/rpc/schemas.ts'
-import { lineageOf } from '../../state/marks.ts'
-import { isAbandoned, isPending, type Leftover, type OwnedContent } from '../../state/owned-content.ts'
-import type { StoredOwner } from '../../state/stored-owner.ts'
-import { UNRECORDED_VERSIONS } from '../../state/tree-writes.ts'
+import { isAbandoned, isPending, type Leftover, type OwnedContent } from '../../state/owners/owned-content.ts'
+import type { StoredOwner } from '../../state/owners/stored-owner.ts'
+import { lineageOf } from '../../state/pins/marks.ts'
+import { UNRECORDED_VERSIONS } from '../../state/trees/tree-writes.ts'
 import type { ServerParts } from '../feature.ts'
 import type { DiscardAt, Discarded, DiscardRequest } from './discard.ts'
 import type { OwnerLog } from './owner-log.ts'

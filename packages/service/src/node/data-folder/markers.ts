@@ -4,7 +4,7 @@
  *
  * A marker has a checksum, so damage cannot be mistaken for a newer format. A damaged or missing marker is ignored, for
  * two reasons: the first two releases wrote no markers, and the log, the snapshots and the state also contain their own
- * versions (`state/stored-versions.ts`).
+ * versions (`state/store/stored-versions.ts`).
  */
 
 import { mkdir, readFile } from 'node:fs/promises'

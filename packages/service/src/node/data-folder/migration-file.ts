@@ -45,7 +45,7 @@ export function migrationLayout(folder: string): Record<'root' | 'pins' | 'finis
   const root = join(folder, 'migration')
   return {
     root,
-    /** The pinset that this peer had in IPFS Cluster, in the format of `state/imported-pins.ts`. */
+    /** The pinset that this peer had in IPFS Cluster, in the format of `state/import/imported-pins.ts`. */
     pins: join(root, 'pins'),
     /** An empty file that `migrate finish` creates to tell the daemon to stop waiting for the remaining peers. */
     finish: join(root, 'finish')

@@ -9,7 +9,7 @@
 import { type AbortOptions, pauseOrThrow, Wakeup } from '@quorate/base'
 import type { CidString, DrainProgress, GlobalPinInfo, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { Members, PinsetReader } from '@quorate/ports'
-import { lineageOf } from '../../state/marks.ts'
+import { lineageOf } from '../../state/pins/marks.ts'
 import { holdersIn, onlyStores } from '../holders.ts'
 import { type HandOver, HELD } from './hand-over.ts'
 

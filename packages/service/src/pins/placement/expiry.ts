@@ -9,14 +9,15 @@
 
 import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
-import { type Claim, clusterClock, type PinsetChange, type PinsetListener } from '@quorate/ports'
+import type { Claim, PinsetChange, PinsetListener } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
+import { clusterClock } from '@quorate/rules'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
-import { idIn, isOfOwner, OPERATORS, ownerClaimant } from '../../state/claims.ts'
-import { SHARD_OF } from '../../state/marks.ts'
-import type { OpResult } from '../../state/ops.ts'
+import type { OpResult } from '../../state/log/ops.ts'
+import { idIn, isOfOwner, OPERATORS, ownerClaimant } from '../../state/pins/claims.ts'
+import { SHARD_OF } from '../../state/pins/marks.ts'
+import { isPart } from '../../state/pins/removed-pin.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
-import { isPart } from '../../state/removed-pin.ts'
 import type { ShardClaims, ShardNeeds } from '../shards/shard-claims.ts'
 
 /**

@@ -12,7 +12,7 @@ import { type AbortOptions, each, type Logger, pauseOrThrow } from '@quorate/bas
 import type { CidString, ContentState, PeerIdString, Pin, TrackerStatus } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { KeptLookUp, Members, PinsetReader } from '@quorate/ports'
-import { lineageOf } from '../../state/marks.ts'
+import { lineageOf } from '../../state/pins/marks.ts'
 import { holdersIn, onlyStores } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 import { askCheck, type CopyCalls, confirmCopy, inOrderFor, type UnconfirmedCopy } from './checked-copy.ts'

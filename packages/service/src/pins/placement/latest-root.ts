@@ -6,7 +6,7 @@
 import type { AbortOptions } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
 import type { KeptLookUp } from '@quorate/ports'
-import { lineageOf } from '../../state/marks.ts'
+import { lineageOf } from '../../state/pins/marks.ts'
 
 /** How often a question is repeated at once because the tree has changed while it was being asked. */
 const ATTEMPTS = 8

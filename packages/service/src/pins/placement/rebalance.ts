@@ -14,7 +14,7 @@ import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import type { CidString, DiskUse, PeerIdString, Pin, RebalanceProgress } from '@quorate/client/api'
 import type { Metric, PinsetReader } from '@quorate/ports'
 import { MAX_PIN_SIZES } from '../../cluster/rpc/schemas.ts'
-import { isOuterLineage, LINEAGE, lineageOf } from '../../state/marks.ts'
+import { isOuterLineage, LINEAGE, lineageOf } from '../../state/pins/marks.ts'
 
 /**
  * A disk is considered balanced if its usage exceeds the average by no more than this fraction of its size. With an

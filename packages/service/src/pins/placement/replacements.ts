@@ -19,11 +19,11 @@ import {
 import type { CidString } from '@quorate/client/api'
 import type { Claim, PinsetListener } from '@quorate/ports'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
-import { isOfOperators, ownerOf, successorOf } from '../../state/claims.ts'
-import { isListed } from '../../state/owned-content.ts'
+import { nameFor } from '../../state/names/series.ts'
+import { isListed } from '../../state/owners/owned-content.ts'
+import { isOfOperators, ownerOf, successorOf } from '../../state/pins/claims.ts'
+import { keepsAllOf } from '../../state/pins/removed-pin.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
-import { keepsAllOf } from '../../state/removed-pin.ts'
-import { nameFor } from '../../state/series.ts'
 
 /**
  * The pause between two rounds starts at `FIRST_PAUSE_MS` and doubles up to `LONGEST_PAUSE_MS`. Each new replacement

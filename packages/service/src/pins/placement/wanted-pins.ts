@@ -8,7 +8,7 @@ import { type AbortOptions, errorMessage } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import { type Embedder, noteCluster, type PinRoot } from '@quorate/ipfs'
 import type { PinsetReader, Retention } from '@quorate/ports'
-import { isStaged } from '../../state/imported-pins.ts'
+import { isStaged } from '../../state/import/imported-pins.ts'
 import { concerns } from '../tracker/decide.ts'
 
 const PAGE_PINS = 1000

@@ -20,21 +20,22 @@ import {
   type PinSearch,
   type Replacement
 } from '@quorate/client/api'
-import {
-  type ClaimOptions,
-  clusterClock,
-  type PinCall,
-  type Pins,
-  type PinsetListener,
-  type PinsetRequest,
-  type PlanCall,
-  type ReadConsistency,
-  type RemovalOptions,
-  refuseProtected
+import type {
+  ClaimOptions,
+  PinCall,
+  Pins,
+  PinsetListener,
+  PinsetRequest,
+  PlanCall,
+  ReadConsistency,
+  RemovalOptions
 } from '@quorate/ports'
+import { clusterClock, refuseProtected } from '@quorate/rules'
 import type { RaftConsensus, WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
 import { logReplace } from '../../cluster/consensus/replace-log.ts'
-import type { ChangeFeed } from '../../state/change-feed.ts'
+import type { MayImport } from '../../state/import/imported-pins.ts'
+import type { ClaimScope } from '../../state/log/ops.ts'
+import type { ChangeFeed } from '../../state/pins/change-feed.ts'
 import {
   type ClaimedPin,
   claimOf,
@@ -46,14 +47,12 @@ import {
   withClaim,
   withCopiesOfRoot,
   withoutOwners
-} from '../../state/claims.ts'
-import { erasedMessage } from '../../state/erase-ops.ts'
-import type { MayImport } from '../../state/imported-pins.ts'
-import { SHARD_OF, withoutMarks } from '../../state/marks.ts'
-import type { ClaimScope } from '../../state/ops.ts'
-import { encodePin } from '../../state/pin-codec.ts'
+} from '../../state/pins/claims.ts'
+import { SHARD_OF, withoutMarks } from '../../state/pins/marks.ts'
+import { encodePin } from '../../state/pins/pin-codec.ts'
+import { isPart } from '../../state/pins/removed-pin.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
-import { isPart } from '../../state/removed-pin.ts'
+import { erasedMessage } from '../../state/takedown/erase-ops.ts'
 import { NoRoomError } from '../allocation/allocate.ts'
 import type { AllocationRequest } from '../allocation/candidates.ts'
 import type { ShardClaims } from '../shards/shard-claims.ts'

@@ -15,9 +15,9 @@ import {
   type PinType
 } from '@quorate/client/api'
 import type { PinPart } from '@quorate/ports'
-import { merge } from '../../state/claims.ts'
-import { unmanaged, withoutMarks } from '../../state/marks.ts'
-import { checkFactors } from '../../state/replication-factors.ts'
+import { merge } from '../../state/pins/claims.ts'
+import { unmanaged, withoutMarks } from '../../state/pins/marks.ts'
+import { checkFactors } from '../../state/pins/replication-factors.ts'
 
 export interface ReplicationDefaults {
   /** A replication factor of -1 means that every peer holds the pin. */

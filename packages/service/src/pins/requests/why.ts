@@ -5,7 +5,9 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { CidString, PinClaim, PinClaims, Replacement } from '@quorate/client/api'
-import { type Claim, clusterClock, ownerIn } from '@quorate/ports'
+import type { Claim } from '@quorate/ports'
+import { clusterClock, ownerIn } from '@quorate/rules'
+import { claimantOf, nameFor, pointsInto, seriesWith } from '../../state/names/series.ts'
 import {
   type ClaimedPin,
   idIn,
@@ -15,10 +17,9 @@ import {
   successorOf,
   unlessHidden,
   withoutOwners
-} from '../../state/claims.ts'
+} from '../../state/pins/claims.ts'
+import { keepsAllOf } from '../../state/pins/removed-pin.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
-import { keepsAllOf } from '../../state/removed-pin.ts'
-import { claimantOf, nameFor, pointsInto, seriesWith } from '../../state/series.ts'
 import { claimOfRoot, type ShardClaims } from '../shards/shard-claims.ts'
 
 export interface WhyComponents {

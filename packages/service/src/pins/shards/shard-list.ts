@@ -9,8 +9,8 @@ import type { AbortOptions } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import { type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
 import { inlineBytes, linksOf, parseCid } from '@quorate/ipfs/dag'
+import { keepsAllOf } from '../../state/pins/removed-pin.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
-import { keepsAllOf } from '../../state/removed-pin.ts'
 
 /** Timeout for fetching the block in which IPFS Cluster lists the shards. */
 const SHARD_LIST_MS = 10_000

@@ -18,7 +18,7 @@ import type {
   TrackerStatus
 } from '@quorate/client/api'
 import type { CopyLabel, CopyPage, PinRecord, UnsettledCopy } from '@quorate/ports'
-import { decodePin } from '../../state/pin-codec.ts'
+import { decodePin } from '../../state/pins/pin-codec.ts'
 import { concerns, settledStatus } from '../tracker/decide.ts'
 import { mergePages, noPages } from '../tracker/merge.ts'
 import { nextOfSettled } from '../tracker/next-step.ts'

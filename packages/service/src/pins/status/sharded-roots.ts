@@ -7,7 +7,7 @@
 import { type AbortOptions, threadTurns } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import type { PinRecord, Pins, PinsetChange, ReplicatedPinset } from '@quorate/ports'
-import { cidToBytes, encodePin, idOfCid, readPinHead } from '../../state/pin-codec.ts'
+import { cidToBytes, encodePin, idOfCid, readPinHead } from '../../state/pins/pin-codec.ts'
 import { type ChainComponents, chainOf } from './shard-chain.ts'
 
 const PAGE_ROOTS = 100

@@ -9,7 +9,7 @@ import { ByteReader, ByteWriter } from '@quorate/base'
 import { defaultPinOptions, type PeerIdString, type PinInfo, type PinInfoShort } from '@quorate/client/api'
 import type { CopyPage, ListedCopy, UnsettledCopy } from '@quorate/ports'
 import type { StatusPage } from '../../cluster/rpc/schemas.ts'
-import { cidToBytes, encodePin, idOfCid, readPinKey } from '../../state/pin-codec.ts'
+import { cidToBytes, encodePin, idOfCid, readPinKey } from '../../state/pins/pin-codec.ts'
 
 const NO_RECORD = new Uint8Array(0)
 

@@ -5,7 +5,7 @@
 
 import type { CopyPage, PinsetReader, UnsettledCopy } from '@quorate/ports'
 import { MAX_TIME_MS } from '../../cluster/rpc/storing-answers.ts'
-import { cidFromBytes, encodePin } from '../../state/pin-codec.ts'
+import { cidFromBytes, encodePin } from '../../state/pins/pin-codec.ts'
 
 /**
  * Maximum number of unknown pins and empty pages in one list. Pins that are not in the pinset are skipped, so without a

@@ -3,7 +3,7 @@
 import type { PeerIdString } from '@quorate/client/api'
 import type { HeldPins } from '@quorate/ipfs'
 import type { PinRecordReader } from '@quorate/ports'
-import { cidToBytes, decodePin, idOfCid } from '../../state/pin-codec.ts'
+import { cidToBytes, decodePin, idOfCid } from '../../state/pins/pin-codec.ts'
 import { concerns } from './decide.ts'
 
 export function heldPins(pinset: Pick<PinRecordReader, 'pages'>, peer: PeerIdString): HeldPins {

@@ -9,7 +9,8 @@
 
 import { errorMessage, type Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import { clusterClock, type KeptLookUp, type Retention } from '@quorate/ports'
+import type { KeptLookUp, Retention } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import type { TrackerClock } from '../../node/clock.ts'
 import { concerns } from './decide.ts'
 import { queuedOperation } from './operation.ts'

@@ -3,7 +3,7 @@
  * the claim on its old root, also on a holder that could not fetch the new one. `placement/copies-confirmed.ts` asks
  * here whether such a root must stay, and `features/files/rollback.ts` goes back to it if the current version is lost.
  *
- * There is one record for each lineage (`state/marks.ts`), so the root and the outer root of a tree have one each. The
+ * There is one record for each lineage (`state/pins/marks.ts`), so the root and the outer root of a tree have one each. The
  * records are in the tracker's database, which is not synced. If a record is lost or outdated, the next comparison or
  * unpin of a root of that tree corrects it.
  */
@@ -15,8 +15,8 @@ import { inlineBytes, localBlock, NodeSet, PbNode, parseCid, unpackCid, walkDag 
 import type { KeptLookUp } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import type { TrackerClock } from '../../node/clock.ts'
-import { lineageOf } from '../../state/marks.ts'
-import { EMPTY_ROOT } from '../../state/stored-tree.ts'
+import { lineageOf } from '../../state/pins/marks.ts'
+import { EMPTY_ROOT } from '../../state/trees/stored-tree.ts'
 import { idOf, type LastVersion, type OperationStore, type Update } from './operation-store.ts'
 
 /** Measuring the room for a tree reads its blocks, so the result is reused for this multiple of the time it took. */

@@ -6,7 +6,7 @@
 
 import { formatTime, type TrackerStatus } from '@quorate/client/api'
 import type { PinProgress } from '@quorate/ipfs'
-import { awaitsParts } from '../../state/marks.ts'
+import { awaitsParts } from '../../state/pins/marks.ts'
 import { formatSeconds, type Operation, type TrackerConfig } from './operation.ts'
 
 /** The progress of a running operation. */

@@ -30,9 +30,9 @@ import { readFile } from 'node:fs/promises'
 import { BoundedMap, Lock, orUndefined } from '@quorate/base'
 import type { PageOptions, Retention } from '@quorate/ports'
 import type { LevelDatastore } from 'datastore-level'
-import { beginBatch, makeDurable, ShortReads, scan, scanPages, syncLog } from '../../state/level-store.ts'
-import { openVerifiedStore } from '../../state/level-tables.ts'
-import { cidToBytes, idOfCid } from '../../state/pin-codec.ts'
+import { cidToBytes, idOfCid } from '../../state/pins/pin-codec.ts'
+import { beginBatch, makeDurable, ShortReads, scan, scanPages, syncLog } from '../../state/store/level-store.ts'
+import { openVerifiedStore } from '../../state/store/level-tables.ts'
 import { LaneQueue, type LaneReader } from './lane-queue.ts'
 import {
   decodeOperation,
@@ -127,7 +127,7 @@ interface Move {
   readonly isNew: boolean
 }
 
-/** The newest root of a lineage (`state/marks.ts`) that this peer has pinned completely. */
+/** The newest root of a lineage (`state/pins/marks.ts`) that this peer has pinned completely. */
 export interface LastVersion {
   readonly lineage: string
   readonly cid: string

@@ -14,8 +14,8 @@
 
 import { ByteReader, ByteWriter, backoffMs } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
-import { PARTS_UNTIL } from '../../state/marks.ts'
-import { decodePin, encodePin } from '../../state/pin-codec.ts'
+import { PARTS_UNTIL } from '../../state/pins/marks.ts'
+import { decodePin, encodePin } from '../../state/pins/pin-codec.ts'
 
 export interface TrackerConfig {
   /** Maximum number of concurrent pin operations. @default 10 */

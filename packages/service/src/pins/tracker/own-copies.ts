@@ -9,7 +9,7 @@ import type { IpfsConnector, PinCheck, PinProgress, PinRoot } from '@quorate/ipf
 import type { KeptLookUp, PinsetReader } from '@quorate/ports'
 import type { CheckAnswer } from '../../cluster/rpc/methods.ts'
 import type { TrackerClock } from '../../node/clock.ts'
-import { lineageOf } from '../../state/marks.ts'
+import { lineageOf } from '../../state/pins/marks.ts'
 import { latestRoot } from '../placement/latest-root.ts'
 import { type CopyChecksComponents, MAX_DETAIL_LENGTH } from './copy-checks.ts'
 import { concerns, covers } from './decide.ts'

@@ -9,8 +9,8 @@
 
 import { defaultPinOptions, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { PinRecordReader } from '@quorate/ports'
-import { lineageOf } from '../../state/marks.ts'
-import { cidFromBytes, decodePin, readPinHead } from '../../state/pin-codec.ts'
+import { lineageOf } from '../../state/pins/marks.ts'
+import { cidFromBytes, decodePin, readPinHead } from '../../state/pins/pin-codec.ts'
 import { decideOnCompare } from './decide.ts'
 import type { IpfsPins, Listings } from './listing.ts'
 import { mergePages } from './merge.ts'

@@ -12,7 +12,7 @@
  * of small uploads need no such caution, because their blocks have been offered (`awaited.ts`).
  */
 
-import { lineageOf, MIRRORED_FROM } from '../../state/marks.ts'
+import { lineageOf, MIRRORED_FROM } from '../../state/pins/marks.ts'
 import { isDue, type Operation, type StoredOperation, type TrackerConfig } from './operation.ts'
 import type { OperationStore } from './operation-store.ts'
 import type { RunComponents } from './run.ts'

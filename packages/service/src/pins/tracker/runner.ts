@@ -29,7 +29,7 @@
 
 import type { Logger } from '@quorate/base'
 import type { StalledPin } from '@quorate/client/api'
-import { lineageOf } from '../../state/marks.ts'
+import { lineageOf } from '../../state/pins/marks.ts'
 import { IpfsWatch, isUnavailable } from './ipfs-watch.ts'
 import type { Attempt } from './next-step.ts'
 import { isDue, type Lane, type Operation, sameWork, type TrackerConfig } from './operation.ts'

@@ -1,5 +1,5 @@
 /**
- * Implements the trash on a server: it lists, restores and purges removed pins. `state/removed-pin.ts` defines the
+ * Implements the trash on a server: it lists, restores and purges removed pins. `state/pins/removed-pin.ts` defines the
  * entries. Requests from clients arrive through `client-role/answer-trash.ts`.
  */
 
@@ -13,26 +13,19 @@ import {
   type TrashSelection
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import {
-  type Claimant,
-  clusterClock,
-  type KeptLookUp,
-  type PageOptions,
-  type Pins,
-  type Trash,
-  type TrashEntry
-} from '@quorate/ports'
+import type { Claimant, KeptLookUp, PageOptions, Pins, Trash, TrashEntry } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import { purgeEntries } from '../../cluster/consensus/purge.ts'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
-import { claimOf, OPERATORS, rootClaimant, withoutOwners } from '../../state/claims.ts'
-import { erasedMessage } from '../../state/erase-ops.ts'
 import { TRASH_IS_OFF } from '../../state/feature-levels.ts'
-import { withoutMarks } from '../../state/marks.ts'
-import { batchLimits } from '../../state/ops.ts'
-import { encodePin } from '../../state/pin-codec.ts'
+import { batchLimits } from '../../state/log/ops.ts'
+import { claimOf, OPERATORS, rootClaimant, withoutOwners } from '../../state/pins/claims.ts'
+import { withoutMarks } from '../../state/pins/marks.ts'
+import { encodePin } from '../../state/pins/pin-codec.ts'
+import { isPart, keepsAllOf } from '../../state/pins/removed-pin.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
-import { isPart, keepsAllOf } from '../../state/removed-pin.ts'
-import { rootsOf } from '../../state/stored-tree.ts'
+import { erasedMessage } from '../../state/takedown/erase-ops.ts'
+import { rootsOf } from '../../state/trees/stored-tree.ts'
 import type { AllocatePin } from '../requests/local-pins.ts'
 import { isEverywhere } from '../requests/pin-request.ts'
 import { claimOfRoot, type ShardClaims } from '../shards/shard-claims.ts'

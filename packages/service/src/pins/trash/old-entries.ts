@@ -7,8 +7,8 @@ import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, type W
 import type { TrashEntry } from '@quorate/ports'
 import { purgeEntries } from '../../cluster/consensus/purge.ts'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
-import { successorOf } from '../../state/claims.ts'
 import { TRASH_IS_OFF } from '../../state/feature-levels.ts'
+import { successorOf } from '../../state/pins/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 
 const TRASH_MS = 7 * 24 * 3_600_000

@@ -6,7 +6,7 @@ import type { ClusterEvent, EventsQuery } from '@quorate/client/api'
 import type { Member, SentEvent } from '@quorate/ports'
 import { EventHub, type EventHubComponents } from '../../../src/api/events/event-hub.ts'
 import { EventLog } from '../../../src/api/events/event-log.ts'
-import { ChangeFeed } from '../../../src/state/change-feed.ts'
+import { ChangeFeed } from '../../../src/state/pins/change-feed.ts'
 import { silent } from '../../cluster/consensus/fakes.ts'
 import { examplePin, fakePeer, peerA } from '../rest/api-server.ts'
 

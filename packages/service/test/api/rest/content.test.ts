@@ -5,7 +5,7 @@ import { ApiError, type ContentEntry, createClient, hideTokenSecrets, type ReadO
 import type { RestApiSection } from '@quorate/config'
 import { IpfsRequestError } from '@quorate/ipfs'
 import { blockKey, DenyList, parseCid } from '@quorate/ipfs/dag'
-import { clusterClock } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import { type ImportCandidate, type ImporterOptions, importer } from 'ipfs-unixfs-importer'
 import type { CID } from 'multiformats/cid'
 import { createRestApi } from '../../../src/api/rest/rest-api.ts'

@@ -15,7 +15,7 @@ import {
   seedOf,
   writeGroup
 } from '../../../src/node/data-folder/group-file.ts'
-import { encodeOperation, type OpResult } from '../../../src/state/ops.ts'
+import { encodeOperation, type OpResult } from '../../../src/state/log/ops.ts'
 import { openPinsetState } from '../../../src/state/pinset-state.ts'
 import { collect, temporaryFolder, testPin } from '../../state/fixtures.ts'
 

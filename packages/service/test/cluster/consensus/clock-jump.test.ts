@@ -5,7 +5,7 @@ import os from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it, mock } from 'node:test'
 import type { Logger } from '@quorate/base'
-import { type ClockReading, ClusterClock, TrustedTime } from '@quorate/ports'
+import { type ClockReading, ClusterClock, TrustedTime } from '@quorate/rules'
 import { keepTrustedTime, readTrustedTime } from '../../../src/cluster/consensus/clock-file.ts'
 import { ClockWatch } from '../../../src/cluster/consensus/clock-watch.ts'
 

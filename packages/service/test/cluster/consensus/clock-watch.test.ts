@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { type ClockReading, ClusterClock, clusterClock } from '@quorate/ports'
+import { type ClockReading, ClusterClock, clusterClock } from '@quorate/rules'
 import { ClockWatch } from '../../../src/cluster/consensus/clock-watch.ts'
 import { onClusterTime } from '../../../src/cluster/consensus/removal-time.ts'
-import { encodeOperation } from '../../../src/state/ops.ts'
-import { decodeOperation } from '../../../src/state/read-op.ts'
+import { encodeOperation } from '../../../src/state/log/ops.ts'
+import { decodeOperation } from '../../../src/state/log/read-op.ts'
 
 const HOUR_MS = 3_600_000
 const inHours = (ms: number): number => Math.round((ms - Date.now()) / HOUR_MS) + 0

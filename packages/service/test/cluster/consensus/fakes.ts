@@ -13,8 +13,8 @@ import type {
 } from '@quorate/raft'
 import type { RpcMethod } from '../../../src/cluster/rpc/method.ts'
 import type { PeerRpc } from '../../../src/cluster/rpc/peer-rpc.ts'
-import type { OpResult } from '../../../src/state/ops.ts'
-import { decodeOperation } from '../../../src/state/read-op.ts'
+import type { OpResult } from '../../../src/state/log/ops.ts'
+import { decodeOperation } from '../../../src/state/log/read-op.ts'
 
 export const silent: Logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
 

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { Founding } from '@quorate/client/api'
 import { FoundingIdRecorder, type FoundingIdRecorderComponents } from '../../../src/cluster/consensus/founding-id.ts'
-import type { PeerRecord } from '../../../src/state/peer-record.ts'
-import { decodeOperation } from '../../../src/state/read-op.ts'
+import type { PeerRecord } from '../../../src/state/access/peer-record.ts'
+import { decodeOperation } from '../../../src/state/log/read-op.ts'
 import { silent, until } from './fakes.ts'
 
 function server(t: TestContext, isFounder: boolean, given: object = {}) {

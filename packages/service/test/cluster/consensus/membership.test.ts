@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import type { PeerStatus } from '@quorate/raft'
 import { Membership } from '../../../src/cluster/consensus/membership.ts'
 import type { DuplicateIdentity } from '../../../src/cluster/network/sessions.ts'
-import type { PeerRecord } from '../../../src/state/peer-record.ts'
+import type { PeerRecord } from '../../../src/state/access/peer-record.ts'
 import { FakeRaft, named, noGrants, silent, turn, until } from './fakes.ts'
 
 function setUp(config: { voters?: string[]; learners?: string[]; outgoing?: string[] } = { voters: ['a'] }) {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { type PeerRecordComponents, PeerRecordPublisher } from '../../../src/cluster/members/peer-record.ts'
-import type { PeerRecord } from '../../../src/state/peer-record.ts'
+import type { PeerRecord } from '../../../src/state/access/peer-record.ts'
 import { silent, turn } from '../consensus/fakes.ts'
 
 function setUp(context: TestContext) {

@@ -7,7 +7,7 @@ import { generateKeyPair } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
 import { BandwidthMeter } from '../../../src/cluster/network/bandwidth.ts'
 import { type ClusterHost, type ClusterHostInit, openClusterHost } from '../../../src/cluster/network/host.ts'
-import { openLevelStore } from '../../../src/state/level-store.ts'
+import { openLevelStore } from '../../../src/state/store/level-store.ts'
 
 export interface TestHost extends AsyncDisposable {
   readonly libp2p: ClusterHost

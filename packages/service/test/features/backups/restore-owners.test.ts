@@ -5,7 +5,7 @@ import { it, type TestContext } from 'node:test'
 import { defaultPinOptions, type Pin } from '@quorate/client/api'
 import type { SavedClaim } from '@quorate/ports'
 import { lineOf, readLine } from '../../../src/features/backups/saved-pins.ts'
-import { MANAGED_BY } from '../../../src/state/marks.ts'
+import { MANAGED_BY } from '../../../src/state/pins/marks.ts'
 import { openServer, type SingleServer } from '../../pins/single-server.ts'
 import { testCid } from '../../state/fixtures.ts'
 

@@ -8,7 +8,7 @@ import { untilAborted } from '@quorate/base'
 import { EMPTY_FOLDER, type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { DenyList, PbNode, unpackCid } from '@quorate/ipfs/dag'
 import { importWriteData } from '@quorate/ipfs/edit'
-import { clusterClock } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
 import { block as blockOf, randomBlock } from '../../../../ipfs/test/blocks.ts'
 import { MAX_LOST_FILES } from '../../../src/features/files/calls.ts'
@@ -23,7 +23,7 @@ import { Rollbacks } from '../../../src/features/files/rollback.ts'
 import { TreeFiles, type TreeFilesComponents } from '../../../src/features/files/tree-files.ts'
 import { openEditor } from '../../../src/features/files/tree-reader.ts'
 import { TreeSpace } from '../../../src/features/files/tree-space.ts'
-import { type StoredTree, treeIn } from '../../../src/state/stored-tree.ts'
+import { type StoredTree, treeIn } from '../../../src/state/trees/stored-tree.ts'
 
 const signal = new AbortController().signal
 

@@ -12,7 +12,7 @@ import {
   purgedIn,
   withPurged
 } from '../../../src/features/files/purged-files.ts'
-import { MAX_PURGED_BYTES } from '../../../src/state/stored-tree.ts'
+import { MAX_PURGED_BYTES } from '../../../src/state/trees/stored-tree.ts'
 
 const { signal } = new AbortController()
 const blocks = new Map<string, Uint8Array>()

@@ -17,8 +17,8 @@ import { RemovedFiles } from '../../../src/features/files/removed-files.ts'
 import { openEditor } from '../../../src/features/files/tree-reader.ts'
 import { TreeSpace } from '../../../src/features/files/tree-space.ts'
 import { Upkeep } from '../../../src/features/files/upkeep.ts'
-import { type StoredTree, treeIn, withEdits } from '../../../src/state/stored-tree.ts'
-import type { TreeOperation } from '../../../src/state/tree-ops.ts'
+import { type StoredTree, treeIn, withEdits } from '../../../src/state/trees/stored-tree.ts'
+import type { TreeOperation } from '../../../src/state/trees/tree-ops.ts'
 
 type Step = 'barrier' | 'store' | 'stage' | 'copies' | 'measure' | 'switch' | 'switched'
 

@@ -10,10 +10,10 @@ import { LocalNames } from '../../../src/features/names/own/local-names.ts'
 import { Republisher } from '../../../src/features/names/own/republisher.ts'
 import { signed } from '../../../src/features/names/own/signing.ts'
 import { verifyRecord } from '../../../src/features/names/resolve/ipns-record.ts'
-import { blankKeys } from '../../../src/state/blank-keys.ts'
-import { encodeOperation, type Operation } from '../../../src/state/ops.ts'
+import { blankKeys } from '../../../src/state/log/blank-keys.ts'
+import { encodeOperation, type Operation } from '../../../src/state/log/ops.ts'
+import { decodeOperation } from '../../../src/state/log/read-op.ts'
 import { openPinsetState } from '../../../src/state/pinset-state.ts'
-import { decodeOperation } from '../../../src/state/read-op.ts'
 import { collect, commands, stream, temporaryFolder } from '../../state/fixtures.ts'
 
 const [one, two] = ['/ipfs/bafkqaa3pnzsq', '/ipfs/bafkqaa3uo5xq']

@@ -4,7 +4,7 @@ import { generateKeyPair, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import { refusalOfFollow } from '../../../src/features/names/follow/local-follows.ts'
 import { checkCheapKey } from '../../../src/features/names/own/key-files.ts'
 import { emptySeries } from '../../../src/features/names/versions/series-writer.ts'
-import { nextName, type StoredName } from '../../../src/state/stored-name.ts'
+import { nextName, type StoredName } from '../../../src/state/names/stored-name.ts'
 import { openAt } from './with-series.ts'
 
 const range = <T>(length: number, make: (at: number) => T): T[] => Array.from({ length }, (_, at) => make(at))

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import type { Discard } from '@quorate/ipfs'
 import { connectDiscards } from '../../../src/features/owners/discard.ts'
-import { ChangeFeed } from '../../../src/state/change-feed.ts'
-import { LINEAGE } from '../../../src/state/marks.ts'
+import { ChangeFeed } from '../../../src/state/pins/change-feed.ts'
+import { LINEAGE } from '../../../src/state/pins/marks.ts'
 import { testCid, testPin } from '../../state/fixtures.ts'
 
 const rootOf = (number: number) => ({ cid: testCid(number), mode: 'recursive' as const })

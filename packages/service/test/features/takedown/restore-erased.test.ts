@@ -8,7 +8,7 @@ import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { type RestorePinsComponents, restorePins } from '../../../src/features/backups/restore-pins.ts'
 import { lineOf } from '../../../src/features/backups/saved-pins.ts'
-import { encodePin } from '../../../src/state/pin-codec.ts'
+import { encodePin } from '../../../src/state/pins/pin-codec.ts'
 import { testPin } from '../../state/fixtures.ts'
 
 it('restores the pins of a request that contain no erased block, and stores no such block', async (t) => {

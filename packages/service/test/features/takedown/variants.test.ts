@@ -9,7 +9,7 @@ import type { Denials, ReadBlocks } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { denialOperations } from '../../../src/features/takedown/deny/operations.ts'
 import { blocksOfVariants, computeVariants } from '../../../src/features/takedown/deny/variants.ts'
-import { hashOfCid } from '../../../src/state/stored-denial.ts'
+import { hashOfCid } from '../../../src/state/takedown/stored-denial.ts'
 
 const DEFAULTS = [
   {},

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { it } from 'node:test'
 import { temporaryFolder } from '../../../../config/test/temporary-folder.ts'
 import { closeStores } from '../../../src/node/data-folder/permissions.ts'
-import { openCurrentGeneration } from '../../../src/state/generations.ts'
+import { openCurrentGeneration } from '../../../src/state/store/generations.ts'
 
 const modeOf = async (path: string): Promise<string> => ((await stat(path)).mode & 0o7777).toString(8)
 

@@ -6,7 +6,7 @@ import { encode } from '@ipld/dag-cbor'
 import { defaultPinOptions, type Pin } from '@quorate/client/api'
 import { CID } from 'multiformats/cid'
 import { listShards } from '../../../src/pins/shards/shard-list.ts'
-import { encodePin } from '../../../src/state/pin-codec.ts'
+import { encodePin } from '../../../src/state/pins/pin-codec.ts'
 import { testCid, testPin } from '../../state/fixtures.ts'
 import { fileOf, HOUR_MS, openServer, type SingleServer } from '../single-server.ts'
 

@@ -14,7 +14,7 @@ import {
 } from '../../../src/pins/status/global-status.ts'
 import { settledStatus } from '../../../src/pins/tracker/decide.ts'
 import { nextOfSettled } from '../../../src/pins/tracker/next-step.ts'
-import { encodePin } from '../../../src/state/pin-codec.ts'
+import { encodePin } from '../../../src/state/pins/pin-codec.ts'
 import { collect, stream, testCid, testPin } from '../../state/fixtures.ts'
 
 /** In the order of the letters, which stand for the CIDs. */

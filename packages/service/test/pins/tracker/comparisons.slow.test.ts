@@ -5,7 +5,7 @@ import { describe, it, type TestContext } from 'node:test'
 import type { PageOptions } from '@quorate/ports'
 import { idOf } from '../../../src/pins/tracker/operation-store.ts'
 import { LocalPinTracker } from '../../../src/pins/tracker/tracker.ts'
-import { encodePin } from '../../../src/state/pin-codec.ts'
+import { encodePin } from '../../../src/state/pins/pin-codec.ts'
 import { temporaryFolder, testPin } from '../../state/fixtures.ts'
 import { FakeClock, FakeIpfs, FakeLogger, FakePinset } from './fakes.ts'
 

@@ -8,7 +8,7 @@ import type { PageOptions, PinRecord, PinRecordReader } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import type { TrackerClock } from '../../../src/node/clock.ts'
 import { idOf } from '../../../src/pins/tracker/operation-store.ts'
-import { encodePin } from '../../../src/state/pin-codec.ts'
+import { encodePin } from '../../../src/state/pins/pin-codec.ts'
 
 export class FakeClock implements TrackerClock {
   #nowMs = 1_700_000_000_000

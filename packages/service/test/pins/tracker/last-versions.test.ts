@@ -8,7 +8,7 @@ import { parseCid } from '@quorate/ipfs/dag'
 import type { KeptLookUp } from '@quorate/ports'
 import { reasonToKeep } from '../../../src/pins/placement/copies-confirmed.ts'
 import { LocalPinTracker } from '../../../src/pins/tracker/tracker.ts'
-import { LINEAGE } from '../../../src/state/marks.ts'
+import { LINEAGE } from '../../../src/state/pins/marks.ts'
 import { temporaryFolder, testCid, testPin } from '../../state/fixtures.ts'
 import { FakeClock, FakeIpfs, FakeLogger, FakePinset } from './fakes.ts'
 

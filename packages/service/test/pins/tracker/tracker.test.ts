@@ -6,9 +6,9 @@ import type { Pin, TrackerStatus } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import type { TrackerConfig } from '../../../src/pins/tracker/operation.ts'
 import { LocalPinTracker } from '../../../src/pins/tracker/tracker.ts'
-import { openLevelStore } from '../../../src/state/level-store.ts'
-import { LINEAGE, PARTS_UNTIL } from '../../../src/state/marks.ts'
-import { cidFromBytes } from '../../../src/state/pin-codec.ts'
+import { LINEAGE, PARTS_UNTIL } from '../../../src/state/pins/marks.ts'
+import { cidFromBytes } from '../../../src/state/pins/pin-codec.ts'
+import { openLevelStore } from '../../../src/state/store/level-store.ts'
 import { collect, temporaryFolder, testCid, testPin } from '../../state/fixtures.ts'
 import { FakeClock, FakeIpfs, FakeLogger, FakePinset } from './fakes.ts'
 
@@ -685,7 +685,7 @@ describe('a restarted tracker', () => {
   it('replaces its database at the next start if a record of it is damaged', async (t) => {
     const peer = await Peer.start(t)
     await peer.tracker.stop()
-    const { openLevelStore } = await import('../../../src/state/level-store.ts')
+    const { openLevelStore } = await import('../../../src/state/store/level-store.ts')
     const store = await openLevelStore(peer.folder)
     await store.db.put('/h/0170', new Uint8Array(0))
     await store.close()
@@ -704,7 +704,7 @@ describe('a restarted tracker', () => {
     await peer.settle()
     // Simulates a crash: some writes are missing, and the store was not closed.
     await peer.tracker.stop()
-    const { openLevelStore } = await import('../../../src/state/level-store.ts')
+    const { openLevelStore } = await import('../../../src/state/store/level-store.ts')
     const store = await openLevelStore(peer.folder)
     await store.db.del('/m/schedule')
     await store.db.clear({ gte: '/s/fresh', lt: '/s0', limit: 7 })

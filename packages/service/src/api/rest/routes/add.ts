@@ -36,7 +36,8 @@ import {
   trailerHeader,
   withRootWarning
 } from '@quorate/http'
-import { type ClusterPeer, holdMemory } from '@quorate/ports'
+import type { ClusterPeer } from '@quorate/ports'
+import { holdMemory } from '@quorate/rules'
 
 /**
  * How long a streamed response waits for its first item before the headers are sent. An error within this time can

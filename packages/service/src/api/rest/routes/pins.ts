@@ -13,7 +13,8 @@ import {
   type Sender,
   withWarning
 } from '@quorate/http'
-import { type ClusterPeer, type PinsApi, reserveMemory, updatingPin, type WarnOptions } from '@quorate/ports'
+import type { ClusterPeer, PinsApi, WarnOptions } from '@quorate/ports'
+import { reserveMemory, updatingPin } from '@quorate/rules'
 
 /**
  * How many CIDs of one status request are queried concurrently. Concurrent calls to the IPFS node and to other peers

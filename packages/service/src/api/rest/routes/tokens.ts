@@ -5,7 +5,8 @@
 
 import { accessTokenId, routes } from '@quorate/client/api'
 import { type RouteServer, userToken } from '@quorate/http'
-import { type AccessTokens, checkLabel, checkPlainLabel } from '@quorate/ports'
+import type { AccessTokens } from '@quorate/ports'
+import { checkLabel, checkPlainLabel } from '@quorate/rules'
 
 /** @param passwords - the passwords for basic authentication, by user name */
 export function userTokenRoute(server: RouteServer, passwords: Readonly<Record<string, string>> | undefined): void {

@@ -34,7 +34,8 @@ import {
   type Sender
 } from '@quorate/http'
 import type { AddEntry } from '@quorate/ipfs'
-import { type AccessTokens, type ClusterPeer, clusterClock, type StoredToken, type TokenRequest } from '@quorate/ports'
+import type { AccessTokens, ClusterPeer, StoredToken, TokenRequest } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import type { FastifyRequest } from 'fastify'
 
 const DEFAULT_BYTES = 100_000_000

@@ -1,7 +1,7 @@
 /** Creates the worker, the informer and the alert that a server needs for scheduled backups. */
 
 import { type BackupSchedule, backupsFail, backupsMetric, describeBackups } from '@quorate/client'
-import { clusterClock } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import type { Problem } from '../../../cluster/monitor/alerts.ts'
 import { nameOfPeer } from '../../../cluster/peer-names.ts'
 import { rpcMethods } from '../../../cluster/rpc/methods.ts'

@@ -8,7 +8,7 @@ import type { Pin } from '@quorate/client/api'
 import type { Pins } from '@quorate/ports'
 import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
 import { logReplace, type ReplacingConsensus } from '../../../cluster/consensus/replace-log.ts'
-import { type ClaimedPin, claimOf, mirrorClaimant } from '../../../state/claims.ts'
+import { type ClaimedPin, claimOf, mirrorClaimant } from '../../../state/pins/claims.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
 import type { MirrorComponents } from './mirror.ts'
 

@@ -10,7 +10,7 @@ import type { Datacenters, Informer, Members, PeerMonitor } from '@quorate/ports
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
 import { measured } from '../../../cluster/monitor/informers/measured.ts'
-import type { OpResult } from '../../../state/ops.ts'
+import type { OpResult } from '../../../state/log/ops.ts'
 import type { PeerRecords } from '../../../state/pinset-state.ts'
 import { Mirror } from './mirror.ts'
 import { claimsOfMirror, type MirrorClaimsComponents } from './mirror-claims.ts'

@@ -10,8 +10,8 @@
 import type { CidString, Pin, PinOptions } from '@quorate/client/api'
 import type { MirrorRule } from '@quorate/config'
 import type { Claim } from '@quorate/ports'
-import { idIn } from '../../../state/claims.ts'
-import { LINEAGE, MANAGED_BY, MIRRORED_CLUSTER, MIRRORED_FROM, unmanaged } from '../../../state/marks.ts'
+import { idIn } from '../../../state/pins/claims.ts'
+import { LINEAGE, MANAGED_BY, MIRRORED_CLUSTER, MIRRORED_FROM, unmanaged } from '../../../state/pins/marks.ts'
 
 /** The datacenter that is mirrored. */
 export interface MirrorSource {

@@ -11,7 +11,7 @@ import { createHash, randomBytes } from 'node:crypto'
 import type { AbortOptions } from '@quorate/base'
 import type { ClusterIdentity, MirrorDecision, Pin } from '@quorate/client/api'
 import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
-import { MIRRORED_CLUSTER } from '../../../state/marks.ts'
+import { MIRRORED_CLUSTER } from '../../../state/pins/marks.ts'
 import type { PeerRecords } from '../../../state/pinset-state.ts'
 
 export interface SourceRecord {

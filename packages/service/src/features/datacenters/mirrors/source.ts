@@ -8,7 +8,7 @@ import type { QuorateClient } from '@quorate/client'
 import { BadRequestError, type ClusterIdentity, type MirrorDecision, type Pin } from '@quorate/client/api'
 import type { MirrorRule } from '@quorate/config'
 import type { Pins } from '@quorate/ports'
-import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../state/marks.ts'
+import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../state/pins/marks.ts'
 import { isSelected } from './plan.ts'
 import { isOf, nextRecord, type SourceRecord, type SourceRecordStore } from './source-record.ts'
 

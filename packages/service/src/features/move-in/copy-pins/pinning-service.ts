@@ -7,7 +7,7 @@
 import { type AbortOptions, orUndefined } from '@quorate/base'
 import { parseMultiaddr, pinLimits } from '@quorate/client/api'
 import * as z from 'zod'
-import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../state/marks.ts'
+import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../state/pins/marks.ts'
 import { type PinSource, parseSourceUrl, SourceError, type SourcePin } from './pin-source.ts'
 import { get, readText, StatusError, shown } from './pinning-service-http.ts'
 import { type Listed, type Page, type PageFilter, readAllPages, STATUSES } from './pinning-service-pages.ts'

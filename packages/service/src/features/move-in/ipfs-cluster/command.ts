@@ -19,7 +19,7 @@ import {
 } from '../../../node/data-folder/migration-file.ts'
 import { configFolder, folderLayout, homeFolder, migratedFolderIn } from '../../../node/data-folder/paths.ts'
 import { type CommandIo, Questions } from '../../../node/terminal/io.ts'
-import { readPins } from '../../../state/pin-json.ts'
+import { readPins } from '../../../state/import/pin-json.ts'
 import { hasStarted, planFolder, refuseUsedFolder, writeFolder } from './new-folder.ts'
 import { type OldFolder, peerIds, readOldFolder } from './old-folder.ts'
 import { comparePinsets, connectToOldPeer, listPeers, listPins, PinSurvey } from './old-peer.ts'

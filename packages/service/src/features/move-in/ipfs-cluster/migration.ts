@@ -22,10 +22,10 @@ import {
   readMigration,
   writeMigration
 } from '../../../node/data-folder/migration-file.ts'
-import { openPins } from '../../../state/imported-pins.ts'
-import { readKey, scan } from '../../../state/level-store.ts'
-import { pinKey } from '../../../state/pin-writes.ts'
-import { PIN_PREFIX, type StateStore } from '../../../state/state-store.ts'
+import { openPins } from '../../../state/import/imported-pins.ts'
+import { pinKey } from '../../../state/pins/pin-writes.ts'
+import { readKey, scan } from '../../../state/store/level-store.ts'
+import { PIN_PREFIX, type StateStore } from '../../../state/store/state-store.ts'
 import { migrationMethods } from '../calls.ts'
 import { inBatches, type UniteTarget, unite } from './unite.ts'
 

@@ -25,7 +25,7 @@ import { lockDataFolder } from '../../../node/data-folder/markers.ts'
 import { migrationLayout, writeMigration } from '../../../node/data-folder/migration-file.ts'
 import { folderLayout, makePrivateFolder } from '../../../node/data-folder/paths.ts'
 import { PeerstoreFile } from '../../../node/data-folder/peerstore-file.ts'
-import { stagePins } from '../../../state/imported-pins.ts'
+import { stagePins } from '../../../state/import/imported-pins.ts'
 import type { OldFolder } from './old-folder.ts'
 import { idsOf, type Roles } from './roles.ts'
 

@@ -43,7 +43,7 @@ export function describePlan(plan: Plan): string {
   ]
   const notes = [...target.notes]
   // IPFS Cluster reuses one object when it decodes the pins of its log, so a pin can inherit the expiry of an earlier
-  // one (see `state/pin-codec.ts`).
+  // one (see `state/pins/pin-codec.ts`).
   if (old.consensus === 'raft' && survey.expiring.count > 0)
     notes.push(
       `pins that expire: ${some(survey.expiring)}. In raft mode, IPFS Cluster can give a pin the expiry of another one. Check them`

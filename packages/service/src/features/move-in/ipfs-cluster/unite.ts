@@ -8,8 +8,8 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { type CidString, checkPin, type Pin } from '@quorate/client/api'
-import { batchLimits } from '../../../state/ops.ts'
-import { decodePin, encodePin } from '../../../state/pin-codec.ts'
+import { batchLimits } from '../../../state/log/ops.ts'
+import { decodePin, encodePin } from '../../../state/pins/pin-codec.ts'
 
 const NEVER = Number.MAX_SAFE_INTEGER
 

@@ -25,7 +25,7 @@ import {
 } from '@quorate/config'
 import type { PinRoot } from '@quorate/ipfs'
 import type { KuboReader } from '@quorate/ipfs/kubo-reader'
-import { shown } from '@quorate/ports'
+import { shown } from '@quorate/rules'
 import { openStoredPinset } from '../../../cluster/bootstrap/recover.ts'
 import { loadIdentity } from '../../../node/data-folder/identity.ts'
 import { roleIn } from '../../../node/data-folder/last-start.ts'

@@ -8,7 +8,7 @@
 import { type AbortOptions, Backoff, errorMessage, LoopWorker, nextBeat, type WorkerStatus } from '@quorate/base'
 import type { Verdict } from '@quorate/client'
 import type { CidString } from '@quorate/client/api'
-import { clusterClock, ownerIn } from '@quorate/ports'
+import { clusterClock, ownerIn } from '@quorate/rules'
 import type { FollowSeries, LocalFollows } from './local-follows.ts'
 
 const TICK_MS = 1000

@@ -18,9 +18,10 @@ import {
   writePinOptions
 } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { type ChangeOptions, clusterClock, type Follows, type Names, ownerIn } from '@quorate/ports'
-import type { FollowState, Series } from '../../../state/series.ts'
-import { lackOfRoom } from '../../../state/stored-name.ts'
+import type { ChangeOptions, Follows, Names } from '@quorate/ports'
+import { clusterClock, ownerIn } from '@quorate/rules'
+import type { FollowState, Series } from '../../../state/names/series.ts'
+import { lackOfRoom } from '../../../state/names/stored-name.ts'
 import {
   asSuccessor,
   checkLasting,

@@ -8,8 +8,8 @@ import { awaitArrival } from '../../../client-role/arrival.ts'
 import type { Feed, FollowRow } from '../../../client-role/follow-stream.ts'
 import type { FeedReceiver } from '../../../client-role/follower.ts'
 import type { FollowedNames } from '../../../cluster/rpc/followed-names.ts'
+import type { StoredName, StoredNames, StoredPublication } from '../../../state/names/stored-name.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
-import type { StoredName, StoredNames, StoredPublication } from '../../../state/stored-name.ts'
 
 /** Maximum number of records in one row. A record has up to 10 KiB. */
 const RECORDS_PER_ROW = 32

@@ -9,7 +9,7 @@ import type { PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { BadRequestError } from '@quorate/client/api'
 import type { CreateNameOptions, KeyFormat, KeyType } from '@quorate/ports'
-import type { StoredName } from '../../../state/stored-name.ts'
+import type { StoredName } from '../../../state/names/stored-name.ts'
 
 export const MAX_KEY_FILE_BYTES = 16 * 1024
 const RSA_BITS = [2048, 3072, 4096]

@@ -1,8 +1,9 @@
 /** Finds one of the cluster's own names by its label or ID, and describes a name without revealing its key. */
 
 import { ApiError } from '@quorate/client/api'
-import { idIn, nameOfId, type OwnName, ownerIn, shown, withOwner, withoutOwner } from '@quorate/ports'
-import type { StoredName, StoredNames } from '../../../state/stored-name.ts'
+import type { OwnName } from '@quorate/ports'
+import { idIn, nameOfId, ownerIn, shown, withOwner, withoutOwner } from '@quorate/rules'
+import type { StoredName, StoredNames } from '../../../state/names/stored-name.ts'
 
 /**
  * Finds a stored name.

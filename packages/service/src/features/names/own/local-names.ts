@@ -9,25 +9,22 @@
 import { privateKeyFromProtobuf, publicKeyToProtobuf } from '@libp2p/crypto/keys'
 import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import { ApiError, type ErrorCode, type PeerIdString } from '@quorate/client/api'
-import {
-  type Announcement,
-  type CreateNameOptions,
-  checkLabel,
-  clusterClock,
-  type KeyFormat,
-  type ListedName,
-  type OwnName,
-  type OwnNames,
-  ownerIn,
-  type PublishOptions,
-  type SavedName,
-  signMessage
+import type {
+  Announcement,
+  CreateNameOptions,
+  KeyFormat,
+  ListedName,
+  OwnName,
+  OwnNames,
+  PublishOptions,
+  SavedName
 } from '@quorate/ports'
+import { checkLabel, clusterClock, ownerIn, signMessage } from '@quorate/rules'
 import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
 import { FeatureOffError } from '../../../state/feature-levels.ts'
-import type { OpErrorCode } from '../../../state/ops.ts'
+import type { OpErrorCode } from '../../../state/log/ops.ts'
+import type { NameOperation, StoredName } from '../../../state/names/stored-name.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
-import type { NameOperation, StoredName } from '../../../state/stored-name.ts'
 import type { NameRouting } from '../resolve/ipns-records.ts'
 import { generateKey, type NameKey, readKeyFile, writeKeyFile } from './key-files.ts'
 import { describeName, findName, ownedId } from './labels.ts'

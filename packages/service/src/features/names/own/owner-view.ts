@@ -5,7 +5,8 @@
  */
 
 import { ApiError, BadRequestError } from '@quorate/client/api'
-import { checkPlainLabel, type OwnName, type OwnNames, ownerIn, withOwner, withoutOwner } from '@quorate/ports'
+import type { OwnName, OwnNames } from '@quorate/ports'
+import { checkPlainLabel, ownerIn, withOwner, withoutOwner } from '@quorate/rules'
 import { checkCheapKey } from './key-files.ts'
 import type { NameContents } from './name-content.ts'
 

@@ -6,9 +6,10 @@
 
 import { backoffMs, errorMessage, type Logger, LoopWorker, nextBeat, type WorkerStatus } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import { type Announcement, clusterClock } from '@quorate/ports'
+import type { Announcement } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
+import type { StoredName, StoredPublication } from '../../../state/names/stored-name.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
-import type { StoredName, StoredPublication } from '../../../state/stored-name.ts'
 import type { NameRouting } from '../resolve/ipns-records.ts'
 import type { LocalNames } from './local-names.ts'
 import { networkRecord } from './network-record.ts'

@@ -6,8 +6,9 @@
 import { privateKeyFromProtobuf } from '@libp2p/crypto/keys'
 import { errorMessage } from '@quorate/base'
 import { BadRequestError, formatContentPath, type NameValue, parseContentPath } from '@quorate/client/api'
-import { clusterClock, idIn, LONGEST_MS, type PublishOptions, shown } from '@quorate/ports'
-import type { StoredName } from '../../../state/stored-name.ts'
+import type { PublishOptions } from '@quorate/ports'
+import { clusterClock, idIn, LONGEST_MS, shown } from '@quorate/rules'
+import type { StoredName } from '../../../state/names/stored-name.ts'
 
 const DEFAULT_TTL_MS = 60_000
 /** The same default as in Kubo. DHT nodes do not keep a record for longer than this. */

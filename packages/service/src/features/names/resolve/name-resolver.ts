@@ -10,8 +10,9 @@ import {
   parseContentPath,
   parsePeerId
 } from '@quorate/client/api'
-import { idIn, type NameRecord, type Names, type ResolvedName, type ResolveOptions } from '@quorate/ports'
-import type { StoredPublication } from '../../../state/stored-name.ts'
+import type { NameRecord, Names, ResolvedName, ResolveOptions } from '@quorate/ports'
+import { idIn } from '@quorate/rules'
+import type { StoredPublication } from '../../../state/names/stored-name.ts'
 import { lookUpDnslink } from './dnslink.ts'
 import { IpnsRecords, type NameRouting } from './ipns-records.ts'
 import { type Answer, LookupCache } from './lookup-cache.ts'

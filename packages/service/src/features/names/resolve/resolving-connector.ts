@@ -1,9 +1,9 @@
 /** Creates a peer's resolver for `/ipns/` names, and connects it to the IPFS node. Called by `agent/start-role.ts`. */
 
+import { forwardTo } from '@quorate/base'
 import { formatContentPath, parseContentPath } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
 import type { IpfsConnector } from '@quorate/ipfs'
-import { forwardTo } from '@quorate/ports'
 import type { NameRouting } from './ipns-records.ts'
 import { NameResolver, type OwnRecords } from './name-resolver.ts'
 

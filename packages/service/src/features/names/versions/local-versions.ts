@@ -13,23 +13,21 @@ import {
   type PinOptions,
   versionLimits
 } from '@quorate/client/api'
-import {
-  clusterClock,
-  type OwnName,
-  type OwnNames,
-  ownerIn,
-  type PublishOptions,
-  type StageOptions,
-  type SwitchOptions,
-  type VersionStore,
-  type VersionSwitch,
-  withoutOwner
+import type {
+  OwnName,
+  OwnNames,
+  PublishOptions,
+  StageOptions,
+  SwitchOptions,
+  VersionStore,
+  VersionSwitch
 } from '@quorate/ports'
-import { ownerClaimant } from '../../../state/claims.ts'
-import { ownClaim } from '../../../state/owned-content.ts'
-import { MAX_BY_LENGTH } from '../../../state/removed-pin.ts'
-import { cidsOf, isNamed, pointsInto, type Series } from '../../../state/series.ts'
-import type { NameOperation } from '../../../state/stored-name.ts'
+import { clusterClock, ownerIn, withoutOwner } from '@quorate/rules'
+import { cidsOf, isNamed, pointsInto, type Series } from '../../../state/names/series.ts'
+import type { NameOperation } from '../../../state/names/stored-name.ts'
+import { ownClaim } from '../../../state/owners/owned-content.ts'
+import { ownerClaimant } from '../../../state/pins/claims.ts'
+import { MAX_BY_LENGTH } from '../../../state/pins/removed-pin.ts'
 import { refuseExcess, uploadedBytes } from '../../owners/index.ts'
 import { ownedId } from '../own/labels.ts'
 import {

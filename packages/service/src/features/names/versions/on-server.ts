@@ -1,8 +1,8 @@
 /** Creates a server's parts for versions and follows, including the worker that keeps the follows up to date. */
 
 import type { AbortOptions } from '@quorate/base'
+import { forwardTo } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
-import { forwardTo } from '@quorate/ports'
 import { refuseDenied } from '../../../pins/requests/refuse-denied.ts'
 import type { PeerParts, ServerParts } from '../../feature.ts'
 import { FollowUpdater } from '../follow/follow-updater.ts'

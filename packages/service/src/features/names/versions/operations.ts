@@ -12,14 +12,8 @@ import {
   type PinOptions
 } from '@quorate/client/api'
 import type { DenyListSource } from '@quorate/ipfs/dag'
-import {
-  type ClusterPeer,
-  type Follows,
-  ownerIn,
-  type VersionStore,
-  type VersionsApi,
-  withoutOwner
-} from '@quorate/ports'
+import type { ClusterPeer, Follows, VersionStore, VersionsApi } from '@quorate/ports'
+import { ownerIn, withoutOwner } from '@quorate/rules'
 import type { ContentOperations } from '../../../content/operations.ts'
 import { refuseDenied } from '../../../pins/requests/refuse-denied.ts'
 import { checkVersionOptions } from './local-versions.ts'

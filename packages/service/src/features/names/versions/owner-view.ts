@@ -4,15 +4,8 @@
  */
 
 import { ApiError, type NameVersions, type PinOptions } from '@quorate/client/api'
-import {
-  type ClusterPeer,
-  type Follows,
-  type OwnedContent,
-  type SeriesParts,
-  type VersionsApi,
-  withOwner,
-  withoutOwner
-} from '@quorate/ports'
+import type { ClusterPeer, Follows, OwnedContent, SeriesParts, VersionsApi } from '@quorate/ports'
+import { withOwner, withoutOwner } from '@quorate/rules'
 import type { PeerParts } from '../../feature.ts'
 import { asSeenBy } from '../own/owner-view.ts'
 import { guardFollows, versionOperations } from './operations.ts'

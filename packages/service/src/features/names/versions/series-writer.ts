@@ -14,11 +14,11 @@ import {
 } from '@quorate/client/api'
 import type { ChangeOptions, Pins } from '@quorate/ports'
 import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
-import { withCopiesOfRoot } from '../../../state/claims.ts'
-import { MANAGED_BY } from '../../../state/marks.ts'
-import type { ClaimScope } from '../../../state/ops.ts'
+import type { ClaimScope } from '../../../state/log/ops.ts'
+import type { Series, SeriesWrite } from '../../../state/names/series.ts'
+import { withCopiesOfRoot } from '../../../state/pins/claims.ts'
+import { MANAGED_BY } from '../../../state/pins/marks.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
-import type { Series, SeriesWrite } from '../../../state/series.ts'
 import type { OwnerPins, ServerParts } from '../../feature.ts'
 
 const MAX_ATTEMPTS = 50

@@ -17,17 +17,8 @@ import {
 } from '@quorate/client/api'
 import { type IpfsBlock, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
 import { inlineBytes, MultihashSet, mayHaveLinks, packCid, parseCid } from '@quorate/ipfs/dag'
-import {
-  type AddCall,
-  type ContentApi,
-  clusterClock,
-  holdMemory,
-  type OwnedContent,
-  type OwnerRequest,
-  reserveMemory,
-  type UploadHandler,
-  type UploadPinOptions
-} from '@quorate/ports'
+import type { AddCall, ContentApi, OwnedContent, OwnerRequest, UploadHandler, UploadPinOptions } from '@quorate/ports'
+import { clusterClock, holdMemory, reserveMemory } from '@quorate/rules'
 import { worse } from '../../../content/upload/copies.ts'
 import { isEverywhere } from '../../../pins/requests/pin-request.ts'
 import { ArrivedBlocks, MAX_LISTED_BLOCKS } from '../arrived-blocks.ts'

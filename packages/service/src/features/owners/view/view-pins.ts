@@ -15,24 +15,22 @@ import {
   type PinSearch,
   type SizedPin
 } from '@quorate/client/api'
-import {
-  clusterClock,
-  holdMemory,
-  type OwnedPin,
-  type OwnerRequest,
-  type PinCall,
-  type PinsApi,
-  reserveMemory,
-  type SizesApi,
-  type TrashApi,
-  type TrashEntry,
-  type WarnOptions
+import type {
+  OwnedPin,
+  OwnerRequest,
+  PinCall,
+  PinsApi,
+  SizesApi,
+  TrashApi,
+  TrashEntry,
+  WarnOptions
 } from '@quorate/ports'
+import { clusterClock, holdMemory, reserveMemory } from '@quorate/rules'
 import { pinOperations } from '../../../api/operations/pins.ts'
-import { cidToBytes, idOfCid } from '../../../state/pin-codec.ts'
-import { matcherOf, SCAN_RESULT_BYTES } from '../../../state/pin-scan.ts'
-import { approximateBytes } from '../../../state/recent-list.ts'
-import { pointsInto } from '../../../state/series.ts'
+import { pointsInto } from '../../../state/names/series.ts'
+import { cidToBytes, idOfCid } from '../../../state/pins/pin-codec.ts'
+import { matcherOf, SCAN_RESULT_BYTES } from '../../../state/pins/pin-scan.ts'
+import { approximateBytes } from '../../../state/pins/recent-list.ts'
 import { forOperators, refusalOf } from '../owner-request.ts'
 import { resolveCounting } from '../resolve-counting.ts'
 import type { OwnerViewComponents } from './components.ts'

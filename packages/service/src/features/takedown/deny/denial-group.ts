@@ -7,7 +7,7 @@
 import type { AbortOptions } from '@quorate/base'
 import { type CidString, type Denial, groupDenials, variantOf } from '@quorate/client/api'
 import type { DenialRequest, Denials } from '@quorate/ports'
-import { hashOfCid } from '../../../state/stored-denial.ts'
+import { hashOfCid } from '../../../state/takedown/stored-denial.ts'
 
 /**
  * Returns the denials of these CIDs and of their variants. The denial of the first CID, if there is one, comes first.

@@ -1,15 +1,15 @@
 /**
- * Commits the commands that change the list of denied content (`state/stored-denial.ts`), and turns refusals into API
+ * Commits the commands that change the list of denied content (`state/takedown/stored-denial.ts`), and turns refusals into API
  * errors.
  */
 
 import { ApiError } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
 import type { RaftConsensus, WriteOptions } from '../../../cluster/consensus/raft-consensus.ts'
-import type { EraseOperation } from '../../../state/erase-ops.ts'
 import { DENIALS_ARE_OFF, FEATURE_LEVELS, FeatureOffError } from '../../../state/feature-levels.ts'
-import type { OpResult } from '../../../state/ops.ts'
-import type { DenialOperation } from '../../../state/stored-denial.ts'
+import type { OpResult } from '../../../state/log/ops.ts'
+import type { EraseOperation } from '../../../state/takedown/erase-ops.ts'
+import type { DenialOperation } from '../../../state/takedown/stored-denial.ts'
 
 export interface DenialLog {
   readonly raft: Pick<Raft<OpResult>, 'status'>

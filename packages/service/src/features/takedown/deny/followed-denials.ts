@@ -8,7 +8,7 @@ import type { DeniedBlock } from '@quorate/ports'
 import type { Feed, FollowRow } from '../../../client-role/follow-stream.ts'
 import type { FeedReceiver } from '../../../client-role/follower.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
-import { hashOfCid, type StoredDenials } from '../../../state/stored-denial.ts'
+import { hashOfCid, type StoredDenials } from '../../../state/takedown/stored-denial.ts'
 
 /** Maximum number of changes in one row. Each takes about 90 bytes. */
 const BLOCKS_PER_ROW = 700

@@ -2,9 +2,10 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type CidString, checkDenial, type Denial } from '@quorate/client/api'
-import { clusterClock, type DenialRequest, type Denials, type DeniedBlock } from '@quorate/ports'
+import type { DenialRequest, Denials, DeniedBlock } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import type { WriteOptions } from '../../../cluster/consensus/raft-consensus.ts'
-import { hashOfCid, newDenial, type StoredDenials, shownDenial } from '../../../state/stored-denial.ts'
+import { hashOfCid, newDenial, type StoredDenials, shownDenial } from '../../../state/takedown/stored-denial.ts'
 import type { ServerParts } from '../../feature.ts'
 import { commitDenial, requireDenials } from './denial-log.ts'
 

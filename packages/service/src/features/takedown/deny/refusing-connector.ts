@@ -4,6 +4,7 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
+import { forwardTo } from '@quorate/base'
 import { type CidString, formatContentPath, parseContentPath } from '@quorate/client/api'
 import type { DagFetch, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
 import {
@@ -14,7 +15,6 @@ import {
   resolvePath,
   sourceAlong
 } from '@quorate/ipfs/dag'
-import { forwardTo } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import { refuseDenied } from '../../../pins/requests/refuse-denied.ts'
 

@@ -13,7 +13,7 @@ import {
   variantOf
 } from '@quorate/client/api'
 import type { PinsetState } from '../../../state/pinset-state.ts'
-import { hashOfCid, newDenial, shownDenial } from '../../../state/stored-denial.ts'
+import { hashOfCid, newDenial, shownDenial } from '../../../state/takedown/stored-denial.ts'
 import { commitDenial, type DenialLog } from './denial-log.ts'
 
 const WITHOUT_REASON = 'restored from a backup that was made without the reasons'

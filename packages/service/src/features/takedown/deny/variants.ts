@@ -9,7 +9,7 @@ import { DAG_PB, inlineBytes, isEmptyBlock, packCid, parseCid, RAW, UnixFsBlock 
 import { reimport } from '@quorate/ipfs/import'
 import type { ReadBlocks } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
-import { hashOfCid } from '../../../state/stored-denial.ts'
+import { hashOfCid } from '../../../state/takedown/stored-denial.ts'
 import { othersOf } from './denial-group.ts'
 
 /** `blocksOfVariants` lists at most this many blocks of each variant, which is about 25 GB of content. */

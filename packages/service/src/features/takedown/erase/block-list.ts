@@ -20,7 +20,7 @@ import {
 } from '@quorate/ipfs/dag'
 import type { ErasureLog, ReadBlocks } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
-import { listLimits } from '../../../state/erase-ops.ts'
+import { listLimits } from '../../../state/takedown/erase-ops.ts'
 
 /**
  * Maximum number of blocks in a list. That is about 500 GB in blocks of the default size, and their CIDs take about 150

@@ -1,18 +1,19 @@
 /**
- * Commits erasures on a server (`state/erase-ops.ts`), and works out which claims each erasure removes. Clients reach
+ * Commits erasures on a server (`state/takedown/erase-ops.ts`), and works out which claims each erasure removes. Clients reach
  * it through `remote-erasures.ts`.
  */
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type CidString, checkDenial, type Pin } from '@quorate/client/api'
-import { clusterClock, type DenialRequest, type ErasedBlocks, type ErasureEnd, type ErasureLog } from '@quorate/ports'
+import type { DenialRequest, ErasedBlocks, ErasureEnd, ErasureLog } from '@quorate/ports'
+import { clusterClock } from '@quorate/rules'
 import { listShards } from '../../../pins/shards/shard-list.ts'
-import { claimOf, ownerClaimant, ownerOf, rootClaimant, UPLOAD } from '../../../state/claims.ts'
-import type { ClaimRemoval } from '../../../state/erase-ops.ts'
-import { protectedMessage } from '../../../state/erase-writes.ts'
-import { SHARD_OF } from '../../../state/marks.ts'
-import { isPart } from '../../../state/removed-pin.ts'
-import { hashOfCid, newDenial } from '../../../state/stored-denial.ts'
+import { claimOf, ownerClaimant, ownerOf, rootClaimant, UPLOAD } from '../../../state/pins/claims.ts'
+import { SHARD_OF } from '../../../state/pins/marks.ts'
+import { isPart } from '../../../state/pins/removed-pin.ts'
+import type { ClaimRemoval } from '../../../state/takedown/erase-ops.ts'
+import { protectedMessage } from '../../../state/takedown/erase-writes.ts'
+import { hashOfCid, newDenial } from '../../../state/takedown/stored-denial.ts'
 import type { PeerParts, ServerParts } from '../../feature.ts'
 import { commitDenial, requireDenials } from '../deny/denial-log.ts'
 

@@ -11,8 +11,8 @@ import { ApiError, type CidString, type PeerIdString, type PeerProblem, type Pin
 import { rpcMethods } from '../../../cluster/rpc/methods.ts'
 import { MAX_CIDS } from '../../../cluster/rpc/schemas.ts'
 import { concerns, covers } from '../../../pins/tracker/decide.ts'
-import { isPart } from '../../../state/removed-pin.ts'
-import { hashOfCid } from '../../../state/stored-denial.ts'
+import { isPart } from '../../../state/pins/removed-pin.ts'
+import { hashOfCid } from '../../../state/takedown/stored-denial.ts'
 import type { PeerParts } from '../../feature.ts'
 
 export type UnsearchedComponents = Pick<PeerParts, 'id' | 'members' | 'pins' | 'rpc' | 'connector'>

@@ -10,11 +10,11 @@ import type { TrashEntry } from '@quorate/ports'
 import { preparePin } from '../../../pins/requests/pin-request.ts'
 import { type WhyComponents, whyKept } from '../../../pins/requests/why.ts'
 import { listShards, type ShardListComponents } from '../../../pins/shards/shard-list.ts'
-import { withoutOwners } from '../../../state/claims.ts'
-import type { OwnedContent } from '../../../state/owned-content.ts'
-import { visibleEntry } from '../../../state/owners-state.ts'
+import type { OwnedContent } from '../../../state/owners/owned-content.ts'
+import { visibleEntry } from '../../../state/owners/owners-state.ts'
+import { withoutOwners } from '../../../state/pins/claims.ts'
+import { isPart, keepsAllOf } from '../../../state/pins/removed-pin.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
-import { isPart, keepsAllOf } from '../../../state/removed-pin.ts'
 
 export interface FoundClaimsComponents extends WhyComponents, ShardListComponents {
   readonly state: WhyComponents['state'] & Pick<PinsetState, 'trashPages' | 'owners'>

@@ -3,8 +3,8 @@
  * requested much later.
  */
 
+import { forwardTo } from '@quorate/base'
 import type { AnnounceStatus, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
-import { forwardTo } from '@quorate/ports'
 
 /** Totals of the requests to the IPFS node since the peer started. */
 export interface IpfsCounts {

@@ -8,9 +8,9 @@ import { Mirror, type MirrorComponents } from '../../../../src/features/datacent
 import type { MirrorPosition } from '../../../../src/features/datacenters/mirrors/mirrors-metric.ts'
 import type { SourceRecord } from '../../../../src/features/datacenters/mirrors/source-record.ts'
 import { preparePin } from '../../../../src/pins/requests/pin-request.ts'
-import { ChangeFeed } from '../../../../src/state/change-feed.ts'
-import { compareCids } from '../../../../src/state/cid-order.ts'
-import { MIRRORED_FROM } from '../../../../src/state/marks.ts'
+import { ChangeFeed } from '../../../../src/state/pins/change-feed.ts'
+import { compareCids } from '../../../../src/state/pins/cid-order.ts'
+import { MIRRORED_FROM } from '../../../../src/state/pins/marks.ts'
 import { silent, until } from '../../../cluster/consensus/fakes.ts'
 import { testCid, testPin } from '../../../state/fixtures.ts'
 

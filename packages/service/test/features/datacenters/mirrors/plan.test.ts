@@ -11,8 +11,8 @@ import {
   planSteps
 } from '../../../../src/features/datacenters/mirrors/plan.ts'
 import { preparePin } from '../../../../src/pins/requests/pin-request.ts'
-import { compareCids } from '../../../../src/state/cid-order.ts'
-import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../../src/state/marks.ts'
+import { compareCids } from '../../../../src/state/pins/cid-order.ts'
+import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../../src/state/pins/marks.ts'
 import { collect, stream, testCid, testPin } from '../../../state/fixtures.ts'
 
 const everything: MirrorRule = { from: 'dc1', name: '', metadata: {} }

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import type { Pin } from '@quorate/client/api'
 import fc from 'fast-check'
 import { replaces, unite } from '../../../../src/features/move-in/ipfs-cluster/unite.ts'
-import { decodePin, encodePin } from '../../../../src/state/pin-codec.ts'
+import { decodePin, encodePin } from '../../../../src/state/pins/pin-codec.ts'
 import { testCid, testPin } from '../../../state/fixtures.ts'
 
 /** Offers the lists one after the other. */
