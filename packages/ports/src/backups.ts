@@ -1,8 +1,11 @@
 /** Interfaces through which the state of a cluster is backed up and restored. */
 
+import type { AbortOptions } from '@quorate/base'
 import type { BackupExtra, CidString, Pin, PinsetHead, RestoredPin, RestoreQuery } from '@quorate/client/api'
 import type { CID } from 'multiformats/cid'
 import type { StoredToken } from './access.ts'
+
+type Call = Required<AbortOptions>
 
 /** An owner's pin in a backup, with the measured size of its content. */
 export interface SavedClaim {
@@ -28,37 +31,34 @@ export interface PinsetRecords extends PinsetHead, AsyncDisposable {
  * began. Implemented in `service/src/features/backups/local-state.ts`.
  */
 export interface BackupState {
-  pinset(signal: AbortSignal): Promise<PinsetRecords>
-  pins(cids: readonly CidString[], signal: AbortSignal): Promise<readonly (Pin | undefined)[]>
+  pinset(call: Call): Promise<PinsetRecords>
+  pins(cids: readonly CidString[], call: Call): Promise<readonly (Pin | undefined)[]>
   /**
    * Allocates and commits those of the pins that the cluster does not have yet.
    *
    * @returns for each pin, the pin that the cluster has afterwards, or the error with which it was refused
    */
-  restorePins(pins: readonly Pin[], signal: AbortSignal): Promise<readonly RestoreResult[]>
+  restorePins(pins: readonly Pin[], call: Call): Promise<readonly RestoreResult[]>
   /** Like `pins`, but looks up each CID among the pins of the given owner. */
-  claimed(
-    asked: readonly { owner: string; cid: CidString }[],
-    signal: AbortSignal
-  ): Promise<readonly (Pin | undefined)[]>
+  claimed(asked: readonly { owner: string; cid: CidString }[], call: Call): Promise<readonly (Pin | undefined)[]>
   /** Like `restorePins`, but for the pins of owners. The owners' limits are not enforced. */
-  restoreClaims(claims: readonly SavedClaim[], signal: AbortSignal): Promise<readonly RestoreResult[]>
+  restoreClaims(claims: readonly SavedClaim[], call: Call): Promise<readonly RestoreResult[]>
   /** Yields one JSON text for each owner, and one for each of the owners' pins that is pending or has failed. */
-  owners(signal: AbortSignal): AsyncIterable<string>
+  owners(call: Call): AsyncIterable<string>
   /**
    * Restores the owners and pending pins that the cluster does not have.
    *
    * @param json - a JSON array of items that `owners` has yielded
    * @returns messages to show to the user
    */
-  restoreOwners(json: string, signal: AbortSignal): Promise<readonly string[]>
-  tokens(signal: AbortSignal): Promise<readonly StoredToken[]>
-  restoreToken(token: StoredToken, signal: AbortSignal): Promise<'restored' | 'present' | 'revoked' | 'no-owner'>
+  restoreOwners(json: string, call: Call): Promise<readonly string[]>
+  tokens(call: Call): Promise<readonly StoredToken[]>
+  restoreToken(token: StoredToken, call: Call): Promise<'restored' | 'present' | 'revoked' | 'no-owner'>
   /**
    * Yields one JSON text for the version list of each name and for each followed path. Further items list the denied
    * CIDs.
    */
-  series(signal: AbortSignal): AsyncIterable<string>
+  series(call: Call): AsyncIterable<string>
   /**
    * Restores one item that `series` has yielded. For a version list, this registers the already restored pins as the
    * versions of the name.
@@ -66,7 +66,7 @@ export interface BackupState {
    * @param isPartial - whether only some of the backup's pins were restored
    * @returns a message for each thing that was skipped
    */
-  restoreSeries(json: string, isPartial: boolean, signal: AbortSignal): Promise<readonly string[]>
+  restoreSeries(json: string, isPartial: boolean, call: Call): Promise<readonly string[]>
 }
 
 /**

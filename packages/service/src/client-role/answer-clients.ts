@@ -7,7 +7,7 @@
  */
 
 import { errorCode } from '@quorate/base'
-import { ApiError, type PeerIdString, pinClaimsCodec } from '@quorate/client/api'
+import { ApiError, type PeerIdString } from '@quorate/client/api'
 import type { ClusterPeer, Servers, Trash } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
 import { spendOnServer } from '../cluster/access/cluster-tokens.ts'
@@ -22,15 +22,14 @@ import { rpcMethods } from '../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
 import type { LocalPins } from '../pins/requests/local-pins.ts'
 import { concerns } from '../pins/tracker/decide.ts'
-import { decodeTokenRecord, encodeTokenRecord } from '../state/access/access-token.ts'
 import type { PeerRecord } from '../state/access/peer-record.ts'
 import type { OpResult } from '../state/log/ops.ts'
 import { UPLOAD } from '../state/pins/claims.ts'
 import { encodePin, readPinHead } from '../state/pins/pin-codec.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
-import { answerTrash } from './answer-trash.ts'
 import { CATCH_UP_MS, type ClientChecks, collectWarnings } from './client-checks.ts'
 import { createFollow, type FollowComponents } from './follow-stream.ts'
+import { answer } from './relay.ts'
 import { StoringJoins } from './storing-joins.ts'
 
 export interface AnswerClientsComponents extends FollowComponents {
@@ -57,9 +56,16 @@ export function answerClients(components: AnswerClientsComponents, self: PeerIdS
   answerJoins(components, self, checks)
   answerFollows(components, checks)
   answerPins(components, checks)
-  answerTrash(components.trash, checks)
-  answerServers(components)
   answerTokens(components)
+  const { rpc, pins, trash, servers, peer } = components
+  answer(rpcMethods.claims, pins, checks)
+  answer(rpcMethods.trash, trash, checks)
+  answer(rpcMethods.servers, servers, rpc)
+  answer(rpcMethods.placement, peer.peers, rpc)
+  rpc.handle(rpcMethods.health.report, async ({ metric }, { signal }) => {
+    const { alerts, names, metrics } = await peer.health.report(metric, { signal })
+    return { alerts: [...alerts], names: [...names], metrics: [...metrics] }
+  })
 }
 
 /** Registers the handler that admits a client and opens its write session. */
@@ -139,8 +145,8 @@ function answerFollows(components: AnswerClientsComponents, { caughtUp }: Client
 
 /** Registers the handlers that let clients read and change the pinset. */
 function answerPins(components: AnswerClientsComponents, checks: ClientChecks): void {
-  const { rpc, pins } = components
-  const { caughtUp, handle, handleStream, withIndex } = checks
+  const { pins } = components
+  const { handle, handleStream, withIndex } = checks
   handle(rpcMethods.pins.get, async ({ cid, lineage }, { peer }) => {
     // A storing member must not learn the roots of trees that it does not hold.
     const isStoring = components.records.get(peer)?.storing !== undefined
@@ -162,8 +168,7 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
     for await (const page of pins.replacements({ signal }))
       yield* page.filter(({ owner }) => !isStoring || owner === '')
   })
-  rpc.handleStream(rpcMethods.pins.list, async function* ({ after, own, last }, { peer, signal }) {
-    await caughtUp(after, signal)
+  handleStream(rpcMethods.pins.list, async function* ({ own, last }, { peer, signal }) {
     const id = Buffer.from(peer)
     for await (const page of components.pinPages({ signal, after: last }))
       for (const { record } of page) if (!own || readPinHead(record, id).isHeld) yield record
@@ -176,9 +181,6 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
   handle(rpcMethods.pins.scan, async ({ query }, { signal }) => {
     const page = await pins.scan({ ...query, after: query.after, statuses: undefined }, { signal })
     return { pins: page.pins.map(encodePin), next: page.next }
-  })
-  handle(rpcMethods.pins.claims, async ({ cid }, { signal }) => {
-    return { json: JSON.stringify(pinClaimsCodec.encode(await pins.claims(cid, { signal }))) }
   })
   handle(rpcMethods.pins.plan, async ({ options }, { peer }) => {
     const { replicationFactorMin, replicationFactorMax, allocations } = await pins.plan(options, { receiver: peer })
@@ -203,45 +205,11 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
     const pin = await pins.unpin(cid, isUpload ? { ...call, claimant: UPLOAD } : call)
     return withIndex({ pin: encodePin(pin) })
   })
-  handle(rpcMethods.pins.protect, async ({ cid, protected: isProtected, stamp }, { signal }) => {
-    const pin = await pins.protect(cid, isProtected, { signal, stamp })
-    return withIndex({ pin: encodePin(pin) })
-  })
 }
 
 /** Registers the handlers that let clients create, use and revoke access tokens. */
 function answerTokens({ rpc, consensus, tokens }: AnswerClientsComponents): void {
-  for (const method of [rpcMethods.tokens.create, rpcMethods.tokens.createLimited])
-    rpc.handle(method, ({ record }, { signal }) => consensus.createToken(decodeTokenRecord(record), { signal }))
-  rpc.handle(rpcMethods.tokens.spend, async ({ text }, { signal }) => {
-    const record = await spendOnServer({ tokens, consensus }, text, { signal })
-    return { record: record && encodeTokenRecord(record) }
-  })
-  rpc.handle(rpcMethods.tokens.revoke, ({ id }, { signal }) => consensus.revokeToken(id, { signal }))
-}
-
-/** Registers the handlers that let clients manage the servers and read the health of the cluster. */
-function answerServers({ rpc, servers, peer: here }: AnswerClientsComponents): void {
-  rpc.handle(rpcMethods.servers.add, ({ peer }, { signal }) => servers.add(peer, { signal }))
-  rpc.handle(rpcMethods.servers.admit, (request, { signal }) => servers.admit(request, { signal }))
-  rpc.handle(rpcMethods.servers.remove, ({ peer }, { signal }) => servers.remove(peer, { signal }))
-  rpc.handle(rpcMethods.servers.drain, ({ peer, draining }, { signal }) => servers.drain(peer, draining, { signal }))
-  rpc.handle(rpcMethods.servers.transfer, async ({ to }, { signal }) => ({
-    leader: await servers.transfer(to, { signal })
-  }))
-  rpc.handleStream(rpcMethods.servers.status, (_request, { signal }) => servers.status({ signal }))
-
-  rpc.handleStream(
-    rpcMethods.servers.rebalance,
-    async function* (_request, { signal }) {
-      for await (const { disks, ...progress } of here.peers.rebalance({ signal }))
-        yield { ...progress, disks: [...disks] }
-    },
-    0
-  )
-
-  rpc.handle(rpcMethods.health.report, async ({ metric }, { signal }) => {
-    const { alerts, names, metrics } = await here.health.report(metric, { signal })
-    return { alerts: [...alerts], names: [...names], metrics: [...metrics] }
-  })
+  const [create, revoke] = [consensus.createToken.bind(consensus), consensus.revokeToken.bind(consensus)]
+  const spend = spendOnServer.bind(undefined, { tokens, consensus })
+  answer(rpcMethods.tokens, { create, createLimited: create, revoke, spend }, rpc)
 }

@@ -90,7 +90,7 @@ export function createClientChecks(
     withIndex: (response) => ({ ...response, index: raft.status().appliedIndex }),
     handle: (method, handler) =>
       rpc.handle(method, async (request, context) => {
-        const { after, stamp } = request as { readonly after: number; readonly stamp?: SessionStamp }
+        const { after = 0, stamp } = (request ?? {}) as { readonly after?: number; readonly stamp?: SessionStamp }
         await caughtUp(after, context.signal)
         if (stamp !== undefined) await checkSession(stamp, context)
         return await handler(request, context)
@@ -99,7 +99,7 @@ export function createClientChecks(
       rpc.handleStream(
         method,
         async function* (request, context) {
-          await caughtUp((request as { readonly after: number }).after, context.signal)
+          await caughtUp((request as { readonly after?: number } | null)?.after ?? 0, context.signal)
           yield* handler(request, context)
         },
         frameBytes

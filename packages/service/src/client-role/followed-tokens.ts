@@ -14,7 +14,8 @@ import { type RpcResponse, rpcMethods } from '../cluster/rpc/methods.ts'
 import { decodeTokenRecord, encodeTokenRecord } from '../state/access/access-token.ts'
 import { type TokenChange, TokenTable } from '../state/access/token-table.ts'
 import { awaitArrival } from './arrival.ts'
-import type { ServerLink } from './server-link.ts'
+import { relay } from './relay.ts'
+import type { ServerCalls } from './server-calls.ts'
 
 /** Approximate total size of the token changes in one row. */
 const ROW_BYTES = 64 * 1024
@@ -102,33 +103,30 @@ export class TokenReceiver {
 
 /** Creates the access tokens of a client. Tokens are checked against the local table, and changed through a server. */
 export function remoteTokens(
-  link: ServerLink,
+  calls: ServerCalls,
   pins: Pick<Pins, 'allFollowed'>,
   onlyStores: () => boolean
 ): { api: AccessTokens; receive(news: TokenNews): void } {
   const known = new TokenReceiver()
+  const server = relay(rpcMethods.tokens, calls)
   const api = clusterTokens({
     records: () => known.table,
     catchUp: async (options) => onlyStores() || (await pins.allFollowed(options)),
     create: async (record, options) => {
-      const method = rpcMethods.tokens[isLimited(record) ? 'createLimited' : 'create']
-      await link.call('create a token', method, { record: encodeTokenRecord(record) }, options)
+      await (isLimited(record) ? server.createLimited : server.create)(record, options)
       // Only the stream may add a token here, because it never reports the removal of a token that it has not sent.
       const hasArrived = (): boolean => known.table?.has(record.id) === true
       if (record.upload === undefined) await awaitArrival(hasArrived, options.signal, ARRIVAL_PAUSE_MS)
     },
     revoke: async (id, options) => {
-      await link.call('revoke a token', rpcMethods.tokens.revoke, { id }, options)
+      await server.revoke(id, options)
       known.forget(id)
     },
-    spend: async (text, options) => {
-      const { record } = await link.call('use an upload URL', rpcMethods.tokens.spend, { text }, options)
-      return record && decodeTokenRecord(record)
-    },
+    spend: server.spend,
     refresh: async (tokenId, options) => {
       const request = { consistency: 'default', after: 0, tokenId } as const
       // If no server answers, the request continues with the tokens that this client already knows.
-      const answer = await link
+      const answer = await calls.link
         .call('check a token', rpcMethods.pins.refresh, request, options)
         .catch(() => options.signal?.throwIfAborted())
       if (answer?.isRevoked === true) known.forget(tokenId)

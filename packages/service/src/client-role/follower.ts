@@ -16,7 +16,7 @@ import { decodePin } from '../state/pins/pin-codec.ts'
 import type { FollowedMember } from './client-members.ts'
 import type { FollowRow } from './follow-stream.ts'
 import type { TokenNews } from './followed-tokens.ts'
-import type { Seen } from './remote-pins.ts'
+import type { Seen } from './server-calls.ts'
 import type { ServerLink } from './server-link.ts'
 
 /** The stream counts as failed after this long without a row. A healthy server sends a row every second. */

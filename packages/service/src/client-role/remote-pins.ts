@@ -1,27 +1,13 @@
 /**
- * The pinset on a client. A client does not store the pinset, so every read and write is sent to a server
- * (`answer-clients.ts`). There are two guarantees:
- *
- * - A read never returns an older state than this client has already seen.
- * - A write is applied only once, even if its server fails and the write is retried at another one. Each write has a
- *   number in this client's session, and retries reuse that number (see `SessionTable` in `@quorate/raft`).
+ * The pinset on a client, which sends every read and write to a server. Most of these calls are not relayed as they
+ * are, because their answers depend on who asks (`answer-clients.ts`).
  */
 
-import { type AbortOptions, errorCode, errorMessage, pauseOrThrow } from '@quorate/base'
-import {
-  type CidString,
-  ConsensusUnavailableError,
-  type PeerIdString,
-  type Pin,
-  type PinClaims,
-  type PinOptions,
-  type PinPage,
-  type PinSearch,
-  pinClaimsCodec,
-  type Replacement
-} from '@quorate/client/api'
+import { type AbortOptions, errorCode, pauseOrThrow } from '@quorate/base'
+import type { CidString, Pin, PinOptions, PinPage, PinSearch, Replacement } from '@quorate/client/api'
 import type {
   ClaimOptions,
+  KeptLookUp,
   PageOptions,
   PinCall,
   PinRecord,
@@ -32,17 +18,15 @@ import type {
   ReadConsistency,
   RemovalOptions
 } from '@quorate/ports'
-import type { SessionCommand, SessionStamp } from '@quorate/raft'
 import { clusterClock } from '@quorate/rules'
-import type { WriteSession } from '../cluster/consensus/write-session.ts'
-import type { RpcRequest, RpcResponse, UnaryMethod } from '../cluster/rpc/methods.ts'
 import { rpcMethods } from '../cluster/rpc/methods.ts'
-import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
 import { MAX_PINS_AT_ONCE } from '../cluster/rpc/schemas.ts'
 import type { ChangeFeed } from '../state/pins/change-feed.ts'
 import { UPLOAD } from '../state/pins/claims.ts'
 import { decodePin, readPinKey } from '../state/pins/pin-codec.ts'
-import { asApiError, type CallPolicy, isOfServer, mayHaveArrived, type ServerLink } from './server-link.ts'
+import { inBatches, inPages, relay } from './relay.ts'
+import { isRefusal, type ServerCalls, unknownOutcome } from './server-calls.ts'
+import { asApiError } from './server-link.ts'
 
 const methods = rpcMethods.pins
 
@@ -51,44 +35,20 @@ const methods = rpcMethods.pins
  * every second.
  */
 const FOLLOWED_INTERVAL_MS = 100
-/** A page of the client's own pins ends at this number of pins or of bytes. */
-const PAGE_PINS = 256
-const PAGE_BYTES = 64 * 1024
-
-/** Records how much of the replicated state a client has seen. */
-export class Seen {
-  /** The highest log index seen in any response or in the stream of changes. */
-  index = 0
-  /** The log index up to which the stream of changes has been received. */
-  followedIndex = 0
-  /** The number of pins in the cluster, as last reported by the stream. */
-  pinCount = 0
-  leader: PeerIdString | undefined = undefined
-
-  through(index: number): void {
-    this.index = Math.max(this.index, index)
-  }
-}
-
-export interface RemotePinsComponents {
-  readonly rpc: PeerRpc
-  readonly link: ServerLink
-  readonly seen: Seen
-  /** The changes of the pins that this client holds. */
-  readonly changes: Pick<ChangeFeed, 'follow'>
-  readonly session: WriteSession
-  /** Asks a server to open a new write session, and returns the session's number. */
-  readonly openSession: (server: PeerIdString, signal: AbortSignal) => Promise<number>
-}
 
 export class RemotePins implements Pins {
-  readonly #parts: RemotePinsComponents
-  readonly #writeTimeoutMs: number
+  readonly claims: Pins['claims']
+  readonly protect: Pins['protect']
+  readonly #parts: ServerCalls
+  readonly #changes: Pick<ChangeFeed, 'follow'>
 
-  /** @param writeTimeoutMs - the timeout for one attempt of a write at one server */
-  constructor(components: RemotePinsComponents, writeTimeoutMs: number) {
-    this.#parts = components
-    this.#writeTimeoutMs = writeTimeoutMs
+  /** @param changes - the changes of the pins that this client holds */
+  constructor(calls: ServerCalls, changes: Pick<ChangeFeed, 'follow'>) {
+    this.#parts = calls
+    this.#changes = changes
+    const relayed = relay(rpcMethods.claims, calls)
+    this.claims = relayed.claims
+    this.protect = relayed.protect
   }
 
   async get(cid: CidString, call: AbortOptions = {}): Promise<Pin | undefined> {
@@ -105,9 +65,19 @@ export class RemotePins implements Pins {
     return (await this.#read(cid, {})).isHidden === true
   }
 
-  #read(cid: CidString, call: AbortOptions) {
+  readonly lookUp: KeptLookUp = async (cid, { lineage, ...call } = {}) => {
+    const { pin, kept, latest, versionAtMs } = await this.#read(cid, call, lineage)
+    return {
+      pin: pin && decodePin(pin).pin,
+      kept,
+      ...(latest && { latest: decodePin(latest).pin }),
+      ...(lineage && { versionAtMs })
+    }
+  }
+
+  #read(cid: CidString, call: AbortOptions, lineage?: string) {
     const { link, seen } = this.#parts
-    return link.call('read a pin', methods.get, () => ({ cid, after: seen.index }), call)
+    return link.call('read a pin', methods.get, () => ({ cid, lineage, after: seen.index }), call)
   }
 
   /**
@@ -133,17 +103,7 @@ export class RemotePins implements Pins {
     return {
       get: (cid) => this.get(cid),
       list: (options = {}) => decoded(this.#records(true, options)),
-      pages: async function* (this: RemotePins, options: PageOptions = {}) {
-        const page: PinRecord[] = []
-        let bytes = 0
-        for await (const pin of this.#records(true, options)) {
-          bytes += pin.record.length
-          if (page.push(pin) < PAGE_PINS && bytes < PAGE_BYTES) continue
-          yield page.splice(0)
-          bytes = 0
-        }
-        if (page.length > 0) yield page
-      }.bind(this),
+      pages: (options = {}) => inPages(this.#records(true, options), ({ record }) => record.length),
       count: () => this.count()
     }
   }
@@ -174,7 +134,7 @@ export class RemotePins implements Pins {
       pin,
       hasReplaced,
       warnings = []
-    } = await this.#send('pin', call, async (server, stamp, again, limits) => {
+    } = await this.#parts.retryWrite('pin', call, async (server, stamp, again, limits) => {
       try {
         const request = { cid, options, stamp, again, after: seen.index, replaces, by: call.by }
         return await rpc.call(server, methods.pin, request, limits)
@@ -191,16 +151,17 @@ export class RemotePins implements Pins {
 
   async pinMany(requests: readonly PinsetRequest[], call: ClaimOptions = {}): Promise<readonly (Error | undefined)[]> {
     const isUpload = call.claimant === UPLOAD
-    const results: (Error | undefined)[] = []
-    // Send the batches one after another, because a later request may be about the same CID.
-    for (let from = 0; from < requests.length; from += MAX_PINS_AT_ONCE) {
-      const some = requests.slice(from, from + MAX_PINS_AT_ONCE)
-      const { refusals, warnings = [] } = await this.write('pin', methods.pinMany, { requests: some, isUpload }, call)
+    return await inBatches(requests, MAX_PINS_AT_ONCE, async (some) => {
+      const { refusals, warnings = [] } = await this.#parts.write(
+        'pin',
+        methods.pinMany,
+        { requests: some, isUpload },
+        call
+      )
       for (const warning of warnings) call.warn?.(...warning)
       const errors = new Map(refusals.map(({ at, code, message }) => [at, asApiError(code, message)]))
-      results.push(...some.map((_, at) => errors.get(at)))
-    }
-    return results
+      return some.map((_, at) => errors.get(at))
+    })
   }
 
   async scan({ statuses: _statuses, ...query }: PinSearch, call: AbortOptions = {}): Promise<PinPage> {
@@ -223,20 +184,9 @@ export class RemotePins implements Pins {
     }
   }
 
-  async claims(cid: CidString, call: AbortOptions = {}): Promise<PinClaims> {
-    const { link, seen } = this.#parts
-    const { json } = await link.call('read the claims', methods.claims, () => ({ cid, after: seen.index }), call)
-    return pinClaimsCodec.decode(JSON.parse(json))
-  }
-
   async unpin(cid: CidString, call: RemovalOptions & ClaimOptions = {}): Promise<Pin> {
     const isUpload = call.claimant === UPLOAD
-    const { pin } = await this.write('unpin', methods.unpin, { cid, by: call.by, isUpload }, call)
-    return decodePin(pin).pin
-  }
-
-  async protect(cid: CidString, isProtected: boolean, call: AbortOptions = {}): Promise<Pin> {
-    const { pin } = await this.write('protect', methods.protect, { cid, protected: isProtected }, call)
+    const { pin } = await this.#parts.write('unpin', methods.unpin, { cid, by: call.by, isUpload }, call)
     return decodePin(pin).pin
   }
 
@@ -249,15 +199,6 @@ export class RemotePins implements Pins {
     return stale
   }
 
-  /** Joins again, which sends this client's current settings to the servers. The first write would do the same. */
-  async joinAgain(call: AbortOptions = {}): Promise<void> {
-    const { link, session, openSession } = this.#parts
-    await link.ask('tell the settings of this client', call, async (server, signal) => {
-      const command = await session.begin(() => openSession(server, signal), signal)
-      command.end()
-    })
-  }
-
   async allFollowed(call: AbortOptions = {}): Promise<void> {
     await this.refresh('linearizable', call)
     const { seen } = this.#parts
@@ -267,84 +208,10 @@ export class RemotePins implements Pins {
 
   /** Reports only the changes of pins that this client holds, or held before the change. */
   follow(listener: PinsetListener, after?: number): () => void {
-    return this.#parts.changes.follow(listener, after)
-  }
-
-  /**
-   * Calls a method that changes the replicated state, and adds `stamp` and `after` to its request. The response must
-   * have an `index`.
-   *
-   * @param what - the action, for error messages, such as `create an owner`
-   */
-  write<M extends UnaryMethod>(
-    what: string,
-    method: M,
-    request: Omit<RpcRequest<M>, 'stamp' | 'after'>,
-    call: AbortOptions & Pick<CallPolicy, 'ifOff'>
-  ): Promise<RpcResponse<M>> {
-    const { rpc, seen } = this.#parts
-    return this.#send(what, call, async (server, stamp, _again, limits) => {
-      const answer = await rpc.call(server, method, { ...request, stamp, after: seen.index } as RpcRequest<M>, limits)
-      return answer as RpcResponse<M> & { readonly index: number }
-    })
-  }
-
-  /** Retries a write until a server answers. All attempts use the same number in the session. */
-  async #send<T extends { readonly index: number }>(
-    what: string,
-    call: AbortOptions & Pick<CallPolicy, 'ifOff'>,
-    send: (
-      server: PeerIdString,
-      stamp: SessionStamp,
-      again: boolean,
-      limits: { signal: AbortSignal; timeoutMs: number }
-    ) => Promise<T>
-  ): Promise<T> {
-    const { link, seen, session, openSession } = this.#parts
-    let command: SessionCommand | undefined
-    /** Whether an earlier attempt may have been applied. */
-    let uncertain = false
-    try {
-      // Allow two timeouts, so that a second server can still be tried if the first one used up its whole timeout.
-      const options = { ...call, findMs: 2 * this.#writeTimeoutMs }
-      const answer = await link.ask(what, options, async (server, signal) => {
-        for (;;) {
-          command ??= await session.begin(() => openSession(server, signal), signal)
-          const stamp = command.stamp()
-          try {
-            return await send(server, stamp, uncertain, { signal, timeoutMs: this.#writeTimeoutMs })
-          } catch (error) {
-            if (!isExpiry(error)) {
-              if (mayHaveArrived(error)) uncertain = true
-              throw error
-            }
-            session.expired(stamp.session)
-            if (uncertain) throw unknownOutcome(error)
-            command.end()
-            command = undefined
-          }
-        }
-      })
-      seen.through(answer.index)
-      return answer
-    } finally {
-      command?.end()
-    }
+    return this.#changes.follow(listener, after)
   }
 }
 
 async function* decoded(records: AsyncIterable<PinRecord>): AsyncGenerator<Pin> {
   for await (const { record } of records) yield decodePin(record).pin
 }
-
-const isExpiry = (error: unknown): boolean => errorCode(error) === 'session-expired'
-
-/** Whether the server has answered with a definite refusal of the write. */
-const isRefusal = (error: unknown): boolean =>
-  (error as { name?: unknown }).name === 'RpcRemoteError' && !isOfServer(error) && !isExpiry(error)
-
-const unknownOutcome = (cause: unknown): ConsensusUnavailableError =>
-  new ConsensusUnavailableError(
-    `it is unknown whether the operation was applied: a server failed before it had answered, and the next one refuses it: ${errorMessage(cause)}`,
-    { cause }
-  )

@@ -1,56 +1,18 @@
-/** Lets a client add, remove, drain and inspect members, by sending each operation to a server. */
+/** Lets a client add, remove, drain and inspect members. */
 
-import type { PeerIdString } from '@quorate/client/api'
-import type { PeersApi, Servers } from '@quorate/ports'
+import type { Servers } from '@quorate/ports'
 import { rpcMethods } from '../cluster/rpc/methods.ts'
-import type { CallPolicy, ServerLink } from './server-link.ts'
+import { relay } from './relay.ts'
+import type { ServerCalls } from './server-calls.ts'
 
-/**
- * How long a rebalance may run without reporting progress. It starts with garbage collection, for which the IPFS nodes
- * first read every pin.
- */
-const REBALANCE_SILENCE_MS = 60 * 60 * 1_000
-
-const { servers } = rpcMethods
-
-export interface RemoteServers extends Servers {
-  /** If the server fails, the next server starts a new rebalance from the current disk usage. */
-  readonly rebalance: PeersApi['rebalance']
-}
-
-/**
- * Creates the operations with which a client manages the servers.
- *
- * @param timeoutMs - the timeout for one attempt at one server
- */
-export function remoteServers(link: ServerLink, timeoutMs: number): RemoteServers {
-  const policy: CallPolicy = { timeoutMs }
+export function remoteServers(calls: ServerCalls): Servers {
+  const servers = relay(rpcMethods.servers, calls, { timeoutMs: calls.writeTimeoutMs })
   return {
-    async add(peer, options = {}) {
-      await link.call('add a peer', servers.add, { peer }, options, policy)
-    },
-    async admit({ peer, storing }, options = {}) {
-      await link.call('admit a peer', servers.admit, { peer, storing }, options, policy)
-    },
-    async remove(peer, options = {}) {
-      await link.call('remove a peer', servers.remove, { peer }, options, policy)
-    },
-    async drain(peer, draining, options = {}) {
-      await link.call('drain a peer', servers.drain, { peer, draining }, options, policy)
-    },
-    async transfer(to, options = {}) {
-      const { leader } = await link.call('hand leadership over', servers.transfer, { to }, options, policy)
-      return leader
-    },
-    async *status(options = {}) {
-      const seen = new Set<PeerIdString>()
-      for await (const row of link.stream('read the status of the servers', servers.status, null, options)) {
-        if (seen.has(row.id)) continue
-        seen.add(row.id)
-        yield row
-      }
-    },
-    rebalance: (options = {}) =>
-      link.stream('move pins', servers.rebalance, null, options, { timeoutMs: REBALANCE_SILENCE_MS })
+    ...servers,
+    /** If the server fails, the next server starts again, so rows can arrive twice. */
+    async *status(options) {
+      const seen = new Set<string>()
+      for await (const row of servers.status(options)) if (seen.size < seen.add(row.id).size) yield row
+    }
   }
 }

@@ -16,6 +16,7 @@ import {
 import { nameOfPeer } from '../cluster/peer-names.ts'
 import type { RpcRequest, RpcResponse, StreamMethod, UnaryMethod } from '../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
+import type { CallPolicy } from '../cluster/rpc/relayed.ts'
 import { FeatureOffError } from '../state/feature-levels.ts'
 
 /** Default for how long a call keeps trying servers. It is much longer than a leader election takes. */
@@ -39,24 +40,6 @@ export interface ServerLinkComponents {
    * @default Math.random
    */
   readonly random?: () => number
-}
-
-export interface CallPolicy {
-  /** The timeout for one attempt. */
-  readonly timeoutMs?: number
-  /** How long the call keeps trying servers. No new attempt starts after this time. */
-  readonly findMs?: number
-  /**
-   * If a server does not know the method, the call fails with a `not-ready` error that has this message. Without this
-   * option, the next server is tried.
-   */
-  readonly ifUnknown?: string
-  /**
-   * Set this for a feature that is off while any server runs an older release. The call then fails with a `not-ready`
-   * error that has this message, in two cases: a server answers that the feature is off, or all servers keep refusing
-   * the call. The second case exists because older releases refuse methods that they do not know.
-   */
-  readonly ifOff?: string
 }
 
 type Ask<T> = (server: PeerIdString, signal: AbortSignal) => Promise<T>
@@ -230,7 +213,13 @@ export class ServerLink {
    */
   async ask<T>(
     what: string,
-    { signal, findMs = FIND_SERVER_MS, ifUnknown, ifOff }: AbortOptions & Omit<CallPolicy, 'timeoutMs'>,
+    {
+      signal,
+      findMs = FIND_SERVER_MS,
+      ifUnknown,
+      ifOff,
+      explainsRefusal
+    }: AbortOptions & Omit<CallPolicy, 'timeoutMs'>,
     ask: Ask<T>
   ): Promise<T> {
     const endMs = performance.now() + findMs
@@ -257,7 +246,7 @@ export class ServerLink {
         if (name === 'RpcUnreachableError' && server === current) this.leave(server!, error)
         else if (name !== ServerChangedError.name) passed++
       }
-      if (performance.now() + backoff.ms > endMs) throw this.#unanswered(what, failure)
+      if (performance.now() + backoff.ms > endMs) throw this.#unanswered(what, failure, explainsRefusal)
     }
   }
 
@@ -283,7 +272,11 @@ export class ServerLink {
     return answer
   }
 
-  #unanswered(what: string, failure: unknown): ConsensusUnavailableError {
+  #unanswered(what: string, failure: unknown, explainsRefusal = false): ApiError {
+    if (explainsRefusal && errorCode(failure) === 'forbidden') {
+      const message = `cannot ${what}: the servers refuse the call. If they run an older release, upgrade them`
+      return new ApiError('bad-request', message, { cause: failure })
+    }
     const known = this.#parts.servers().length
     const reason =
       known === 0

@@ -30,7 +30,7 @@ import type { AddRoutes } from '../api/rest/rest-api.ts'
 import type { ClientChecks } from '../client-role/client-checks.ts'
 import type { Feed } from '../client-role/follow-stream.ts'
 import type { FeedReceiver } from '../client-role/follower.ts'
-import type { RemotePins, RemotePinsComponents } from '../client-role/remote-pins.ts'
+import type { ServerCalls } from '../client-role/server-calls.ts'
 import type { FoundingIdRecorder } from '../cluster/consensus/founding-id.ts'
 import type { RaftConsensus } from '../cluster/consensus/raft-consensus.ts'
 import type { Problem } from '../cluster/monitor/alerts.ts'
@@ -48,21 +48,26 @@ import type { OpResult } from '../state/log/ops.ts'
 import type { StoredPublication } from '../state/names/stored-name.ts'
 import type { PinsetState } from '../state/pinset-state.ts'
 
-export interface Feature {
+/**
+ * @typeParam Api - the members of `ClusterPeer` that the feature adds, on a server and on a client
+ * @typeParam Peer - the parts of every peer that it needs
+ * @typeParam Server - the parts of a server that it needs
+ */
+export interface Feature<Api extends keyof ClusterPeer = never, Peer = PeerParts, Server = ServerParts> {
   /** The RPC methods that the feature uses between peers. A peer refuses calls to methods that are not declared. */
   readonly calls: MethodGroups
   /** Adds the feature's routes to the REST API. The routes are added once per process, before the peer has a role. */
   readonly routes?: AddRoutes
   /** Creates the feature's parts on a server, where the feature reads and changes the replicated state directly. */
-  onServer(peer: PeerParts, server: ServerParts): FeatureParts | Promise<FeatureParts>
+  readonly onServer: (peer: Peer, server: Server) => FeatureParts<Api> | Promise<FeatureParts<Api>>
   /** Creates the feature's parts on a client, where the feature sends its reads and writes to a server. */
-  onClient(peer: PeerParts, client: ClientParts): FeatureParts | Promise<FeatureParts>
+  readonly onClient: (peer: Peer, client: ServerCalls) => FeatureParts<Api> | Promise<FeatureParts<Api>>
 }
 
 /** What a feature adds to a running server or client. */
-export interface FeatureParts {
+export interface FeatureParts<Api extends keyof ClusterPeer = never> {
   /** The feature's operations. They become members of the `ClusterPeer` object that the HTTP APIs call. */
-  readonly api?: Partial<ClusterPeer>
+  readonly api: Pick<ClusterPeer, Api>
   /** Returns the feature's operations restricted to one owner. An owner cannot use operations that are omitted. */
   ofOwner?(owner: string): Partial<ClusterPeer>
   readonly hooks?: Partial<Hooks>
@@ -208,13 +213,4 @@ export interface ServerParts {
   readonly signal: AbortSignal
 }
 
-/** The parts with which a client reads from a server and sends writes to it. */
-export interface ServerCalls extends Pick<RemotePinsComponents, 'rpc' | 'link' | 'seen'> {
-  readonly pins: Pick<RemotePins, 'write'>
-}
-
-/** The parts that a client offers to a feature in addition to `PeerParts`. */
-export interface ClientParts extends ServerCalls {
-  /** Timeout for a write. It includes the time for a leader election. */
-  readonly writeTimeoutMs: number
-}
+export type { ServerCalls }

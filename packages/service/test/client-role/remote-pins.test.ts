@@ -4,7 +4,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { defaultPinOptions } from '@quorate/client/api'
 import { SessionClient } from '@quorate/raft'
-import { RemotePins, Seen } from '../../src/client-role/remote-pins.ts'
+import { RemotePins } from '../../src/client-role/remote-pins.ts'
+import { Seen, serverCalls } from '../../src/client-role/server-calls.ts'
 import { ServerLink } from '../../src/client-role/server-link.ts'
 import { WriteSession } from '../../src/cluster/consensus/write-session.ts'
 import type { RpcMethod } from '../../src/cluster/rpc/method.ts'
@@ -37,15 +38,15 @@ function setUp(answers: unknown[]) {
   let opened = 0
   const link = new ServerLink({ rpc: rpc.asPeerRpc, servers: () => ['a', 'b'], logger: silent, random: () => 0 })
   const pins = new RemotePins(
-    {
+    serverCalls({
       rpc: rpc.asPeerRpc,
       link,
       seen,
-      changes: new ChangeFeed(0),
+      writeTimeoutMs: 1_000,
       session: new WriteSession(new SessionClient()),
       openSession: async () => ++opened * 10
-    },
-    1_000
+    }),
+    new ChangeFeed(0)
   )
   return { rpc, pins, seen, writes, link }
 }

@@ -5,7 +5,6 @@
 
 import { errorMessage, retry, untilAborted } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import type { ServiceConfig } from '@quorate/config'
 import type { ClusterHealth, Member, PinRecordReader, Servers } from '@quorate/ports'
 import { SessionClient } from '@quorate/raft'
 import { clusterClock } from '@quorate/rules'
@@ -14,9 +13,10 @@ import { createFollowPins } from '../../client-role/follow-pins.ts'
 import { FollowedServices } from '../../client-role/followed-services.ts'
 import { remoteTokens } from '../../client-role/followed-tokens.ts'
 import { Follower } from '../../client-role/follower.ts'
-import { RemotePins, Seen } from '../../client-role/remote-pins.ts'
+import { relay } from '../../client-role/relay.ts'
+import { RemotePins } from '../../client-role/remote-pins.ts'
 import { remoteServers } from '../../client-role/remote-servers.ts'
-import { remoteTrash } from '../../client-role/remote-trash.ts'
+import { Seen, type ServerCalls, serverCalls } from '../../client-role/server-calls.ts'
 import { ServerConnections } from '../../client-role/server-connections.ts'
 import { ServerLink } from '../../client-role/server-link.ts'
 import type { ClientBootstrap } from '../../cluster/bootstrap/client.ts'
@@ -28,6 +28,7 @@ import { MetricStore } from '../../cluster/monitor/metric-store.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { OpenFeatures } from '../../features/feature.ts'
 import { writeFoundingId } from '../../node/data-folder/founding-file.ts'
+import { TRASH_IS_OFF } from '../../state/feature-levels.ts'
 import { ChangeFeed } from '../../state/pins/change-feed.ts'
 import type { OpenNode } from '../open-node.ts'
 import type { RoleParts } from '../role.ts'
@@ -75,8 +76,9 @@ export async function openClientParts(
   const { members, servers, link, onMembers } = await followMembers(init, ipfs, parts)
   const seen = new Seen()
   const changes = new ChangeFeed(0)
-  const pins = await openPins(init, { link, seen, changes })
-  const managed = remoteServers(link, writeTimeoutMs(config))
+  const calls = await openCalls(init, link, seen)
+  const pins = new RemotePins(calls, changes)
+  const managed = remoteServers(calls)
   answerMembership(init, members)
 
   const report: ClusterHealth['report'] = (metric, options = {}) =>
@@ -85,7 +87,7 @@ export async function openClientParts(
   const leader = (): PeerIdString | undefined => seen.leader
   let wasRemoved = false
   let hasStarted = false
-  const tokens = remoteTokens(link, pins, () => storingIn(network, network.id) !== undefined)
+  const tokens = remoteTokens(calls, pins, () => storingIn(network, network.id) !== undefined)
   const notReady = (): string | undefined => (hasStarted ? undefined : 'this peer is not ready yet: it is starting')
   const follower = new Follower({
     receivers: () => features.all.flatMap(({ receiver }) => receiver ?? []),
@@ -109,7 +111,7 @@ export async function openClientParts(
       servers: managed,
       isRemoved: () => wasRemoved,
       pins,
-      trash: remoteTrash({ link, seen }),
+      trash: { ...relay(rpcMethods.trash, calls, { ifUnknown: TRASH_IS_OFF }), lookUp: pins.lookUp },
       ownPins: holdsPins ? pins.own() : noPins,
       holdsPins,
       monitor: new MetricStore({ members: () => members.ids() }),
@@ -125,7 +127,7 @@ export async function openClientParts(
             () => []
           )
         ),
-      mover: managed.rebalance
+      mover: relay(rpcMethods.placement, calls).rebalance
     },
     api: {
       servicesOf: services.valueOf,
@@ -135,8 +137,7 @@ export async function openClientParts(
       notReady,
       refusal: notReady
     },
-    openFeature: (feature, peer) =>
-      feature.onClient(peer, { rpc, link, seen, pins, writeTimeoutMs: writeTimeoutMs(config) }),
+    openFeature: (feature, peer) => feature.onClient(peer, calls),
     raft: undefined,
     serverIds: servers,
     connect() {
@@ -145,7 +146,7 @@ export async function openClientParts(
       if (config.cluster.role !== 'storing') parts.use(watchClocks(init, members, managed))
       follower.start()
       parts.defer(() => follower.stop())
-      parts.defer(keepSettingKnown(members, follower, pins, { id: network.id, holdsPins }))
+      parts.defer(keepSettingKnown(members, follower, calls, { id: network.id, holdsPins }))
     },
     async start() {
       hasStarted = true
@@ -169,8 +170,6 @@ const watchClocks = ({ network }: ClientInit, members: ClientMembers, servers: S
     connected: () => network.connected(),
     ask: { all: (options) => servers.status(options) }
   })
-
-const writeTimeoutMs = ({ consensus }: ServiceConfig): number => consensus.raft.waitForLeaderTimeoutMs + WRITE_MARGIN_MS
 
 /**
  * Keeps track of the members, and stays connected to the servers. Servers are known from the previous run and from
@@ -217,16 +216,17 @@ async function followMembers(init: ClientInit, ipfs: IpfsNode, parts: AsyncDispo
 }
 
 /**
- * Returns the object that reads and changes pins through a server. If this peer is not a member yet, it first joins the
+ * Returns the object that reads and writes through a server. If this peer is not a member yet, it first joins the
  * cluster as a client.
  */
-async function openPins(
+async function openCalls(
   { config, network, clusterId, joined, logger, signal }: ClientInit,
-  { link, seen, changes }: { readonly link: ServerLink; readonly seen: Seen; readonly changes: ChangeFeed }
-): Promise<RemotePins> {
+  link: ServerLink,
+  seen: Seen
+): Promise<ServerCalls> {
   const { libp2p, rpc, sessions } = network
   const { peername, datacenter, pinContent: holdsPins } = config.cluster
-  const timeoutMs = writeTimeoutMs(config)
+  const timeoutMs = config.consensus.raft.waitForLeaderTimeoutMs + WRITE_MARGIN_MS
   const onlyStores = config.cluster.role === 'storing'
   const join = async (server: PeerIdString, returns: boolean, signal: AbortSignal): Promise<number> => {
     const addresses = libp2p.getMultiaddrs().map(String)
@@ -250,7 +250,7 @@ async function openPins(
     logger('cluster').info({ clusterId }, 'joined the cluster as a client')
   }
   const openSession = (server: PeerIdString, signal: AbortSignal): Promise<number> => join(server, true, signal)
-  return new RemotePins({ rpc, link, seen, changes, session: new WriteSession(numbers), openSession }, timeoutMs)
+  return serverCalls({ rpc, link, seen, session: new WriteSession(numbers), openSession, writeTimeoutMs: timeoutMs })
 }
 
 /**
@@ -262,7 +262,7 @@ async function openPins(
 function keepSettingKnown(
   members: ClientMembers,
   follower: Follower,
-  pins: RemotePins,
+  calls: ServerCalls,
   { id, holdsPins }: Pick<Member, 'id' | 'holdsPins'>
 ): () => void {
   const stopping = new AbortController()
@@ -271,7 +271,7 @@ function keepSettingKnown(
     await follower.connected()
     const known = members.list().find((member) => member.id === id)
     if (known?.holdsPins === holdsPins) return
-    await retry(() => pins.joinAgain({ signal }), { firstPauseMs: REJOIN_PAUSE_MS, signal })
+    await retry(() => calls.joinAgain({ signal }), { firstPauseMs: REJOIN_PAUSE_MS, signal })
   }
   // The promise rejects only when the client stops.
   tell().catch(() => undefined)

@@ -73,7 +73,7 @@ export function connectCopyCalls(parts: CopyCallsComponents): AllCopyCalls {
     states: await checkContent(connector, roots, { signal })
   }))
   if (trashPages !== undefined)
-    rpc.handleStream(rpcMethods.trash.kept, (_request, { signal }) => keptRoots(parts, { signal }), 0)
+    rpc.handleStream(rpcMethods.pins.kept, (_request, { signal }) => keptRoots(parts, { signal }), 0)
   return {
     checkAt: (peer, request, options) =>
       peer === id ? check(id, request, options) : rpc.call(peer, rpcMethods.tracker.check, request, options),
@@ -119,7 +119,7 @@ async function* keptRoots(parts: CopyCallsComponents, options: AbortOptions): As
   for (const { id, role, status } of members.list()) {
     if (role !== 'server' || status !== 'alive') continue
     try {
-      return yield* rpc.stream(id, rpcMethods.trash.kept, null, { ...options, timeoutMs: TRASH_SILENCE_MS })
+      return yield* rpc.stream(id, rpcMethods.pins.kept, null, { ...options, timeoutMs: TRASH_SILENCE_MS })
     } catch (error) {
       if (errorCode(error) !== 'forbidden') failure = error
     }

@@ -2,13 +2,14 @@
 
 import type { PeerIdString } from '@quorate/client/api'
 import { savedServicesOf } from '@quorate/discovery'
-import type { ClusterPeer, RefusedUpload } from '@quorate/ports'
+import type { RefusedUpload } from '@quorate/ports'
 import { createClusterPeer } from '../../api/operations/cluster-peer.ts'
 import type { Workers } from '../../api/operations/workers.ts'
 import { PeerDirectory } from '../../cluster/members/peer-directory.ts'
 import { createPeerHealth } from '../../cluster/monitor/health.ts'
 import { Copies } from '../../content/upload/copies.ts'
 import type { PeerParts } from '../../features/feature.ts'
+import type { FeatureApi } from '../../features/index.ts'
 import { HandOver } from '../../pins/placement/hand-over.ts'
 import { createChecks } from './checks.ts'
 import {
@@ -84,7 +85,7 @@ export function createCore(
     ...shared,
     ...core,
     // `createPeer` adds the operations of the features.
-    api: core.api as ClusterPeer,
+    api: core.api as typeof core.api & FeatureApi,
     features,
     config,
     id,

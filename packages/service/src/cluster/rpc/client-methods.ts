@@ -3,14 +3,28 @@
  * table in `methods.ts`.
  */
 
-import { maxTrashCids, rebalanceSteps } from '@quorate/client/api'
+import { pinClaimsCodec, rebalanceSteps } from '@quorate/client/api'
 import * as z from 'zod'
+import {
+  after,
+  by,
+  entry,
+  index,
+  json,
+  last,
+  optional,
+  pin,
+  restored,
+  SLOW,
+  selection,
+  TRASH_LIST,
+  token
+} from './codings.ts'
 import { stream, unary } from './method.ts'
+import { pages, rows, value } from './relayed.ts'
 import {
   cid,
-  contentState,
   count,
-  encoded,
   followed,
   MAX_PINS_AT_ONCE,
   nothing,
@@ -24,22 +38,25 @@ import {
   stamp,
   statedOptions,
   storingCopies,
-  tokenRecord,
   warnings
 } from './schemas.ts'
 
 /**
- * The highest log index that the client has seen. The server waits until it has applied that index, so that a client
- * never reads an older state.
+ * How long a rebalance may run without reporting progress. It starts with garbage collection, for which the IPFS nodes
+ * first read every pin.
  */
-const after = count
+const REBALANCE = { timeoutMs: 60 * 60 * 1_000, isLive: true }
 
-const asker = z.string().optional()
-const writtenPin = z.object({ pin: pinRecord, index: count })
-const trashRequest = z.object({
-  selection: z.object({ cids: z.array(cid).max(maxTrashCids), sinceMs: count.optional(), by: z.string().optional() }),
-  after
-})
+const peer = peerId
+const writtenPin = z.object({ pin: pinRecord, index })
+const rebalanceProgress = {
+  step: z.enum(rebalanceSteps),
+  movedPins: z.number(),
+  movedBytes: z.number(),
+  keptCopies: z.number(),
+  disks: z.array(z.object({ peer, usedBytes: z.number(), totalBytes: z.number() }))
+}
+const admission = { peer: peer.optional(), storing: storingCopies.optional() }
 
 export const clientMethods = {
   /** Calls with which clients read and change the pinset (`client-role/remote-pins.ts`). */
@@ -119,11 +136,9 @@ export const clientMethods = {
     pin: unary(
       'Pins.pin',
       'member',
-      { cid, options: pinOptions, stamp, again: z.boolean(), after, replaces: cid.optional(), by: asker },
+      { cid, options: pinOptions, stamp, again: z.boolean(), after, replaces: cid.optional(), by },
       writtenPin.extend({ hasReplaced: z.boolean().optional(), warnings })
     ),
-    /** Returns the claims on a CID, encoded as JSON by `pinClaimsCodec`. */
-    claims: unary('Pins.claims', 'member', { cid, after }, { json: z.string() }),
     /**
      * Pins several CIDs with a single command in the log. For each refused request, the response has its position and
      * the reason. `isUpload` means that the claims belong to an upload.
@@ -145,64 +160,42 @@ export const clientMethods = {
         index: count
       }
     ),
-    unpin: unary(
-      'Pins.unpin',
-      'member',
-      { cid, stamp, after, by: z.string().optional(), isUpload: z.boolean().optional() },
-      writtenPin
-    ),
-    /** Protects a pin against removal, or removes the protection. */
-    protect: unary('Pins.protect', 'member', { cid, protected: z.boolean(), stamp, after }, writtenPin)
-  },
-  /**
-   * Calls with which clients access the trash of removed pins (`client-role/remote-trash.ts`). Entries are encoded as
-   * in `state/pins/removed-pin.ts`.
-   */
-  trash: {
-    /** Lists entries of the trash. If `last` is set, the list starts after the entry with that ID. */
-    list: stream('Trash.list', 'member', trashRequest.extend({ last: z.string().optional() }), encoded),
-    restore: stream('Trash.restore', 'member', trashRequest, {
-      cid,
-      name: z.string(),
-      content: contentState,
-      hadExpired: z.boolean(),
-      error: z.string(),
-      index: count
-    }),
-    purge: stream('Trash.purge', 'member', trashRequest, encoded),
+    unpin: unary('Pins.unpin', 'member', { cid, stamp, after, by, isUpload: z.boolean().optional() }, writtenPin),
     /**
      * Lists the roots of the trash entries whose content is still kept. This includes shards, and roots that were
      * pinned again.
      */
     kept: stream('Trash.kept', 'member', nothing, roots)
   },
-  /** Calls with which clients run the operations of the `Servers` interface. */
+  claims: {
+    claims: value('Pins.claims', 'read the claims', [{ cid }], { after }, { json: json(pinClaimsCodec) }),
+    protect: value('Pins.protect', 'protect', [{ cid }, { protected: z.boolean() }], { stamp, after }, { pin, index })
+  },
+  /** `TrashApi` */
+  trash: {
+    list: pages('Trash.list', 'list the removed pins', [{ selection }], { last, after }, entry, TRASH_LIST),
+    restore: pages('Trash.restore', 'restore pins', [{ selection }], { after }, restored, SLOW),
+    purge: pages('Trash.purge', 'purge removed pins', [{ selection }], { after }, entry, SLOW)
+  },
+  /** `Servers` */
   servers: {
-    add: unary('Servers.add', 'member', { peer: peerId }, nothing),
-    /**
-     * Allows a peer to join an invitation-only cluster. With `storing`, the call also makes the cluster invitation-only
-     * if it is not yet.
-     */
-    admit: unary('Servers.admit', 'member', { peer: peerId.optional(), storing: storingCopies.optional() }, nothing),
-    remove: unary('Servers.remove', 'member', { peer: peerId }, nothing),
-    drain: unary('Servers.drain', 'member', { peer: peerId, draining: z.boolean() }, nothing),
-    transfer: unary('Servers.transfer', 'member', { to: peerId.optional() }, { leader: peerId }),
-    status: stream('Servers.status', 'member', nothing, raftPeer),
-    /** Moves pins from full disks to emptier ones. */
-    rebalance: stream('Servers.rebalance', 'member', nothing, {
-      step: z.enum(rebalanceSteps),
-      movedPins: z.number(),
-      movedBytes: z.number(),
-      keptCopies: z.number(),
-      disks: z.array(z.object({ peer: peerId, usedBytes: z.number(), totalBytes: z.number() }))
-    })
+    add: value('Servers.add', 'add a peer', [{ peer }], {}, nothing),
+    admit: value('Servers.admit', 'admit a peer', [admission], {}, nothing),
+    remove: value('Servers.remove', 'remove a peer', [{ peer }], {}, nothing),
+    drain: value('Servers.drain', 'drain a peer', [{ peer }, { draining: z.boolean() }], {}, nothing),
+    transfer: value('Servers.transfer', 'hand leadership over', [{ to: peer.optional() }], {}, { leader: peer }),
+    status: rows('Servers.status', 'read the status of the servers', [], {}, raftPeer, { timeoutMs: 10_000 })
+  },
+  placement: {
+    /** If the server fails, the next server starts a new rebalance from the current disk usage. */
+    rebalance: rows('Servers.rebalance', 'move pins', [], {}, rebalanceProgress, REBALANCE)
   },
   /** Calls with which clients manage access tokens. */
   tokens: {
-    create: unary('Tokens.create', 'member', { record: tokenRecord }, nothing),
+    create: value('Tokens.create', 'create a token', [{ record: token }], {}, nothing),
     /** Creates a token whose record servers up to release 0.9.0 cannot read. Those servers refuse this method. */
-    createLimited: unary('Tokens.createLimited', 'member', { record: tokenRecord }, nothing),
-    spend: unary('Tokens.spend', 'member', { text: z.string().max(128) }, { record: tokenRecord.optional() }),
-    revoke: unary('Tokens.revoke', 'member', { id: z.string().max(64) }, nothing)
+    createLimited: value('Tokens.createLimited', 'create a token', [{ record: token }], {}, nothing),
+    spend: value('Tokens.spend', 'use an upload URL', [{ text: z.string().max(128) }], {}, { record: optional(token) }),
+    revoke: value('Tokens.revoke', 'revoke a token', [{ id: z.string().max(64) }], {}, nothing)
   }
 } as const

@@ -28,8 +28,8 @@ export interface RpcMethod<
 }
 
 /** Either a schema, or the field schemas of an object, which are wrapped in `z.object`. */
-type Payload = z.ZodType | z.ZodRawShape
-type SchemaOf<P extends Payload> = P extends z.ZodType ? P : P extends z.ZodRawShape ? z.ZodObject<P> : never
+export type Payload = z.ZodType | z.ZodRawShape
+export type SchemaOf<P extends Payload> = P extends z.ZodType ? P : P extends z.ZodRawShape ? z.ZodObject<P> : never
 
 const schemaOf = <P extends Payload>(payload: P): SchemaOf<P> =>
   (payload instanceof z.ZodType ? payload : z.object(payload)) as SchemaOf<P>

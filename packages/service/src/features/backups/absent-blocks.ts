@@ -14,10 +14,10 @@ import { readSavedDenials } from '../takedown/index.ts'
  */
 export async function restoreLine(
   { backupState, blocks }: { readonly backupState: BackupState; readonly blocks: BlockReader },
-  ...[json, isPartial, signal]: Parameters<BackupState['restoreSeries']>
+  ...[json, isPartial, { signal }]: Parameters<BackupState['restoreSeries']>
 ): Promise<readonly string[]> {
   const line: unknown = orUndefined(() => JSON.parse(json))
-  if (!isDenialsLine(line)) return await backupState.restoreSeries(json, isPartial, signal)
+  if (!isDenialsLine(line)) return await backupState.restoreSeries(json, isPartial, { signal })
   const denials = readSavedDenials(line)
   const erased = denials.flatMap(({ cid, erased }) => (erased ? parseCid(cid) : []))
   const absent = new Set<string>()
@@ -26,7 +26,7 @@ export async function restoreLine(
   const notes: string[] = []
   for (const part of linesOfDenials(denials)) {
     const cids = readSavedDenials(part).flatMap(({ cid }) => (absent.has(cid) ? cid : []))
-    notes.push(...(await backupState.restoreSeries(JSON.stringify({ ...part, absent: cids }), isPartial, signal)))
+    notes.push(...(await backupState.restoreSeries(JSON.stringify({ ...part, absent: cids }), isPartial, { signal })))
   }
   return notes
 }

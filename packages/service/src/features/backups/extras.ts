@@ -60,7 +60,7 @@ export class Extras {
   }
 
   async tokens(signal: AbortSignal): Promise<unknown> {
-    const tokens = (await this.#parts.backupState.tokens(signal))
+    const tokens = (await this.#parts.backupState.tokens({ signal }))
       .toSorted((a, b) => (a.id < b.id ? -1 : 1))
       .map((token) => ({
         ...JSON.parse(encodeJson(accessTokenCodec.encode(token))),
@@ -76,7 +76,7 @@ export class Extras {
     const outcomes = new Map<StoredToken, Awaited<ReturnType<BackupState['restoreToken']>>>()
     const valid = tokens.filter(({ expireAtMs = Number.POSITIVE_INFINITY }) => expireAtMs > clusterClock.now())
     await each(valid, TOKENS_AT_ONCE, async (token) => {
-      outcomes.set(token, await this.#parts.backupState.restoreToken(token, signal))
+      outcomes.set(token, await this.#parts.backupState.restoreToken(token, { signal }))
     })
     for (const token of tokens) {
       const name = `${token.id} ${JSON.stringify(token.name)}`

@@ -5,9 +5,10 @@
  */
 
 import type { BackupState, RefusedUpload } from '@quorate/ports'
-import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
-import { backupMethods } from './calls.ts'
+import type { Feature, FeatureParts } from '../feature.ts'
+import { backupCalls, backupMethods } from './calls.ts'
 import { LocalBackupState } from './local-state.ts'
+import type { Peer, Server } from './needs.ts'
 import { backupOperations } from './operations.ts'
 import { answerBackupState, remoteBackupState } from './remote-state.ts'
 import { backupRoutes } from './routes.ts'
@@ -16,8 +17,10 @@ import { openSchedule } from './scheduled/on-server.ts'
 // Used by `quorate-service state export`.
 export { readLine } from './saved-pins.ts'
 
-export const backups: Feature = {
-  calls: [backupMethods],
+type Api = 'backup'
+
+export const backups = {
+  calls: [backupCalls, backupMethods],
   routes: backupRoutes,
   async onServer(peer, server) {
     const state = new LocalBackupState(server, peer.clusterId)
@@ -31,14 +34,14 @@ export const backups: Feature = {
       }
     }
   },
-  onClient(peer, { rpc, link, writeTimeoutMs }) {
+  onClient(peer, client) {
     if (peer.config.backup !== undefined)
       peer.loggerFor('backup').warn('the section backup has no effect here: only servers make backups')
-    return onEveryPeer(peer, remoteBackupState(rpc, link, writeTimeoutMs))
+    return onEveryPeer(peer, remoteBackupState(client))
   }
-}
+} satisfies Feature<Api, Peer, Server>
 
-function onEveryPeer(peer: PeerParts, backupState: BackupState): FeatureParts {
+function onEveryPeer(peer: Peer, backupState: BackupState): FeatureParts<Api> {
   const onRefused = (refusal: RefusedUpload): unknown => peer.features.hooks.onRefused(refusal)
   return { api: { backup: backupOperations({ ...peer, backupState, onRefused }, peer.id) } }
 }

@@ -4,7 +4,7 @@
  */
 
 import { createHash } from 'node:crypto'
-import { asError, orUndefined, threadTurns } from '@quorate/base'
+import { type AbortOptions, asError, orUndefined, threadTurns } from '@quorate/base'
 import { ApiError, type CidString, checkPin, InvalidPinError, isDenialsLine, type Pin } from '@quorate/client/api'
 import type { BackupState, Pins, PinsetRecords, SavedClaim, StoredToken } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
@@ -70,7 +70,7 @@ export class LocalBackupState implements BackupState {
     this.#cluster = cluster
   }
 
-  async pinset(signal: AbortSignal): Promise<PinsetRecords> {
+  async pinset({ signal }: Required<AbortOptions>): Promise<PinsetRecords> {
     await this.#parts.pins.refresh('linearizable', { signal })
     const view = await this.#parts.state.view()
     let closing: Promise<void> | undefined
@@ -86,7 +86,7 @@ export class LocalBackupState implements BackupState {
     }
   }
 
-  async pins(cids: readonly CidString[], signal: AbortSignal): Promise<readonly (Pin | undefined)[]> {
+  async pins(cids: readonly CidString[], { signal }: Required<AbortOptions>): Promise<readonly (Pin | undefined)[]> {
     const { consensus, mayImport, pins } = this.#parts
     const renews = cids.length > 0 && (await mayImport({ signal }))
     await pins.refresh('linearizable', { signal })
@@ -111,7 +111,7 @@ export class LocalBackupState implements BackupState {
     return found
   }
 
-  async restorePins(pins: readonly Pin[], signal: AbortSignal): ReturnType<BackupState['restorePins']> {
+  async restorePins(pins: readonly Pin[], { signal }: Required<AbortOptions>): ReturnType<BackupState['restorePins']> {
     const { consensus, state } = this.#parts
     const cids = pins.map(({ cid }) => cid)
     const renews = await this.#parts.mayImport({ signal })
@@ -158,22 +158,28 @@ export class LocalBackupState implements BackupState {
     )
   }
 
-  async claimed(asked: Parameters<BackupState['claimed']>[0], signal: AbortSignal): ReturnType<BackupState['claimed']> {
+  async claimed(
+    asked: Parameters<BackupState['claimed']>[0],
+    { signal }: Required<AbortOptions>
+  ): ReturnType<BackupState['claimed']> {
     await this.#parts.pins.refresh('linearizable', { signal })
     return await findClaimed(this.#parts, asked)
   }
 
-  async restoreClaims(claims: readonly SavedClaim[], signal: AbortSignal): ReturnType<BackupState['restoreClaims']> {
+  async restoreClaims(
+    claims: readonly SavedClaim[],
+    { signal }: Required<AbortOptions>
+  ): ReturnType<BackupState['restoreClaims']> {
     await this.#parts.pins.refresh('linearizable', { signal })
     return await restoreClaims(this.#parts, claims, { signal })
   }
 
-  async *owners(signal: AbortSignal): AsyncGenerator<string> {
+  async *owners({ signal }: Required<AbortOptions>): AsyncGenerator<string> {
     await this.#parts.pins.refresh('linearizable', { signal })
     yield* saveOwners(this.#parts, { signal })
   }
 
-  async restoreOwners(json: string, signal: AbortSignal): Promise<readonly string[]> {
+  async restoreOwners(json: string, { signal }: Required<AbortOptions>): Promise<readonly string[]> {
     await this.#parts.pins.refresh('linearizable', { signal })
     return await restoreOwners(this.#parts, json, { signal })
   }
@@ -198,7 +204,7 @@ export class LocalBackupState implements BackupState {
     return { ...saved, allocations }
   }
 
-  async tokens(signal: AbortSignal): Promise<readonly StoredToken[]> {
+  async tokens({ signal }: Required<AbortOptions>): Promise<readonly StoredToken[]> {
     const { pins, raft, state } = this.#parts
     await pins.refresh('linearizable', { signal })
     // Below this feature level, the cluster does not remember revocations. A token that is revoked after the backup
@@ -216,17 +222,21 @@ export class LocalBackupState implements BackupState {
     ]
   }
 
-  restoreToken(token: StoredToken, signal: AbortSignal): ReturnType<BackupState['restoreToken']> {
+  restoreToken(token: StoredToken, { signal }: Required<AbortOptions>): ReturnType<BackupState['restoreToken']> {
     return this.#parts.consensus.restoreToken(token, { signal })
   }
 
-  async *series(signal: AbortSignal): AsyncGenerator<string> {
+  async *series({ signal }: Required<AbortOptions>): AsyncGenerator<string> {
     await this.#parts.pins.refresh('linearizable', { signal })
     yield* saveSeries(this.#parts)
     yield* saveDenials(this.#parts)
   }
 
-  async restoreSeries(json: string, isPartial: boolean, signal: AbortSignal): Promise<readonly string[]> {
+  async restoreSeries(
+    json: string,
+    isPartial: boolean,
+    { signal }: Required<AbortOptions>
+  ): Promise<readonly string[]> {
     const line = orUndefined(() => JSON.parse(json))
     if (!isDenialsLine(line)) return await restoreSeries(this.#parts, json, isPartial, { signal })
     await this.#parts.pins.refresh('linearizable', { signal })

@@ -38,7 +38,7 @@ export function backupOperations(components: BackupOperationsComponents, self: P
   let restoreCount = 0
   return {
     async pinset(signal) {
-      const { records, ...rest } = await backupState.pinset(signal)
+      const { records, ...rest } = await backupState.pinset({ signal })
       async function* lines(): AsyncGenerator<readonly string[]> {
         for await (const page of threadTurns.pace(records())) yield page.map(lineOf)
       }
@@ -76,15 +76,15 @@ export function backupOperations(components: BackupOperationsComponents, self: P
       refuseIfReadOnly()
       return await extras[kind === 'tokens' ? 'restoreTokens' : 'restoreServices'](value, signal)
     },
-    owners: (signal) => backupState.owners(signal),
-    async restoreOwners(json, signal) {
+    owners: ({ signal }) => backupState.owners({ signal }),
+    async restoreOwners(json, { signal }) {
       refuseIfReadOnly()
-      return await backupState.restoreOwners(json, signal)
+      return await backupState.restoreOwners(json, { signal })
     },
-    series: (signal) => backupState.series(signal),
-    async restoreSeries(json, isPartial, signal) {
+    series: ({ signal }) => backupState.series({ signal }),
+    async restoreSeries(json, isPartial, { signal }) {
       refuseIfReadOnly()
-      return await restoreLine(components, json, isPartial, signal)
+      return await restoreLine(components, json, isPartial, { signal })
     }
   }
 }

@@ -56,7 +56,7 @@ export function backupRoutes(server: RouteServer, { peer, denyList }: RestApiCom
    * that only looks complete.
    */
   async function refuseIfOwners(sender: Sender | undefined, signal: AbortSignal): Promise<void> {
-    if (!isOwnAdmin(sender)) for await (const _owner of peer.backup.owners(signal)) throw ownersRefusal(sender)
+    if (!isOwnAdmin(sender)) for await (const _owner of peer.backup.owners({ signal })) throw ownersRefusal(sender)
   }
 
   server.object(routes.backupNames, ({ sender, signal }) => {
@@ -126,20 +126,20 @@ export function backupRoutes(server: RouteServer, { peer, denyList }: RestApiCom
   })
 
   server.stream(routes.backupOwners, async function* ({ sender, signal }) {
-    for await (const json of peer.backup.owners(signal)) {
+    for await (const json of peer.backup.owners({ signal })) {
       if (!isOwnAdmin(sender)) throw ownersRefusal(sender)
       yield JSON.parse(json)
     }
   })
   server.object(routes.backupRestoreOwners, ({ body, signal }) =>
-    peer.backup.restoreOwners(JSON.stringify(body ?? null), signal)
+    peer.backup.restoreOwners(JSON.stringify(body ?? null), { signal })
   )
   server.stream(routes.backupSeries, async function* ({ sender, signal }) {
     await refuseIfOwners(sender, signal)
-    for await (const json of peer.backup.series(signal)) yield JSON.parse(json)
+    for await (const json of peer.backup.series({ signal })) yield JSON.parse(json)
   })
   server.object(routes.backupRestoreSeries, ({ query, body, signal }) =>
-    peer.backup.restoreSeries(JSON.stringify(body ?? null), query.isPartial, signal)
+    peer.backup.restoreSeries(JSON.stringify(body ?? null), query.isPartial, { signal })
   )
   server.object(routes.backupExtra, ({ params, signal }) => peer.backup.extra(params.kind, signal))
   server.object(routes.backupRestoreExtra, ({ params, body, signal }) =>

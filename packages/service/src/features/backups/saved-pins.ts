@@ -70,9 +70,9 @@ export const findSaved = (
     (some) =>
       state.pins(
         some.map(({ cid }) => cid),
-        signal
+        { signal }
       ),
-    (some) => state.claimed(some, signal)
+    (some) => state.claimed(some, { signal })
   )
 
 /** Commits saved pins, each as a claim of its owner or of the operators. The results are in the order of the pins. */
@@ -86,11 +86,11 @@ export const commitSaved = (
     (some) =>
       state.restorePins(
         some.map(({ pin }) => pin),
-        signal
+        { signal }
       ),
     (some) =>
       state.restoreClaims(
         some.map(({ owner, pin, bytes = 0 }) => ({ owner, pin, bytes })),
-        signal
+        { signal }
       )
   )

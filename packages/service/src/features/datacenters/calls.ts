@@ -2,13 +2,16 @@
 
 import { mirrorDecisions } from '@quorate/client/api'
 import * as z from 'zod'
-import { unary } from '../../cluster/rpc/method.ts'
+import { value } from '../../cluster/rpc/relayed.ts'
 import { founding, nothing } from '../../cluster/rpc/schemas.ts'
+
+const identity = { clusterId: z.string(), founding: founding.unwrap().exactOptional() }
+const [from, decision] = [z.string().max(1024), z.enum(mirrorDecisions)]
 
 /**
  * The remote form of `MirrorsApi`. A client calls a server, and a server forwards an operator's decision to the leader.
  */
 export const mirrorMethods = {
-  identity: unary('Mirrors.identity', 'member', nothing, { clusterId: z.string(), founding }),
-  decide: unary('Mirrors.decide', 'member', { from: z.string().max(1024), decision: z.enum(mirrorDecisions) }, nothing)
+  identity: value('Mirrors.identity', 'read the IDs of the cluster', [], {}, identity),
+  decide: value('Mirrors.decide', 'keep or release the copies', [{ from }, { decision }], {}, nothing)
 } as const

@@ -5,12 +5,13 @@
  */
 
 import type { MirrorsApi } from '@quorate/ports'
-import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
+import { relay } from '../../client-role/relay.ts'
+import type { Feature, FeatureParts } from '../feature.ts'
 import { mirrorMethods } from './calls.ts'
 import { Mirrors } from './mirrors/mirrors.ts'
 import { createMirrorsApi } from './mirrors/mirrors-api.ts'
 import { mirrorProblems } from './mirrors/mirrors-metric.ts'
-import { remoteMirrors } from './mirrors/remote-mirrors.ts'
+import type { Peer, Server } from './needs.ts'
 import { roleOfDatacenter } from './policy.ts'
 import { RemoteIpfsNodes } from './remote-ipfs-nodes.ts'
 import { mirrorRoutes } from './routes.ts'
@@ -22,7 +23,9 @@ export { sharedSecretProblem } from './shared-secret.ts'
 // `agent/` creates the link, because a node joins the wide-area pool before it has a role.
 export { WideAreaLink } from './wide-area-link.ts'
 
-export const datacenters: Feature = {
+type Api = 'mirrors'
+
+export const datacenters = {
   calls: [mirrorMethods],
   routes: mirrorRoutes,
   onServer(peer, server) {
@@ -43,10 +46,11 @@ export const datacenters: Feature = {
       stop: () => remoteNodes.stop()
     }
   },
-  onClient: (peer, { link }) => onEveryPeer(peer, remoteMirrors(link))
-}
+  onClient: (peer, client) =>
+    onEveryPeer(peer, relay(mirrorMethods, client, { ifOff: 'the servers run an older version: upgrade them first' }))
+} satisfies Feature<Api, Peer, Server>
 
-const onEveryPeer = ({ refuseIfReadOnly }: PeerParts, mirrors: MirrorsApi): FeatureParts => ({
+const onEveryPeer = ({ refuseIfReadOnly }: Peer, mirrors: MirrorsApi): FeatureParts<Api> => ({
   api: {
     mirrors: {
       identity: (call) => mirrors.identity(call),

@@ -5,8 +5,11 @@
 
 import { syncLimits } from '@quorate/client/api'
 import * as z from 'zod'
+import { after, index } from '../../cluster/rpc/codings.ts'
 import { stream, unary } from '../../cluster/rpc/method.ts'
+import { list, value } from '../../cluster/rpc/relayed.ts'
 import { cid, count, encoded, nothing, peerId } from '../../cluster/rpc/schemas.ts'
+import { RETENTION_IS_OFF, ROLLBACKS_ARE_OFF } from '../../state/feature-levels.ts'
 import { MAX_PURGED_BYTES } from '../../state/trees/stored-tree.ts'
 import { MAX_CHANGE_LENGTH, verdict } from './change.ts'
 
@@ -50,17 +53,29 @@ const leftOut = z.object({ root: cid, outer: cid.optional(), timestampMs: count,
 /** An older version of a tree, and the list of the tree's purged files. */
 export type LeftOutRequest = z.infer<typeof leftOut>
 
+/** The reads of `TreeLink`. */
+export const treeReads = {
+  read: value('Trees.read', 'read a tree', [{ tree }, { isLinearizable: z.boolean() }], { after }, { record, index }),
+  list: list('Trees.list', 'list the trees', [], { after }, record),
+  plan: value('Trees.plan', 'choose holders', [{ tree }], { after }, placement),
+  purged: value('Trees.purged', 'read a tree', [{ tree }], { after }, { purged }, { ifOff: ROLLBACKS_ARE_OFF })
+}
+
+const keepMs = count.max(1e13).optional()
+
+/** The writes of `TreeLink` that are safe to repeat. */
+export const treeWrites = {
+  claim: value('Trees.claim', 'keep an upload', [{ claim }], { after }, { placement, index }),
+  release: value('Trees.release', 'release an upload', [{ tree }, { cid }], { after }, nothing),
+  keep: value('Trees.keep', 'set a retention period', [{ tree }, { keepMs }], { after }, nothing, {
+    ifOff: RETENTION_IS_OFF
+  })
+}
+
 export const treeMethods = {
-  read: unary('Trees.read', 'member', { tree, isLinearizable: z.boolean(), after: count }, { record, index: count }),
-  list: stream('Trees.list', 'member', { after: count }, record),
-  plan: unary('Trees.plan', 'member', { tree, after: count }, placement),
-  claim: unary('Trees.claim', 'member', { claim, after: count }, { placement, index: count }),
-  release: unary('Trees.release', 'member', { tree, cid, after: count }, nothing),
-  keep: unary('Trees.keep', 'member', { tree, keepMs: count.max(1e13).optional(), after: count }, nothing),
   /** Holders answer these two in `lost-files.ts`. `files` is JSON, for the reason given in `change.ts`. */
   incomplete: unary('Trees.incomplete', 'member', { root: cid, outer: cid.optional() }, { files: z.string() }),
   lacking: unary('Trees.lacking', 'member', { blocks }, { blocks }),
-  purged: unary('Trees.purged', 'member', { tree, after: count }, { purged }),
   /** Every peer answers these two in `rollback.ts`. */
   versions: stream('Trees.versions', 'member', nothing, { lineage: z.string().max(64), cid, timestampMs: count }),
   leftOut: unary('Trees.leftOut', 'member', leftOut, { files: z.string() }),

@@ -9,9 +9,9 @@
  */
 
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
-import type { Feature, FeatureParts, PeerParts, ServerParts } from '../feature.ts'
+import type { Feature, FeatureParts } from '../feature.ts'
 import { refuseExcess } from '../owners/index.ts'
-import { treeMethods } from './calls.ts'
+import { treeMethods, treeReads, treeWrites } from './calls.ts'
 import { broughtBy } from './change.ts'
 import { awaitMinimum, sendVersion } from './copies.ts'
 import { openDraft } from './draft.ts'
@@ -19,6 +19,7 @@ import { TreeHolders } from './holders.ts'
 import type { TreeLink } from './link.ts'
 import { LocalTrees } from './local-trees.ts'
 import { answerSearches } from './lost-files.ts'
+import type { Peer, Server } from './needs.ts'
 import { withPurged } from './purged-files.ts'
 import { TreeQueue } from './queue.ts'
 import { remoteTrees } from './remote-trees.ts'
@@ -32,8 +33,10 @@ import { Upkeep } from './upkeep.ts'
 // Used by the takedown feature.
 export { forkRemoved, removedRootOf } from './removed-files.ts'
 
-export const files: Feature = {
-  calls: [treeMethods],
+type Api = 'files' | 'trees'
+
+export const files = {
+  calls: [treeReads, treeWrites, treeMethods],
   routes: fileRoutes,
   onServer(peer, server) {
     const holders = new TreeHolders({ ...peer, ...server })
@@ -63,9 +66,9 @@ export const files: Feature = {
     }
   },
   onClient: (peer, client) => onEveryPeer(peer, remoteTrees(client), () => answerSearches(peer))
-}
+} satisfies Feature<Api, Peer, Server>
 
-function createQueue(peer: PeerParts, server: ServerParts, holders: TreeHolders): TreeQueue {
+function createQueue(peer: Peer, server: Server, holders: TreeHolders): TreeQueue {
   const { connector, denyList, config } = peer
   return new TreeQueue({
     trees: () => server.state.trees(),
@@ -100,7 +103,7 @@ function createQueue(peer: PeerParts, server: ServerParts, holders: TreeHolders)
 }
 
 /** @param answer - registers the handlers of the calls that depend on the role */
-function onEveryPeer(peer: PeerParts, link: TreeLink, answer: () => void): FeatureParts {
+function onEveryPeer(peer: Peer, link: TreeLink, answer: () => void): FeatureParts<Api> {
   const parts = { ...peer, link }
   const { ipfsConnector } = peer.config
   const rollbacks = new Rollbacks(parts)

@@ -7,6 +7,7 @@ import { type AbortOptions, Deadline, errorCode, errorMessage, pause } from '@qu
 import { ApiError, type CidString, defaultPinOptions, type PeerIdString } from '@quorate/client/api'
 import { NotLeaderError } from '@quorate/raft'
 import { clusterClock } from '@quorate/rules'
+import { answer } from '../../client-role/relay.ts'
 import { asApiError } from '../../client-role/server-link.ts'
 import { classifyFailure, LeaderReplacedError } from '../../cluster/consensus/failures.ts'
 import { isEverywhere, preparePin } from '../../pins/requests/pin-request.ts'
@@ -17,7 +18,15 @@ import { encodePin } from '../../state/pins/pin-codec.ts'
 import { EMPTY_ROOT, treeIn } from '../../state/trees/stored-tree.ts'
 import type { PeerParts, ServerParts } from '../feature.ts'
 import { OwnerLog, uploadedBytes } from '../owners/index.ts'
-import { claimNameFor, treeMethods as methods, type Placement, type TemporaryClaim, type TreeRecord } from './calls.ts'
+import {
+  claimNameFor,
+  treeMethods as methods,
+  type Placement,
+  type TemporaryClaim,
+  type TreeRecord,
+  treeReads,
+  treeWrites
+} from './calls.ts'
 import { type ChangeRequest, unknownOutcome, type Verdict } from './change.ts'
 import type { TreeHolders } from './holders.ts'
 import { Admission, HEARTBEAT_MS, sendChange, type TreeLink } from './link.ts'
@@ -46,22 +55,8 @@ export class LocalTrees implements TreeLink {
   /** Registers the handlers of the calls. */
   answer(): void {
     const { rpc, checks } = this.#parts
-    const { handle, withIndex } = checks
     answerSearches(this.#parts)
-    handle(methods.read, async ({ tree, isLinearizable }, { signal }) =>
-      withIndex({ record: await this.read(tree, isLinearizable, { signal }) })
-    )
-    const list = this.list.bind(this)
-    checks.handleStream(methods.list, async function* (_request, { signal }) {
-      yield* await list({ signal })
-    })
-    handle(methods.plan, ({ tree }) => this.plan(tree))
-    handle(methods.claim, async ({ claim }, { signal }) =>
-      withIndex({ placement: await this.claim(claim, { signal }) })
-    )
-    handle(methods.release, ({ tree, cid }, { signal }) => this.release(tree, cid, { signal }))
-    handle(methods.keep, ({ tree, keepMs }, { signal }) => this.keep(tree, keepMs, { signal }))
-    handle(methods.purged, async ({ tree }) => ({ purged: await this.purged(tree) }))
+    answer({ ...treeReads, ...treeWrites }, this, checks)
     rpc.handleStream(methods.change, (request, { signal }) => this.#answerChange(request, signal), 0)
   }
 

@@ -21,10 +21,7 @@ import type {
 import { holderIds, holdersOf } from '../../pins/holders.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import { resolvePath } from '../../pins/requests/resolve-path.ts'
-
 import type { TreeRoots } from '../../state/trees/stored-tree.ts'
-
-import type { PeerParts } from '../feature.ts'
 import { broughtBy, type Change, type Changed, type ChangeRequest, encodeChange, resultOf } from './change.ts'
 import { MissingCopiesError } from './copies.ts'
 import { History } from './history.ts'
@@ -37,6 +34,7 @@ import {
   removalsOf,
   unlessLost
 } from './lost-files.ts'
+import type { Peer } from './needs.ts'
 import { cleanPath, placeOf } from './removed-files.ts'
 import { Rollbacks } from './rollback.ts'
 import { MAX_SENT_BYTES, peekWrite } from './small-writes.ts'
@@ -54,7 +52,7 @@ const FRESH_MS = 20
 /** A request keeps the list of a folder's versions in memory, so each owner gets only a few at a time. */
 const histories = new FairSlots(Number.POSITIVE_INFINITY, 4)
 
-export interface TreeFilesComponents extends PeerParts {
+export interface TreeFilesComponents extends Peer {
   readonly link: TreeLink
 }
 

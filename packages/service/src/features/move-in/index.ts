@@ -5,11 +5,12 @@
  */
 
 import { withoutOwners } from '../../state/pins/claims.ts'
-import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
+import type { Feature, FeatureParts } from '../feature.ts'
 import { migrationMethods } from './calls.ts'
 import { type MigrationComponents, openMigration } from './ipfs-cluster/migration.ts'
 import { addKuboFiles } from './leave-kubo/kubo-files.ts'
 import { addKuboNames } from './leave-kubo/kubo-names.ts'
+import type { Peer, Server } from './needs.ts'
 
 /** Loads the code of each command on demand, because the daemon does not need it. */
 export const commands = {
@@ -18,7 +19,9 @@ export const commands = {
   copyPins: () => import('./copy-pins/command.ts')
 }
 
-export const moveIn: Feature = {
+type Api = never
+
+export const moveIn = {
   calls: [migrationMethods],
   onServer: (peer, { state, consensus }) =>
     onEveryPeer(peer, {
@@ -27,12 +30,13 @@ export const moveIn: Feature = {
       commit: (pins, untilMs, options) => consensus.logImport({ kind: 'batch', pins, unpins: [], untilMs }, options)
     }),
   onClient: (peer) => onEveryPeer(peer, undefined)
-}
+} satisfies Feature<Api, Peer, Server>
 
-async function onEveryPeer(peer: PeerParts, pinset: MigrationComponents['pinset']): Promise<FeatureParts> {
+async function onEveryPeer(peer: Peer, pinset: MigrationComponents['pinset']): Promise<FeatureParts<Api>> {
   const { config, api, loggerFor } = peer
   const migration = await openMigration({ ...peer, folder: config.folder, pinset, logger: loggerFor('migration') })
   return {
+    api: {},
     hooks: { pausedFor: () => migration?.pausedFor() },
     workers: migration === undefined ? [] : [migration],
     async whenReady(signal) {

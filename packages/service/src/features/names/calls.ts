@@ -3,11 +3,13 @@
  * to a server.
  */
 
-import { syncLimits, versionLimits } from '@quorate/client/api'
+import { followCodec, nameVersionsCodec, syncLimits, versionLimits } from '@quorate/client/api'
 import * as z from 'zod'
+import { by, index, json, pin } from '../../cluster/rpc/codings.ts'
 import { bytes, id, publication, sequence, settings } from '../../cluster/rpc/followed-names.ts'
-import { stream, unary } from '../../cluster/rpc/method.ts'
-import { cid, count, encoded, nothing, pinOptions } from '../../cluster/rpc/schemas.ts'
+import { stream } from '../../cluster/rpc/method.ts'
+import { list, value } from '../../cluster/rpc/relayed.ts'
+import { cid, count, nothing, pinOptions } from '../../cluster/rpc/schemas.ts'
 
 const ownName = z.object({
   label: z.string(),
@@ -25,7 +27,7 @@ const announcement = z.object({
   error: z.string().optional()
 })
 
-const savedName = z.object({ label: z.string(), key: bytes, sequence, published: z.object(settings).optional() })
+const savedName = { label: z.string(), key: bytes, sequence, published: z.object(settings).optional() }
 
 /** Whether the request was made with a limited token. Servers of release 0.9.0 and older ignore this field. */
 const isLimited = z.boolean().optional()
@@ -34,69 +36,49 @@ const which = z.string()
 
 const label = z.string()
 
-const seriesPin = z.object({ pin: encoded, index: count })
-const asker = z.string().optional()
+const path = z.string()
+const options = pinOptions
+const optionalNumber = z.number().optional()
+const keyOptions = { keyType: z.enum(['ed25519', 'rsa']).optional(), bits: optionalNumber }
+const publishOptions = { ttlMs: optionalNumber, lifetimeMs: optionalNumber, ifValue: z.string().optional(), isLimited }
+const parts = z.array(cid).max(syncLimits.parts).optional()
+const stageOptions = { by, bytes: count.optional(), keep: count.optional(), parts }
 
-/** The calls with which a client uses `OwnNames` at a server (`own/remote-names.ts`). */
+/** `OwnNames`, without the operations that return private keys. */
+export const nameCalls = {
+  list: list('Names.list', 'list the names', [], {}, ownName.extend({ announcement: announcement.optional() })),
+  get: value('Names.get', 'read a name', [{ which }], {}, ownName),
+  create: value('Names.create', 'create a name', [{ label }], keyOptions, ownName),
+  publish: value('Names.publish', 'publish a name', [{ which }, { value: z.string() }], publishOptions, ownName),
+  rename: value('Names.rename', 'rename a name', [{ which }, { label }], {}, ownName),
+  remove: value('Names.remove', 'remove a name', [{ which }], {}, ownName),
+  importKey: value('Names.importKey', 'import a key', [{ label }, { key: bytes }], {}, ownName),
+  sign: value('Names.sign', 'sign a message', [{ which }, { message: bytes }], {}, bytes),
+  publicKey: value('Names.publicKey', 'read a public key', [{ which }], {}, bytes),
+  restore: value('Names.restore', 'restore a name', [savedName], {}, z.enum(['restored', 'present']))
+}
+
+/** `VersionStore`. The result of `switchTo` also has the new revision of the name. */
+export const versionCalls = {
+  list: value('Series.list', 'list the versions', [{ which }], {}, { json: json(nameVersionsCodec), index }),
+  stage: value('Series.stage', 'pin a version', [{ which }, { cid }, { options }], stageOptions, { pin, index }),
+  switchTo: value(
+    'Series.switchTo',
+    'switch a name',
+    [{ which }, { cid, keep: count.max(versionLimits.keep), isRollback: z.boolean() }],
+    { by, isLimited },
+    { json: z.string(), revision: count, index }
+  )
+}
+
+/** `Follows` */
+export const followCalls = {
+  list: list('Series.follows', 'list the follows', [], {}, json(followCodec)),
+  add: value('Series.follow', 'follow a name', [{ path }, { options }], { by }, { pin, index }),
+  end: value('Series.unfollow', 'end a follow', [{ path }], { by }, { index })
+}
+
 export const nameMethods = {
-  list: stream('Names.list', 'member', nothing, ownName.extend({ announcement: announcement.optional() })),
-  get: unary('Names.get', 'member', { which }, ownName),
-  create: unary(
-    'Names.create',
-    'member',
-    { label, keyType: z.enum(['ed25519', 'rsa']).optional(), bits: z.number().optional() },
-    ownName
-  ),
-  publish: unary(
-    'Names.publish',
-    'member',
-    {
-      which,
-      value: z.string(),
-      ttlMs: z.number().optional(),
-      lifetimeMs: z.number().optional(),
-      ifValue: z.string().optional(),
-      isLimited
-    },
-    ownName
-  ),
-  rename: unary('Names.rename', 'member', { which, label }, ownName),
-  remove: unary('Names.remove', 'member', { which }, ownName),
-  importKey: unary('Names.importKey', 'member', { label, key: bytes }, ownName),
-  sign: unary('Names.sign', 'member', { which, message: bytes }, bytes),
-  publicKey: unary('Names.publicKey', 'member', { which }, bytes),
-  restore: unary('Names.restore', 'member', savedName, z.enum(['restored', 'present'])),
   /** Asks the leader for the announcement status of each name. */
   announcements: stream('Names.announcements', 'server', nothing, z.tuple([z.string(), announcement]))
-} as const
-
-/**
- * The calls with which a client uses `VersionStore` and `Follows` at a server. The `json` fields and the rows of
- * `follows` have the JSON format of the HTTP API.
- */
-export const seriesMethods = {
-  list: unary('Series.list', 'member', { which }, { json: z.string(), index: count }),
-  stage: unary(
-    'Series.stage',
-    'member',
-    {
-      which,
-      cid,
-      options: pinOptions,
-      by: asker,
-      bytes: count.optional(),
-      keep: count.optional(),
-      parts: z.array(cid).max(syncLimits.parts).readonly().optional()
-    },
-    seriesPin
-  ),
-  switchTo: unary(
-    'Series.switchTo',
-    'member',
-    { which, cid, keep: count.max(versionLimits.keep), isRollback: z.boolean(), by: asker, isLimited },
-    { json: z.string(), revision: count, index: count }
-  ),
-  follows: stream('Series.follows', 'member', nothing, z.string()),
-  follow: unary('Series.follow', 'member', { path: z.string(), options: pinOptions, by: asker }, seriesPin),
-  unfollow: unary('Series.unfollow', 'member', { path: z.string(), by: asker }, { index: count })
-} as const
+}

@@ -11,14 +11,16 @@
 
 import type { OwnNames, SeriesParts } from '@quorate/ports'
 import { listedPins } from '../../api/operations/listed-pins.ts'
-import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
-import { nameMethods, seriesMethods } from './calls.ts'
+import { answer } from '../../client-role/relay.ts'
+import type { Feature, FeatureParts } from '../feature.ts'
+import { followCalls, nameCalls, nameMethods, versionCalls } from './calls.ts'
+import type { Peer, Server } from './needs.ts'
 import { NameReceiver, NameSender } from './own/followed-names.ts'
 import { guardNames } from './own/guard.ts'
 import { NameContents } from './own/name-content.ts'
 import { createOwnNames } from './own/on-server.ts'
 import { viewNames } from './own/owner-view.ts'
-import { answerNames, remoteNames } from './own/remote-names.ts'
+import { remoteNames } from './own/remote-names.ts'
 import { nameRoutes } from './own/routes.ts'
 import { createSeries } from './versions/on-server.ts'
 import { guardFollows, versionOperations } from './versions/operations.ts'
@@ -36,8 +38,10 @@ export { createNames, resolvingNames } from './resolve/resolving-connector.ts'
 export { restoreSeries, type SavedSeriesComponents, saveSeries } from './versions/saved-series.ts'
 export { SeriesWriter } from './versions/series-writer.ts'
 
-export const names: Feature = {
-  calls: [nameMethods, seriesMethods],
+type Api = 'names' | 'versions' | 'follows'
+
+export const names = {
+  calls: [nameCalls, versionCalls, followCalls, nameMethods],
   routes(server, parts, reader) {
     nameRoutes(server, parts.peer)
     versionRoutes(server, parts.peer, parts, reader)
@@ -52,8 +56,8 @@ export const names: Feature = {
       workers: [republisher, worker],
       openFeed: () => new NameSender(state),
       start() {
-        answerNames(peer.rpc, () => checks.ifReady(ownNames))
-        answerSeries(peer.rpc, series, server)
+        answer(nameCalls, ownNames, checks)
+        answerSeries(series, server)
       },
       stop
     }
@@ -66,9 +70,9 @@ export const names: Feature = {
       receiver
     }
   }
-}
+} satisfies Feature<Api, Peer, Server>
 
-function onEveryPeer(peer: PeerParts, ownNames: OwnNames, series: SeriesParts): FeatureParts {
+function onEveryPeer(peer: Peer, ownNames: OwnNames, series: SeriesParts): FeatureParts<Api> {
   const { api, refuseIfReadOnly } = peer
   const { versions } = series
   const contents = new NameContents({

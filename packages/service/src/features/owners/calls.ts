@@ -1,15 +1,29 @@
-/**
- * Declares the calls with which clients read and change owners and their claims at a server. `remote-owners.ts` makes
- * the calls, and `answer-owners.ts` answers them.
- */
+/** Declares the calls between peers for owners and their claims. */
 
-import { maxTrashCids } from '@quorate/client/api'
+import { errorCode } from '@quorate/base'
+import type { OwnedPin } from '@quorate/ports'
 import * as z from 'zod'
+import { asApiError } from '../../client-role/server-link.ts'
+import {
+  after,
+  arrayOf,
+  by,
+  entry,
+  index,
+  last,
+  optional,
+  pin,
+  restored,
+  SLOW,
+  selection,
+  TRASH_LIST
+} from '../../cluster/rpc/codings.ts'
 import { stream, unary } from '../../cluster/rpc/method.ts'
+import { coded, pages, value } from '../../cluster/rpc/relayed.ts'
 import {
   cid,
-  contentState,
   count,
+  DISCARD_MS,
   encoded,
   MAX_DISCARDED_BLOCKS,
   MAX_PINS_AT_ONCE,
@@ -19,10 +33,9 @@ import {
   statedOptions,
   warnings
 } from '../../cluster/rpc/schemas.ts'
+import { decodePin, encodePin, readPinKey } from '../../state/pins/pin-codec.ts'
 
 const owner = z.string().max(64)
-/** The highest log index that the client has seen. The server applies the log up to this index before it answers. */
-const after = count
 const limits = z.object({ quotaBytes: count, maxPins: count, maxCopies: count })
 const described = limits.extend({
   name: owner,
@@ -32,20 +45,66 @@ const described = limits.extend({
   recordBytes: count.exactOptional(),
   leftoverBytes: count.exactOptional()
 })
-const written = z.object({ owner: described, index: count })
-const ownedPin = z.object({
-  pin: pinRecord,
+const written = { owner: described, index }
+const ownedRow = z.object({
+  pin: encoded,
   state: z.enum(['pending', 'failed', 'pinned']),
   bytes: count,
   error: z.string()
 })
-const trashRequest = z.object({
-  owner,
-  selection: z.object({ cids: z.array(cid).max(maxTrashCids), sinceMs: count.optional(), by: z.string().optional() }),
-  after
+const encodeOwned = ({ pin, state, bytes, error }: OwnedPin) => ({ pin: encodePin(pin), state, bytes, error })
+const decodeOwned = (row: z.infer<typeof ownedRow>): OwnedPin => ({ ...row, pin: decodePin(row.pin).pin })
+const ownedPin = coded(ownedRow, encodeOwned, decodeOwned)
+const request = z.object({
+  cid,
+  options: pinOptions,
+  stated: statedOptions.optional(),
+  bytes: count.optional(),
+  isUnpinned: z.boolean().optional(),
+  replaces: cid.optional()
 })
-/** The ID of the last pin that the client has received. The list continues after it. */
-const last = z.string().optional()
+const requests = z.array(request).max(MAX_PINS_AT_ONCE)
+const outcome = coded(
+  z.union([ownedRow, z.object({ code: z.string(), message: z.string() })]),
+  (result: OwnedPin | Error) =>
+    result instanceof Error ? { code: String(errorCode(result) ?? ''), message: result.message } : encodeOwned(result),
+  (row) => ('code' in row ? asApiError(row.code, row.message) : decodeOwned(row))
+)
+const results = arrayOf(outcome, MAX_PINS_AT_ONCE)
+const changes = z.object({
+  quotaBytes: count.exactOptional(),
+  maxPins: count.exactOptional(),
+  maxCopies: count.exactOptional()
+})
+const blocks = z.array(encoded).max(MAX_DISCARDED_BLOCKS)
+const purgeTrash = z.boolean().optional()
+const consistency = z.enum(['default', 'linearizable', 'local']).optional()
+const inTrash = [{ owner }, { selection }] as const
+
+/** `OwnersApi` */
+export const ownerCalls = {
+  list: pages('Owners.list', 'list the owners', [], { after }, described, { restarts: true }),
+  get: value('Owners.get', 'read an owner', [{ owner }], { after }, described),
+  create: value('Owners.create', 'create an owner', [{ owner }, { limits }], { stamp, after }, written),
+  set: value('Owners.set', 'change an owner', [{ owner }, { changes }], { stamp, after }, written),
+  remove: value('Owners.remove', 'remove an owner', [{ owner }], { purgeTrash, stamp, after }, { index }),
+  discard: value('Owners.discard', 'discard blocks', [{ blocks }], {}, z.boolean(), { timeoutMs: DISCARD_MS })
+}
+
+/** `OwnerClaims`, except for its stream of changes. */
+export const claimCalls = {
+  get: value('Owners.pin', 'read a pin', [{ owner }, { cid }], { after }, { found: optional(ownedPin) }),
+  pages: pages('Owners.pins', 'list the pins', [{ owner }], { consistency, last, after }, ownedPin, {
+    ...SLOW,
+    placeOf: (row) => ({ id: readPinKey(row.pin), bytes: row.pin.length + row.error.length })
+  }),
+  /** Makes several claims, which are committed together in one command. */
+  claim: value('Owners.claim', 'pin', [{ owner }, { requests }], { stamp, after }, { results, warnings, index }),
+  release: value('Owners.release', 'unpin', [{ owner }, { cid }], { by, stamp, after }, { pin, index }),
+  trashed: pages('Owners.trashed', 'list the removed pins', inTrash, { last, after }, entry, TRASH_LIST),
+  restore: pages('Owners.restore', 'restore pins', inTrash, { after }, restored, SLOW),
+  purge: pages('Owners.purge', 'purge removed pins', inTrash, { after }, { entry, index }, SLOW)
+}
 
 /** Maximum number of nodes in one call of `linkCounts`. */
 export const MAX_COUNTED_NODES = 256
@@ -64,67 +123,6 @@ export const ownerMethods = {
   ),
   /** Returns the previous version of an owner's pin. `predecessors.ts` has both sides. */
   predecessor: unary('Owners.predecessor', 'member', { cid, after }, { base: cid.optional(), hasOwners: z.boolean() }),
-  list: stream('Owners.list', 'member', { after }, described),
-  get: unary('Owners.get', 'member', { owner, after }, described),
-  create: unary('Owners.create', 'member', { owner, limits, stamp, after }, written),
-  set: unary('Owners.set', 'member', { owner, changes: limits.partial(), stamp, after }, written),
-  remove: unary(
-    'Owners.remove',
-    'member',
-    { owner, purgeTrash: z.boolean().optional(), stamp, after },
-    { index: count }
-  ),
-  discard: unary('Owners.discard', 'member', { blocks: z.array(encoded).max(MAX_DISCARDED_BLOCKS) }, z.boolean()),
-  pin: unary('Owners.pin', 'member', { owner, cid, after }, { found: ownedPin.optional() }),
-  pins: stream(
-    'Owners.pins',
-    'member',
-    { owner, last, consistency: z.enum(['default', 'linearizable', 'local']).optional(), after },
-    ownedPin
-  ),
-  /** Makes several claims, which are committed together in one command. */
-  claim: unary(
-    'Owners.claim',
-    'member',
-    {
-      owner,
-      requests: z
-        .array(
-          z.object({
-            cid,
-            options: pinOptions,
-            stated: statedOptions.optional(),
-            bytes: count.optional(),
-            isUnpinned: z.boolean().optional(),
-            replaces: cid.optional()
-          })
-        )
-        .max(MAX_PINS_AT_ONCE),
-      stamp,
-      after
-    },
-    {
-      results: z.array(z.union([ownedPin, z.object({ code: z.string(), message: z.string() })])),
-      warnings,
-      index: count
-    }
-  ),
-  release: unary(
-    'Owners.release',
-    'member',
-    { owner, cid, by: z.string().optional(), stamp, after },
-    { pin: pinRecord, index: count }
-  ),
-  trashed: stream('Owners.trashed', 'member', trashRequest.extend({ last }), encoded),
-  restore: stream('Owners.restore', 'member', trashRequest, {
-    cid,
-    name: z.string(),
-    content: contentState,
-    hadExpired: z.boolean(),
-    error: z.string(),
-    index: count
-  }),
-  purge: stream('Owners.purge', 'member', trashRequest, { entry: encoded, index: count }),
   /**
    * An endless stream of the changes of one owner's pins. A row without `change` marks the end of each group of
    * changes, and also serves as a heartbeat.

@@ -11,6 +11,7 @@ import { type RpcRequest, type RpcResponse, rpcMethods } from '../../cluster/rpc
 import { DISCARD_MS } from '../../cluster/rpc/schemas.ts'
 import { lineageOf } from '../../state/pins/marks.ts'
 import type { PeerParts } from '../feature.ts'
+import type { Peer } from './needs.ts'
 
 /**
  * Number of attempts to delete a root that the tracker, an upload or a running pin is still using. `RETRY_MS` is the
@@ -30,7 +31,7 @@ export type DiscardAt = (
 /**
  * Registers this member's handler for discard requests, and returns a function that sends such a request to any member.
  */
-export function connectDiscards(parts: PeerParts): DiscardAt {
+export function connectDiscards(parts: Peer): DiscardAt {
   const { id, rpc } = parts
   rpc.handle(rpcMethods.ipfs.discard, (content, { signal }) => discardHere(parts, content, { signal }))
   return (member, content, call) => {
@@ -39,11 +40,7 @@ export function connectDiscards(parts: PeerParts): DiscardAt {
   }
 }
 
-async function discardHere(
-  parts: PeerParts,
-  content: DiscardRequest,
-  call: Required<AbortOptions>
-): Promise<Discarded> {
+async function discardHere(parts: Peer, content: DiscardRequest, call: Required<AbortOptions>): Promise<Discarded> {
   const { connector, pins, tracker, lookUp } = parts
   const { roots } = content
   /** Whether the IPFS node still has a pin on this root although the cluster does not want that pin any more. */

@@ -9,18 +9,20 @@
 
 import { FairSlots } from '@quorate/base'
 import type { OwnerClaims, OwnersApi } from '@quorate/ports'
+import { answer } from '../../client-role/relay.ts'
 import { MAX_BATCHES } from '../../pins/requests/pin-lines.ts'
 import { chosenCopies } from '../../pins/status/chosen-copies.ts'
 import type { PredecessorOf } from '../../pins/tracker/run.ts'
-import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
-import { answerOwners } from './answer-owners.ts'
+import type { Feature, FeatureParts } from '../feature.ts'
 import { connectBaseCounts } from './base-counts.ts'
-import { ownerMethods } from './calls.ts'
+import { claimCalls, ownerCalls, ownerMethods } from './calls.ts'
 import { connectDiscards } from './discard.ts'
 import { FetchWorker } from './fetch-worker.ts'
+import { answerChanges } from './followed-changes.ts'
 import { guardOwners } from './guard.ts'
 import { LocalOwnerClaims } from './local-claims.ts'
 import { LocalOwners } from './local-owners.ts'
+import type { Peer, Server } from './needs.ts'
 import { OwnerLog } from './owner-log.ts'
 import { OwnerRequests } from './owner-request.ts'
 import { answerPredecessors, localPredecessors, remotePredecessors } from './predecessors.ts'
@@ -44,8 +46,10 @@ export * from './saved-owners.ts'
 /** How long the removal of an owner waits for the members to delete the owner's content. */
 const SWEEP_MS = 10_000
 
-export const owners: Feature = {
-  calls: [ownerMethods],
+type Api = 'owners' | 'ownerClaims' | 'ofOwner'
+
+export const owners = {
+  calls: [ownerCalls, claimCalls, ownerMethods],
   routes: ownerRoutes,
   onServer(peer, server) {
     const { config, api } = peer
@@ -80,7 +84,9 @@ export const owners: Feature = {
       },
       workers: [sweeper, fetchWorker],
       start() {
-        answerOwners(peer.rpc, owners, ownerClaims, server.checks)
+        answer(ownerCalls, owners, server.checks)
+        answer(claimCalls, ownerClaims, server.checks)
+        answerChanges(peer.rpc, ownerClaims, server.checks)
         answerPredecessors(server)
       }
     }
@@ -89,14 +95,14 @@ export const owners: Feature = {
     connectDiscards(peer)
     return onEveryPeer(peer, remoteOwners(client), remoteOwnerClaims(client), remotePredecessors(client))
   }
-}
+} satisfies Feature<Api, Peer, Server>
 
 function onEveryPeer(
-  peer: PeerParts,
+  peer: Peer,
   owners: OwnersApi,
   ownerClaims: OwnerClaims,
   predecessorOf: PredecessorOf
-): FeatureParts {
+): FeatureParts<Api> {
   const viewParts = {
     ...peer,
     peer: peer.api,

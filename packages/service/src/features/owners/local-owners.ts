@@ -1,4 +1,4 @@
-/** Lists, creates, changes and removes owners on a server. Clients reach it through `answer-owners.ts`. */
+/** Lists, creates, changes and removes owners on a server. */
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type Owner, type OwnerChanges, type OwnerLimits } from '@quorate/client/api'

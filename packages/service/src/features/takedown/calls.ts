@@ -1,41 +1,43 @@
 /** Declares the calls between peers for denying, searching for and erasing content. */
 
+import { searchReportCodec } from '@quorate/client/api'
 import * as z from 'zod'
+import { after, index, json } from '../../cluster/rpc/codings.ts'
 import { stream, unary } from '../../cluster/rpc/method.ts'
+import { coded, pages, rows, value } from '../../cluster/rpc/relayed.ts'
 import { cid, count, encoded, MAX_CIDS, MAX_ROOTS, roots, stamp } from '../../cluster/rpc/schemas.ts'
 
-/** The highest log index that the client has seen. The server applies the log up to this index before it answers. */
-const after = count
-const denialRequest = z.object({ cid, path: z.string(), reason: z.string(), by: z.string() })
-const denial = denialRequest.extend({ deniedAtMs: count, erased: z.boolean() })
-const written = z.object({ denial, index: count })
+const request = z.object({ cid, path: z.string(), reason: z.string(), by: z.string() })
+const denial = request.extend({ deniedAtMs: count, erased: z.boolean() })
 
-/** The calls with which clients read and change the list of denied content at a server. */
-export const denialMethods = {
-  list: stream('Denials.list', 'member', { after }, denial),
-  add: unary('Denials.add', 'member', { request: denialRequest, stamp, after }, written),
-  remove: unary('Denials.remove', 'member', { cid, stamp, after }, written)
-} as const
+/** The operations of `Denials` that need a server. */
+export const denialCalls = {
+  list: pages('Denials.list', 'list the denied content', [], { after }, denial, { restarts: true }),
+  add: value('Denials.add', 'deny content', [{ request }], { stamp, after }, { denial, index }),
+  remove: value('Denials.remove', 'remove a denial', [{ cid }], { stamp, after }, { denial, index })
+}
 
 export const MAX_WHY_LENGTH = 1024
 
 const rootCids = z.array(cid).max(MAX_CIDS)
-
 const blocks = z.array(encoded).max(MAX_CIDS)
+const isComplete = z.boolean()
+const ending = { isComplete, isRepeat: z.boolean(), shards: rootCids }
+const endIndex = coded(
+  z.object({ index }),
+  (index: number) => ({ index }),
+  ({ index }) => index
+)
 
-const committed = z.object({ index: count })
+/** `ErasureLog`. Repeating a call at another server does not change its result. */
+export const erasureCalls = {
+  begin: value('Erasures.begin', 'erase content', [{ request }, { roots: rootCids }], { after }, { index }),
+  addBlocks: value('Erasures.addBlocks', 'erase content', [{ cid }, { blocks }], { after }, { index }),
+  end: value('Erasures.end', 'erase content', [{ cid }, { roots: rootCids }, ending], { after }, endIndex),
+  listed: rows('Erasures.listed', 'erase content', [{ cid }], { after }, { erasedIndex: count, isComplete, blocks })
+}
 
-/** The calls for an erasure. The first four are calls from a client to a server. */
 export const erasureMethods = {
-  begin: unary('Erasures.begin', 'member', { request: denialRequest, roots: rootCids, after }, committed),
-  addBlocks: unary('Erasures.addBlocks', 'member', { cid, blocks, after }, committed),
-  end: unary(
-    'Erasures.end',
-    'member',
-    { cid, roots: rootCids, isComplete: z.boolean(), isRepeat: z.boolean(), shards: rootCids, after },
-    committed
-  ),
-  listed: stream('Erasures.listed', 'member', { cid, after }, { erasedIndex: count, isComplete: z.boolean(), blocks }),
   /**
    * Asks a peer whether it has completed the erasure with this log index. The peer answers as soon as it has an
    * outcome, or with `working` after about a second.
@@ -74,15 +76,17 @@ export const searchMethods = {
     }
   ),
   /** Returns the other forms of a file that the called peer stores (`search/stored-forms.ts`). */
-  forms: unary('Search.forms', 'member', { cids: rootCids }, { cids: rootCids }),
-  /**
-   * Asks a server to search all members on behalf of a client. Each row is a report in the JSON format of
-   * `searchReportCodec`.
-   */
-  everywhere: stream('Search.everywhere', 'member', { cid }, z.string()),
+  forms: unary('Search.forms', 'member', { cids: rootCids }, { cids: rootCids })
+} as const
+
+const LIVE = { isLive: true }
+
+/** The parts of a search that a client delegates to a server. */
+export const searchCalls = {
+  everywhere: rows('Search.everywhere', 'search for a block', [{ cid }], {}, json(searchReportCodec), LIVE),
   /**
    * Gives a client the roots that must be searched although they are not in the pinset: removed pins, and the pending,
    * failed and leftover content of owners.
    */
-  unlisted: stream('Search.unlisted', 'member', z.null(), roots)
-} as const
+  unlisted: rows('Search.unlisted', 'search for a block', [], {}, roots, LIVE)
+}

@@ -7,18 +7,21 @@
  */
 
 import type { Denials, ErasureLog, ReadBlocks, ServerSearch, TakedownApi, TreesApi } from '@quorate/ports'
-import type { Feature, FeatureParts, PeerParts } from '../feature.ts'
-import { denialMethods, erasureMethods, searchMethods } from './calls.ts'
+import { answer, relay } from '../../client-role/relay.ts'
+import { SLOW } from '../../cluster/rpc/codings.ts'
+import { DENIALS_ARE_OFF } from '../../state/feature-levels.ts'
+import type { Feature, FeatureParts } from '../feature.ts'
+import { denialCalls, erasureCalls, erasureMethods, searchCalls, searchMethods } from './calls.ts'
 import { keepDenials } from './deny/denials-on-disk.ts'
 import { createDenylistsInformer, denylistProblems } from './deny/denylists-informer.ts'
 import { DenialReceiver, DenialSender } from './deny/followed-denials.ts'
 import { LocalDenials } from './deny/local-denials.ts'
 import { denialOperations } from './deny/operations.ts'
-import { answerDenials, remoteDenials } from './deny/remote-denials.ts'
+import { remoteDenials } from './deny/remote-denials.ts'
 import { erase } from './erase/erase.ts'
 import { Erasing } from './erase/erasing.ts'
 import { LocalErasures } from './erase/local-erasures.ts'
-import { answerErasures, remoteErasures } from './erase/remote-erasures.ts'
+import type { Peer, Server } from './needs.ts'
 import { denialRoutes } from './routes.ts'
 import { ClusterSearch } from './search/cluster-search.ts'
 import { createLocalSearch } from './search/local-search.ts'
@@ -33,8 +36,10 @@ export { refusingConnector } from './deny/refusing-connector.ts'
 // Used by the backups feature.
 export { readSavedDenials, restoreDenials, saveDenials } from './deny/saved-denials.ts'
 
-export const takedown: Feature = {
-  calls: [denialMethods, erasureMethods, searchMethods],
+type Api = 'denials' | 'takedown'
+
+export const takedown = {
+  calls: [denialCalls, erasureCalls, searchCalls, erasureMethods, searchMethods],
   routes: denialRoutes,
   onServer(peer, server) {
     const parts = { ...peer, ...server }
@@ -45,27 +50,28 @@ export const takedown: Feature = {
       problems: () => denylistProblems(parts),
       openFeed: () => new DenialSender(server.state.denials),
       start() {
-        answerDenials(denials, server.checks)
-        answerErasures(erasures, server.checks)
+        answer(denialCalls, denials, server.checks)
+        answer(erasureCalls, erasures, server.checks)
       }
     }
   },
   onClient(peer, client) {
     const receiver = new DenialReceiver()
+    const erasures = relay(erasureCalls, client, { ...SLOW, ifOff: DENIALS_ARE_OFF })
     return {
-      ...onEveryPeer(peer, remoteDenials(client, receiver), remoteErasures(client), remoteSearch(client.link)),
+      ...onEveryPeer(peer, remoteDenials(client, receiver), erasures, remoteSearch(client)),
       receiver,
       stop: keepDenials(receiver, { folder: peer.config.folder, clusterId: peer.clusterId }, peer.loggerFor('cluster'))
     }
   }
-}
+} satisfies Feature<Api, Peer, Server>
 
 function onEveryPeer(
-  peer: PeerParts,
+  peer: Peer,
   denials: Denials,
   erasures: ErasureLog,
   serverSearch: ServerSearch
-): FeatureParts {
+): FeatureParts<Api> {
   const { config, clusterId, rpc } = peer
   const { folder } = config
   // The files feature may not have been created yet.

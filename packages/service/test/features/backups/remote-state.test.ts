@@ -21,21 +21,21 @@ function stateOf(isRefused: (method: string) => boolean) {
   // The client gives up after the first round, instead of after ten seconds.
   const ask = link.ask.bind(link)
   link.ask = (what, options, work) => ask(what, { ...options, findMs: 0 }, work)
-  return remoteBackupState(rpc, link, 1000)
+  return remoteBackupState({ rpc, link, writeTimeoutMs: 1000 } as never)
 }
 
 for (const list of ['owners', 'series'] as const) {
   it(`reports a refusal of the client as a failure to read the ${list}`, () =>
-    assert.rejects(Array.fromAsync(stateOf(() => true)[list](signal)), { code: 'consensus-unavailable' }))
+    assert.rejects(Array.fromAsync(stateOf(() => true)[list]({ signal })), { code: 'consensus-unavailable' }))
 
   it(`reads the ${list} after a refusal that has passed`, async () => {
     let calls = 0
-    assert.deepEqual(await Array.fromAsync(stateOf(() => calls++ === 0)[list](signal)), [`Backup.${list}`])
+    assert.deepEqual(await Array.fromAsync(stateOf(() => calls++ === 0)[list]({ signal })), [`Backup.${list}`])
   })
 }
 
 it('recognizes an older server, which answers the other calls', async () => {
   const state = stateOf((method) => method !== 'Backup.pins')
-  assert.deepEqual(await Array.fromAsync(state.owners(signal)), [])
-  await assert.rejects(Array.fromAsync(state.series(signal)), { code: 'bad-request' })
+  assert.deepEqual(await Array.fromAsync(state.owners({ signal })), [])
+  await assert.rejects(Array.fromAsync(state.series({ signal })), { code: 'bad-request' })
 })

@@ -5,16 +5,17 @@ import { clusterClock } from '@quorate/rules'
 import type { Problem } from '../../../cluster/monitor/alerts.ts'
 import { nameOfPeer } from '../../../cluster/peer-names.ts'
 import { rpcMethods } from '../../../cluster/rpc/methods.ts'
-import type { FeatureParts, PeerParts, ServerParts } from '../../feature.ts'
+import type { FeatureParts } from '../../feature.ts'
+import type { Peer, Server } from '../needs.ts'
 import { BackupRecords } from './records.ts'
 import { ScheduledBackups } from './scheduled-backups.ts'
 
 const ASK_TIMEOUT_MS = 5_000
 
 export async function openSchedule(
-  { config, id, rpc, clusterId, members, metricTtlMs: ttlMs, refreshMetric, loggerFor }: PeerParts,
-  { consensus, readiness, state, tokens, monitor, isAlive, openPrivateApi, signal }: ServerParts
-): Promise<FeatureParts> {
+  { config, id, rpc, clusterId, members, metricTtlMs: ttlMs, refreshMetric, loggerFor }: Peer,
+  { consensus, readiness, state, tokens, monitor, isAlive, openPrivateApi, signal }: Server
+): Promise<Omit<FeatureParts, 'api'>> {
   const { folder, backup: section } = config
   const log = loggerFor('backup')
   const records = await BackupRecords.open({ members, monitor, logger: log }, { id, clusterId, folder, section })

@@ -2,6 +2,7 @@
 
 import type { PeerIdString } from '@quorate/client/api'
 import type { MirrorsApi } from '@quorate/ports'
+import { answer } from '../../../client-role/relay.ts'
 import type { FoundingIdRecorder } from '../../../cluster/consensus/founding-id.ts'
 import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
@@ -9,7 +10,7 @@ import { mirrorMethods } from '../calls.ts'
 import type { Mirrors } from './mirrors.ts'
 
 export interface MirrorsApiComponents {
-  readonly rpc: Pick<PeerRpc, 'call' | 'handle'>
+  readonly rpc: Pick<PeerRpc, 'call' | 'handle' | 'handleStream'>
   readonly consensus: Pick<RaftConsensus, 'withLeader'>
   readonly founding: Pick<FoundingIdRecorder, 'confirmed'>
   readonly mirrors: Pick<Mirrors, 'decide'>
@@ -32,7 +33,6 @@ export function createMirrorsApi(
         else await rpc.call(leader, mirrorMethods.decide, { from, decision }, { signal })
       })
   }
-  rpc.handle(mirrorMethods.identity, (_request, { signal }) => api.identity({ signal }))
-  rpc.handle(mirrorMethods.decide, ({ from, decision }, { signal }) => api.decide(from, decision, { signal }))
+  answer(mirrorMethods, api, rpc)
   return api
 }

@@ -4,8 +4,8 @@ import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Announcement } from '@quorate/ports'
 import { FEATURE_LEVELS } from '../../../state/feature-levels.ts'
-import type { PeerParts, ServerParts } from '../../feature.ts'
 import { nameMethods } from '../calls.ts'
+import type { Peer, Server } from '../needs.ts'
 import { nameRoutingOf } from '../resolve/resolving-connector.ts'
 import { LocalNames } from './local-names.ts'
 import { Republisher } from './republisher.ts'
@@ -13,8 +13,8 @@ import { Republisher } from './republisher.ts'
 const LEADER_TIMEOUT_MS = 2_000
 
 export function createOwnNames(
-  { id, rpc, config, connector, loggerFor }: PeerParts,
-  { state, raft, consensus, pins, isLeader }: ServerParts
+  { id, rpc, config, connector, loggerFor }: Peer,
+  { state, raft, consensus, pins, isLeader }: Server
 ): { ownNames: LocalNames; republisher: Republisher } {
   const routing = nameRoutingOf(config, connector)
   const announcements = async (options: AbortOptions): Promise<ReadonlyMap<PeerIdString, Announcement>> => {

@@ -4,17 +4,17 @@ import type { AbortOptions } from '@quorate/base'
 import { forwardTo } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import { refuseDenied } from '../../../pins/requests/refuse-denied.ts'
-import type { PeerParts, ServerParts } from '../../feature.ts'
 import { FollowUpdater } from '../follow/follow-updater.ts'
 import { LocalFollows } from '../follow/local-follows.ts'
 import { measuredFollows } from '../follow/measured-follows.ts'
+import type { Peer, Server } from '../needs.ts'
 import type { LocalNames } from '../own/local-names.ts'
 import { LocalVersions } from './local-versions.ts'
 import { SeriesWriter } from './series-writer.ts'
 
 export function createSeries(
-  { api, features, resolver, refusing, denyList, config }: PeerParts,
-  server: ServerParts,
+  { api, features, resolver, refusing, denyList, config }: Peer,
+  server: Server,
   ownNames: LocalNames
 ) {
   const writer = new SeriesWriter({ ...server, owners: forwardTo(() => features.hooks.ownerPins!) })

@@ -2,16 +2,12 @@
  * Versions and follows on a client, which sends every operation to a server, and the server's handlers for these calls.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { encodeJson, followCodec, nameVersionsCodec, parseJson, parsePeerId } from '@quorate/client/api'
-import type { SeriesParts } from '@quorate/ports'
+import { encodeJson, nameVersionsCodec, parseJson, parsePeerId } from '@quorate/client/api'
+import type { SeriesParts, VersionStore } from '@quorate/ports'
 import { ownerIn } from '@quorate/rules'
-import type { CallPolicy } from '../../../client-role/server-link.ts'
-import type { RpcRequest, RpcResponse, UnaryMethod } from '../../../cluster/rpc/methods.ts'
-import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
-import { decodePin, encodePin } from '../../../state/pins/pin-codec.ts'
+import { answer, relay } from '../../../client-role/relay.ts'
 import type { ServerCalls, ServerParts } from '../../feature.ts'
-import { seriesMethods as series } from '../calls.ts'
+import { followCalls, versionCalls } from '../calls.ts'
 import type { NameReceiver } from '../own/followed-names.ts'
 
 /** The timeout for a call. It is longer than a name lookup plus a leader election. */
@@ -19,78 +15,37 @@ const TIMEOUT_MS = 120_000
 /** The timeout for adding an owner's follow. It is long, because the server fetches the content before it answers. */
 const FETCH_MS = 3_600_000
 
-const policyOf = (what: string): CallPolicy => ({
-  timeoutMs: TIMEOUT_MS,
-  ifUnknown: `cannot ${what}: a server runs an older version`
-})
-
-export function remoteSeries({ link, seen }: ServerCalls, received: NameReceiver): SeriesParts {
-  async function ask<M extends UnaryMethod>(
-    what: string,
-    method: M,
-    request: RpcRequest<M>,
-    options: AbortOptions,
-    timeoutMs: number = TIMEOUT_MS
-  ): Promise<RpcResponse<M>> {
-    const answer = await link.call(what, method, request, options, { ...policyOf(what), timeoutMs })
-    seen.through((answer as { readonly index: number }).index)
-    return answer
-  }
-  const versionsIn = ({ json }: { json: string }) => nameVersionsCodec.decode(parseJson(json, 'the versions'))
-  const pinIn = ({ pin }: { pin: Uint8Array }) => decodePin(pin).pin
+export function remoteSeries(client: ServerCalls, received: NameReceiver): SeriesParts {
+  const policy = { timeoutMs: TIMEOUT_MS, ifUnknown: 'cannot use versions and follows: a server runs an older version' }
+  const store = relay(versionCalls, client, policy)
+  const follows = relay(followCalls, client, policy)
+  const ofOwner = relay(followCalls, client, { ...policy, timeoutMs: FETCH_MS })
   return {
     versions: {
-      list: (which, options = {}) => ask('list the versions', series.list, { which }, options).then(versionsIn),
-      stage: (which, cid, pin, { by, bytes, keep, parts, ...options } = {}) =>
-        ask('pin a version', series.stage, { which, cid, options: pin, by, bytes, keep, parts }, options).then(pinIn),
-      async switchTo(which, to, { by, isLimited, ...options } = {}) {
-        const answer = await ask('switch a name', series.switchTo, { which, ...to, by, isLimited }, options)
-        const versions = versionsIn(answer)
+      ...store,
+      async switchTo(...args) {
+        const { json, revision } = await store.switchTo(...args)
+        const versions = nameVersionsCodec.decode(parseJson(json, 'the versions'))
         // Wait for the new record, so that this client's gateway serves the new version as soon as the caller gets the
         // response.
-        await received.arrival(parsePeerId(versions.key), answer.revision)
+        await received.arrival(parsePeerId(versions.key), revision)
         return versions
       }
     },
     follows: {
-      async list(options = {}) {
-        const rows = await link.collect('list the follows', series.follows, null, options, policyOf('list the follows'))
-        return rows.map((row) => followCodec.decode(parseJson(row, 'a follow')))
-      },
-      async add(path, pin, { by, ...options } = {}) {
-        const timeoutMs = ownerIn(path) === undefined ? TIMEOUT_MS : FETCH_MS
-        return pinIn(await ask('follow a name', series.follow, { path, options: pin, by }, options, timeoutMs))
-      },
-      async end(path, { by, ...options } = {}) {
-        await ask('end a follow', series.unfollow, { path, by }, options)
-      }
+      ...follows,
+      add: (path, ...rest) => (ownerIn(path) === undefined ? follows : ofOwner).add(path, ...rest)
     }
   }
 }
 
-/** Registers the server's handlers. They fail with `not-ready` while this server cannot answer yet. */
-export function answerSeries(rpc: PeerRpc, local: SeriesParts, { state, checks }: ServerParts): void {
-  const { withIndex } = checks
-  const ready = (): SeriesParts => checks.ifReady(local)
-  rpc.handle(series.list, async ({ which }, { signal }) =>
-    withIndex({ json: encodeJson(nameVersionsCodec.encode(await ready().versions.list(which, { signal }))) })
-  )
-  rpc.handle(series.stage, async ({ which, cid, options, ...more }, { signal }) =>
-    withIndex({ pin: encodePin(await ready().versions.stage(which, cid, options, { ...more, signal })) })
-  )
-  rpc.handle(series.switchTo, async ({ which, by, isLimited, ...to }, { signal }) => {
-    const versions = await ready().versions.switchTo(which, to, { signal, by, isLimited })
-    const revision = state.names().get(parsePeerId(versions.key))?.revision ?? 0
-    return withIndex({ json: encodeJson(nameVersionsCodec.encode(versions)), revision })
-  })
-  rpc.handleStream(series.follows, async function* (_request, { signal }) {
-    for (const follow of await ready().follows.list({ signal })) yield encodeJson(followCodec.encode(follow))
-  })
-  rpc.handle(series.follow, async ({ path, options, by }, { signal }) =>
-    withIndex({ pin: encodePin(await ready().follows.add(path, options, { signal, by })) })
-  )
-  rpc.handle(series.unfollow, async ({ path, by }, { signal }) => {
-    await ready().follows.end(path, { signal, by })
-    return withIndex({})
-  })
+export function answerSeries({ versions, follows }: SeriesParts, server: Pick<ServerParts, 'state' | 'checks'>): void {
+  async function switchTo(...args: Parameters<VersionStore['switchTo']>) {
+    const switched = await versions.switchTo(...args)
+    const revision = server.state.names().get(parsePeerId(switched.key))?.revision ?? 0
+    return { json: encodeJson(nameVersionsCodec.encode(switched)), revision }
+  }
+  const [list, stage] = [versions.list.bind(versions), versions.stage.bind(versions)]
+  answer(versionCalls, { list, stage, switchTo }, server.checks)
+  answer(followCalls, follows, server.checks)
 }

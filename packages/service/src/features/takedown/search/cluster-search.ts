@@ -11,14 +11,14 @@ import {
   type PeerIdString,
   type PeerProblem,
   type SearchReport,
-  searchReportCodec,
   type TreeEntry
 } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { LocalSearch, Member, Members, Pins, SearchProgress, ServerSearch } from '@quorate/ports'
+import { answer } from '../../../client-role/relay.ts'
 import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
 import { MAX_ROOTS } from '../../../cluster/rpc/schemas.ts'
-import { MAX_REPORT_ENTRIES, searchMethods } from '../calls.ts'
+import { MAX_REPORT_ENTRIES, searchCalls, searchMethods } from '../calls.ts'
 import { stepsOf } from '../steps.ts'
 import { FoundClaims, type FoundClaimsComponents, unlistedPins } from './found-claims.ts'
 import { MAX_FOUND, TOO_MANY_FOUND } from './local-search.ts'
@@ -35,7 +35,7 @@ const REPORT_ROOTS = 16
 
 export interface ClusterSearchComponents extends FoundClaimsComponents {
   readonly id: PeerIdString
-  readonly rpc: Pick<PeerRpc, 'stream' | 'handleStream'>
+  readonly rpc: Pick<PeerRpc, 'handle' | 'stream' | 'handleStream'>
   readonly members: Pick<Members, 'list'>
   readonly pins: Pick<Pins, 'refresh'>
 }
@@ -50,20 +50,15 @@ export class ClusterSearch implements ServerSearch {
 
   /** Registers the handlers for the search calls of clients. */
   answerClients(here: LocalSearch): void {
-    const { rpc } = this.#parts
-    const everywhere = this.everywhere.bind(this)
-    rpc.handleStream(searchMethods.unlisted, (_request, { signal }) => this.unlisted({ signal }), 0)
-    rpc.handleStream(
-      searchMethods.everywhere,
-      async function* ({ cid }, { signal }) {
-        for await (const report of everywhere(cid, here, { signal })) {
-          // Send one root in each row, because the claims of a single root may nearly fill a message.
-          for (const found of report.found.length === 0 ? [[]] : report.found.map((root) => [root]))
-            yield JSON.stringify(searchReportCodec.encode({ ...report, found }))
-        }
-      },
-      0
-    )
+    const search = this.everywhere.bind(this)
+    async function* everywhere(cid: CidString, call: AbortOptions): AsyncGenerator<SearchReport> {
+      for await (const report of search(cid, here, call)) {
+        // Send one root in each row, because the claims of a single root may nearly fill a message.
+        if (report.found.length === 0) yield report
+        for (const root of report.found) yield { ...report, found: [root] }
+      }
+    }
+    answer(searchCalls, { everywhere, unlisted: (call) => this.unlisted(call) }, this.#parts.rpc)
   }
 
   async *unlisted(call: AbortOptions): AsyncGenerator<PinRoot[]> {

@@ -1,0 +1,40 @@
+/** The parts of a peer that this feature uses. */
+
+import type { PeerParts, ServerParts } from '../feature.ts'
+
+export type Peer = Pick<
+  PeerParts,
+  | 'api'
+  | 'features'
+  | 'config'
+  | 'id'
+  | 'clusterId'
+  | 'rpc'
+  | 'members'
+  | 'pins'
+  | 'tracker'
+  | 'connector'
+  | 'ipfsNodeOf'
+  | 'services'
+  | 'metricTtlMs'
+  | 'refreshMetric'
+  | 'loggerFor'
+  | 'blocks'
+  | 'refuseIfReadOnly'
+>
+export type Server = Pick<
+  ServerParts,
+  | 'raft'
+  | 'consensus'
+  | 'state'
+  | 'pins'
+  | 'shards'
+  | 'mayImport'
+  | 'tokens'
+  | 'allocate'
+  | 'monitor'
+  | 'isAlive'
+  | 'readiness'
+  | 'openPrivateApi'
+  | 'signal'
+>

@@ -1,0 +1,12 @@
+/** The parts of a peer that this feature uses. */
+
+import type { PeerParts, ServerParts } from '../feature.ts'
+
+export type Peer = Pick<
+  PeerParts,
+  'config' | 'id' | 'clusterId' | 'rpc' | 'members' | 'leader' | 'pins' | 'swarm' | 'loggerFor' | 'refuseIfReadOnly'
+>
+export type Server = Pick<
+  ServerParts,
+  'raft' | 'consensus' | 'state' | 'founding' | 'monitor' | 'datacenters' | 'isLeader'
+>

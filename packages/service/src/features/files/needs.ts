@@ -1,0 +1,26 @@
+/** The parts of a peer that this feature uses. */
+
+import type { PeerParts, ServerParts } from '../feature.ts'
+
+export type Peer = Pick<
+  PeerParts,
+  | 'api'
+  | 'features'
+  | 'config'
+  | 'id'
+  | 'rpc'
+  | 'members'
+  | 'pins'
+  | 'tracker'
+  | 'copies'
+  | 'connector'
+  | 'refusing'
+  | 'ipfsNodeOf'
+  | 'denyList'
+  | 'denyFiles'
+  | 'refuseIfReadOnly'
+>
+export type Server = Pick<
+  ServerParts,
+  'raft' | 'consensus' | 'state' | 'servers' | 'allocate' | 'isLeader' | 'isAlive' | 'checks'
+>
