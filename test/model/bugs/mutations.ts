@@ -13,6 +13,7 @@ const read = (path: string): string => readFileSync(new URL(`../../../${path}`, 
 /** The manual's list has only the places that delete. These decide what is acknowledged, and what those places keep. */
 const FURTHER_FILES = [
   'packages/service/src/content/upload/copies.ts',
+  'packages/service/src/pins/copies/await-copies.ts',
   'packages/service/src/pins/tracker/decide.ts',
   'packages/service/src/state/pins/pin-writes.ts',
   'packages/ipfs/src/embedded/store/garbage.ts',

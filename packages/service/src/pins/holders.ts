@@ -30,3 +30,16 @@ export function leastCopies(pin: Pin, members: Members): number {
   if (!isEverywhere(pin)) return pin.replicationFactorMin
   return Math.floor(holdersIn(members).filter(({ storing }) => storing !== 'uncounted').length / 2) + 1
 }
+
+/**
+ * Returns a function that gives the holders whose copies count towards a pin's minimum. If there are `fullMembers` among
+ * them, one of those must confirm its copy, because a storing member could report a copy that it does not have.
+ */
+export function countedHolders(members: Members) {
+  const storing = new Map(members.list().map((member) => [member.id, member.storing]))
+  const all = holderIds(members)
+  return (pin: Pin) => {
+    const holders = holdersOf(pin, all).filter((peer) => storing.get(peer) !== 'uncounted')
+    return { holders, fullMembers: holders.filter((peer) => storing.get(peer) === undefined) }
+  }
+}

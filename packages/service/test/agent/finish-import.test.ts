@@ -99,8 +99,8 @@ describe('an import', () => {
         { cid: testCid(1), options: defaultPinOptions, stated: [] },
         { cid: testCid(2), options: defaultPinOptions, stated: ['name'] }
       ])
-      await backups.pins([testCid(3)], t.signal)
-      await backups.restorePins([all[4]!], t.signal)
+      await backups.pins([testCid(3)], { signal: t.signal })
+      await backups.restorePins([all[4]!], { signal: t.signal })
       if (isStaged) await importPins([], Date.now() - 2000)
       const found = (await list()).map((pin) => (isStaged ? { ...pin, ...OLD } : pin))
       assert.deepEqual(new Set(found), new Set(isStaged ? all.toSpliced(3, 1) : all))

@@ -178,8 +178,8 @@ describe('the claims in the state', () => {
       await pins.pin(cid, { ...defaultPinOptions, name: 'mine' })
       const saved = await pins.unpin(cid)
       await pins.pinMany([{ cid, options: defaultPinOptions }], { claimant: 'mirror:dc1' })
-      assert.deepEqual(await backups.pins([cid], t.signal), [undefined])
-      if (from === 'backup') await backups.restorePins([saved], t.signal)
+      assert.deepEqual(await backups.pins([cid], { signal: t.signal }), [undefined])
+      if (from === 'backup') await backups.restorePins([saved], { signal: t.signal })
       else await Array.fromAsync(trash.restore({ cids: [cid] }))
       assert.equal(claimOf(await state.claims(cid), 'operators')?.name, 'mine')
     }

@@ -11,11 +11,11 @@ import { clusterClock } from '@quorate/rules'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_ROOTS } from '../../cluster/rpc/schemas.ts'
+import { contentAt, pinLetters, pinnedAt, retryHere, statusAt } from '../../pins/copies/ask.ts'
 import { type ConfirmedPinset, EARLY_COPY_MS } from '../../pins/placement/confirmed-pinset.ts'
 import type { HandOverComponents } from '../../pins/placement/hand-over.ts'
-import { covers } from '../../pins/tracker/decide.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
-import { CHECK_MS, checkContent } from '../../pins/trash/check-content.ts'
+import { checkContent } from '../../pins/trash/check-content.ts'
 
 /**
  * Maximum silence in a server's stream of trashed roots. The server may scan a large trash before it finds a root to
@@ -72,29 +72,21 @@ export function connectCopyCalls(parts: CopyCallsComponents): AllCopyCalls {
   rpc.handle(rpcMethods.ipfs.checkContent, async ({ roots }, { signal }) => ({
     states: await checkContent(connector, roots, { signal })
   }))
+  rpc.handle(rpcMethods.ipfs.pinned, async ({ cids, retry }, { signal }) => {
+    const letters = await pinLetters(connector, cids, { signal })
+    const lacking = cids.filter((_cid, at) => letters[at] === '-')
+    if (retry) await retryHere(tracker(), lacking, { signal })
+    return letters
+  })
   if (trashPages !== undefined)
     rpc.handleStream(rpcMethods.pins.kept, (_request, { signal }) => keptRoots(parts, { signal }), 0)
   return {
     checkAt: (peer, request, options) =>
       peer === id ? check(id, request, options) : rpc.call(peer, rpcMethods.tracker.check, request, options),
-    statusAt: (peer, cid, options) =>
-      peer === id ? tracker().status(cid, options) : rpc.call(peer, rpcMethods.tracker.status, { cid }, options),
+    statusAt: (...asked) => statusAt({ id, rpc, tracker: tracker() }, ...asked),
     keptRoots: (options) => keptRoots(parts, options),
-    async contentAt(peer, roots, options) {
-      if (peer === id) return await checkContent(connector, roots, options)
-      const call = { ...options, timeoutMs: 2 * CHECK_MS }
-      return (await rpc.call(peer, rpcMethods.ipfs.checkContent, { roots: [...roots] }, call)).states
-    },
-    async pinnedAt(peer, roots, options) {
-      if (peer !== id) {
-        const request = { cids: roots.map(({ cid }) => cid), retry: false }
-        const letters = await rpc.call(peer, rpcMethods.ipfs.pinned, request, options)
-        return roots.map(({ mode }, at) => letters[at] === 'r' || letters[at] === mode[0])
-      }
-      const pinned: boolean[] = []
-      for (const root of roots) pinned.push(covers((await connector.pinLsCid(root.cid, options)) ?? 'absent', root))
-      return pinned
-    }
+    contentAt: (...asked) => contentAt(parts, ...asked),
+    pinnedAt: (...asked) => pinnedAt(parts, ...asked)
   }
 }
 

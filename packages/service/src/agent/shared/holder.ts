@@ -9,6 +9,7 @@ import type { Pins, Retention } from '@quorate/ports'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { OpenFeatures } from '../../features/feature.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
+import { sizesAt } from '../../pins/copies/ask.ts'
 import { ConfirmedPinset } from '../../pins/placement/confirmed-pinset.ts'
 import {
   type CopiesConfirmedComponents,
@@ -46,10 +47,10 @@ export function createHolder(
   const { lookUp } = trash
   const calls = connectCopyCalls({ ...sources, id, rpc, connector, storingOf, confirmed, tracker: () => tracker })
   const sizeOf: CopiesConfirmedComponents['sizeOf'] = async (pin, options) => {
-    const request = { pins: [{ cid: pin.cid, mode: pin.mode }] }
+    const roots = [{ cid: pin.cid, mode: pin.mode }]
     for (const peer of stayingPeers(members, id).filter((peer) => concerns(pin, peer))) {
-      const answer = await rpc.call(peer, rpcMethods.ipfs.sizes, request, options).catch(() => undefined)
-      if (typeof answer?.bytes[0] === 'number') return answer.bytes[0]
+      const [bytes] = await sizesAt({ id, rpc, connector }, peer, roots, options).catch(() => [])
+      if (bytes !== undefined) return bytes
     }
     return undefined
   }

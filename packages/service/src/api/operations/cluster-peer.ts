@@ -11,12 +11,12 @@ import { ClusterBlocks, type ClusterBlocksComponents } from '../../content/block
 import { ContentOperations, type ContentOperationsInit } from '../../content/operations.ts'
 import type { Copies } from '../../content/upload/copies.ts'
 import { ShardedUploads } from '../../content/upload/sharded-uploads.ts'
+import { copiesOf } from '../../pins/copies/copies-of.ts'
 import {
   ClusterStatus,
   type ClusterStatusComponents,
   type ClusterStatusInit
 } from '../../pins/status/cluster-status.ts'
-import { copiesOf } from '../../pins/status/copies-of.ts'
 import { Holders, type HoldersComponents, type HoldersInit } from './holders.ts'
 import { listedPins, listedStatus } from './listed-pins.ts'
 import { type PeerOperationsComponents, type PeerOperationsInit, peerOperations } from './peers.ts'

@@ -18,11 +18,12 @@ import {
   type SizeGap,
   type SizesQuery
 } from '@quorate/client/api'
-import type { IpfsConnector, LargestQuery, MeasuredPin, PinRoot, PinSizes } from '@quorate/ipfs'
+import type { IpfsConnector, LargestQuery, MeasuredPin, PinSizes } from '@quorate/ipfs'
 import type { Member, Members, Pins, SizesApi } from '@quorate/ports'
 import { MAX_LARGEST, rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../../cluster/rpc/schemas.ts'
+import { sizesAt } from '../../pins/copies/ask.ts'
 import { concerns } from '../../pins/tracker/decide.ts'
 import { approximateBytes } from '../../state/pins/recent-list.ts'
 
@@ -64,7 +65,7 @@ export class SizeOperations implements SizesApi {
     this.#parts = components
     this.#id = id
     components.rpc.handle(rpcMethods.ipfs.sizes, async ({ pins }, { signal }) => ({
-      bytes: (await this.#sizesAt(id, pins, { signal })).map((bytes) => bytes ?? null)
+      bytes: (await sizesAt({ ...this.#parts, id: this.#id }, id, pins, { signal })).map((bytes) => bytes ?? null)
     }))
     components.rpc.handle(rpcMethods.ipfs.largest, async (query, { signal }) => {
       const { pins, isComplete } = await this.#largestAt(id, query, { signal })
@@ -120,7 +121,7 @@ export class SizeOperations implements SizesApi {
       const ask = async (peer: PeerIdString, asked: typeof rows): Promise<void> => {
         const roots = asked.map(({ sized: { pin } }) => ({ cid: pin.cid, mode: pin.mode }))
         using deadline = new Deadline(LOOK_UP_TIMEOUT_MS, call.signal)
-        const sizes = await this.#sizesAt(peer, roots, { signal: deadline.signal })
+        const sizes = await sizesAt({ ...this.#parts, id: this.#id }, peer, roots, { signal: deadline.signal })
         for (const [at, row] of asked.entries()) {
           const bytes = sizes[at]
           row.answers++
@@ -219,14 +220,6 @@ export class SizeOperations implements SizesApi {
 
   #storing(): ReadonlySet<PeerIdString> {
     return new Set(this.#parts.members.list().flatMap(({ id, storing }) => (storing === undefined ? [] : [id])))
-  }
-
-  async #sizesAt(peer: PeerIdString, pins: readonly PinRoot[], call: AbortOptions): ReturnType<PinSizes['get']> {
-    const { connector, rpc } = this.#parts
-    if (peer === this.#id) return (await connector.sizes?.get(pins, call)) ?? pins.map(() => undefined)
-    const { bytes } = await rpc.call(peer, rpcMethods.ipfs.sizes, { pins: [...pins] }, call)
-    if (bytes.length !== pins.length) throw new Error(`it has sent ${bytes.length} sizes for ${pins.length} pins`)
-    return bytes.map((size) => size ?? undefined)
   }
 
   async #largestAt(peer: PeerIdString, query: LargestQuery, call: AbortOptions): ReturnType<PinSizes['largest']> {

@@ -5,62 +5,33 @@
  * A *shortfall* is the report that tells the caller which copies are missing, and why.
  */
 
-import { type AbortOptions, Backoff, errorMessage, type Logger } from '@quorate/base'
+import type { AbortOptions, Logger } from '@quorate/base'
 import {
   type AddOptions,
   type CidString,
   createApiError,
-  olderPeers,
   type PeerIdString,
   type Pin,
   type PinOptions,
   type Shortfall
 } from '@quorate/client/api'
 import type { BlockCopies } from '@quorate/ipfs'
-import type { CopyStatus, KeptLookUp, Members, Pins, PinTracker } from '@quorate/ports'
+import type { KeptLookUp, Members, Pins, PinTracker } from '@quorate/ports'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
-import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
-import { holderIds, holdersOf, leastCopies, onlyStores } from '../../pins/holders.ts'
-import type { CheckQuery, CopyCalls } from '../../pins/placement/checked-copy.ts'
+import { awaitedStatus, type StatusAsker } from '../../pins/copies/ask.ts'
+import { type AwaitCopiesInit, awaitCopies, awaitCopy } from '../../pins/copies/await-copies.ts'
+import type { CheckQuery, CopyCalls } from '../../pins/copies/checked-copy.ts'
+import { repairCopy } from '../../pins/copies/repair-copies.ts'
+import { countedHolders, holderIds, holdersOf, leastCopies, onlyStores } from '../../pins/holders.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
-import { STATUS_TIMEOUT_MS } from '../../pins/status/global-status.ts'
 import { PARTS_UNTIL } from '../../state/pins/marks.ts'
 import { Offers } from './offers.ts'
-import { repairCopy } from './repair-copies.ts'
 
-/**
- * How long `add` keeps waiting once the minimum number of copies seems out of reach, because too many holders are
- * unreachable or failing. Documented in `docs/reference/http-api.md`.
- */
-const ABSENCE_MS = 5000
-/**
- * If a holder has not started to pin within this time, the upload stops counting on its copy. The holder's IPFS node
- * may be down, or its queue may be long.
- */
-const QUEUE_MS = 10_000
-/**
- * If a holder receives no new block for this long, the upload stops counting on its copy. The upload cannot wait for
- * the holder to report a failure, because a holder retries forever, even if the only node with the content is down.
- */
-const STALL_MS = 60_000
-/**
- * If a holder receives no block for this long, the ports between the holder and this peer are tested. If a port is
- * blocked, the upload immediately stops counting on that holder's copy.
- */
-const SUSPECT_MS = 2000
-const CHECK_AGAIN_MS = 15_000
 const MAX_CAUSES = 5
 const CONCURRENT_REPAIRS = 16
 /** Maximum number of concurrent reads of the pinset and the trash. On a client, each read is a call to a server. */
 const LOOKUPS_AT_ONCE = 32
-const FIRST_PAUSE_MS = 4
-const LONGEST_PAUSE_MS = 250
-/**
- * The abort reason for status requests that are no longer needed. It is created once, because capturing the stack trace
- * of a new error costs as much as a call to another peer.
- */
-const ENOUGH = new Error('there are enough copies')
 
 /** The replication plan for an upload, which is made before the content is read. */
 export interface CopyPlan {
@@ -100,11 +71,11 @@ export interface WaitOptions extends AbortOptions {
 
 export class Copies {
   readonly offers: Offers
-  readonly #components: CopiesComponents
+  readonly #components: CopiesComponents & StatusAsker
   readonly #self: PeerIdString
 
   constructor(components: CopiesComponents, self: PeerIdString) {
-    this.#components = components
+    this.#components = { ...components, id: self }
     this.#self = self
     this.offers = new Offers(components, self)
   }
@@ -148,12 +119,10 @@ export class Copies {
     if (pin.type === 'meta-pin') return await this.#waitForShards(pin, call)
     const sinceMs = performance.now()
     const count = leastCopies(pin, members)
-    const storing = new Map(members.list().map((member) => [member.id, member.storing]))
-    const holders = holdersOf(pin, holderIds(members)).filter((peer) => storing.get(peer) !== 'uncounted')
-    const fullMembers = holders.filter((peer) => storing.get(peer) === undefined)
+    const { holders, fullMembers } = countedHolders(members)(pin)
     /** For each holder that has no copy yet, a function that returns the reason. */
     const missing = new Map(holders.map((peer) => [peer, (): string => 'it has not answered']))
-    const statusOf = copyStatusOf(cid, this.#self, this.#components)
+    const statusOf = awaitedStatus(this.#components, cid)
     /**
      * Set if the holders' answers reveal that the cluster stores this content in shards. The check of `pin.type` above
      * misses that case if `pin` is an owner's claim, because the claim does not say that the content is sharded.
@@ -311,7 +280,7 @@ export class Copies {
     call: AbortOptions
   ): Promise<ReadonlyMap<PeerIdString, string>> {
     const { members, calls } = this.#components
-    const statusOf = copyStatusOf(question.cid, this.#self, this.#components)
+    const statusOf = awaitedStatus(this.#components, question.cid)
     const damaged = new Map<PeerIdString, string>()
     const repairs = peers.map(async (peer) => {
       const isStoring = onlyStores(members, peer)
@@ -325,172 +294,8 @@ export class Copies {
 }
 
 /**
- * Returns a function that asks a peer for the status of its copy. The peer that is asked may be this peer. It gives the
- * pin priority, and waits briefly for the pin to complete before it answers.
- */
-export function copyStatusOf(
-  cid: Pin['cid'],
-  self: PeerIdString,
-  { tracker, rpc }: { readonly tracker: Pick<PinTracker, 'status'>; readonly rpc: PeerRpc }
-): AwaitCopiesInit['statusOf'] {
-  return (peer, signal) =>
-    peer === self
-      ? tracker.status(cid, { signal, isAwaited: true })
-      : rpc.call(peer, rpcMethods.tracker.status, { cid, isAwaited: true }, { signal, timeoutMs: STATUS_TIMEOUT_MS })
-}
-
-/**
  * Of two reports about missing copies, returns the one with fewer copies. An upload that has several pins reports only
  * the worst case.
  */
 export const worse = (a: Shortfall | undefined, b: Shortfall | undefined): Shortfall | undefined =>
   a === undefined || (b !== undefined && b.copies < a.copies) ? b : a
-
-interface AwaitCopiesInit {
-  readonly holders: readonly PeerIdString[]
-  readonly count: number
-  /** Requests the status of the pin from a peer. The peer may delay its response if it has no copy yet. */
-  readonly statusOf: (peer: PeerIdString, signal: AbortSignal) => Promise<CopyStatus>
-  /**
-   * Looks for a blocked port between this peer and a peer that receives no blocks, and returns a description if it
-   * finds one.
-   */
-  readonly blockerTo?: ((peer: PeerIdString, signal: AbortSignal) => Promise<string | undefined>) | undefined
-  /** Called after each response. `cause` returns why the peer has no copy, and is undefined if the peer has a copy. */
-  readonly onStatus?: (peer: PeerIdString, cause: (() => string) | undefined) => void
-  readonly signal: AbortSignal
-}
-
-type Answer = Pick<CopyStatus, 'status' | 'error' | 'next' | 'blockCount'>
-
-const unreachable = (error: unknown): Answer => ({
-  status: 'cluster_error',
-  error: errorMessage(error),
-  next: '',
-  blockCount: 0
-})
-
-/** Returns the number of blocks that the peer has fetched, or undefined if that is unknown. */
-const blocksOf = ({ blockCount, next }: Answer): number | undefined => blockCount ?? olderPeers.fetchedBlocksOf(next)
-
-function causeOf({ status, error }: Answer, idleMs: number): string {
-  if (status === 'cluster_error') return `its status is unknown: ${error}`
-  if (error !== '') return `its attempt has failed: ${error}`
-  if (status === 'pinning') return `it has received no block for ${Math.round(idleMs / 1000)} s`
-  return status === 'pin_queued' ? 'the pin waits in its queue' : 'it has not learned of the pin yet'
-}
-
-/**
- * Waits until `count` holders have the pin on disk, and returns the number of copies.
- *
- * If too many holders are unreachable or failing, `count` cannot be reached. When that has lasted for five seconds, the
- * function returns the smaller number. It never gives up on a holder that is still receiving blocks.
- *
- * @throws the abort reason of `signal`
- */
-export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
-  const { holders, count, onStatus, signal } = init
-  const finished = new AbortController()
-  const either = AbortSignal.any([signal, finished.signal])
-  let copies = 0
-  /** Peers that may still complete their copy. */
-  const hopeful = new Set(holders)
-  await new Promise<void>((resolve) => {
-    let giveUp: NodeJS.Timeout | undefined
-    const onChange = () => {
-      const isPossible = copies + hopeful.size >= count
-      if (isPossible) {
-        clearTimeout(giveUp)
-        giveUp = undefined
-      } else giveUp ??= setTimeout(finish, ABSENCE_MS)
-      if (copies >= count) finish()
-    }
-    const finish = () => {
-      clearTimeout(giveUp)
-      finished.abort(ENOUGH)
-      signal.removeEventListener('abort', finish)
-      resolve()
-    }
-    const watch = async (peer: PeerIdString) => {
-      for await (const { isPinned, isHopeful, cause } of watchCopy(peer, init, either)) {
-        if (either.aborted) return
-        if (isPinned) copies++
-        if (isHopeful) hopeful.add(peer)
-        else hopeful.delete(peer)
-        onStatus?.(peer, isPinned ? undefined : cause)
-        onChange()
-      }
-    }
-    signal.addEventListener('abort', finish)
-    onChange()
-    if (signal.aborted) finish()
-    for (const peer of holders) void watch(peer)
-  })
-  signal.throwIfAborted()
-  return copies
-}
-
-/**
- * Waits until one peer has its copy, or until the peer has been unreachable or failing for five seconds.
- *
- * @returns why the peer has no copy, or undefined if it has one
- */
-export async function awaitCopy(
-  peer: PeerIdString,
-  statusOf: AwaitCopiesInit['statusOf'],
-  signal: AbortSignal
-): Promise<string | undefined> {
-  let cause: (() => string) | undefined
-  const onStatus: AwaitCopiesInit['onStatus'] = (_peer, latest) => {
-    cause = latest
-  }
-  const copies = await awaitCopies({ holders: [peer], count: 1, statusOf, onStatus, signal })
-  return copies > 0 ? undefined : (cause?.() ?? 'it has not answered')
-}
-
-/**
- * Polls a peer until it has its copy, and yields the state after each response. `isHopeful` is true if the peer may
- * still complete its copy.
- */
-async function* watchCopy(
-  peer: PeerIdString,
-  { statusOf, blockerTo }: AwaitCopiesInit,
-  signal: AbortSignal
-): AsyncGenerator<{ isPinned: boolean; isHopeful: boolean; cause: () => string }> {
-  let waitedMs = 0
-  let progressAtMs = 0
-  // The peer's block count restarts at zero with each attempt, so only a new maximum means progress.
-  let mostBlocks = 0
-  let blocker: string | undefined
-  let checkAtMs = 0
-  const lookForBlocker = async (): Promise<void> => {
-    checkAtMs = waitedMs + CHECK_AGAIN_MS
-    const blocksBefore = mostBlocks
-    const found = await blockerTo?.(peer, signal)
-    if (mostBlocks === blocksBefore) blocker = found
-  }
-  for (const backoff = new Backoff(FIRST_PAUSE_MS, LONGEST_PAUSE_MS); !signal.aborted; await backoff.wait(signal)) {
-    const askedAtMs = performance.now()
-    const answer: Answer = await statusOf(peer, signal).catch(unreachable)
-    if (signal.aborted) return
-    const isPinned = answer.status === 'pinned'
-    const blockCount = blocksOf(answer)
-    waitedMs += performance.now() - askedAtMs
-    if (blockCount === undefined || blockCount > mostBlocks) progressAtMs = waitedMs
-    mostBlocks = Math.max(mostBlocks, blockCount ?? 0)
-    const idleMs = waitedMs - progressAtMs
-    // If blocks are arriving, discard any earlier finding of a blocked port.
-    if (idleMs < SUSPECT_MS) blocker = undefined
-    else if (!isPinned && waitedMs >= checkAtMs) lookForBlocker().catch(() => undefined)
-    const isHopeful = blocker === undefined && isUnderWay(answer, waitedMs, idleMs)
-    yield { isPinned, isHopeful, cause: () => blocker ?? causeOf(answer, idleMs) }
-    if (isPinned) return
-    waitedMs += backoff.ms
-  }
-}
-
-function isUnderWay({ status }: Answer, waitedMs: number, idleMs: number): boolean {
-  if (status === 'pinning') return idleMs < STALL_MS
-  // `unpinned` means that the peer has not applied the new pin yet.
-  return (status === 'unpinned' || status === 'pin_queued') && waitedMs < QUEUE_MS
-}

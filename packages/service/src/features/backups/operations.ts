@@ -4,11 +4,11 @@ import { threadTurns } from '@quorate/base'
 import { ApiError, type PeerIdString, type Pin } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { BackupApi, BlockReader, ClusterPeer } from '@quorate/ports'
+import { ManyCopies, type ManyCopiesComponents } from '../../pins/copies/many-copies.ts'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { type ChainComponents, chainOf } from '../../pins/status/shard-chain.ts'
 import { restoreLine } from './absent-blocks.ts'
 import { Extras, type ExtrasComponents } from './extras.ts'
-import { ManyCopies, type ManyCopiesComponents } from './many-copies.ts'
 import { type RestorePinsComponents, restorePins } from './restore-pins.ts'
 import { findSaved, lineOf } from './saved-pins.ts'
 
@@ -32,7 +32,7 @@ export type BackupOperationsComponents = ChainComponents &
 
 export function backupOperations(components: BackupOperationsComponents, self: PeerIdString): BackupApi {
   const { backupState, refuseIfReadOnly } = components
-  const manyCopies = new ManyCopies(components, self)
+  const manyCopies = new ManyCopies(components)
   const parts = { ...components, self, manyCopies }
   const extras = new Extras(components, self)
   let restoreCount = 0

@@ -19,11 +19,11 @@ import type { BackupState, Members, Pins, RefusedUpload, TreesApi } from '@quora
 import type { CID } from 'multiformats/cid'
 import { isCid } from '../../cluster/rpc/schemas.ts'
 import { UploadedDag } from '../../content/upload/uploaded-dag.ts'
+import { type CopyCount, hasCopy, type ManyCopies } from '../../pins/copies/many-copies.ts'
 import { holderIds, holdersOf } from '../../pins/holders.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { isOuterLineage, lineageOf, SHARD_OF, TREE_RETENTION, withoutLineage } from '../../state/pins/marks.ts'
 import { erasedMessage } from '../../state/takedown/erase-ops.ts'
-import { type CopyCount, hasCopy, type ManyCopies } from './many-copies.ts'
 import { commitSaved, findSaved, readLine, type SavedPin } from './saved-pins.ts'
 
 const PINS_PER_TURN = 128

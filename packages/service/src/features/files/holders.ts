@@ -9,8 +9,8 @@ import {
   type PeerIdString
 } from '@quorate/client/api'
 import type { TreeCopies } from '@quorate/ports'
-import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import { NoRoomError } from '../../pins/allocation/allocate.ts'
+import { sizesAt } from '../../pins/copies/ask.ts'
 import { holdersIn } from '../../pins/holders.ts'
 import { isEverywhere, preparePin } from '../../pins/requests/pin-request.ts'
 import { checkFactors } from '../../state/pins/replication-factors.ts'
@@ -141,14 +141,8 @@ export class TreeHolders {
 
   /** Rejects if the peer does not know the size. */
   async #sizeAt(peer: PeerIdString, cid: CidString, outer: AbortSignal): Promise<number> {
-    const { id, rpc, connector } = this.#parts
-    const pins = [{ cid, mode: 'recursive' as const }]
     using deadline = new Deadline(SIZE_CALL_MS, outer)
-    const call = { signal: deadline.signal }
-    const sizes =
-      peer === id
-        ? await connector.sizes?.get(pins, call)
-        : (await rpc.call(peer, rpcMethods.ipfs.sizes, { pins }, call)).bytes
-    return sizes?.[0] ?? (await Promise.reject(new Error(`${peer} has not measured ${cid}`)))
+    const [bytes] = await sizesAt(this.#parts, peer, [{ cid, mode: 'recursive' }], { signal: deadline.signal })
+    return bytes ?? (await Promise.reject(new Error(`${peer} has not measured ${cid}`)))
   }
 }

@@ -9,7 +9,7 @@ import { type IpfsConnector, IpfsRequestError, type TreeEdit } from '@quorate/ip
 import { DAG_PB, inlineBytes, NodeSet, PbNode, parseCid, UnixFsBlock, unpackCid } from '@quorate/ipfs/dag'
 import { LOST_TREE_ADVICE } from '@quorate/rules'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
-import { copyStatusOf } from '../../content/upload/copies.ts'
+import { awaitedStatus } from '../../pins/copies/ask.ts'
 import { holdersIn, onlyStores } from '../../pins/holders.ts'
 import type { TreeRoots } from '../../state/trees/stored-tree.ts'
 import type { PeerParts } from '../feature.ts'
@@ -168,7 +168,7 @@ export async function findLost(
 ): Promise<readonly LostFile[]> {
   const { id, rpc, connector, members } = parts
   const call = { signal, timeoutMs: SEARCH_MS }
-  const statusOf = copyStatusOf(current.outer ?? current.root, id, parts)
+  const statusOf = awaitedStatus(parts, current.outer ?? current.root)
   const answers = await Promise.all(holders.map((peer) => statusOf(peer, signal)))
   const searcher = holders.find((peer) => members.list().some((one) => one.id === peer && !one.storing))
   if (searcher === undefined || answers.some(({ status }) => status === 'pinned')) return []

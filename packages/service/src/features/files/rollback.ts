@@ -11,7 +11,7 @@ import { localBlock, parseCid } from '@quorate/ipfs/dag'
 import type { RollbackOptions } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
-import { copyStatusOf } from '../../content/upload/copies.ts'
+import { awaitedStatus } from '../../pins/copies/ask.ts'
 import { holderIds, holdersOf } from '../../pins/holders.ts'
 import type { LastVersion } from '../../pins/tracker/operation-store.ts'
 import { lineageFor } from '../../state/pins/marks.ts'
@@ -177,14 +177,14 @@ export class Rollbacks {
     versions: ReadonlyMap<string, readonly KeptVersion[]>,
     signal: AbortSignal
   ): Promise<Loss | undefined> {
-    const { id, members, pins } = this.#parts
+    const { members, pins } = this.#parts
     // A peer that has lost its disk still names the current version, so that does not show that the version exists.
     const kept = versions.get(lineageFor(tree, false))?.find(({ cid }) => cid !== root)
     if (kept === undefined) return undefined
     const pin = await pins.get(root)
     if (pin === undefined) return undefined
     const holders = holdersOf(pin, holderIds(members))
-    const statusOf = copyStatusOf(root, id, this.#parts)
+    const statusOf = awaitedStatus(this.#parts, root)
     const asked = await Promise.all(
       members.list().map(async (member) => {
         const answer = member.status === 'alive' ? await statusOf(member.id, signal).catch(() => undefined) : undefined

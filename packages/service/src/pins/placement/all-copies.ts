@@ -9,8 +9,8 @@
 import { type AbortOptions, each, errorMessage } from '@quorate/base'
 import type { PeerIdString, Pin } from '@quorate/client/api'
 import type { PinsetReader } from '@quorate/ports'
+import { confirmMovedCopy, type UnconfirmedCopy } from '../copies/checked-copy.ts'
 import { concerns } from '../tracker/decide.ts'
-import { confirmMovedCopy, type UnconfirmedCopy } from './checked-copy.ts'
 import { HandOver, type HandOverComponents, stayingPeers } from './hand-over.ts'
 import { askAboutLatest } from './latest-root.ts'
 

@@ -13,10 +13,10 @@ import type { CidString, PeerIdString, Pin, StoringCopies } from '@quorate/clien
 import type { KeptLookUp, Retention } from '@quorate/ports'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { LINEAGE, lineageOf } from '../../state/pins/marks.ts'
+import { type CopyCalls, confirmMovedCopy } from '../copies/checked-copy.ts'
 import { onlyStores } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
 import type { LastVersions } from '../tracker/last-versions.ts'
-import { type CopyCalls, confirmMovedCopy } from './checked-copy.ts'
 import type { HandOverComponents } from './hand-over.ts'
 import { askAboutLatest } from './latest-root.ts'
 

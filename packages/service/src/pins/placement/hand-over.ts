@@ -13,9 +13,9 @@ import type { CidString, ContentState, PeerIdString, Pin, TrackerStatus } from '
 import type { PinRoot } from '@quorate/ipfs'
 import type { KeptLookUp, Members, PinsetReader } from '@quorate/ports'
 import { lineageOf } from '../../state/pins/marks.ts'
+import { askCheck, type CopyCalls, confirmCopy, inOrderFor, type UnconfirmedCopy } from '../copies/checked-copy.ts'
 import { holdersIn, onlyStores } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
-import { askCheck, type CopyCalls, confirmCopy, inOrderFor, type UnconfirmedCopy } from './checked-copy.ts'
 import { latestRoot } from './latest-root.ts'
 
 const CONCURRENT_PINS = 16

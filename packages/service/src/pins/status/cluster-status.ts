@@ -26,11 +26,12 @@ import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import type { StatusPage } from '../../cluster/rpc/schemas.ts'
 import { decodePin } from '../../state/pins/pin-codec.ts'
+import { reportedStatus } from '../copies/ask.ts'
+import { CopySurvey } from '../copies/copy-survey.ts'
 import { holdersIn } from '../holders.ts'
 import { settledStatuses } from '../tracker/decide.ts'
 import { nextOfSettled, nextOfSilentPeer } from '../tracker/next-step.ts'
 import { askAgain, listAgain } from './ask-again.ts'
-import { CopySurvey } from './copy-survey.ts'
 import {
   FAILED_TIMEOUT_MS,
   globalOf,
@@ -154,15 +155,8 @@ export class ClusterStatus {
     const holders = this.holders(false)
       .map(({ id }) => id)
       .sort((a, b) => rank(a) - rank(b))
-    const statusAt = async (peer: PeerIdString, cid: CidString): Promise<PinInfo> => {
-      if (peer === self) return await tracker.status(cid, call)
-      const timeoutMs = failed.has(peer) ? FAILED_TIMEOUT_MS : STATUS_TIMEOUT_MS
-      return await askAgain(
-        () => rpc.call(peer, rpcMethods.tracker.status, { cid }, { ...call, timeoutMs }),
-        timeoutMs,
-        call
-      )
-    }
+    const statusAt = (peer: PeerIdString, cid: CidString): Promise<PinInfo> =>
+      reportedStatus({ id: self, rpc, tracker }, peer, failed.has(peer), call)(cid)
     return new CopySurvey({ pins, connector, holders, statusAt, countAt: (peer) => this.#countAt(peer, call) }, call)
   }
 

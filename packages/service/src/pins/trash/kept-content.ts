@@ -9,9 +9,9 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import type { Member, Members } from '@quorate/ports'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { contentAt } from '../copies/ask.ts'
 import { holdersIn } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
-import { CHECK_MS, checkContent } from './check-content.ts'
 
 /**
  * How long to wait for a peer to release the content of purged pins. A client can be slow at this, because it asks its
@@ -58,11 +58,8 @@ export class KeptContent {
     const silent = new Set<PeerIdString>()
     const ask = async ({ id, status }: Member, pins: readonly Pin[]): Promise<readonly ContentState[]> => {
       if (pins.length === 0 || status !== 'alive' || silent.has(id)) return []
-      const roots = pins.map(({ cid, mode }) => ({ cid, mode }))
       try {
-        if (id === this.#parts.id) return await checkContent(this.#parts.connector, roots, call)
-        const options = { ...call, timeoutMs: 2 * CHECK_MS }
-        return (await this.#parts.rpc.call(id, rpcMethods.ipfs.checkContent, { roots }, options)).states
+        return await contentAt(this.#parts, id, pins, call)
       } catch {
         call.signal?.throwIfAborted()
         silent.add(id)

@@ -19,7 +19,7 @@ import type { ClusterHealth, ClusterPeer, PinTracker, ReplicatedPinset, Servers 
 import { type ClusterPeerInit, type CorePeer, createClusterPeer } from '../../../src/api/operations/cluster-peer.ts'
 import type { PeerDirectory } from '../../../src/cluster/members/peer-directory.ts'
 import { Copies } from '../../../src/content/upload/copies.ts'
-import type { CopyCalls } from '../../../src/pins/placement/checked-copy.ts'
+import type { CopyCalls } from '../../../src/pins/copies/checked-copy.ts'
 import { type AllocatePin, LocalPins, type LocalPinsComponents } from '../../../src/pins/requests/local-pins.ts'
 import { listedCopyOf, packPage } from '../../../src/pins/status/status-pages.ts'
 import { ChangeFeed } from '../../../src/state/pins/change-feed.ts'

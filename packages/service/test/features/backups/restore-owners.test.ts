@@ -27,7 +27,10 @@ const rowOf = (owner: string, quota: number) => ({
 
 async function openWithOwners(t: TestContext): Promise<SingleServer> {
   const server = await openServer(t)
-  assert.deepEqual(await server.backups.restoreOwners(JSON.stringify([rowOf('a', 5), rowOf('b', 5)]), t.signal), [])
+  assert.deepEqual(
+    await server.backups.restoreOwners(JSON.stringify([rowOf('a', 5), rowOf('b', 5)]), { signal: t.signal }),
+    []
+  )
   return server
 }
 
@@ -35,7 +38,7 @@ it('restores more claims than one command holds, and answers each in its place',
   const { backups, state, log } = await openWithOwners(t)
   const claims = Array.from({ length: 1500 }, (_, at) => claimOf(['a', 'b', 'a', 'none'][at % 4]!, at >> 1))
   const outcomes = async () =>
-    (await backups.restoreClaims(claims, t.signal)).map((one) =>
+    (await backups.restoreClaims(claims, { signal: t.signal })).map((one) =>
       one instanceof Error ? one.message : [one.pin.cid, one.isNew]
     )
   const expected = (isNew: boolean) =>
@@ -49,16 +52,16 @@ it('restores more claims than one command holds, and answers each in its place',
 
 it('does not take the claim of an owner for a version of the operators', async (t) => {
   const { backups, claimants } = await openWithOwners(t)
-  await backups.restoreClaims([claimOf('a', 1)], t.signal)
-  await backups.restorePins([pinOf(1, { metadata: { [MANAGED_BY]: 'publish' } })], t.signal)
+  await backups.restoreClaims([claimOf('a', 1)], { signal: t.signal })
+  await backups.restorePins([pinOf(1, { metadata: { [MANAGED_BY]: 'publish' } })], { signal: t.signal })
   assert.deepEqual(await claimants(testCid(1)), ['operators', 'owner a'])
 })
 
 it('widens the direct pin of an owner, which keeps its name', async (t) => {
   const { backups, state } = await openWithOwners(t)
-  await backups.restoreClaims([claimOf('a', 1, { mode: 'direct', maxDepth: 0, name: 'present' })], t.signal)
-  assert.deepEqual(await backups.claimed([{ owner: 'a', cid: testCid(1) }], t.signal), [undefined])
-  await backups.restoreClaims([{ ...claimOf('a', 1, { name: 'saved' }), bytes: 99 }], t.signal)
+  await backups.restoreClaims([claimOf('a', 1, { mode: 'direct', maxDepth: 0, name: 'present' })], { signal: t.signal })
+  assert.deepEqual(await backups.claimed([{ owner: 'a', cid: testCid(1) }], { signal: t.signal }), [undefined])
+  await backups.restoreClaims([{ ...claimOf('a', 1, { name: 'saved' }), bytes: 99 }], { signal: t.signal })
   assert.partialDeepStrictEqual(await state.owners.pin('a', testCid(1)), {
     pin: { name: 'present', mode: 'recursive' },
     bytes: 99
@@ -67,7 +70,9 @@ it('widens the direct pin of an owner, which keeps its name', async (t) => {
 
 it('says which limits it has not restored', async (t) => {
   const { backups, state } = await openWithOwners(t)
-  const notes = await backups.restoreOwners(JSON.stringify([rowOf('a', 6), { version: 1, owner: 'c' }]), t.signal)
+  const notes = await backups.restoreOwners(JSON.stringify([rowOf('a', 6), { version: 1, owner: 'c' }]), {
+    signal: t.signal
+  })
   assert.match(notes.join('\n'), /^the backup lacks the limits of the owner c.*\nthe owner a keeps its limits.*$/)
   assert.equal(state.owners.all.get('a')?.quotaBytes, 5)
 })
@@ -82,7 +87,7 @@ it('refuses rows and lines that it cannot read', async (t) => {
     { ...rowOf('a', 1), pending: 7 }
   ])
     await assert.rejects(
-      backups.restoreOwners(JSON.stringify([rowOf('fine', 1), row]), t.signal),
+      backups.restoreOwners(JSON.stringify([rowOf('fine', 1), row]), { signal: t.signal }),
       /cannot read the owners/
     )
   assert.equal(log.length, 0)

@@ -12,15 +12,15 @@ type Server = Awaited<ReturnType<typeof openAt>>
 /** Makes a backup. The result restores it, as `restoreBackup` does. */
 async function backUp(from: Server, { signal }: TestContext) {
   const [pins, names] = [await from.list(), await from.names.saved()]
-  const series = await Array.fromAsync(from.backups.series(signal))
+  const series = await Array.fromAsync(from.backups.series({ signal }))
   return async (to: Server, only?: readonly string[]): Promise<string[]> => {
     await to.backups.restorePins(
       pins.filter(({ cid }) => only?.includes(cid) ?? true),
-      signal
+      { signal }
     )
     for (const name of names) await to.names.restore(name)
     const notes = []
-    for (const json of series) notes.push(...(await to.backups.restoreSeries(json, only !== undefined, signal)))
+    for (const json of series) notes.push(...(await to.backups.restoreSeries(json, only !== undefined, { signal })))
     return notes
   }
 }
@@ -113,7 +113,7 @@ describe('a restore into a running cluster', () => {
       await server.pins.pin(cid, direct)
     }
     await server.publish(b)
-    assert.deepEqual(await server.backups.pins([a, b], t.signal), [undefined, undefined])
+    assert.deepEqual(await server.backups.pins([a, b], { signal: t.signal }), [undefined, undefined])
     await restore(server)
     await server.publish(c)
     for (const cid of [a, b]) {
@@ -138,11 +138,13 @@ describe('a restore into a running cluster', () => {
   it('refuses JSON that is no series, and changes nothing', async (t) => {
     const server = await openAt(8, t)
     await server.follows.add(PATH, defaultPinOptions)
-    const [json] = await Array.fromAsync(server.backups.series(t.signal))
+    const [json] = await Array.fromAsync(server.backups.series({ signal: t.signal }))
     const saved = JSON.parse(json!)
     const length = server.log.length
     const refuses = (value: unknown) =>
-      assert.rejects(server.backups.restoreSeries(JSON.stringify(value), false, t.signal), { code: 'bad-request' })
+      assert.rejects(server.backups.restoreSeries(JSON.stringify(value), false, { signal: t.signal }), {
+        code: 'bad-request'
+      })
     for (const change of [
       { id: '/ipns/other.org' },
       { keep: 2 },

@@ -39,7 +39,7 @@ async function open(t: TestContext, level?: number) {
       await worker.stop()
     },
     async saved(): Promise<string[]> {
-      await using pinset = await backups.pinset(t.signal)
+      await using pinset = await backups.pinset({ signal: t.signal })
       const records = (await Array.fromAsync(pinset.records())).flat()
       return records.map((record) => (record instanceof Uint8Array ? decodePin(record) : record).pin.cid).sort()
     }

@@ -155,7 +155,7 @@ describe('the shards of a root', () => {
     for (const type of ['meta-pin', 'shard-pin']) {
       await server.backups.restorePins(
         saved.filter((pin) => pin.type === type),
-        t.signal
+        { signal: t.signal }
       )
       await server.sweep(0)
     }
@@ -183,7 +183,7 @@ describe('the shards of a root', () => {
     const server = await openServer(t)
     await server.backups.restorePins(
       saved.filter(({ cid }) => cid !== root),
-      t.signal
+      { signal: t.signal }
     )
     await server.sweep(0)
     await assertOnly(server, await shardsOf(source, root))
@@ -194,7 +194,7 @@ describe('the shards of a root', () => {
     const root = await source.addSharded(fileOf(10))
     const server = await openServer(t)
     await server.consensus.logPin({ ...(await source.state.get(root))!, reference: testCid(1) })
-    await server.backups.restorePins(await source.list(), t.signal)
+    await server.backups.restorePins(await source.list(), { signal: t.signal })
     assert.deepEqual(await shardsOf(server, root), await shardsOf(source, root))
   })
 

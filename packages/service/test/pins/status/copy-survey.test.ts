@@ -7,7 +7,7 @@ import { defaultPinOptions, type Pin, type StatusCounts, type TrackerStatus } fr
 import { DAG_CBOR, RAW, SHA2_256 } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
 import { create } from 'multiformats/hashes/digest'
-import { CopySurvey } from '../../../src/pins/status/copy-survey.ts'
+import { CopySurvey } from '../../../src/pins/copies/copy-survey.ts'
 import { ownCount } from '../../../src/pins/status/own-count.ts'
 
 const cidOf = (number: number, codec = DAG_CBOR): string =>

@@ -11,7 +11,7 @@ import { type CidString, type NameContent, type Pin, parseContentPath } from '@q
 import { blockKey, DAG_PB, inlineBytes, linksOf, PbNode, parseCid, RAW, SHA2_256, unpackCid } from '@quorate/ipfs/dag'
 import type { ListedName, OwnerClaims, PinsetReader, ReadBlocks, TrashApi, VersionStore } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
-import type { CopySurvey } from '../../../pins/status/copy-survey.ts'
+import type { CopySurvey } from '../../../pins/copies/copy-survey.ts'
 import type { PeerParts } from '../../feature.ts'
 
 const NAMES_AT_ONCE = 16

@@ -3,7 +3,7 @@
 import type { FairSlots } from '@quorate/base'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { ClusterPeer } from '@quorate/ports'
-import type { AskCopies } from '../../../pins/status/chosen-copies.ts'
+import type { AskCopies } from '../../../pins/copies/chosen-copies.ts'
 import type { PeerParts } from '../../feature.ts'
 import type { BaseCountsOf } from '../base-counts.ts'
 import type { Rooms } from '../room.ts'

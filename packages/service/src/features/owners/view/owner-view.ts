@@ -5,7 +5,7 @@
 
 import { ApiError } from '@quorate/client/api'
 import type { ClusterPeer } from '@quorate/ports'
-import { copiesOf } from '../../../pins/status/copies-of.ts'
+import { copiesOf } from '../../../pins/copies/copies-of.ts'
 import type { OwnerViewComponents } from './components.ts'
 import { ownerContent } from './view-content.ts'
 import { ownerPins, ownerSizes, ownerTrash, pinOfOwner } from './view-pins.ts'

@@ -17,9 +17,9 @@ import {
   type TrackerStatus
 } from '@quorate/client/api'
 import type { Member, Members, OwnedPin } from '@quorate/ports'
+import type { CopyStatuses } from '../../../pins/copies/chosen-copies.ts'
 import { holdersIn } from '../../../pins/holders.ts'
 import { isEverywhere } from '../../../pins/requests/pin-request.ts'
-import type { CopyStatuses } from '../../../pins/status/chosen-copies.ts'
 import type { StatusQuery } from '../../../pins/status/cluster-status.ts'
 import { globalOf, markedAs, sumCounts, synthesize } from '../../../pins/status/global-status.ts'
 import { nextOfSettled } from '../../../pins/tracker/next-step.ts'

@@ -8,9 +8,9 @@
 
 import type { AbortOptions } from '@quorate/base'
 import { ApiError, type CidString, type PeerIdString, type PeerProblem, type Pin } from '@quorate/client/api'
-import { rpcMethods } from '../../../cluster/rpc/methods.ts'
 import { MAX_CIDS } from '../../../cluster/rpc/schemas.ts'
-import { concerns, covers } from '../../../pins/tracker/decide.ts'
+import { pinnedAt } from '../../../pins/copies/ask.ts'
+import { concerns } from '../../../pins/tracker/decide.ts'
 import { isPart } from '../../../state/pins/removed-pin.ts'
 import { hashOfCid } from '../../../state/takedown/stored-denial.ts'
 import type { PeerParts } from '../../feature.ts'
@@ -83,21 +83,6 @@ export async function refuseUnsearched(
       for (const { holder, id } of claims) if (holder === 'root' && sharded.has(id)) refuse(id)
     }
   }
-}
-
-/** Returns, for each pin, whether the member's IPFS node has a complete copy. */
-async function pinnedAt(
-  { id, rpc, connector }: UnsearchedComponents,
-  peer: PeerIdString,
-  pins: readonly Pin[],
-  call: AbortOptions
-): Promise<readonly boolean[]> {
-  if (peer === id)
-    return await Array.fromAsync(pins, async (pin) =>
-      covers((await connector.pinLsCid(pin.cid, call)) ?? 'absent', pin)
-    )
-  const letters = await rpc.call(peer, rpcMethods.ipfs.pinned, { cids: pins.map(({ cid }) => cid), retry: false }, call)
-  return pins.map(({ mode }, at) => letters[at] === 'r' || letters[at] === mode[0])
 }
 
 async function* pagesOf(pins: AsyncIterable<Pin>, isWanted: (pin: Pin) => boolean): AsyncGenerator<readonly Pin[]> {

@@ -4,15 +4,15 @@
  */
 
 import { pauseOrThrow } from '@quorate/base'
-import type { CidString, PeerIdString, Pin, PinMode } from '@quorate/client/api'
+import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Members, PinTracker } from '@quorate/ports'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
-import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../../cluster/rpc/schemas.ts'
-import { awaitCopy, copyStatusOf } from '../../content/upload/copies.ts'
-import { holderIds, holdersOf, leastCopies } from '../../pins/holders.ts'
+import { countedHolders, leastCopies, onlyStores } from '../holders.ts'
+import { awaitedStatus, pinnedAt, retryHere } from './ask.ts'
+import { awaitCopy } from './await-copies.ts'
 
 const FIRST_PAUSE_MS = 10
 const PAUSE_GROWTH = 1.25
@@ -22,9 +22,9 @@ const IDLE_MS = 1000
 /** The wait for a peer is abandoned after this many of its copies have failed in a row. */
 const MAX_FAILURES = 3
 const CALL_TIMEOUT_MS = 30_000
-const CONCURRENT_CALLS = 16
 
 export interface ManyCopiesComponents {
+  readonly id: PeerIdString
   readonly members: Members
   readonly tracker: Pick<PinTracker, 'status' | 'recover'>
   readonly connector: Pick<IpfsConnector, 'embedded' | 'pinLsCid'>
@@ -53,12 +53,9 @@ export const hasCopy = ({ copies, needsFullMember }: CopyCount): boolean => copi
 
 export class ManyCopies {
   readonly #parts: ManyCopiesComponents
-  readonly #self: PeerIdString
 
-  constructor(components: ManyCopiesComponents, self: PeerIdString) {
+  constructor(components: ManyCopiesComponents) {
     this.#parts = components
-    this.#self = self
-    components.rpc.handle(rpcMethods.ipfs.pinned, ({ cids, retry }, { signal }) => this.#here(cids, retry, signal))
   }
 
   /** Returns for each pin whether a responding peer has a copy of it. */
@@ -97,12 +94,11 @@ export class ManyCopies {
     follow: (peer: PeerIdString, open: () => readonly CopyCount[], signal: AbortSignal) => Promise<void>
   ): Promise<readonly CopyCount[]> {
     const { members } = this.#parts
-    const storing = new Map(members.list().map(({ id, storing }) => [id, storing]))
-    const all = holderIds(members)
+    const counted = countedHolders(members)
     const counts = pins.map((pin): CopyCount => {
-      const holders = holdersOf(pin, all).filter((peer) => storing.get(peer) !== 'uncounted')
+      const { holders, fullMembers } = counted(pin)
       const wanted = Math.min(leastCopies(pin, members), holders.length)
-      const needsFullMember = holders.some((peer) => storing.get(peer) === undefined)
+      const needsFullMember = fullMembers.length > 0
       return { pin, open: new Set(holders), wanted, copies: 0, needsFullMember, cause: 'no peer can hold it' }
     })
     const finished = new AbortController()
@@ -136,7 +132,7 @@ export class ManyCopies {
       // peer's release may lack the call for many pins.
       const [first] = open()
       if (first === undefined) return
-      const cause = await awaitCopy(peer, copyStatusOf(first.pin.cid, this.#self, this.#parts), signal)
+      const cause = await awaitCopy(peer, awaitedStatus(this.#parts, first.pin.cid), signal)
       if (cause === undefined) {
         this.#confirm(peer, [first])
         failures = 0
@@ -151,7 +147,7 @@ export class ManyCopies {
   }
 
   #confirm(peer: PeerIdString, counts: readonly CopyCount[]): void {
-    const isStoring = this.#parts.members.list().some(({ id, storing }) => id === peer && storing !== undefined)
+    const isStoring = onlyStores(this.#parts.members, peer)
     for (const count of counts) {
       count.open.delete(peer)
       count.copies++
@@ -173,44 +169,16 @@ export class ManyCopies {
     let confirmed = 0
     for (let from = 0; from < counts.length; from += MAX_CIDS) {
       const some = counts.slice(from, from + MAX_CIDS)
-      const cids = some.map(({ pin }) => pin.cid)
-      const asking =
-        peer === this.#self
-          ? this.#here(cids, retry, signal)
-          : this.#parts.rpc.call(peer, rpcMethods.ipfs.pinned, { cids, retry }, { signal, timeoutMs: CALL_TIMEOUT_MS })
-      const letters = await asking.catch(() => signal.throwIfAborted())
-      if (letters === undefined) return undefined
-      const whole = some.filter(({ pin }, at) => letters[at] === 'r' || letters[at] === pin.mode[0])
+      const pins = some.map(({ pin }) => pin)
+      const asking = pinnedAt(this.#parts, peer, pins, { retry, signal, timeoutMs: CALL_TIMEOUT_MS })
+      const arePinned = await asking.catch(() => signal.throwIfAborted())
+      if (arePinned === undefined) return undefined
+      const lacking = pins.flatMap(({ cid }, at) => (arePinned[at] ? [] : cid))
+      if (retry && peer === this.#parts.id) await retryHere(this.#parts.tracker, lacking, { signal })
+      const whole = some.filter((_count, at) => arePinned[at])
       this.#confirm(peer, whole)
       confirmed += whole.length
     }
     return confirmed
   }
-
-  /**
-   * Answers `Ipfs.pinned` with one character per CID: `r` for a recursive pin, `d` for a direct pin, and `-` for none.
-   */
-  async #here(cids: readonly CidString[], retry: boolean, signal: AbortSignal): Promise<string> {
-    const { connector, tracker } = this.#parts
-    const modes: readonly (PinMode | undefined)[] =
-      (await connector.embedded?.pinLsMany(cids, { signal })) ??
-      (await inGroups(cids, signal, (cid) => connector.pinLsCid(cid, { signal })))
-    const missing = retry ? cids.filter((_cid, at) => modes[at] === undefined) : []
-    // Errors are ignored, because a pin that this peer has not learned of yet needs no retry.
-    await inGroups(missing, signal, (cid) => tracker.recover(cid, { signal }).catch(() => undefined))
-    return modes.map((mode) => mode?.[0] ?? '-').join('')
-  }
-}
-
-async function inGroups<T>(
-  cids: readonly CidString[],
-  signal: AbortSignal,
-  call: (cid: CidString) => Promise<T>
-): Promise<readonly T[]> {
-  const results: T[] = []
-  for (let from = 0; from < cids.length; from += CONCURRENT_CALLS) {
-    signal.throwIfAborted()
-    results.push(...(await Promise.all(cids.slice(from, from + CONCURRENT_CALLS).map(call))))
-  }
-  return results
 }

@@ -6,7 +6,7 @@
 
 import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import { askCheck, type CheckQuery, type CopyCalls } from '../../pins/placement/checked-copy.ts'
+import { askCheck, type CheckQuery, type CopyCalls } from './checked-copy.ts'
 
 /**
  * Maximum number of times that one peer is asked to verify its copy. One request may not be enough. The peer may have

@@ -8,7 +8,7 @@ import { type AbortOptions, errorMessage, pauseOrThrow } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, PinInfo, StatusCounts } from '@quorate/client/api'
 import { clusterClock } from '@quorate/rules'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
-import { ADD_AGAIN, type ChainComponents, type ContentGap, chainOf } from './shard-chain.ts'
+import { ADD_AGAIN, type ChainComponents, type ContentGap, chainOf } from '../status/shard-chain.ts'
 
 const SHARDS_AT_ONCE = 16
 /**

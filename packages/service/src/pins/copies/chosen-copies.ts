@@ -8,8 +8,8 @@ import type { CidString, PeerIdString, PinInfo, TrackerStatus } from '@quorate/c
 import type { CopyLabel, Member, PinTracker } from '@quorate/ports'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
-import { askAgain } from './ask-again.ts'
-import { FAILED_TIMEOUT_MS, STATUS_TIMEOUT_MS } from './global-status.ts'
+import { FAILED_TIMEOUT_MS, STATUS_TIMEOUT_MS } from '../status/global-status.ts'
+import { reportedStatus } from './ask.ts'
 
 const CONCURRENT_CIDS = 32
 
@@ -44,9 +44,7 @@ export function chosenCopies({ tracker, rpc }: { tracker: PinTracker; rpc: PeerR
         ? await rpc.call(id, rpcMethods.tracker.statuses, { cids: [...cids] }, options).catch(() => undefined)
         : undefined
     if (answer?.statuses.length === cids.length) return { ...answer, ipfsPeerId: answer.ipfsPeerId }
-    return await oneByOne(cids, (cid) =>
-      askAgain(() => rpc.call(id, rpcMethods.tracker.status, { cid }, options), timeoutMs, call)
-    )
+    return await oneByOne(cids, reportedStatus({ id: self, rpc, tracker }, id, status === 'failed', call))
   }
 }
 

@@ -7,7 +7,7 @@ import type { AbortOptions } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import type { CopiesVerdict, Members, Pins, PinsApi } from '@quorate/ports'
 import { holderIds, holdersOf, leastCopies } from '../holders.ts'
-import { type ChainComponents, chainOf } from './shard-chain.ts'
+import { type ChainComponents, chainOf } from '../status/shard-chain.ts'
 
 export interface CopyCounters {
   readonly pins: Pick<Pins, 'get'>

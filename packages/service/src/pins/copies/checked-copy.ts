@@ -1,7 +1,7 @@
 /**
  * Asks peers to verify their copies of a pin, to confirm that an intact copy remains before another copy is removed.
  * `pins/tracker/copy-checks.ts` answers these requests. Used by `copies-confirmed.ts`, `hand-over.ts`, `all-copies.ts`
- * and `content/upload/repair-copies.ts`.
+ * and `pins/copies/repair-copies.ts`.
  */
 
 import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
