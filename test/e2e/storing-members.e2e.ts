@@ -45,6 +45,8 @@ it('an invited member holds copies, cannot unpin, restarts, and is removed', asy
 
   assert.match((await store.ctl('status')).stdout, /Run the command on a full member/)
   assert.match((await store.ctl('top')).stdout, /403.*only stores/s)
+  assert.match((await store.ctl('token', 'ls')).stdout, /403.*only stores/s)
+  assert.match((await server.ctl('top')).stdout, /^ +store +storing/m)
   assert.doesNotMatch((await store.ctl('doctor')).stdout, /PROBLEM +quorum/)
   await assert.rejects(store.client.unpin(before), { code: 'forbidden', message: /only stores/ })
   assert.ok((await allocationsOf(server)).has(before))
