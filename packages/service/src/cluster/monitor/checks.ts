@@ -55,19 +55,7 @@ export interface ChecksComponents {
   readonly timeSync?: () => Promise<number | undefined>
 }
 
-type Observed = Pick<
-  NodeCheck,
-  | 'ports'
-  | 'stalledPins'
-  | 'anonymousApis'
-  | 'pageHosts'
-  | 'contentHosts'
-  | 'hasFaultyDenylist'
-  | 'failedApis'
-  | 'settings'
-  | 'syncMs'
-  | 'roundTrips'
->
+type Observed = Omit<NodeCheck, 'id' | 'name' | 'state' | 'error'>
 
 export class Checks {
   readonly #parts: ChecksComponents
@@ -151,7 +139,7 @@ export class Checks {
   }
 
   async #observe(peers: readonly PeerIdString[], withDatacenters: boolean, signal: AbortSignal): Promise<Observed> {
-    const { ports, stalledPins, anonymousApis, failedApis = [], settings, timeSync, rpc } = this.#parts
+    const { ports, stalledPins, anonymousApis, failedApis, hasFaultyDenylist, settings, timeSync, rpc } = this.#parts
     const [syncMs, ...found] = await Promise.all([
       timeSync?.(),
       ports.members(peers, signal),
@@ -159,15 +147,11 @@ export class Checks {
     ])
     const roundTrips = peers.map((peer) => ({ peer, ms: Math.round(rpc.roundTripMs(peer)) })).filter(({ ms }) => ms > 0)
     return {
-      ...(failedApis.length > 0 && { failedApis }),
-      ...(syncMs !== undefined && { syncMs }),
-      ...(roundTrips.length > 0 && { roundTrips }),
-      ...(settings && { settings }),
+      ...withoutEmpty({ failedApis, syncMs, roundTrips, settings, hasFaultyDenylist: hasFaultyDenylist?.() }),
       ports: found.flat(),
       stalledPins: stalledPins().slice(0, MAX_STALLED_PINS),
       ...(anonymousApis && { anonymousApis }),
-      ...this.#parts.browserHosts,
-      ...(this.#parts.hasFaultyDenylist?.() === true && { hasFaultyDenylist: true })
+      ...this.#parts.browserHosts
     }
   }
 
@@ -207,28 +191,13 @@ export class Checks {
     })
     if (hasChecks !== true) return undefined
     const options = { signal, timeoutMs: Math.max(graceMs, CHECK_TIMEOUT_MS) }
-    const {
-      anonymousApis = [],
-      pageHosts = [],
-      contentHosts = [],
-      hasFaultyDenylist,
-      failedApis = [],
-      settings,
-      syncMs,
-      roundTrips = [],
-      ...found
-    } = await rpc.call(peer, rpcMethods.health.check, { peers, withDatacenters }, options)
-    return {
-      ...found,
-      ...(settings && { settings }),
-      ...(pageHosts.length > 0 && { pageHosts }),
-      ...(contentHosts.length > 0 && { contentHosts }),
-      ...(anonymousApis.length > 0 && { anonymousApis }),
-      ...(hasFaultyDenylist && { hasFaultyDenylist }),
-      ...(failedApis.length > 0 && { failedApis }),
-      ...(syncMs !== undefined && { syncMs }),
-      ...(roundTrips.length > 0 && { roundTrips })
-    }
+    const { ports, stalledPins, ...findings } = await rpc.call(
+      peer,
+      rpcMethods.health.check,
+      { peers, withDatacenters },
+      options
+    )
+    return { ports, stalledPins, ...withoutEmpty(findings) }
   }
 
   /** Asks each other datacenter whether it can reach the servers of this datacenter. */
@@ -241,19 +210,9 @@ export class Checks {
       for await (const node of datacenters.client(name).healthChecks({ local: true, signal: limit })) {
         // The findings about the other datacenter's own APIs are dropped, because those APIs give no access to the
         // owners of this datacenter.
-        const {
-          anonymousApis: _theirs,
-          hasFaultyDenylist: _faulty,
-          pageHosts: _page,
-          contentHosts: _content,
-          failedApis: _failed,
-          settings: _settings,
-          syncMs: _sync,
-          roundTrips: _roundTrips,
-          ...own
-        } = node
+        const { id, state, error } = node
         const ports = node.ports.filter(({ peer }) => ours.has(peer))
-        return { ...own, name: `${node.name}.${name}`, ports, stalledPins: [] }
+        return { id, name: `${node.name}.${name}`, state, error, ports, stalledPins: [] }
       }
       throw new Error('its answer is empty')
     }
@@ -275,6 +234,13 @@ export class Checks {
         )
     )
   }
+}
+
+/** Leaves out the findings that report nothing: undefined, false and empty lists. */
+function withoutEmpty(findings: { readonly [Key in keyof Observed]?: Observed[Key] | undefined }): Partial<Observed> {
+  const isEmpty = (value: unknown): boolean =>
+    Array.isArray(value) ? value.length === 0 : value === undefined || value === false
+  return Object.fromEntries(Object.entries(findings).filter(([, value]) => !isEmpty(value)))
 }
 
 const unchecked = (node: Pick<NodeCheck, 'id' | 'name'>, state: NodeCheck['state'], error: string): NodeCheck => ({
