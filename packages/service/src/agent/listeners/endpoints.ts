@@ -13,6 +13,7 @@ import { type AuditLog, readBudget, requestBudget } from '@quorate/http'
 import type { AnswerRequest } from '@quorate/ports'
 import { createRestApi } from '../../api/rest/rest-api.ts'
 import { serveLocalTokens } from '../../cluster/access/local-token.ts'
+import { formatEndpoint } from '../../cluster/network/port-probe.ts'
 import { CurrentList, DenyFiles } from '../../features/takedown/index.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import { type CurrentParts, currentParts } from './current-parts.ts'
@@ -195,9 +196,8 @@ export class Endpoints implements AsyncDisposable {
 
 function gatewayUrl({ api }: ServiceConfig, address: string | undefined): string | undefined {
   if (address === undefined) return undefined
-  const { host, port } = listenOptions(address)
   const scheme = api.gateway?.sslCertFile === undefined ? 'http' : 'https'
-  return `${scheme}://${host.includes(':') ? `[${host}]` : host}:${port}`
+  return `${scheme}://${formatEndpoint(listenOptions(address))}`
 }
 
 /**

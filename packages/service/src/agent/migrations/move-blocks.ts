@@ -9,7 +9,7 @@
 
 import { readdirSync, readFileSync, rmdirSync, statSync, unlinkSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { errorCode, type Logger } from '@quorate/base'
+import { errorCode, type Logger, orUndefined } from '@quorate/base'
 import { spaceOf } from '@quorate/base/disk'
 import { assertHashKnown, MAX_BLOCK_BYTES, matchesCid, RAW } from '@quorate/ipfs/dag'
 import type { BlockStore } from '@quorate/ipfs/store'
@@ -96,13 +96,11 @@ function* filesIn(shard: string): Generator<BlockFile> {
 
 function cidOf(name: string): CID | undefined {
   if (!name.endsWith(EXTENSION)) return undefined
-  try {
+  return orUndefined(() => {
     const cid = CID.createV1(RAW, Digest.decode(base32.baseDecode(name.slice(0, -EXTENSION.length))))
     assertHashKnown(cid)
     return cid
-  } catch {
-    return undefined
-  }
+  })
 }
 
 /**

@@ -145,7 +145,8 @@ export function jsonObject(text: string, what: string): Readonly<Record<string, 
   return value
 }
 
-function field<T>(name: string, read: () => T): T {
+/** Reads a field of the body or a parameter of the query, and reports a failure as a bad request that names it. */
+export function field<T>(name: string, read: () => T): T {
   try {
     return read()
   } catch (error) {

@@ -27,9 +27,7 @@ import {
 import { reserveMemory } from '@quorate/rules'
 
 export async function* readFrames(request: IncomingMessage, sender: Sender | undefined): AsyncGenerator<BlockFrame> {
-  const type = request.headers['content-type']
-  if (type?.split(';')[0]?.trim().toLowerCase() !== blockFramesType)
-    throw new BadRequestError(`request Content-Type isn't ${blockFramesType}: ${type?.slice(0, 80) ?? 'there is none'}`)
+  requireContentType(request, blockFramesType)
   try {
     const decoder = new FrameDecoder(freeBytes, Buffer.allocUnsafeSlow)
     for await (const chunks of threadTurns.pace(chunkGroups(request))) {
@@ -83,4 +81,11 @@ export function framesRoute<P, Q, A extends BytesAnswer | ObjectAnswer<unknown>>
       request.resume()
     }
   })
+}
+
+/** @throws {BadRequestError} if the body of the request has another media type */
+export function requireContentType({ headers }: IncomingMessage, wanted: string): void {
+  const type = headers['content-type']
+  if (type?.split(';')[0]?.trim().toLowerCase() !== wanted)
+    throw new BadRequestError(`request Content-Type isn't ${wanted}: ${type?.slice(0, 80) ?? 'there is none'}`)
 }

@@ -3,7 +3,7 @@
  * client's first call to a server.
  */
 
-import { errorMessage, pauseOrThrow } from '@quorate/base'
+import { errorMessage, type Logger, pauseOrThrow } from '@quorate/base'
 import { isLookup, peerIdOf, resolveJoinAddress } from '@quorate/config'
 import { StartError } from '@quorate/config/errors'
 import { readClientFile } from '../../node/data-folder/client-file.ts'
@@ -40,7 +40,7 @@ export async function bootstrapClient(context: BootstrapContext): Promise<Client
 }
 
 async function findCluster(context: BootstrapContext): Promise<ClientBootstrap> {
-  const { config, options, network, logger, stop } = context
+  const { config, options, network, logger } = context
   const { cluster, consensus } = config
   const { dataFolder } = consensus.raft
   const log = logger('cluster')
@@ -69,10 +69,7 @@ async function findCluster(context: BootstrapContext): Promise<ClientBootstrap> 
   }
   let found: ClientBootstrap
   if (options.bootstrap.length > 0) {
-    const { dialPeerTimeoutMs: dialTimeoutMs } = cluster
-    const init = { addresses: options.bootstrap, dialTimeoutMs, logger: log, signal: stop }
-    const { clusterId, peers, client } = await findServers(network, init)
-    found = { clusterId, servers: peers, joined: client === true }
+    found = await findThrough(options.bootstrap, log, context)
   } else {
     context.announceWaiting()
     found = await (cluster.role === 'storing' ? askForServers(context) : waitForServers(context))
@@ -83,13 +80,24 @@ async function findCluster(context: BootstrapContext): Promise<ClientBootstrap> 
   return found
 }
 
+/** Finds the cluster through the first of the addresses at which a node knows a server. */
+async function findThrough(
+  addresses: readonly string[],
+  logger: Pick<Logger, 'warn'>,
+  { config, network, stop: signal }: BootstrapContext
+): Promise<ClientBootstrap> {
+  const init = { addresses, dialTimeoutMs: config.cluster.dialPeerTimeoutMs, logger, signal }
+  const { clusterId, peers, client } = await findServers(network, init)
+  return { clusterId, servers: peers, joined: client === true }
+}
+
 /**
  * Finds the servers for a storing member. Such a member does not gossip, so it asks the nodes whose addresses it has.
  * It retries without a time limit.
  */
 async function askForServers(context: BootstrapContext): Promise<ClientBootstrap> {
   const { config, options, network, peerstore, pool, logger, stop: signal } = context
-  const { startJoin, retryJoin, peerAddresses, dialPeerTimeoutMs: dialTimeoutMs } = config.cluster
+  const { startJoin, retryJoin, peerAddresses } = config.cluster
   const log = logger('cluster')
   const isBelieved = (address: string): boolean => {
     const peer = peerIdOf(address)
@@ -107,14 +115,7 @@ async function askForServers(context: BootstrapContext): Promise<ClientBootstrap
       const resolved = await Promise.all(
         named.map((entry) => resolveJoinAddress(entry, options.clusterPort).catch(() => []))
       )
-      const init = {
-        addresses: [...known, ...resolved.flat()],
-        dialTimeoutMs,
-        logger: { warn: log.debug.bind(log) },
-        signal
-      }
-      const { clusterId, peers, client } = await findServers(network, init)
-      return { clusterId, servers: peers, joined: client === true }
+      return await findThrough([...known, ...resolved.flat()], { warn: log.debug.bind(log) }, context)
     } catch (error) {
       signal.throwIfAborted()
       if (errorMessage(error) !== reason) log.warn(`will keep trying: ${errorMessage(error)}`)

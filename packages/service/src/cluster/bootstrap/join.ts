@@ -18,10 +18,11 @@ import {
   writeGroup,
   writeMembership
 } from '../../node/data-folder/group-file.ts'
+import type { JoinAnswer, JoinRequest } from '../consensus/membership.ts'
 import { CLOSED_AT_ONCE, dialFailure } from '../network/address-book.ts'
 import type { ClusterHost } from '../network/host.ts'
 import type { Network } from '../network/network.ts'
-import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
+import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import { backUpData, backUpImport } from './back-up-data.ts'
 import type { BootstrapContext, ServerData } from './context.ts'
@@ -35,27 +36,16 @@ import { keepContentOfServer } from './rebuilt-cluster.ts'
  */
 export const JOIN_MARGIN_MS = 5_000
 
-export type JoinAnswer = RpcResponse<typeof rpcMethods.cluster.join>
-
 export interface JoinComponents {
   readonly libp2p: ClusterHost
   readonly rpc: PeerRpc
   readonly logger: Logger
 }
 
-export interface JoinInit {
+export interface JoinInit extends Pick<JoinRequest, 'peername' | 'session' | 'incarnation' | 'current'> {
   /** The addresses of members, in the order in which to try them. */
   readonly addresses: readonly string[]
-  readonly peername: string
   readonly datacenter: string
-  readonly session: string
-  /** The incarnation ID for the new consensus data, in case the join creates any. */
-  readonly incarnation: string
-  /**
-   * Set if this peer has valid consensus data. It names the cluster of that data, and this peer's Raft name in that
-   * cluster.
-   */
-  readonly current: { readonly clusterId: string; readonly name: string } | undefined
   readonly dialTimeoutMs: number
   /** How long the contacted peer may take to find its leader and commit the change. */
   readonly answerTimeoutMs: number

@@ -11,7 +11,7 @@
  * earlier attempt was applied, a later one only returns its result.
  */
 
-import { type AbortOptions, Backoff, CallGroups, Deadline, errorMessage, type Logger, pause } from '@quorate/base'
+import { type AbortOptions, Backoff, CallGroups, Deadline, errorMessage, type Logger, Wakeup } from '@quorate/base'
 import {
   ApiError,
   type CidString,
@@ -760,12 +760,12 @@ export class RaftConsensus {
   /** Waits for `pauseMs`, or until there is a new leader, whichever comes first. */
   async #pauseOrNewLeader(pauseMs: number, signal: AbortSignal): Promise<void> {
     const before = this.leader()
-    const woken = new AbortController()
+    const wakeup = new Wakeup()
     const off = this.#components.raft.on('role', () => {
       const leader = this.leader()
-      if (leader !== undefined && leader !== before) woken.abort()
+      if (leader !== undefined && leader !== before) wakeup.wake()
     })
-    await pause(pauseMs, AbortSignal.any([signal, woken.signal]))
+    await wakeup.wait(pauseMs, signal)
     off()
   }
 }

@@ -12,7 +12,7 @@ import type { GroupMember, JoinOutcome, PeerIdString } from '@quorate/client/api
 import type { ServiceConfig } from '@quorate/config'
 import { type Gossip, type Member as GossipMember, openGossip } from '@quorate/gossip'
 import { notInvited } from '../access/trust.ts'
-import { withPeerId } from '../network/address-book.ts'
+import { type PeerAddresses, withPeerId } from '../network/address-book.ts'
 import type { Network } from '../network/network.ts'
 import { knowNames } from '../peer-names.ts'
 import { hostAndPort, withBestAddressFirst } from './best-address.ts'
@@ -52,10 +52,7 @@ export interface PoolInit {
   readonly logger: (component: string) => Logger
 }
 
-export interface ServerAddresses {
-  readonly id: PeerIdString
-  readonly addresses: readonly string[]
-}
+export type ServerAddresses = PeerAddresses
 
 export class Pool {
   readonly id: PeerIdString

@@ -10,6 +10,7 @@
  */
 
 import type { OutgoingHttpHeaders, ServerResponse } from 'node:http'
+import { Wakeup } from '@quorate/base'
 import {
   type AddAnswer,
   type AddedOutput,
@@ -140,9 +141,6 @@ async function collect(outputs: AsyncIterable<AddedOutput>, signal: AbortSignal)
  * @throws the error of `first`, if it rejects within that time
  */
 async function withinDelay(first: Promise<unknown>): Promise<void> {
-  let timer: NodeJS.Timeout | undefined
-  const delay = new Promise((resolve) => {
-    timer = setTimeout(resolve, STATUS_DELAY_MS)
-  })
-  await Promise.race([first, delay]).finally(() => clearTimeout(timer))
+  const delay = new Wakeup()
+  await Promise.race([first, delay.wait(STATUS_DELAY_MS)]).finally(() => delay.wake())
 }

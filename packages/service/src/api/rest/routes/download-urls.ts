@@ -8,6 +8,7 @@
  */
 
 import { createHmac, timingSafeEqual } from 'node:crypto'
+import { orUndefined } from '@quorate/base'
 import {
   ApiError,
   BadRequestError,
@@ -107,12 +108,8 @@ export function downloadUrlRoutes(
 
   async function readTicket(text: string): Promise<Ticket> {
     const [, signed, json, expireAtMs, signature] = /^((eyJ[\w-]+)\.(\d{1,16}))\.([\w-]{43})$/.exec(text) ?? []
-    let ticket: Ticket
-    try {
-      ticket = JSON.parse(Buffer.from(json ?? '', 'base64url').toString())
-    } catch {
-      throw invalidUrl()
-    }
+    const ticket = orUndefined((): Ticket => JSON.parse(Buffer.from(json ?? '', 'base64url').toString()))
+    if (ticket === undefined) throw invalidUrl()
     // Only these two fields are used before the signature has been verified.
     if (![ticket.token, ticket.user].every((field) => field === undefined || typeof field === 'string'))
       throw invalidUrl()

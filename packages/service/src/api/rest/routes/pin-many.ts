@@ -5,6 +5,7 @@
  */
 
 import type { IncomingMessage } from 'node:http'
+import { asError } from '@quorate/base'
 import {
   BadRequestError,
   DecodeError,
@@ -19,18 +20,14 @@ import {
 } from '@quorate/client/api'
 import { answerLines, headersOf, peerFor, type RouteServer, whileAdmitted } from '@quorate/http'
 import type { ClusterPeer, PinLine } from '@quorate/ports'
+import { requireContentType } from '../frames.ts'
 
 /** Maximum size of one line. It exceeds the size of any pin within `pinLimits`, in any usual JSON formatting. */
 const MAX_LINE_BYTES = 512 * 1024
 
 export function pinManyRoute(server: RouteServer, peer: ClusterPeer): void {
   server.raw(routes.pinMany, async ({ sender, signal, query }, request, reply) => {
-    const type = request.headers['content-type']
-    if (type?.split(';')[0]?.trim().toLowerCase() !== ndjsonType) {
-      throw new BadRequestError(
-        `request Content-Type isn't ${ndjsonType}: ${type === undefined ? 'there is none' : type.slice(0, 80)}`
-      )
-    }
+    requireContentType(request.raw, ndjsonType)
     try {
       // The request may last for days, so `whileAdmitted` keeps checking that the caller's token is still valid.
       const answers = peerFor(peer, sender).pins.pinMany(
@@ -74,7 +71,7 @@ function readPinLine(text: string, merge: boolean): PinLine['request'] {
     // the options of an existing pin.
     return merge || stated.length === 0 ? { ...request, stated } : request
   } catch (error) {
-    return error instanceof Error ? error : new Error(String(error))
+    return asError(error)
   }
 }
 

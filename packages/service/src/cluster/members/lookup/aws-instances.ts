@@ -6,7 +6,7 @@
  * token.
  */
 
-import { isIP, isIPv6 } from 'node:net'
+import { isIP } from 'node:net'
 import {
   type AwsAnswer,
   type AwsContext,
@@ -16,6 +16,7 @@ import {
 } from '@quorate/backup/aws'
 import type { AwsLookup } from '@quorate/config'
 import { AwsV4Signer } from 'aws4fetch'
+import { formatEndpoint } from '../../network/port-probe.ts'
 import { ec2Url, findCredentials, findRegion } from './aws-settings.ts'
 import { xmlTexts } from './xml-texts.ts'
 
@@ -83,9 +84,7 @@ export async function awsAddresses(lookup: AwsLookup, context: AwsContext): Prom
     throw new Error(`no running instance in ${region} has this tag and a ${lookup.addressType} address${scanned}`)
   }
   const { port } = lookup
-  return addresses.map((address) =>
-    port === undefined ? address : `${isIPv6(address) ? `[${address}]` : address}:${port}`
-  )
+  return addresses.map((address) => (port === undefined ? address : formatEndpoint({ host: address, port })))
 }
 
 const query = ({ tagKey, tagValue }: AwsLookup, token: string | undefined): string =>

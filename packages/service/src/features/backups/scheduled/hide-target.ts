@@ -15,9 +15,6 @@ const MAX_CHARACTERS = 300
 const PLACES =
   /\b[a-z][a-z\d]*:\/\/[^\s'"]*[^\s'":,.)]|(?<![\w…>])(?:[A-Z]:\\|\/)[^\s'"]*[^\s'":,.)]|\b\d+(?:\.\d+){3}(?::\d+)?|[\da-f[]*:[\da-f:]*:[\da-f]+\]?(?::\d+)?/gi
 
-const asPattern = (text: string): string =>
-  text.replace(/[^\w\s]/g, (character) => (character < '\x7f' ? `\\${character}` : character))
-
 /**
  * Returns the message with the target and the secrets replaced by placeholders.
  *
@@ -43,7 +40,7 @@ export function hideTarget(message: string, section: BackupSection, read: readon
   // guess it from the gaps.
   const patterns = [...names.keys()]
     .sort((a, b) => b.length - a.length)
-    .map((word) => (word.length < 8 ? `(?<!\\w)${asPattern(word)}(?!\\w)` : asPattern(word)))
+    .map((word) => (word.length < 8 ? `(?<!\\w)${RegExp.escape(word)}(?!\\w)` : RegExp.escape(word)))
   const hidden = message
     .replace(new RegExp(patterns.join('|'), 'g'), (word) => names.get(word) ?? '…')
     .replace(PLACES, '…')

@@ -3,8 +3,8 @@
  */
 
 import { readdir, stat } from 'node:fs/promises'
-import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
+import { machineAddresses } from '@quorate/base'
 import { exists, spaceOf } from '@quorate/base/disk'
 import { formatBytes } from '@quorate/base/format-bytes'
 import {
@@ -102,7 +102,7 @@ export async function makePlan(kubo: KuboReader, init: PlanInit): Promise<Plan> 
   const present = { config, document: parseJsonFile(text, layout.config, []).document }
   const env = { ...init.env, [KUBO_VARIABLE]: undefined }
   const defaults = objectAt(await newDocument(folder, env, { kind: 'embedded' }), sections.embedded.path)!
-  const ownIps = Object.values(networkInterfaces()).flatMap((list = []) => list.map(({ address }) => address))
+  const ownIps = machineAddresses().map(({ address }) => address)
   const denylists = await findDenylists(node.folder, folder, env)
   const paths = denylists.files.map(({ path }) => path)
   const { disks, settings = [] } = init
