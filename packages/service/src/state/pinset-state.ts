@@ -28,7 +28,7 @@ import type { OpResult } from './log/ops.ts'
 import { PinBatch } from './log/pin-batch.ts'
 import { decodeOperation } from './log/read-op.ts'
 import { decodeSeries, type Series } from './names/series.ts'
-import { decodeName, type StoredName, type StoredNames } from './names/stored-name.ts'
+import { decodeName, type StoredNames } from './names/stored-name.ts'
 import { decodeOwned, type OwnedContent } from './owners/owned-content.ts'
 import { OwnersState } from './owners/owners-state.ts'
 import type { ClaimedPin } from './pins/claims.ts'
@@ -317,25 +317,18 @@ class LevelPinsetState implements PinsetState {
 
   /** Loads the peer records, tokens, names, owners, denials and sessions into memory. */
   async load(): Promise<void> {
-    const peers = new Map<PeerIdString, PeerRecord>()
-    for await (const [, value] of scan(this.#store.store, PEER_PREFIX)) {
-      const record = decodePeerRecord(value)
-      peers.set(record.peerId, record)
-    }
-    this.#peers = peers
-    const tokens = await Array.fromAsync(scan(this.#store.store, TOKEN_PREFIX), ([, value]) => decodeTokenRecord(value))
-    this.#setTokens(TokenTable.of(tokens))
-    const names = new Map<PeerIdString, StoredName>()
-    for await (const [, value] of scan(this.#store.store, NAME_PREFIX)) {
-      const name = decodeName(value)
-      names.set(name.id, name)
-    }
-    const series = await Array.fromAsync(scan(this.#store.store, SERIES_PREFIX), ([, value]) => decodeSeries(value))
+    const readAll = <T>(prefix: string, decode: (value: Uint8Array) => T): Promise<T[]> =>
+      Array.fromAsync(scan(this.#store.store, prefix), ([, value]) => decode(value))
+    const peers = await readAll(PEER_PREFIX, decodePeerRecord)
+    this.#peers = new Map(peers.map((record) => [record.peerId, record]))
+    this.#setTokens(TokenTable.of(await readAll(TOKEN_PREFIX, decodeTokenRecord)))
+    const names = await readAll(NAME_PREFIX, decodeName)
+    const series = await readAll(SERIES_PREFIX, decodeSeries)
     this.#series = new Map(series.map((one) => [one.id, one]))
-    const trees = await Array.fromAsync(scan(this.#store.store, TREE_PREFIX), ([, value]) => decodeTree(value))
+    const trees = await readAll(TREE_PREFIX, decodeTree)
     this.#trees = new Map(trees.map((tree) => [tree.id, tree]))
     this.#lineages = new Map(trees.map(({ id }) => [lineageFor(id, false), id]))
-    this.#setNames(names)
+    this.#setNames(new Map(names.map((name) => [name.id, name])))
     await this.owners.load()
     await this.denials.load(this.#store)
     this.#sessions = await SessionTable.fromRows(sessionRows(this.#store))

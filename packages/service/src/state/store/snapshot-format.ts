@@ -29,25 +29,10 @@ const SNAPSHOT_VERSION = storeFormats.snapshots.version
  * (`cluster/consensus/digest-reset.ts`).
  */
 const VERSION_WITHOUT_DIGEST = storeFormats.snapshots.predecessors[0].version
-const RECORD = {
-  end: 0,
-  pin: 1,
-  peer: 2,
-  session: 3,
-  token: 4,
-  removed: 5,
-  revoked: 6,
-  name: 7,
-  series: 8,
-  owner: 9,
-  owned: 10,
-  denial: 11,
-  erased: 12,
-  tree: 13,
-  purged: 14
-} as const
-const RECORD_NAMES = [
-  undefined,
+/** The kind byte of the trailer. */
+const END = 0
+/** The kinds of records, in their order. The kind byte is the position in this list plus 1, so add new kinds last. */
+export const RECORD_KINDS = [
   'pin',
   'peer',
   'session',
@@ -63,20 +48,8 @@ const RECORD_NAMES = [
   'tree',
   'purged'
 ] as const
-/** The kinds of records whose number appears in the trailer only if it is not zero. */
-const FURTHER_KINDS = [
-  'token',
-  'removed',
-  'revoked',
-  'name',
-  'series',
-  'owner',
-  'owned',
-  'denial',
-  'erased',
-  'tree',
-  'purged'
-] as const
+/** The trailer always has the numbers of the first three kinds, and the others only if they are not zero. */
+const inTrailer = (counts: readonly number[]): number[] => counts.filter((count, at) => at < 3 || count > 0)
 
 /**
  * The size at which a chunk is emitted. It is half of what Raft's snapshot store accepts, which leaves room for a large
@@ -96,27 +69,10 @@ const MAX_RECORD_BYTES = 2 * 1024 * 1024
 const RECORDS_PER_TURN = 256
 
 export type StoredRecord =
-  | { readonly kind: 'pin' | 'peer' | (typeof FURTHER_KINDS)[number]; readonly value: Uint8Array }
+  | { readonly kind: Exclude<(typeof RECORD_KINDS)[number], 'session'>; readonly value: Uint8Array }
   | { readonly kind: 'session'; readonly key: string; readonly value: Uint8Array }
 
 export type SnapshotRecord = StoredRecord | { readonly kind: 'digest'; readonly digest: number | undefined }
-
-const noCounts = (): Record<StoredRecord['kind'], number> => ({
-  pin: 0,
-  peer: 0,
-  session: 0,
-  token: 0,
-  removed: 0,
-  revoked: 0,
-  name: 0,
-  series: 0,
-  owner: 0,
-  owned: 0,
-  denial: 0,
-  erased: 0,
-  tree: 0,
-  purged: 0
-})
 
 /** Encodes a snapshot as a stream of chunks. Keeps only one chunk and one record in memory. */
 export async function* writeSnapshot(
@@ -128,21 +84,19 @@ export async function* writeSnapshot(
   writer.u8(digest === undefined ? VERSION_WITHOUT_DIGEST : SNAPSHOT_VERSION)
   writer.varint(appliedIndex)
   writer.varint(digest ?? 0)
-  const counts = noCounts()
+  const counts = RECORD_KINDS.map(() => 0)
   for await (const record of records) {
-    counts[record.kind]++
-    writer.u8(RECORD[record.kind])
+    const position = RECORD_KINDS.indexOf(record.kind)
+    counts[position]!++
+    writer.u8(position + 1)
     writer.bytes(record.kind === 'session' ? encodeSession(record.key, record.value) : record.value)
     if (writer.length >= CHUNK_BYTES) {
       yield* cut(writer.finish())
       writer = new ByteWriter(CHUNK_BYTES + 4096)
     }
   }
-  writer.u8(RECORD.end)
-  writer.varint(counts.pin)
-  writer.varint(counts.peer)
-  writer.varint(counts.session)
-  for (const count of FURTHER_KINDS.map((kind) => counts[kind])) if (count > 0) writer.varint(count)
+  writer.u8(END)
+  for (const count of inTrailer(counts)) writer.varint(count)
   yield* cut(writer.finish())
 }
 
@@ -203,28 +157,24 @@ async function* readRecords(index: number, source: ChunkedBytes): AsyncGenerator
   const digest = version === VERSION_WITHOUT_DIGEST ? undefined : written
   if (digest !== undefined && digest >= 2 ** 32) throw new MalformedError(`its digest is ${digest}`)
   yield { kind: 'digest', digest }
-  const counts = noCounts()
+  const counts = RECORD_KINDS.map(() => 0)
   for (let read = 1; ; read++) {
     if (read % RECORDS_PER_TURN === 0) await turn()
-    const [kind] = await source.take(1)
-    if (kind === RECORD.end) break
-    const name = RECORD_NAMES[kind ?? 0]
+    const [kind = END] = await source.take(1)
+    if (kind === END) break
+    const name = RECORD_KINDS[kind - 1]
     if (name === undefined) throw new MalformedError(`it has a record of the unknown kind ${kind}`)
     const size = await source.varint()
     if (size > MAX_RECORD_BYTES)
       throw new MalformedError(`it has a record of ${size} bytes, ${MAX_RECORD_BYTES} are allowed`)
     const value = await source.take(size)
     const record: StoredRecord = name === 'session' ? decodeSession(value) : { kind: name, value }
-    counts[record.kind]++
+    counts[kind - 1]!++
     yield record
   }
-  const announced = [await source.varint(), await source.varint(), await source.varint()]
-  const held = [counts.pin, counts.peer, counts.session]
-  for (const count of FURTHER_KINDS.map((kind) => counts[kind])) {
-    if (count === 0) continue
-    announced.push(await source.varint())
-    held.push(count)
-  }
+  const held = inTrailer(counts)
+  const announced: number[] = []
+  while (announced.length < held.length) announced.push(await source.varint())
   if (announced.some((count, kind) => count !== held[kind])) {
     throw new MalformedError(
       `it should have ${announced.join(', ')} pins, peer records, session records and further records, and has ${held.join(', ')}`

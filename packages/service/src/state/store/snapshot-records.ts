@@ -20,7 +20,7 @@ import { chunkKey, decodeChunk } from '../takedown/erase-ops.ts'
 import { decodeDenial, hashOfCid } from '../takedown/stored-denial.ts'
 import { decodePurged, decodeTree, purgedKey, treeKey } from '../trees/stored-tree.ts'
 import { type LevelSnapshot, scan } from './level-store.ts'
-import { readSnapshot, type SnapshotRecord, type StoredRecord } from './snapshot-format.ts'
+import { RECORD_KINDS, readSnapshot, type SnapshotRecord, type StoredRecord } from './snapshot-format.ts'
 import {
   DENIAL_PREFIX,
   ERASED_PREFIX,
@@ -48,29 +48,64 @@ const RESTORE_BATCH_ENTRIES = 2000
 /** The maximum size of one batch of a restore. */
 const RESTORE_BATCH_BYTES = 256 * 1024
 
+/** Where the database stores one kind of record. */
+interface Storage {
+  readonly prefix: string
+  /** Validates a record. Returns its key, and its key in an index if it has one. @throws {MalformedError} */
+  keysOf(value: Uint8Array): readonly [key: string, indexKey?: string | undefined]
+}
+
+const byId = (prefix: string, idOf: (value: Uint8Array) => string): Storage => ({
+  prefix,
+  keysOf: (value) => [prefix + idOf(value)]
+})
+
+const STORAGE: Record<Exclude<StoredRecord['kind'], 'session'>, Storage> = {
+  pin: {
+    prefix: PIN_PREFIX,
+    keysOf(value) {
+      if (hasClaims(value)) decodeClaims(value, new Map())
+      const { cidBytes } = decodePin(recordIn(value))
+      return [pinKey(cidBytes), hasSuperseded(value) ? supersededKey(cidBytes) : undefined]
+    }
+  },
+  peer: byId(PEER_PREFIX, (value) => decodePeerRecord(value).peerId),
+  token: byId(TOKEN_PREFIX, (value) => decodeTokenRecord(value).id),
+  removed: { prefix: TRASH_PREFIX, keysOf: (value) => [trashKey(decodeEntry(value).cidBytes)] },
+  revoked: byId(REVOKED_PREFIX, (value) => Buffer.from(value).toString()),
+  name: byId(NAME_PREFIX, (value) => decodeName(value).id),
+  series: byId(SERIES_PREFIX, (value) => decodeSeries(value).id),
+  owner: byId(OWNER_PREFIX, (value) => decodeOwner(value).name),
+  owned: {
+    prefix: OWNED_PREFIX,
+    keysOf(value) {
+      const owned = decodeOwned(value)
+      return [ownedKey(owned.owner, owned.cid), isPending(owned) ? pendingKey(owned.owner, owned.cid) : undefined]
+    }
+  },
+  denial: byId(DENIAL_PREFIX, (value) => hashOfCid(decodeDenial(value).cid)),
+  erased: {
+    prefix: ERASED_PREFIX,
+    keysOf(value) {
+      const { erased, number } = decodeChunk(value)
+      return [chunkKey(erased, number)]
+    }
+  },
+  tree: { prefix: TREE_PREFIX, keysOf: (value) => [treeKey(decodeTree(value).id)] },
+  purged: { prefix: PURGED_PREFIX, keysOf: (value) => [purgedKey(decodePurged(value).id)] }
+}
+
 /** Yields all records of a database view, in the order of the snapshot format. */
 export async function* recordsOf(
   store: StateStore,
   snapshot: LevelSnapshot,
   signal: AbortSignal
 ): AsyncGenerator<StoredRecord> {
-  for await (const [, value] of scan(store.store, PIN_PREFIX, { snapshot, signal })) yield { kind: 'pin', value }
-  for await (const [, value] of scan(store.store, PEER_PREFIX, { snapshot, signal })) yield { kind: 'peer', value }
-  for await (const [key, value] of scan(store.store, SESSION_PREFIX, { snapshot, signal })) {
-    yield { kind: 'session', key: key.slice(SESSION_PREFIX.length), value }
+  for (const kind of RECORD_KINDS) {
+    const prefix = kind === 'session' ? SESSION_PREFIX : STORAGE[kind].prefix
+    for await (const [key, value] of scan(store.store, prefix, { snapshot, signal }))
+      yield kind === 'session' ? { kind, key: key.slice(prefix.length), value } : { kind, value }
   }
-  for await (const [, value] of scan(store.store, TOKEN_PREFIX, { snapshot, signal })) yield { kind: 'token', value }
-  for await (const [, value] of scan(store.store, TRASH_PREFIX, { snapshot, signal })) yield { kind: 'removed', value }
-  for await (const [, value] of scan(store.store, REVOKED_PREFIX, { snapshot, signal }))
-    yield { kind: 'revoked', value }
-  for await (const [, value] of scan(store.store, NAME_PREFIX, { snapshot, signal })) yield { kind: 'name', value }
-  for await (const [, value] of scan(store.store, SERIES_PREFIX, { snapshot, signal })) yield { kind: 'series', value }
-  for await (const [, value] of scan(store.store, OWNER_PREFIX, { snapshot, signal })) yield { kind: 'owner', value }
-  for await (const [, value] of scan(store.store, OWNED_PREFIX, { snapshot, signal })) yield { kind: 'owned', value }
-  for await (const [, value] of scan(store.store, DENIAL_PREFIX, { snapshot, signal })) yield { kind: 'denial', value }
-  for await (const [, value] of scan(store.store, ERASED_PREFIX, { snapshot, signal })) yield { kind: 'erased', value }
-  for await (const [, value] of scan(store.store, TREE_PREFIX, { snapshot, signal })) yield { kind: 'tree', value }
-  for await (const [, value] of scan(store.store, PURGED_PREFIX, { snapshot, signal })) yield { kind: 'purged', value }
 }
 
 /**
@@ -127,59 +162,16 @@ class Filling {
       case 'digest':
         this.digest = record.digest
         break
-      case 'pin': {
-        if (hasClaims(record.value)) decodeClaims(record.value, new Map())
-        const { cidBytes } = decodePin(recordIn(record.value))
-        this.#write(pinKey(cidBytes), record.value)
-        if (hasSuperseded(record.value)) this.#write(supersededKey(cidBytes), new Uint8Array(0))
-        this.pinCount++
-        break
-      }
-      case 'peer':
-        this.#write(PEER_PREFIX + decodePeerRecord(record.value).peerId, record.value)
-        break
-      case 'token':
-        this.#write(TOKEN_PREFIX + decodeTokenRecord(record.value).id, record.value)
-        break
-      case 'name':
-        this.#write(NAME_PREFIX + decodeName(record.value).id, record.value)
-        break
-      case 'series':
-        this.#write(SERIES_PREFIX + decodeSeries(record.value).id, record.value)
-        break
-      case 'owner':
-        this.#write(OWNER_PREFIX + decodeOwner(record.value).name, record.value)
-        break
-      case 'owned': {
-        const content = decodeOwned(record.value)
-        this.#write(ownedKey(content.owner, content.cid), record.value)
-        if (isPending(content)) this.#write(pendingKey(content.owner, content.cid), new Uint8Array(0))
-        break
-      }
-      case 'denial':
-        this.#write(DENIAL_PREFIX + hashOfCid(decodeDenial(record.value).cid), record.value)
-        break
-      case 'erased': {
-        const { erased, number } = decodeChunk(record.value)
-        this.#write(chunkKey(erased, number), record.value)
-        break
-      }
-      case 'tree':
-        this.#write(treeKey(decodeTree(record.value).id), record.value)
-        break
-      case 'purged':
-        this.#write(purgedKey(decodePurged(record.value).id), record.value)
-        break
-      case 'revoked':
-        this.#write(REVOKED_PREFIX + Buffer.from(record.value).toString(), record.value)
-        break
-      case 'removed':
-        this.#write(trashKey(decodeEntry(record.value).cidBytes), record.value)
-        break
       case 'session':
         this.#write(SESSION_PREFIX + record.key, record.value)
         this.sessions.push(record)
         break
+      default: {
+        const [key, indexKey] = STORAGE[record.kind].keysOf(record.value)
+        this.#write(key, record.value)
+        if (indexKey !== undefined) this.#write(indexKey, new Uint8Array(0))
+        if (record.kind === 'pin') this.pinCount++
+      }
     }
   }
 

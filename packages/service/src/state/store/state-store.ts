@@ -318,5 +318,3 @@ async function lacksCurrent(folder: string): Promise<boolean> {
   })
   return names.some((name) => /^MANIFEST|\.(ldb|log|sst)$/.test(name)) && !names.includes('CURRENT')
 }
-
-export { isDamage }
