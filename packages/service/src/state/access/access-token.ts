@@ -12,10 +12,11 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { ByteReader, ByteWriter, errorMessage, MalformedError } from '@quorate/base'
+import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import { accessRoles, BadRequestError, parseOwnerName } from '@quorate/client/api'
 import type { StoredToken, TokenRequest } from '@quorate/ports'
 import { hashToken, isLimited, MAX_LABEL_CHARACTERS, type TokenLimits } from '@quorate/rules'
+import * as codec from '../codec.ts'
 
 /**
  * Maximum number of tokens without limits. It is far above what a cluster needs, and bounds the memory that tokens use
@@ -73,8 +74,7 @@ export function encodeTokenRecord(record: StoredToken): Uint8Array {
   writer.bytes(record.hash)
   if (!isLimited(record)) return writer.finish()
   const { owner = '', names = [], upload } = record
-  writer.string(owner).varint(names.length)
-  for (const label of names) writer.string(label)
+  codec.strings.write(writer.string(owner), names)
   if (upload !== undefined) writer.varint(upload.maxBytes).string(upload.issuer ?? '')
   return writer.finish()
 }
@@ -96,17 +96,13 @@ export function decodeTokenRecord(bytes: Uint8Array): StoredToken {
     throw new MalformedError('it is not the record of an access token')
   if (name.length > MAX_NAME_CHARACTERS) throw new MalformedError('the name of an access token is too long')
   const record = { id, name, role, createdMs, expireAtMs, ...limits, hash }
-  try {
-    checkLimits(record)
-  } catch (cause) {
-    throw new MalformedError(errorMessage(cause), { cause })
-  }
+  codec.orMalformed(() => checkLimits(record))
   return record
 }
 
 function readLimits(reader: ByteReader): TokenLimits {
   const owner = reader.string()
-  const names = Array.from({ length: reader.count(1) }, () => reader.string())
+  const names = codec.strings.read(reader)
   const upload = reader.remaining > 0 && { maxBytes: reader.varint(), issuer: reader.string() || undefined }
   const limits = { ...(owner !== '' && { owner }), ...(names.length > 0 && { names }), ...(upload && { upload }) }
   if (!isLimited(limits)) throw new MalformedError('the limits of an access token are empty')

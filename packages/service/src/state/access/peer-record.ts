@@ -2,6 +2,7 @@
 
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import type { MultiaddrString, PeerIdString, StoringCopies } from '@quorate/client/api'
+import * as codec from '../codec.ts'
 
 /** The name and addresses of a member, replicated so that every peer can connect to every other. */
 export interface PeerRecord {
@@ -37,8 +38,7 @@ export function encodePeerRecord(record: PeerRecord): Uint8Array {
   const writer = new ByteWriter()
   writer.string(record.peerId)
   writer.string(record.peername)
-  writer.varint(record.addresses.length)
-  for (const address of record.addresses) writer.string(address)
+  codec.strings.write(writer, record.addresses)
   const flags =
     (record.draining === true ? RECORD_FLAG.draining : 0) |
     (record.session === undefined ? 0 : RECORD_FLAG.client) |
@@ -59,9 +59,7 @@ export function decodePeerRecord(bytes: Uint8Array): PeerRecord {
   if (!/^[A-Za-z0-9]{1,128}$/.test(peerId))
     throw new MalformedError(`${JSON.stringify(peerId.slice(0, 160))} is not a peer ID`)
   const peername = reader.string()
-  const count = reader.count(1)
-  const addresses: MultiaddrString[] = []
-  for (let index = 0; index < count; index++) addresses.push(reader.string())
+  const addresses = codec.strings.read(reader)
   if (reader.remaining === 0) return { peerId, peername, addresses }
   const flags = reader.u8()
   if (flags === 0 || flags > ALL_RECORD_FLAGS) throw new MalformedError(`a peer record has the unknown flags ${flags}`)

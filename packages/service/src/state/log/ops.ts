@@ -18,18 +18,19 @@
 
 import { ByteWriter } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
-import type { Claimant, Removal, StoredToken } from '@quorate/ports'
+import type { Claimant, Removal } from '@quorate/ports'
 import type { SessionStamp } from '@quorate/raft'
-import { encodeTokenRecord } from '../access/access-token.ts'
-import { encodePeerRecord, type PeerRecord } from '../access/peer-record.ts'
+import { decodeTokenRecord, encodeTokenRecord } from '../access/access-token.ts'
+import { decodePeerRecord, encodePeerRecord } from '../access/peer-record.ts'
+import * as codec from '../codec.ts'
 import { type SeriesWrite, writeSeriesWrite } from '../names/series.ts'
-import { encodeName, type NameErrorCode, type NameOperation, withoutKey } from '../names/stored-name.ts'
-import { type OwnerErrorCode, type OwnerOperation, writeOwnerOperation } from '../owners/owner-ops.ts'
+import { type NameErrorCode, nameCommands } from '../names/stored-name.ts'
+import { type OwnerErrorCode, type OwnerOperation, ownerCommands } from '../owners/owner-ops.ts'
 import { cidToBytes, encodePin } from '../pins/pin-codec.ts'
 import { writeRemoval } from '../pins/removed-pin.ts'
-import { type EraseOperation, writeEraseOperation } from '../takedown/erase-ops.ts'
-import { type DenialErrorCode, type DenialOperation, writeDenialOperation } from '../takedown/stored-denial.ts'
-import { type TreeOperation, writeTreeOperation } from '../trees/tree-ops.ts'
+import { eraseCommands } from '../takedown/erase-ops.ts'
+import { type DenialErrorCode, denialCommands } from '../takedown/stored-denial.ts'
+import { treeCommands } from '../trees/tree-ops.ts'
 
 /** A pin as `pin-codec.ts` encodes it. */
 export type PinRecord = Uint8Array
@@ -78,6 +79,50 @@ export interface PurgedEntry {
   readonly removedAtMs: number
 }
 
+const withPeerRecord = codec.struct({ record: codec.converted(codec.rest, encodePeerRecord, decodePeerRecord) })
+const withToken = codec.struct({ record: codec.converted(codec.rest, encodeTokenRecord, decodeTokenRecord) })
+
+/**
+ * The layouts of the bytes that follow the kind byte. A new command needs an entry here and in `KIND`. The other
+ * commands of `Operation` are encoded by hand, mostly because they have two kind bytes or are decoded to another form.
+ */
+export const COMMANDS = {
+  /** Adds or replaces the record of a server. */
+  'peer-record': withPeerRecord,
+  /**
+   * Adds or replaces the record of a client, and opens a session for the client's writes. The ID of the session is the
+   * log index of this command. The command itself cannot be part of a session.
+   */
+  'client-join': withPeerRecord,
+  /**
+   * Permits a peer to join, or changes whether the copies of a storing member count towards the replication factor.
+   * Requires feature level 5.
+   */
+  'peer-admit': withPeerRecord,
+  /** Begins or ends the draining of a member. */
+  'peer-drain': codec.struct({ draining: codec.flag, peerId: codec.string }),
+  /** Deletes the record of a removed peer. Does nothing if there is none. */
+  'peer-forget': codec.struct({ peerId: codec.string }),
+  'token-create': withToken,
+  /** Restores a token from a backup. Fails if the token exists or was revoked. Requires feature level 6. */
+  'token-restore': withToken,
+  /**
+   * Consumes an upload URL, so that it cannot be used again. Fails if the URL is not valid. Requires feature level 9.
+   */
+  'upload-spend': codec.struct({ id: codec.string }),
+  /**
+   * Opens a session. The ID of the session is the log index of this command. The command itself cannot be part of a
+   * session.
+   */
+  'session-open': codec.struct({}),
+  ...nameCommands,
+  ...ownerCommands,
+  ...denialCommands,
+  ...eraseCommands,
+  ...treeCommands
+}
+export type DeclaredOperation = codec.Commands<typeof COMMANDS>
+
 /** A command of the log, before it is encoded. */
 export type Operation =
   /** Adds or replaces a claim. */
@@ -121,45 +166,14 @@ export type Operation =
       /** If set, the command skips pins that were added or changed after this time. Requires feature level 4. */
       readonly untilMs?: number
     } & WithRemoval)
-  /** Adds or replaces the record of a server. */
-  | { readonly kind: 'peer-record'; readonly record: PeerRecord }
-  /**
-   * Adds or replaces the record of a client, and opens a session for the client's writes. The ID of the session is the
-   * log index of this command. The command itself cannot be part of a session.
-   */
-  | { readonly kind: 'client-join'; readonly record: PeerRecord }
-  /**
-   * Permits a peer to join, or changes whether the copies of a storing member count towards the replication factor.
-   * Requires feature level 5.
-   */
-  | { readonly kind: 'peer-admit'; readonly record: PeerRecord }
-  /** Begins or ends the draining of a member. */
-  | { readonly kind: 'peer-drain'; readonly peerId: PeerIdString; readonly draining: boolean }
-  /** Deletes the record of a removed peer. Does nothing if there is none. */
-  | { readonly kind: 'peer-forget'; readonly peerId: PeerIdString }
-  | { readonly kind: 'token-create'; readonly record: StoredToken }
-  /** Restores a token from a backup. Fails if the token exists or was revoked. Requires feature level 6. */
-  | { readonly kind: 'token-restore'; readonly record: StoredToken }
   /**
    * Revokes a token, and does nothing if there is no such token. With `isRemembered`, which requires feature level 6,
    * the state records the ID so that no backup can restore the token.
    */
   | { readonly kind: 'token-revoke'; readonly id: string; readonly isRemembered?: boolean }
-  /**
-   * Consumes an upload URL, so that it cannot be used again. Fails if the URL is not valid. Requires feature level 9.
-   */
-  | { readonly kind: 'upload-spend'; readonly id: string }
-  | NameOperation
-  | DenialOperation
-  | EraseOperation
-  | TreeOperation
+  | Exclude<DeclaredOperation, OwnerOperation>
   | (OwnerOperation & WithRemoval)
   | (SeriesWrite & WithRemoval)
-  /**
-   * Opens a session. The ID of the session is the log index of this command. The command itself cannot be part of a
-   * session.
-   */
-  | { readonly kind: 'session-open' }
 
 /**
  * The command at which every peer restarts its digest, the running checksum of the state
@@ -279,28 +293,28 @@ export const OP_VERSION = 1
 export const KIND = {
   pin: 1,
   unpin: 2,
-  peerRecord: 3,
-  peerForget: 4,
-  sessionOpen: 5,
+  'peer-record': 3,
+  'peer-forget': 4,
+  'session-open': 5,
   inSession: 6,
   reallocate: 7,
-  peerDrain: 8,
+  'peer-drain': 8,
   batch: 9,
-  clientJoin: 10,
-  tokenCreate: 11,
+  'client-join': 10,
+  'token-create': 11,
   tokenRevoke: 12,
   protect: 13,
   unpinUnchanged: 14,
   batchUntil: 15,
-  peerAdmit: 16,
+  'peer-admit': 16,
   withRemoval: 17,
   purge: 18,
   tokenRevokeRemembered: 19,
-  tokenRestore: 20,
-  uploadSpend: 36,
-  nameCreate: 21,
-  nameUpdate: 22,
-  nameRemove: 23,
+  'token-restore': 20,
+  'upload-spend': 36,
+  'name-create': 21,
+  'name-update': 22,
+  'name-remove': 23,
   seriesWrite: 24,
   withScope: 25,
   withMeasuredScope: 26,
@@ -349,6 +363,8 @@ export function encodeOperation(operation: Operation, stamp?: SessionStamp): Uin
   return writeKind(writer, operation).finish()
 }
 
+const records = codec.list(codec.bytes, 1)
+
 function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
   switch (operation.kind) {
     case 'pin':
@@ -366,31 +382,18 @@ function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
       return writer
     case 'reallocate':
       writer.u8(KIND.reallocate).bytes(cidToBytes(operation.cid))
-      return writePeers(writePeers(writer, operation.from), operation.to)
+      codec.strings.write(writer, operation.from)
+      codec.strings.write(writer, operation.to)
+      return writer
     case 'protect':
       writer.u8(KIND.protect).u8(operation.protected ? 1 : 0)
       return writer.raw(cidToBytes(operation.cid))
     case 'batch':
       if (operation.untilMs === undefined) writer.u8(KIND.batch)
       else writer.u8(KIND.batchUntil).varint(operation.untilMs)
-      return writeList(writeList(writer, operation.pins), operation.unpins)
-    case 'peer-record':
-      return writer.u8(KIND.peerRecord).raw(encodePeerRecord(operation.record))
-    case 'client-join':
-      return writer.u8(KIND.clientJoin).raw(encodePeerRecord(operation.record))
-    case 'peer-admit':
-      return writer.u8(KIND.peerAdmit).raw(encodePeerRecord(operation.record))
-    case 'peer-drain':
-      writer.u8(KIND.peerDrain).u8(operation.draining ? 1 : 0)
-      return writer.string(operation.peerId)
-    case 'peer-forget':
-      return writer.u8(KIND.peerForget).string(operation.peerId)
-    case 'token-create':
-      return writer.u8(KIND.tokenCreate).raw(encodeTokenRecord(operation.record))
-    case 'token-restore':
-      return writer.u8(KIND.tokenRestore).raw(encodeTokenRecord(operation.record))
-    case 'upload-spend':
-      return writer.u8(KIND.uploadSpend).string(operation.id)
+      records.write(writer, operation.pins)
+      records.write(writer, operation.unpins)
+      return writer
     case 'token-revoke':
       return writer
         .u8(operation.isRemembered === true ? KIND.tokenRevokeRemembered : KIND.tokenRevoke)
@@ -398,48 +401,12 @@ function writeKind(writer: ByteWriter, operation: Operation): ByteWriter {
     case 'series-write':
       writeSeriesWrite(writer.u8(KIND.seriesWrite), operation)
       return writer
-    case 'name-create':
-      return writer.u8(KIND.nameCreate).raw(encodeName(operation.name))
-    case 'name-update':
-      return writer.u8(KIND.nameUpdate).raw(encodeName(withoutKey(operation.name)))
-    case 'name-remove':
-      return writer.u8(KIND.nameRemove).string(operation.id)
-    case 'session-open':
-      return writer.u8(KIND.sessionOpen)
-    case 'owner-create':
-    case 'owner-set':
-    case 'owner-remove':
-    case 'owner-claim':
-    case 'owner-settle':
-    case 'owner-sweep':
-      return writeOwnerOperation(writer.u8(KIND[operation.kind]), operation)
-    case 'deny-add':
-    case 'deny-remove':
-    case 'deny-restore':
-      return writeDenialOperation(writer.u8(KIND[operation.kind]), operation)
-    case 'erase-begin':
-    case 'erase-list':
-    case 'erase':
-      return writeEraseOperation(writer.u8(KIND[operation.kind]), operation)
-    case 'tree-stage':
-    case 'tree-switch':
-    case 'tree-remove':
-    case 'tree-purged':
-    case 'tree-keep':
-      return writeTreeOperation(writer.u8(KIND[operation.kind]), operation)
+    default: {
+      const layout: codec.Codec<unknown> = COMMANDS[operation.kind]
+      layout.write(writer.u8(KIND[operation.kind]), operation)
+      return writer
+    }
   }
-}
-
-function writePeers(writer: ByteWriter, peers: readonly PeerIdString[]): ByteWriter {
-  writer.varint(peers.length)
-  for (const peer of peers) writer.string(peer)
-  return writer
-}
-
-function writeList(writer: ByteWriter, list: readonly Uint8Array[]): ByteWriter {
-  writer.varint(list.length)
-  for (const bytes of list) writer.bytes(bytes)
-  return writer
 }
 
 function writeScope(writer: ByteWriter, scope: ClaimScope): void {

@@ -2,23 +2,19 @@
 
 import { ByteReader, MalformedError } from '@quorate/base'
 import { type CidString, checkAllocations, checkPin, type PeerIdString, type Pin } from '@quorate/client/api'
-import type { StoredToken } from '@quorate/ports'
 import type { SessionStamp } from '@quorate/raft'
-import { decodeTokenRecord } from '../access/access-token.ts'
-import { decodePeerRecord, type PeerRecord } from '../access/peer-record.ts'
+import * as codec from '../codec.ts'
 import { readSeriesWrite, type SeriesWrite } from '../names/series.ts'
-import { decodeName, type NameOperation } from '../names/stored-name.ts'
-import { claimsIn, type OwnerOperation, readOwnerOperation } from '../owners/owner-ops.ts'
+import { claimsIn } from '../owners/owner-ops.ts'
 import { isOfOwner, isOfTree, ownerOf } from '../pins/claims.ts'
 import { cidFromBytes, decodePin } from '../pins/pin-codec.ts'
 import { readRemoval } from '../pins/removed-pin.ts'
 import { readClaimant } from '../pins/stored-claims.ts'
-import { type EraseOperation, readEraseOperation } from '../takedown/erase-ops.ts'
-import { type DenialOperation, readDenialOperation } from '../takedown/stored-denial.ts'
-import { readTreeOperation, TREE_KINDS, type TreeOperation } from '../trees/tree-ops.ts'
 import {
   type CidBytes,
   type ClaimScope,
+  COMMANDS,
+  type DeclaredOperation,
   KIND,
   OP_VERSION,
   type PinRecord,
@@ -26,9 +22,10 @@ import {
   type WithRemoval
 } from './ops.ts'
 
-const OWNER_KINDS = ['owner-create', 'owner-set', 'owner-remove', 'owner-claim', 'owner-settle', 'owner-sweep'] as const
-const ERASE_KINDS = ['erase-begin', 'erase-list', 'erase'] as const
-const DENIAL_KINDS = ['deny-add', 'deny-remove', 'deny-restore'] as const
+/** The kinds in `COMMANDS`, by their kind byte. */
+const DECLARED_KINDS = new Map<number, keyof typeof COMMANDS>(
+  (Object.keys(COMMANDS) as (keyof typeof COMMANDS)[]).map((name) => [KIND[name], name])
+)
 
 /**
  * Upper bound for the numbers in a session stamp. The keys of the session table have a fixed number of digits, so
@@ -52,11 +49,7 @@ export type DecodedPinChange =
 
 type DecodedKind =
   | SeriesWrite
-  | NameOperation
-  | OwnerOperation
-  | DenialOperation
-  | EraseOperation
-  | TreeOperation
+  | DeclaredOperation
   | DecodedPinChange
   | {
       readonly kind: 'replace'
@@ -82,13 +75,7 @@ type DecodedKind =
       readonly to: readonly PeerIdString[]
     }
   | { readonly kind: 'protect'; readonly cid: CidString; readonly cidBytes: Uint8Array; readonly protected: boolean }
-  | { readonly kind: 'peer-record' | 'client-join' | 'peer-admit'; readonly record: PeerRecord }
-  | { readonly kind: 'peer-drain'; readonly peerId: PeerIdString; readonly draining: boolean }
-  | { readonly kind: 'peer-forget'; readonly peerId: PeerIdString }
-  | { readonly kind: 'token-create' | 'token-restore'; readonly record: StoredToken }
   | { readonly kind: 'token-revoke'; readonly id: string; readonly isRemembered?: true }
-  | { readonly kind: 'upload-spend'; readonly id: string }
-  | { readonly kind: 'session-open' }
   | { readonly kind: 'error'; readonly code: 'MALFORMED' | 'UNSUPPORTED'; readonly message: string }
 
 /** Decodes a command. It never throws for invalid input, but returns a command of the kind `error`. */
@@ -145,7 +132,7 @@ function readScope(reader: ByteReader): ClaimScope {
 
 function decodeInSession(reader: ByteReader): DecodedOperation {
   const kind = reader.u8()
-  if (kind === KIND.sessionOpen || kind === KIND.clientJoin) {
+  if (kind === KIND['session-open'] || kind === KIND['client-join']) {
     throw new MalformedError('it opens a session, and is itself part of one')
   }
   return decodeKind(kind, reader)
@@ -200,7 +187,7 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
     }
     case KIND.reallocate: {
       const cidBytes = reader.bytes()
-      const [from, to] = [readPeers(reader), readPeers(reader)]
+      const [from, to] = [codec.strings.read(reader), codec.strings.read(reader)]
       reader.end()
       return { kind: 'reallocate', cid: cidFromBytes(cidBytes), cidBytes, from, to }
     }
@@ -209,45 +196,15 @@ function decodeKind(kind: number, reader: ByteReader): DecodedOperation {
       const cidBytes = reader.raw(reader.remaining)
       return { kind: 'protect', cid: cidFromBytes(cidBytes), cidBytes, protected: isProtected }
     }
-    case KIND.peerRecord:
-      return { kind: 'peer-record', record: decodePeerRecord(reader.raw(reader.remaining)) }
-    case KIND.clientJoin:
-      return { kind: 'client-join', record: decodePeerRecord(reader.raw(reader.remaining)) }
-    case KIND.peerAdmit:
-      return { kind: 'peer-admit', record: decodePeerRecord(reader.raw(reader.remaining)) }
-    case KIND.peerDrain:
-      return ended(reader, { kind: 'peer-drain', draining: reader.u8() === 1, peerId: reader.string() })
-    case KIND.peerForget:
-      return ended(reader, { kind: 'peer-forget', peerId: reader.string() })
-    case KIND.tokenCreate:
-      return { kind: 'token-create', record: decodeTokenRecord(reader.raw(reader.remaining)) }
-    case KIND.tokenRestore:
-      return { kind: 'token-restore', record: decodeTokenRecord(reader.raw(reader.remaining)) }
-    case KIND.uploadSpend:
-      return ended(reader, { kind: 'upload-spend', id: reader.string() })
     case KIND.tokenRevoke:
       return ended(reader, { kind: 'token-revoke', id: reader.string() })
     case KIND.tokenRevokeRemembered:
       return ended(reader, { kind: 'token-revoke', id: reader.string(), isRemembered: true })
     case KIND.seriesWrite:
       return readSeriesWrite(reader)
-    case KIND.nameCreate:
-      return { kind: 'name-create', name: decodeName(reader.raw(reader.remaining)) }
-    case KIND.nameUpdate:
-      return { kind: 'name-update', name: decodeName(reader.raw(reader.remaining)) }
-    case KIND.nameRemove:
-      return ended(reader, { kind: 'name-remove', id: reader.string() })
-    case KIND.sessionOpen:
-      return ended(reader, { kind: 'session-open' })
     default: {
-      const ofOwner = OWNER_KINDS.find((name) => KIND[name] === kind)
-      if (ofOwner !== undefined) return ended(reader, readOwnerOperation(ofOwner, reader))
-      const ofErasure = ERASE_KINDS.find((name) => KIND[name] === kind)
-      if (ofErasure !== undefined) return ended(reader, readEraseOperation(ofErasure, reader))
-      const ofDenial = DENIAL_KINDS.find((name) => KIND[name] === kind)
-      if (ofDenial !== undefined) return ended(reader, readDenialOperation(ofDenial, reader))
-      const ofTree = TREE_KINDS.find((name) => KIND[name] === kind)
-      if (ofTree !== undefined) return ended(reader, readTreeOperation(ofTree, reader))
+      const name = DECLARED_KINDS.get(kind)
+      if (name !== undefined) return ended(reader, { kind: name, ...COMMANDS[name].read(reader) } as DeclaredOperation)
       return unsupported(`cannot apply a command of kind ${kind}: this release does not know it`)
     }
   }
@@ -275,8 +232,6 @@ function decodeReplace(reader: ByteReader): DecodedKind {
     throw new MalformedError(`it cannot replace ${cid} with ${successor}`)
   return { kind: 'replace', cid, cidBytes, successor, claim }
 }
-
-const readPeers = (reader: ByteReader): PeerIdString[] => Array.from({ length: reader.count(1) }, () => reader.string())
 
 function decodePinned(record: PinRecord): Extract<DecodedPinChange, { kind: 'pin' }> {
   const { pin, cidBytes } = decodePin(record)

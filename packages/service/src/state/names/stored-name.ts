@@ -8,6 +8,7 @@ import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import type { NameValue, PeerIdString } from '@quorate/client/api'
 import type { KeyType } from '@quorate/ports'
 import { MAX_LABEL_CHARACTERS, MAX_RECORD_BYTES, ownerIn } from '@quorate/rules'
+import * as codec from '../codec.ts'
 
 /** Maximum number of names in a cluster. It bounds the memory that names use on every peer. */
 export const MAX_NAMES = 1000
@@ -26,37 +27,67 @@ export interface StoredPublication extends NameValue {
   readonly record: Uint8Array
 }
 
-export interface StoredName {
-  readonly id: PeerIdString
-  readonly label: string
-  readonly keyType: KeyType
+const limitedBytes = (maxBytes: number) =>
+  codec.checked(codec.copiedBytes, ({ length }) => length > maxBytes && `a part of a name has ${length} bytes`)
+
+/** A sequence number. It is stored as decimal digits, because its 64 bits do not fit into a JavaScript number. */
+const sequence = codec.converted<bigint, string>(codec.string, String, (digits) => {
+  if (!/^\d{1,20}$/.test(digits)) throw new MalformedError('the sequence of a name is not a number')
+  return BigInt(digits)
+})
+
+const publication: codec.Codec<StoredPublication> = codec.struct({
+  value: codec.checked(codec.string, ({ length }) => length > MAX_RECORD_BYTES && 'the value of a name is too long'),
+  sequence,
+  ttlMs: codec.varint,
+  lifetimeMs: codec.varint,
+  publishedMs: codec.varint,
+  expiresAtMs: codec.varint,
+  record: limitedBytes(MAX_RECORD_BYTES)
+})
+
+const head = codec.parsed(codec.struct({ id: codec.string, label: codec.string, keyType: codec.string }), (name) => {
+  const keyType = KEY_TYPES.find((known) => known === name.keyType)
+  // The ID becomes part of a database key, so only letters and digits are allowed.
+  if (!/^[A-Za-z0-9]{1,128}$/.test(name.id) || keyType === undefined || name.label.length > MAX_LABEL_CHARACTERS)
+    throw new MalformedError('it is not the record of a name')
+  return { id: name.id, label: name.label, keyType } as const
+})
+
+// `blank-keys.ts` relies on the key following directly after its type.
+const storedName = codec.extended(head, {
   /** The private key in libp2p's protobuf encoding. It is empty in a `name-update` command. */
-  readonly key: Uint8Array
+  key: limitedBytes(MAX_KEY_BYTES),
   /**
    * True if the key was generated outside the cluster. The network may then have IPNS records that the cluster has not
    * seen.
    */
-  readonly isImported: boolean
-  readonly createdMs: number
+  isImported: codec.flag,
+  createdMs: codec.varint,
   /**
    * The log index of the last change. In a `name-update` command, it is the revision that the command expects to
    * replace.
    */
-  readonly revision: number
+  revision: codec.varint,
   /** The highest sequence number that the cluster has signed or seen. `published.sequence <= highestSequence` */
-  readonly highestSequence: bigint
-  readonly published: StoredPublication | undefined
-}
+  highestSequence: sequence,
+  published: codec.trailing(publication)
+})
+export type StoredName = Required<codec.Value<typeof storedName>>
 
 /** All names of the cluster, by the ID of their key. */
 export type StoredNames = ReadonlyMap<PeerIdString, StoredName>
 
+const keylessName = codec.converted(codec.rest, (name) => encodeName(withoutKey(name)), decodeName)
+
 /** The commands that change names. They require feature level 7. */
-export type NameOperation =
-  | { readonly kind: 'name-create'; readonly name: StoredName }
+export const nameCommands = {
+  'name-create': codec.struct({ name: codec.converted(codec.rest, encodeName, decodeName) }),
   /** Replaces all fields of a name except its key. Fails if the stored name has a different revision. */
-  | { readonly kind: 'name-update'; readonly name: StoredName }
-  | { readonly kind: 'name-remove'; readonly id: PeerIdString }
+  'name-update': codec.struct({ name: keylessName }),
+  'name-remove': codec.struct({ id: codec.string })
+}
+export type NameOperation = codec.Commands<typeof nameCommands>
 
 export type NameErrorCode = 'NAME_EXISTS' | 'NAME_NOT_FOUND' | 'NAME_CHANGED' | 'TOO_MANY_NAMES'
 
@@ -119,68 +150,12 @@ export function lackOfRoom(
 }
 
 export function encodeName(name: StoredName): Uint8Array {
-  const writer = new ByteWriter().u8(RECORD_VERSION)
-  // `blank-keys.ts` relies on the key following directly after its type.
-  writer.string(name.id).string(name.label).string(name.keyType).bytes(name.key)
-  writer.u8(name.isImported ? 1 : 0)
-  writer.varint(name.createdMs).varint(name.revision).string(String(name.highestSequence))
-  if (name.published !== undefined) {
-    const { value, sequence, ttlMs, lifetimeMs, publishedMs, expiresAtMs, record } = name.published
-    writer.string(value).string(String(sequence))
-    for (const number of [ttlMs, lifetimeMs, publishedMs, expiresAtMs]) writer.varint(number)
-    writer.bytes(record)
-  }
-  return writer.finish()
+  return codec.encode(storedName, name, new ByteWriter().u8(RECORD_VERSION))
 }
 
 /** The result shares no memory with `bytes`. @throws {MalformedError} if the bytes are not exactly one record */
 export function decodeName(bytes: Uint8Array): StoredName {
   const reader = new ByteReader(bytes)
-  const version = reader.u8()
-  if (version !== RECORD_VERSION) throw new MalformedError(`the record of a name has the unknown version ${version}`)
-  const [id, label, type] = [reader.string(), reader.string(), reader.string()]
-  const keyType = KEY_TYPES.find((known) => known === type)
-  // The ID becomes part of a database key, so only letters and digits are allowed.
-  if (!/^[A-Za-z0-9]{1,128}$/.test(id) || keyType === undefined || label.length > MAX_LABEL_CHARACTERS)
-    throw new MalformedError('it is not the record of a name')
-  const name = {
-    id,
-    label,
-    keyType,
-    key: readLimited(reader, MAX_KEY_BYTES),
-    isImported: reader.u8() === 1,
-    createdMs: reader.varint(),
-    revision: reader.varint(),
-    highestSequence: readSequence(reader),
-    published: reader.remaining === 0 ? undefined : readPublication(reader)
-  }
-  reader.end()
-  return name
-}
-
-function readPublication(reader: ByteReader): StoredPublication {
-  const value = reader.string()
-  if (value.length > MAX_RECORD_BYTES) throw new MalformedError('the value of a name is too long')
-  return {
-    value,
-    sequence: readSequence(reader),
-    ttlMs: reader.varint(),
-    lifetimeMs: reader.varint(),
-    publishedMs: reader.varint(),
-    expiresAtMs: reader.varint(),
-    record: readLimited(reader, MAX_RECORD_BYTES)
-  }
-}
-
-function readLimited(reader: ByteReader, maxBytes: number): Uint8Array {
-  const bytes = reader.bytes()
-  if (bytes.length > maxBytes) throw new MalformedError(`a part of a name has ${bytes.length} bytes`)
-  return new Uint8Array(bytes)
-}
-
-/** Reads a sequence number. It is stored as decimal digits, because its 64 bits do not fit into a JavaScript number. */
-function readSequence(reader: ByteReader): bigint {
-  const digits = reader.string()
-  if (!/^\d{1,20}$/.test(digits)) throw new MalformedError('the sequence of a name is not a number')
-  return BigInt(digits)
+  codec.readVersion(reader, 'a name', RECORD_VERSION)
+  return codec.decode(storedName, reader) as StoredName
 }

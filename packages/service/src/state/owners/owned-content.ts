@@ -9,12 +9,13 @@
 import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import type { CidString, Pin, PinMode } from '@quorate/client/api'
 import type { Claim, Claimant, OwnedPin, TrashEntry } from '@quorate/ports'
+import * as codec from '../codec.ts'
 import { merge, ownerClaimant, ownerOf, successorOf } from '../pins/claims.ts'
-import { cidFromBytes, cidToBytes, decodePin, encodePin, idOfCid } from '../pins/pin-codec.ts'
+import { binaryCid, cidFromBytes, cidToBytes, decodePin, encodePin, idOfCid, optionalCid } from '../pins/pin-codec.ts'
 import { readRemoval, writeRemoval } from '../pins/removed-pin.ts'
 import { readClaimant } from '../pins/stored-claims.ts'
 import { OWNED_PREFIX, PENDING_PREFIX } from '../store/state-store.ts'
-import { readOwnerName, type Usage } from './stored-owner.ts'
+import { ownerName, type Usage } from './stored-owner.ts'
 
 /**
  * An owner's request for a pin whose size has not been measured yet. The pin enters the pinset only after it is
@@ -230,6 +231,8 @@ export function keeping(content: OwnedContent, entry: OwnedTrashEntry): OwnedCon
   return adding(trashed, { claimant, pin }, entry.bytes)
 }
 
+const cidList = codec.list(binaryCid, 1)
+
 /** @returns the encoded record, or undefined if the record is empty and need not be stored */
 export function encodeOwned(content: OwnedContent): Uint8Array | undefined {
   const { owner, cid, claims, bytes, request, removed, newer, older = [], left } = content
@@ -237,10 +240,8 @@ export function encodeOwned(content: OwnedContent): Uint8Array | undefined {
   const writer = new ByteWriter()
   if (newer === undefined && older.length === 0 && left === undefined) writer.u8(RECORD_VERSION)
   else {
-    writeCid(writer.u8(LINKED_VERSION), newer?.cid)
-      .varint(newer?.sharedBytes ?? 0)
-      .varint(older.length)
-    for (const one of older) writeCid(writer, one)
+    optionalCid.write(writer.u8(LINKED_VERSION), newer?.cid)
+    cidList.write(writer.varint(newer?.sharedBytes ?? 0), older)
     if (left === undefined) writer.u8(0)
     else
       writer
@@ -252,7 +253,8 @@ export function encodeOwned(content: OwnedContent): Uint8Array | undefined {
   writer.varint(bytes).varint(claims.length)
   for (const { claimant, pin } of claims) writer.string(claimant).bytes(encodePin(pin))
   writer.u8(Number(request !== undefined))
-  if (request !== undefined) writeCid(writer.bytes(encodePin(request.pin)).string(request.error), request.replaces)
+  if (request !== undefined)
+    optionalCid.write(writer.bytes(encodePin(request.pin)).string(request.error), request.replaces)
   if (removed !== undefined) writeRemoval(writer.bytes(encodePin(removed.pin)).varint(removed.bytes), removed)
   return writer.finish()
 }
@@ -265,11 +267,12 @@ export function decodeOwned(record: Uint8Array): OwnedContent {
     throw new MalformedError(`the claims of an owner have the unknown version ${version}`)
   const links = version === LINKED_VERSION && readLinks(reader)
   const readPin = (): Pin => decodePin(reader.bytes()).pin
-  const [owner, cid, bytes] = [readOwnerName(reader), cidFromBytes(reader.bytes()), reader.varint()]
+  const [owner, cid, bytes] = [ownerName.read(reader), cidFromBytes(reader.bytes()), reader.varint()]
   const claims = Array.from({ length: reader.count(2) }, () => ({ claimant: readClaimant(reader), pin: readPin() }))
   if (claims.some(({ claimant, pin }) => ownerOf(claimant) !== owner || pin.cid !== cid))
     throw new MalformedError(`the owner ${owner} has a claim on ${cid} that is not its own`)
-  const request = reader.u8() === 0 ? undefined : { pin: readPin(), error: reader.string(), replaces: readCid(reader) }
+  const request =
+    reader.u8() === 0 ? undefined : { pin: readPin(), error: reader.string(), replaces: optionalCid.read(reader) }
   const removed =
     reader.remaining === 0 ? undefined : { pin: readPin(), bytes: reader.varint(), ...readRemoval(reader) }
   reader.end()
@@ -279,20 +282,12 @@ export function decodeOwned(record: Uint8Array): OwnedContent {
 }
 
 function readLinks(reader: ByteReader): Pick<OwnedContent, 'newer' | 'older' | 'left'> {
-  const [cid, sharedBytes] = [readCid(reader), reader.varint()]
-  const older = Array.from({ length: reader.count(1) }, () => cidFromBytes(reader.bytes()))
+  const [cid, sharedBytes] = [optionalCid.read(reader), reader.varint()]
+  const older = cidList.read(reader)
   const kind = reader.u8()
   const mode = ([undefined, 'direct', 'recursive', 'recursive'] as const)[kind]
   const left = mode && {
     left: { mode, bytes: reader.varint(), index: reader.varint(), ...(kind === OF_TREE && { isOfTree: true as const }) }
   }
   return { older, newer: cid === undefined ? undefined : { cid, sharedBytes }, ...left }
-}
-
-export const writeCid = (writer: ByteWriter, cid: CidString | undefined): ByteWriter =>
-  cid === undefined ? writer.varint(0) : writer.bytes(cidToBytes(cid))
-
-export function readCid(reader: ByteReader): CidString | undefined {
-  const bytes = reader.bytes()
-  return bytes.length === 0 ? undefined : cidFromBytes(bytes)
 }

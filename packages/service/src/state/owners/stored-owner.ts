@@ -3,9 +3,10 @@
  * the record, and checks the limits before it adds a claim.
  */
 
-import { ByteReader, ByteWriter, errorMessage, MalformedError } from '@quorate/base'
+import { ByteReader, ByteWriter } from '@quorate/base'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { errorCodes, type Owner, parseOwnerName } from '@quorate/client/api'
+import * as codec from '../codec.ts'
 
 /** Maximum number of owners. It is limited because every server keeps all owners in memory. */
 export const MAX_OWNERS = 20_000
@@ -134,26 +135,13 @@ export function encodeOwner(owner: StoredOwner): Uint8Array {
 /** @throws {MalformedError} if the bytes are not exactly one record */
 export function decodeOwner(bytes: Uint8Array): StoredOwner {
   const reader = new ByteReader(bytes)
-  const version = reader.u8()
-  const numbers = NUMBERS[version]
-  if (numbers === undefined) throw new MalformedError(`the record of an owner has the unknown version ${version}`)
+  const numbers = NUMBERS[codec.readVersion(reader, 'an owner', 2)]!
   const settings = { quotaBytes: 0, maxPins: 0, maxCopies: 0, createdMs: 0, isCounted: 0 }
-  const owner = { name: readOwnerName(reader), ...settings, ...NO_USAGE }
+  const owner = { name: ownerName.read(reader), ...settings, ...NO_USAGE }
   for (const field of numbers) owner[field] = reader.varint()
   reader.end()
   return owner
 }
 
-/**
- * Reads and validates the name of an owner. Validation is needed because the name becomes part of database keys.
- *
- * @throws {MalformedError}
- */
-export function readOwnerName(reader: ByteReader): string {
-  const text = reader.string()
-  try {
-    return parseOwnerName(text)
-  } catch (cause) {
-    throw new MalformedError(errorMessage(cause), { cause })
-  }
-}
+/** The name of an owner. It is validated when it is read, because it becomes part of database keys. */
+export const ownerName = codec.parsed(codec.string, (text) => codec.orMalformed(() => parseOwnerName(text)))

@@ -17,6 +17,7 @@ import {
   type PinType,
   cidFromBytes as textOfCid
 } from '@quorate/client/api'
+import * as codec from '../codec.ts'
 
 /**
  * The first byte of every record. A peer rejects other versions as malformed, so a new version may be proposed only
@@ -58,6 +59,17 @@ export function cidFromBytes(bytes: Uint8Array): CidString {
   }
 }
 
+export const binaryCid = codec.converted(codec.bytes, cidToBytes, cidFromBytes)
+
+/** A missing CID is stored with the length 0. */
+export const optionalCid: codec.Codec<CidString | undefined> = {
+  write: (writer, cid) => (cid === undefined ? writer.varint(0) : writer.bytes(cidToBytes(cid))),
+  read(reader) {
+    const length = reader.varint()
+    return length === 0 ? undefined : cidFromBytes(reader.raw(length))
+  }
+}
+
 /**
  * Encodes a pin.
  *
@@ -90,8 +102,8 @@ export function encodePin(pin: Pin): Uint8Array {
     writer.string(key)
     writer.string(value)
   }
-  writeOptionalCid(writer, pin.pinUpdate)
-  writeOptionalCid(writer, pin.reference)
+  optionalCid.write(writer, pin.pinUpdate)
+  optionalCid.write(writer, pin.reference)
   return writer.finish()
 }
 
@@ -121,8 +133,8 @@ export function decodePin(record: Uint8Array): { pin: Pin; cidBytes: Uint8Array 
   const allocations = readStrings(reader)
   const origins = readStrings(reader)
   const metadata = readMetadata(reader)
-  const pinUpdate = readOptionalCid(reader)
-  const reference = readOptionalCid(reader)
+  const pinUpdate = optionalCid.read(reader)
+  const reference = optionalCid.read(reader)
   reader.end()
   const pin: Pin = {
     cid,
@@ -229,14 +241,4 @@ function readMetadata(reader: ByteReader): Pin['metadata'] {
   for (let index = 0; index < count; index++) entries.push([reader.string(), reader.string()])
   // `fromEntries` also handles the key `__proto__`, which an assignment would treat as the prototype.
   return Object.fromEntries(entries)
-}
-
-function writeOptionalCid(writer: ByteWriter, cid: CidString | undefined): void {
-  if (cid === undefined) writer.varint(0)
-  else writer.bytes(cidToBytes(cid))
-}
-
-function readOptionalCid(reader: ByteReader): CidString | undefined {
-  const length = reader.varint()
-  return length === 0 ? undefined : cidFromBytes(reader.raw(length))
 }

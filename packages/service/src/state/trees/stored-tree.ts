@@ -5,60 +5,87 @@
  */
 
 import { createHash } from 'node:crypto'
-import { ByteReader, ByteWriter, errorMessage, MalformedError } from '@quorate/base'
-import type { CidString, PeerIdString } from '@quorate/client/api'
-import { readCid, writeCid } from '../owners/owned-content.ts'
-import { readOptional, writeOptional } from '../owners/owner-ops.ts'
-import { readOwnerName } from '../owners/stored-owner.ts'
-import { cidFromBytes } from '../pins/pin-codec.ts'
+import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
+import type { CidString } from '@quorate/client/api'
+import * as codec from '../codec.ts'
+import { ownerName } from '../owners/stored-owner.ts'
+import { binaryCid, optionalCid } from '../pins/pin-codec.ts'
 import { checkFactors } from '../pins/replication-factors.ts'
 import { PURGED_PREFIX, TREE_PREFIX } from '../store/state-store.ts'
 
 /** The root of a tree that has no record. */
 export const EMPTY_ROOT: CidString = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
 
-export interface TreeRoots {
+const zeroOrOne = codec.checked(codec.byte, (byte) => byte > 1 && `a flag has the value ${byte}`)
+export const strictFlag = codec.converted<boolean, number>(zeroOrOne, Number, Boolean)
+
+export const treeId = codec.converted(
+  codec.optional(ownerName, strictFlag),
+  (id: string) => id || undefined,
+  (owner) => owner ?? ''
+)
+
+export const rootFields = {
   /** The folder that users see. */
-  readonly root: CidString
+  root: binaryCid,
   /** The folder that contains `root` and the removed files. It exists only while removed files are kept. */
-  readonly outer?: CidString | undefined
+  outer: optionalCid
 }
+const roots = codec.struct(rootFields)
+export type TreeRoots = codec.Value<typeof roots>
+export const faultOfRoots = ({ root, outer }: TreeRoots) => root === outer && `${root} cannot be both roots of a tree`
 
-/** One version of a tree. The tree has a claim with these replication factors on each of the roots. */
-export interface TreeVersion extends TreeRoots {
-  readonly replicationFactorMin: number
-  readonly replicationFactorMax: number
+const factor = codec.converted(
+  codec.varint,
+  (value: number) => value + 1,
+  (stored) => stored - 1
+)
+const rootsWithFactors = codec.parsed(
+  codec.extended(codec.checked(roots, faultOfRoots), { replicationFactorMin: factor, replicationFactorMax: factor }),
+  (version) => {
+    codec.orMalformed(() => checkFactors(version.replicationFactorMin, version.replicationFactorMax))
+    return version
+  }
+)
+
+const treeVersion = codec.extended(rootsWithFactors, {
   /** When the version was staged. */
-  readonly timestampMs: number
-}
+  timestampMs: codec.converted(codec.varint, Math.floor, (ms) => ms)
+})
+/** One version of a tree. The tree has a claim with these replication factors on each of the roots. */
+export type TreeVersion = codec.Value<typeof treeVersion>
 
-/** A version that is waiting for its copies. */
-export interface StagedVersion extends TreeVersion {
+export const stagedVersion = codec.extended(treeVersion, {
   /** The peers that are to hold the roots. Empty with the replication factor -1. */
-  readonly allocations: readonly PeerIdString[]
+  allocations: codec.strings,
   /**
    * The allocations that the current root had when the leader chose `allocations`. If repair or draining moves the
    * current root before the switch, the new version follows it.
    */
-  readonly from: readonly PeerIdString[]
-}
+  from: codec.strings
+})
+/** A version that is waiting for its copies. */
+export type StagedVersion = codec.Value<typeof stagedVersion>
 
-export interface StoredTree {
+const storedTree = codec.struct({
   /** The name of the owner, or '' for the operators' tree. */
-  readonly id: string
+  id: treeId,
   /** The number of switches so far. */
-  readonly revision: number
-  /** Undefined until the first switch. The tree is then the empty folder, and has no claim on it. */
-  readonly current?: TreeVersion | undefined
-  readonly staged?: StagedVersion | undefined
+  revision: codec.varint,
   /** The size of the distinct blocks of the current version, including its removed files. */
-  readonly bytes: number
+  bytes: codec.varint,
   /** The earliest time at which removed files expire. */
-  readonly expiresAtMs?: number | undefined
+  expiresAtMs: codec.optionalVarint,
+  /** Undefined until the first switch. The tree is then the empty folder, and has no claim on it. */
+  current: codec.optional(treeVersion, strictFlag),
+  staged: codec.optional(stagedVersion, strictFlag),
+  /** The most recent edits, oldest first. Use `wasApplied` to look one up. */
+  edits: codec.copiedBytes
+})
+
+export interface StoredTree extends codec.Value<typeof storedTree> {
   /** How long removed files are kept. @default `cluster.keep_removed` */
   readonly keepMs?: number | undefined
-  /** The most recent edits, oldest first. Use `wasApplied` to look one up. */
-  readonly edits: Uint8Array
 }
 
 export type StoredTrees = ReadonlyMap<string, StoredTree>
@@ -109,37 +136,21 @@ export function wasApplied(tree: StoredTree, editId: string, sinceRevision: numb
   return isFull && edits.readUIntBE(HASH_BYTES, REVISION_BYTES) > sinceRevision ? undefined : false
 }
 
-export function encodeTree({
-  id,
-  revision,
-  current,
-  staged,
-  bytes,
-  expiresAtMs,
-  edits,
-  keepMs
-}: StoredTree): Uint8Array {
-  const version = keepMs === undefined ? RECORD_VERSION : WITH_RETENTION
-  const writer = writeTreeId(new ByteWriter().u8(version), id).varint(revision).varint(bytes)
-  writeOptional(writer, expiresAtMs).u8(Number(current !== undefined))
-  if (current !== undefined) writeVersion(writer, current)
-  writeStaged(writer, staged).bytes(edits)
-  return (keepMs === undefined ? writer : writer.varint(keepMs)).finish()
+export function encodeTree(tree: StoredTree): Uint8Array {
+  const writer = new ByteWriter().u8(tree.keepMs === undefined ? RECORD_VERSION : WITH_RETENTION)
+  storedTree.write(writer, tree)
+  return (tree.keepMs === undefined ? writer : writer.varint(tree.keepMs)).finish()
 }
 
 /** @throws {MalformedError} if the bytes are not exactly one record */
 export function decodeTree(record: Uint8Array): StoredTree {
   const reader = new ByteReader(record)
-  const version = reader.u8()
-  if (version !== RECORD_VERSION && version !== WITH_RETENTION)
-    throw new MalformedError(`the record of a tree has the unknown version ${version}`)
-  const head = { id: readTreeId(reader), revision: reader.varint(), bytes: reader.varint() }
-  const [expiresAtMs, current] = [readOptional(reader), readFlag(reader) ? readVersion(reader) : undefined]
-  const [staged, edits] = [readStaged(reader), new Uint8Array(reader.bytes())]
+  const version = codec.readVersion(reader, 'a tree', WITH_RETENTION)
+  const { edits, ...head } = storedTree.read(reader)
   const keepMs = version === WITH_RETENTION ? reader.varint() : undefined
   reader.end()
   if (edits.length % EDIT_BYTES !== 0) throw new MalformedError(`the edits of a tree have ${edits.length} bytes`)
-  return { ...head, expiresAtMs, current, staged, edits, keepMs }
+  return { ...head, edits, keepMs }
 }
 
 /**
@@ -150,71 +161,13 @@ export const MAX_PURGED_BYTES = 128 * 1024
 
 export const purgedKey = (id: string): string => `${PURGED_PREFIX}${id}/`
 
-export const encodePurged = (id: string, purged: Uint8Array): Uint8Array =>
-  writeTreeId(new ByteWriter(), id).bytes(purged).finish()
+export const purgedFiles = codec.checked(
+  codec.bytes,
+  ({ length }) => length > MAX_PURGED_BYTES && `a list of purged files has ${length} bytes`
+)
+const purgedRecord = codec.struct({ id: treeId, purged: purgedFiles })
+
+export const encodePurged = (id: string, purged: Uint8Array): Uint8Array => codec.encode(purgedRecord, { id, purged })
 
 /** @throws {MalformedError} */
-export function decodePurged(record: Uint8Array): { readonly id: string; readonly purged: Uint8Array } {
-  const reader = new ByteReader(record)
-  const decoded = { id: readTreeId(reader), purged: readPurged(reader) }
-  reader.end()
-  return decoded
-}
-
-export function readPurged(reader: ByteReader): Uint8Array {
-  const bytes = reader.bytes()
-  if (bytes.length > MAX_PURGED_BYTES) throw new MalformedError(`a list of purged files has ${bytes.length} bytes`)
-  return bytes
-}
-
-export function readFlag(reader: ByteReader): boolean {
-  const byte = reader.u8()
-  if (byte > 1) throw new MalformedError(`a flag has the value ${byte}`)
-  return byte === 1
-}
-
-export const writeTreeId = (writer: ByteWriter, id: string): ByteWriter =>
-  id === '' ? writer.u8(0) : writer.u8(1).string(id)
-export const readTreeId = (reader: ByteReader): string => (readFlag(reader) ? readOwnerName(reader) : '')
-
-export const writeRoots = (writer: ByteWriter, { root, outer }: TreeRoots): ByteWriter =>
-  writeCid(writeCid(writer, root), outer)
-
-export function readRoots(reader: ByteReader): TreeRoots {
-  const [root, outer] = [cidFromBytes(reader.bytes()), readCid(reader)]
-  if (root === outer) throw new MalformedError(`${root} cannot be both roots of a tree`)
-  return { root, outer }
-}
-
-const writeVersion = (writer: ByteWriter, version: TreeVersion): ByteWriter =>
-  writeRoots(writer, version)
-    .varint(version.replicationFactorMin + 1)
-    .varint(version.replicationFactorMax + 1)
-    .varint(Math.floor(version.timestampMs))
-
-function readVersion(reader: ByteReader): TreeVersion {
-  const roots = readRoots(reader)
-  const [replicationFactorMin, replicationFactorMax] = [reader.varint() - 1, reader.varint() - 1]
-  try {
-    checkFactors(replicationFactorMin, replicationFactorMax)
-  } catch (cause) {
-    throw new MalformedError(errorMessage(cause), { cause })
-  }
-  return { ...roots, replicationFactorMin, replicationFactorMax, timestampMs: reader.varint() }
-}
-
-export function writeStaged(writer: ByteWriter, staged: StagedVersion | undefined): ByteWriter {
-  if (staged === undefined) return writer.u8(0)
-  writeVersion(writer.u8(1), staged)
-  for (const peers of [staged.allocations, staged.from]) {
-    writer.varint(peers.length)
-    for (const peer of peers) writer.string(peer)
-  }
-  return writer
-}
-
-export function readStaged(reader: ByteReader): StagedVersion | undefined {
-  if (!readFlag(reader)) return undefined
-  const readPeers = (): PeerIdString[] => Array.from({ length: reader.count(1) }, () => reader.string())
-  return { ...readVersion(reader), allocations: readPeers(), from: readPeers() }
-}
+export const decodePurged = (record: Uint8Array) => codec.decode(purgedRecord, new ByteReader(record))
