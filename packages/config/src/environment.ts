@@ -10,7 +10,8 @@
  * `CLUSTER_BACKUP_TARGET` and the variable in `kubo-variable.ts`. Each variable that has no effect produces a warning.
  */
 
-import { environmentKey, isObject, type JsonObject, jsonKey, type Shape } from './field.ts'
+import { type Field, isObject, type JsonObject } from './field.ts'
+import { keysOf } from './keys.ts'
 import { similarName } from './parse.ts'
 import { ignoredPlaces, objectAt, type SectionSpec, type ServiceConfig, sections } from './schema.ts'
 
@@ -49,25 +50,14 @@ interface Variable {
   readonly name: string
   /** The key, as a path inside its section. */
   readonly keys: readonly string[]
-  readonly fromText: (text: string) => JsonObject[string]
-  /** Whether the key is accepted, but has no effect. */
-  readonly isInert: boolean
+  readonly field: Field<unknown>
 }
 
 /** Lists the environment variables that can override the keys of a section. */
-export function variablesOf({ prefix, shape }: Pick<SectionSpec, 'prefix' | 'shape'>): readonly Variable[] {
-  return variablesIn(shape, prefix, [])
-}
-
-function variablesIn(shape: Shape, prefix: string, above: readonly string[]): readonly Variable[] {
-  return Object.entries(shape).flatMap(([name, entry]) => {
-    const key = jsonKey(name, entry)
-    const variable = `${prefix}${environmentKey(key)}`
-    if (entry.kind === 'group') return variablesIn(entry.members, `${variable}_`, [...above, key])
-    if (entry.options.fileOnly === true) return []
-    const fromText = (text: string) => entry.fromText(text)
-    return [{ name: variable, keys: [...above, key], fromText, isInert: entry.options.inert === true }]
-  })
+export function variablesOf(section: SectionSpec): readonly Variable[] {
+  return keysOf(section).flatMap(({ variable, path, field }) =>
+    variable === undefined ? [] : { name: variable, keys: path.slice(section.path.length), field }
+  )
 }
 
 /**
@@ -89,15 +79,16 @@ export function applyEnvironment(
   const ignore = (name: string, reason: string, list = warnings): number =>
     list.push(`${optionOf.get(name) ?? `the environment variable ${name}`} is ignored: ${reason}`)
   if (textOf(env, `${sections.backup.prefix}TARGET`)) document.backup ??= {}
-  const apply = (path: readonly string[], { name, keys, fromText, isInert }: Variable): void => {
+  const apply = (path: readonly string[], { name, keys, field }: Variable): void => {
     known.add(name)
     const text = textOf(env, name)
     if (text === undefined) return
     const target = objectAt(document, path)
     const key = [...path, ...keys].join('.')
-    if (isInert) ignore(name, `${key} has no effect in Quorate`, notices)
+    if (field.options.inert === true) ignore(name, `${key} has no effect in Quorate`, notices)
     else if (target === undefined) ignore(name, `the section ${path.join('.')} is not in use`)
-    if (target !== undefined && setAt(target, keys, fromText(text))) variableOf.set(key, optionOf.get(name) ?? name)
+    if (target !== undefined && setAt(target, keys, field.fromText(text)))
+      variableOf.set(key, optionOf.get(name) ?? name)
   }
   for (const section of Object.values<SectionSpec>(sections))
     for (const variable of variablesOf(section)) apply(section.path, variable)

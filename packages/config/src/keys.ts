@@ -39,10 +39,13 @@ function keysIn(section: SectionSpec, shape: Shape, above: readonly string[], pr
   })
 }
 
+export const keysOf = (section: SectionSpec): ConfigKey[] =>
+  keysIn(section, section.shape, section.path, section.prefix)
+
 /** Returns the keys in a section or group, or all keys if `name` is empty. The result is empty for any other name. */
 export const keysBelow = (name: string): readonly ConfigKey[] =>
   Object.values<SectionSpec>(sections)
-    .flatMap((section) => keysIn(section, section.shape, section.path, section.prefix))
+    .flatMap(keysOf)
     .filter((key) => name === '' || key.name.startsWith(`${name}.`))
 
 /** Whether the value of a field is a map. Only the map of passwords has null as its default. */
