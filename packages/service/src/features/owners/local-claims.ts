@@ -1,6 +1,6 @@
 /**
  * Reads and changes the claims of owners on a server. For each request to pin, it builds the claim, allocates peers and
- * commits the result. Clients reach it through `answer-owners.ts`.
+ * commits the result.
  */
 
 import { type AbortOptions, asError, errorMessage, FairSlots, Wakeup } from '@quorate/base'

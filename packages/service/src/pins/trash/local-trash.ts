@@ -1,6 +1,6 @@
 /**
  * Implements the trash on a server: it lists, restores and purges removed pins. `state/pins/removed-pin.ts` defines the
- * entries. Requests from clients arrive through `client-role/answer-trash.ts`.
+ * entries.
  */
 
 import { type AbortOptions, errorMessage } from '@quorate/base'

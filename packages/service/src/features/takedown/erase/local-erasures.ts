@@ -1,6 +1,5 @@
 /**
- * Commits erasures on a server (`state/takedown/erase-ops.ts`), and works out which claims each erasure removes. Clients reach
- * it through `remote-erasures.ts`.
+ * Commits erasures on a server (`state/takedown/erase-ops.ts`), and works out which claims each erasure removes.
  */
 
 import type { AbortOptions } from '@quorate/base'
