@@ -6,6 +6,7 @@
  */
 
 import { parseMultiaddr } from './api/identifiers.ts'
+import { orUndefined } from './api/thrown.ts'
 
 /**
  * Converts `host` or `host:port` to a multiaddr. The host is a name or an IP address. An IPv6 address needs brackets if
@@ -70,10 +71,4 @@ export async function resolveDnsaddr(address: string, signal?: AbortSignal): Pro
   return [...found].slice(0, MAX_ADDRESSES)
 }
 
-function isMultiaddr(text: string): boolean {
-  try {
-    return parseMultiaddr(text) !== ''
-  } catch {
-    return false
-  }
-}
+const isMultiaddr = (text: string): boolean => orUndefined(() => parseMultiaddr(text)) !== undefined

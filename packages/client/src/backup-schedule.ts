@@ -4,6 +4,7 @@
  */
 
 import type { PeerIdString, PeerMetric } from './api/index.ts'
+import { orUndefined } from './api/thrown.ts'
 
 /**
  * The name of the backup metric, to be passed to `QuorateClient.metrics`. The metric is absent in a cluster that has
@@ -134,11 +135,7 @@ const isRecord = (record: Partial<BackupRecord> | null): record is BackupRecord 
   [record.includes, record.saved, record.needed].every((kinds) => kinds === undefined || Array.isArray(kinds))
 
 function recordsOf(value: string): readonly BackupRecord[] {
-  try {
-    return (JSON.parse(value) as Partial<BackupRecord>[]).filter(isRecord)
-  } catch {
-    return []
-  }
+  return orUndefined(() => (JSON.parse(value) as Partial<BackupRecord>[]).filter(isRecord)) ?? []
 }
 
 /**

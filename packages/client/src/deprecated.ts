@@ -15,17 +15,7 @@ type WithOpen<R> = R extends PresentRoute<infer P, infer Q, infer B, infer A> ? 
 
 export type Routes = { readonly [Name in keyof present.Routes]: WithOpen<present.Routes[Name]> }
 
-const { query } = present.routes.allocations
-const table: present.Routes = {
-  ...present.routes,
-  // For compatibility, callers may omit `consistency`.
-  allocations: {
-    ...present.routes.allocations,
-    query: { ...query, write: ({ filter, consistency = 'local' }) => query.write({ filter, consistency }) }
-  }
-}
-
 /** Every route of the HTTP API. */
 export const routes = Object.fromEntries<unknown>(
-  Object.entries(table).map(([name, route]) => [name, { ...route, open: route.role === 'none' }])
+  Object.entries(present.routes).map(([name, route]) => [name, { ...route, open: route.role === 'none' }])
 ) as Routes

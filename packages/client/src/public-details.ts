@@ -3,6 +3,7 @@
  * `doctor` and the web page display them.
  */
 
+import { orUndefined } from './api/thrown.ts'
 import type { PublicReach } from './public-reach.ts'
 
 /** The name of the metric whose value is {@link PublicDetails} as JSON. Releases before 0.9.0 do not report it. */
@@ -59,10 +60,6 @@ export function publicDetailsIn(metrics: readonly { readonly peer: string; reado
 }
 
 function listIn(json: string, key: string): string[] {
-  try {
-    const list: unknown = (JSON.parse(json) as Record<string, unknown>)[key]
-    return Array.isArray(list) ? list.filter((item) => typeof item === 'string') : []
-  } catch {
-    return []
-  }
+  const list = orUndefined(() => (JSON.parse(json) as Record<string, unknown>)[key])
+  return Array.isArray(list) ? list.filter((item) => typeof item === 'string') : []
 }

@@ -4,6 +4,7 @@
  */
 
 import { BadRequestError } from './errors.ts'
+import { extended } from './extended-parameters.ts'
 import type { PinOptions } from './pin-codec.ts'
 import { defaultPinOptions, readPinOptions, writePinOptions } from './pin-options.ts'
 import { booleanParameter, integerParameter, type QueryCodec, textParameter } from './query.ts'
@@ -134,25 +135,6 @@ const booleans = {
   nocopy: 'nocopy',
   'no-pin': 'noPin'
 } as const
-
-/**
- * The newer import parameters, which releases up to 0.9 ignore. Each row has the parameter, its option and its default.
- * An option is omitted if it has its default value.
- */
-const extended = [
-  ['only-hash', 'onlyHash', false],
-  ['inline', 'inline', false],
-  ['inline-limit', 'inlineLimitBytes', 32],
-  ['max-file-links', 'maxFileLinks', 0],
-  ['max-directory-links', 'maxDirectoryLinks', 0],
-  ['max-hamt-fanout', 'maxHamtFanout', 0],
-  ['empty-dirs', 'emptyDirs', true],
-  ['preserve-mode', 'preserveMode', false],
-  ['preserve-mtime', 'preserveMtime', false],
-  ['file-mode', 'fileMode', 0],
-  ['mtime', 'mtime', 0],
-  ['mtime-nsecs', 'mtimeNsecs', 0]
-] as const
 
 /**
  * A suffix that is appended to `format` when a request uses one of the `extended` parameters. Older peers and IPFS

@@ -5,6 +5,7 @@
  */
 
 import { formatContentPath, parseCid, parseContentPath, parsePeerId } from './identifiers.ts'
+import { orUndefined } from './thrown.ts'
 
 const MAX_URL_LENGTH = 16_384
 /**
@@ -14,14 +15,7 @@ const MAX_URL_LENGTH = 16_384
 const URL_PARTS =
   /^(?:(https?|ipfs|ipns):\/\/|(?=[^/?#]*[.:]))(?:[^/?#]*@)?([^/?#]+?)(?::\d+)?(\/[^?#]*)?(?:[?#].*)?$/is
 
-function isValid(parse: (text: string) => unknown, text: string): boolean {
-  try {
-    parse(text)
-    return true
-  } catch {
-    return false
-  }
-}
+const isValid = (parse: (text: string) => string, text: string): boolean => orUndefined(() => parse(text)) !== undefined
 
 /** Whether the text is a CID or looks like a mistyped CID. A mistyped CID should be reported as an invalid CID. */
 const isMeantAsCid = (text: string): boolean => isValid(parseCid, text) || /^(?:Qm|baf)\w{20}/.test(text)

@@ -3,7 +3,8 @@
 import { formatDuration, parseDuration } from './durations.ts'
 import { BadRequestError } from './errors.ts'
 import { type Codec, DecodeError } from './json.ts'
-import { integerParameter, parseParameter, type QueryCodec, textParameter } from './query.ts'
+import { integerParameter, type QueryCodec, textParameter } from './query.ts'
+import { type Parameter, queryOf, queryOptional, unlessAbsent } from './routes/query-of.ts'
 import * as s from './shape.ts'
 
 const duration = s.parsed(parseDuration, formatDuration)
@@ -86,17 +87,13 @@ function choiceParameter<T extends string>(query: URLSearchParams, name: string,
   throw new BadRequestError(`${name} must be ${words.join(' or ')}, not ${JSON.stringify(text.slice(0, 80))}`)
 }
 
-function durationParameter(query: URLSearchParams, name: string): number | undefined {
-  const text = textParameter(query, name)
-  return text === '' ? undefined : parseParameter(text, `parameter ${name} invalid`, parseDuration)
-}
-
-const given = (parameters: Readonly<Record<string, string | number | undefined>>): URLSearchParams =>
-  new URLSearchParams(
-    Object.entries(parameters).flatMap(([name, value]) =>
-      value === undefined ? [] : [[name, String(value)] as [string, string]]
-    )
-  )
+/** Declares a parameter that `read` reads, and that is omitted if its value is undefined. */
+const parameter = <T>(name: string, read: (query: URLSearchParams, name: string) => T): Parameter<T> => ({
+  name,
+  type: 'string',
+  read: (query) => read(query, name),
+  write: (value) => (value === undefined ? undefined : String(value))
+})
 
 export interface NewKey {
   /** @default ed25519 */
@@ -110,13 +107,10 @@ export interface NewKey {
 }
 
 /** The query for creating a key. Its parameters are the same as in Kubo's `key gen`. */
-export const newKeyQuery: QueryCodec<NewKey> = {
-  read: (query) => ({
-    keyType: choiceParameter(query, 'type', ['ed25519', 'rsa']),
-    bits: textParameter(query, 'size') === '' ? undefined : integerParameter(query, 'size', 0)
-  }),
-  write: ({ keyType, bits }) => given({ type: keyType, size: bits })
-}
+export const newKeyQuery: QueryCodec<NewKey> = queryOf<NewKey>({
+  keyType: parameter('type', (query, name) => choiceParameter(query, name, ['ed25519', 'rsa'])),
+  bits: unlessAbsent(parameter('size', (query, name) => integerParameter(query, name, 0)))
+})
 
 export interface RecordTimes {
   /**
@@ -138,33 +132,21 @@ export interface NamePublishQuery extends RecordTimes {
   readonly value: string
 }
 
-export const namePublishQuery: QueryCodec<NamePublishQuery> = {
-  read: (query) => ({
-    value: textParameter(query, 'value'),
-    ttlMs: durationParameter(query, 'ttl'),
-    lifetimeMs: durationParameter(query, 'lifetime')
-  }),
-  write: ({ value, ttlMs, lifetimeMs }) =>
-    given({
-      value,
-      ttl: ttlMs === undefined ? undefined : formatDuration(ttlMs),
-      lifetime: lifetimeMs === undefined ? undefined : formatDuration(lifetimeMs)
-    })
-}
+export const namePublishQuery: QueryCodec<NamePublishQuery> = queryOf<NamePublishQuery>({
+  value: parameter('value', textParameter),
+  ttlMs: queryOptional('ttl', parseDuration, formatDuration),
+  lifetimeMs: queryOptional('lifetime', parseDuration, formatDuration)
+})
 
-export const nameRenameQuery: QueryCodec<{ readonly to: string }> = {
-  read: (query) => ({ to: textParameter(query, 'to') }),
-  write: ({ to }) => given({ to })
-}
+export const nameRenameQuery: QueryCodec<{ readonly to: string }> = queryOf({ to: parameter('to', textParameter) })
 
 /** The formats of `ipfs key export`. The first is the default. */
 export const keyFormats = ['libp2p-protobuf-cleartext', 'pem-pkcs8-cleartext'] as const
 export type KeyFileFormat = (typeof keyFormats)[number]
 
-export const keyFormatQuery: QueryCodec<{ readonly format: KeyFileFormat }> = {
-  read: (query) => ({ format: choiceParameter(query, 'format', keyFormats) ?? keyFormats[0] }),
-  write: ({ format }) => given({ format })
-}
+export const keyFormatQuery: QueryCodec<{ readonly format: KeyFileFormat }> = queryOf({
+  format: parameter('format', (query, name) => choiceParameter(query, name, keyFormats) ?? keyFormats[0])
+})
 
 /** Maximum size of a key file. It allows for an 8192-bit RSA key in a PEM file saved as UTF-16, which takes 13 kB. */
 export const maxKeyFileBytes = 16 * 1024

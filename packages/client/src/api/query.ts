@@ -7,8 +7,8 @@
  * status 400, but pins the content anyway.
  */
 
-import { errorMessage } from './error-message.ts'
 import { BadRequestError } from './errors.ts'
+import { errorMessage } from './thrown.ts'
 
 /** Reads options from a query, and writes them to one. `read` throws {@link BadRequestError}. */
 export interface QueryCodec<T> {

@@ -15,9 +15,9 @@
  * refuse a member of the wrong type.
  */
 
-import { errorMessage } from './error-message.ts'
 import { parseCid, parseMultiaddr, parsePeerId } from './identifiers.ts'
 import { type Codec, DecodeError, type JsonSchema, type JsonValue, mapToJson, mismatch, readObject } from './json.ts'
+import { errorMessage } from './thrown.ts'
 import { formatTime, parseTime } from './times.ts'
 
 /**

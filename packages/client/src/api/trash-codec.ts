@@ -1,10 +1,9 @@
 /** The JSON formats of the `/trash` routes, and the query that selects removed pins. */
 
-import { BadRequestError } from './errors.ts'
-import { parseCid } from './identifiers.ts'
 import type { Codec } from './json.ts'
 import { pinCodec } from './pin-codec.ts'
-import { booleanParameter, listParameter, parseParameter, type QueryCodec, textParameter } from './query.ts'
+import type { QueryCodec } from './query.ts'
+import { queryCids, queryFlag, queryOf, queryOptional } from './routes/query-of.ts'
 import * as s from './shape.ts'
 import { formatTime, parseTime } from './times.ts'
 import type { CidString } from './types.ts'
@@ -66,24 +65,9 @@ export interface TrashSelection {
 /** Maximum number of CIDs in one selection, so that they fit into the URL of a request. */
 export const maxTrashCids = 100
 
-export const trashQuery: QueryCodec<TrashSelection> = {
-  read: (query) => {
-    const cids = listParameter(query, 'cids', 'error decoding Cid', parseCid)
-    if (cids.length > maxTrashCids)
-      throw new BadRequestError(`parameter cids invalid: it has ${cids.length} CIDs, and ${maxTrashCids} are allowed`)
-    const since = textParameter(query, 'since')
-    return {
-      cids,
-      sinceMs: since === '' ? undefined : Math.max(0, parseParameter(since, 'parameter since invalid', parseTime) ?? 0),
-      by: textParameter(query, 'by') || undefined,
-      all: booleanParameter(query, 'all', false)
-    }
-  },
-  write: ({ cids, sinceMs, by, all }) =>
-    new URLSearchParams({
-      ...(cids.length > 0 && { cids: cids.join(',') }),
-      ...(sinceMs !== undefined && { since: formatTime(sinceMs) }),
-      ...(by !== undefined && { by }),
-      ...(all === true && { all: 'true' })
-    })
-}
+export const trashQuery: QueryCodec<TrashSelection> = queryOf<TrashSelection>({
+  cids: queryCids(maxTrashCids),
+  sinceMs: queryOptional('since', (text) => Math.max(0, parseTime(text) ?? 0), formatTime),
+  by: queryOptional('by', String),
+  all: { ...queryFlag('all'), write: (all) => (all === true ? 'true' : undefined) }
+})

@@ -6,6 +6,7 @@
  */
 
 import { blockFramesType } from '../api/block-frames.ts'
+import { extended } from '../api/extended-parameters.ts'
 import type { JsonValue } from '../api/json.ts'
 import { ndjsonType } from '../api/ndjson.ts'
 import type { Answer } from '../api/route.ts'
@@ -27,17 +28,10 @@ const ofType = (type: string, ...names: string[]) => Object.fromEntries(names.ma
  */
 const parameterTypes: Readonly<Record<string, string>> = {
   ...ofType('integer', 'replication', 'replication-min', 'replication-max', 'shard-size', 'limit', 'max-keys'),
-  ...ofType(
-    'integer',
-    'inline-limit',
-    'max-file-links',
-    'max-directory-links',
-    'max-hamt-fanout',
-    'mtime',
-    'mtime-nsecs'
-  ),
-  ...ofType('boolean', 'only-hash', 'inline', 'empty-dirs', 'preserve-mode', 'preserve-mtime'),
-  ...ofType('boolean', 'all', 'collect-unknown', 'local', 'protected'),
+  ...Object.fromEntries(extended.map(([name, , absent]) => [name, typeof absent === 'number' ? 'integer' : 'boolean'])),
+  // The mode is written in octal.
+  'file-mode': 'string',
+  ...ofType('boolean', 'collect-unknown', 'local', 'protected'),
   ...ofType('boolean', 'raw-leaves', 'wrap-with-directory', 'progress', 'stream-channels', 'no-pin', 'shard')
 }
 

@@ -13,19 +13,14 @@ import {
 import { formatDuration } from '../durations.ts'
 import { objectOf, route, streamOf } from './declare.ts'
 import { cidParams, type PathParams } from './parameters.ts'
-import { queryOf, queryText } from './query-of.ts'
+import { queryOf, queryOptional, queryText } from './query-of.ts'
 
 const pathQuery = queryOf<PathParams>({
   path: queryText('path', 'error parsing path', (text) => text && parseContentAddress(text), String)
 })
 
 const variantsQuery = queryOf<{ readonly hashTimeoutMs: number | undefined }>({
-  hashTimeoutMs: queryText<number | undefined>(
-    'hash-timeout',
-    'parameter hash-timeout invalid',
-    (text) => (text === '' ? undefined : parseHashTimeout(text)),
-    (ms) => (ms === undefined ? undefined : formatDuration(ms))
-  )
+  hashTimeoutMs: queryOptional('hash-timeout', parseHashTimeout, formatDuration)
 })
 
 export const denialRoutes = {

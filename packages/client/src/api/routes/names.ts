@@ -30,7 +30,6 @@ export const nameRoutes = {
     ownerRole: 'pin',
     params: nameParams,
     query: newKeyQuery,
-    parameters: ['type', 'size'],
     answer: objectOf(clusterNameCodec),
     meaning: 'Creates an IPNS name with a new key. `:name` is the label by which you refer to the new name.'
   }),
@@ -49,7 +48,6 @@ export const nameRoutes = {
     forNames: true,
     params: nameParams,
     query: namePublishQuery,
-    parameters: ['value', 'ttl', 'lifetime'],
     answer: objectOf(clusterNameCodec),
     meaning: 'Points an IPNS name to the CID or path in `value`. This route does not pin the content.'
   }),
@@ -58,7 +56,6 @@ export const nameRoutes = {
     ownerRole: 'pin',
     params: nameParams,
     query: nameRenameQuery,
-    parameters: ['to'],
     answer: objectOf(clusterNameCodec),
     meaning: 'Changes the label of an IPNS name to the value of `to`.'
   }),
@@ -75,7 +72,6 @@ export const nameRoutes = {
     role: 'admin',
     params: nameParams,
     query: keyFormatQuery,
-    parameters: ['format'],
     answer: objectOf(keyFileCodec),
     meaning: 'Returns the private key of an IPNS name, in base64.'
   })

@@ -3,8 +3,9 @@
  * {@link BadRequestError} with the same message as in IPFS Cluster, before anything is changed.
  */
 
+import { extended } from '../extended-parameters.ts'
 import { formatContentPath, parseCid, parseContentPath, parsePeerId } from '../identifiers.ts'
-import { parseParameter, type QueryCodec, textParameter } from '../query.ts'
+import { parseParameter, textParameter } from '../query.ts'
 import type { ParamsCodec } from '../route.ts'
 import { formatPinTypeFilter, parsePinTypeFilter } from '../status.ts'
 import type { CidString, Consistency, PeerIdString, PinType } from '../types.ts'
@@ -73,11 +74,12 @@ export const localQuery = queryOf<LocalQuery>({
 export interface ConsistencyQuery {
   readonly consistency: Consistency
 }
-const consistency: Parameter<Consistency> = {
-  ...queryChoice('consistency', ['default', 'linearizable', 'local'], 'default'),
-  write: (value) => (value === 'default' ? undefined : value)
-}
-export const consistencyQuery = queryOf<ConsistencyQuery>({ consistency })
+const consistency = (fallback: Consistency): Parameter<Consistency> => ({
+  ...queryChoice('consistency', ['default', 'linearizable', 'local'], fallback),
+  // For compatibility, callers may omit `consistency`.
+  write: (value) => (value === fallback ? undefined : value)
+})
+export const consistencyQuery = queryOf<ConsistencyQuery>({ consistency: consistency('default') })
 
 export interface AllocationsQuery {
   /** The types of pins to list, or undefined for all types. */
@@ -85,17 +87,13 @@ export interface AllocationsQuery {
   /** `local` by default, because the list is long and rarely needs the latest write. */
   readonly consistency: Consistency
 }
-export const allocationsQuery: QueryCodec<AllocationsQuery> = {
-  read: (query) => ({
-    filter: parsePinTypeFilter(textParameter(query, 'filter')),
-    consistency: textParameter(query, 'consistency') === '' ? 'local' : consistency.read(query)
-  }),
-  write: ({ filter, consistency }) => {
-    const query = new URLSearchParams({ filter: formatPinTypeFilter(filter) })
-    if (consistency !== 'local') query.set('consistency', consistency)
-    return query
-  }
+export const pinTypeFilter: Parameter<AllocationsQuery['filter']> = {
+  name: 'filter',
+  type: 'string',
+  read: (query) => parsePinTypeFilter(textParameter(query, 'filter')),
+  write: formatPinTypeFilter
 }
+export const allocationsQuery = queryOf<AllocationsQuery>({ filter: pinTypeFilter, consistency: consistency('local') })
 
 /** The names of the query parameters for pin options. */
 export const pinParameters: readonly string[] = [
@@ -124,18 +122,7 @@ export const addParameters: readonly string[] = [
   'format',
   'cid-version',
   'raw-leaves',
-  'only-hash',
-  'inline',
-  'inline-limit',
-  'max-file-links',
-  'max-directory-links',
-  'max-hamt-fanout',
-  'empty-dirs',
-  'preserve-mode',
-  'preserve-mtime',
-  'file-mode',
-  'mtime',
-  'mtime-nsecs',
+  ...extended.map(([name]) => name),
   'wrap-with-directory',
   'progress',
   'stream-channels',

@@ -7,19 +7,14 @@ import { raftLeaderCodec, raftPeerCodec } from '../raft-codec.ts'
 import type { PeerIdString } from '../types.ts'
 import { nothing, objectOf, route, streamOf } from './declare.ts'
 import { peerParams } from './parameters.ts'
-import { queryOf, queryText } from './query-of.ts'
+import { queryOf, queryText, unlessAbsent } from './query-of.ts'
 
 export interface TransferQuery {
   /** The peer that should become the leader. If undefined, the voter that can take over soonest is chosen. */
   readonly to: PeerIdString | undefined
 }
 const transferQuery = queryOf<TransferQuery>({
-  to: queryText(
-    'to',
-    'error decoding Peer ID',
-    (text) => (text === '' ? undefined : parsePeerId(text)),
-    (to) => to
-  )
+  to: unlessAbsent(queryText('to', 'error decoding Peer ID', parsePeerId, String))
 })
 
 export const peerRoutes = {

@@ -137,7 +137,6 @@ export const pinRoutes = {
     role: 'read',
     ownerRole: 'read',
     query: allocationsQuery,
-    parameters: ['filter', 'consistency'],
     answer: streamOf(pinCodec),
     meaning: 'Lists the pinset: all pins, with their options and the peers to which they are allocated.'
   }),

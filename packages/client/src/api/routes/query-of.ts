@@ -4,7 +4,15 @@
  */
 
 import { BadRequestError } from '../errors.ts'
-import { booleanParameter, integerParameter, parseParameter, type QueryCodec, textParameter } from '../query.ts'
+import { parseCid } from '../identifiers.ts'
+import {
+  booleanParameter,
+  integerParameter,
+  listParameter,
+  parseParameter,
+  type QueryCodec,
+  textParameter
+} from '../query.ts'
 
 /** One parameter of a query. */
 export interface Parameter<T> {
@@ -106,4 +114,16 @@ export const unlessAbsent = <T>(parameter: Parameter<T>): Parameter<T | undefine
   ...parameter,
   read: (query) => (textParameter(query, parameter.name) === '' ? undefined : parameter.read(query)),
   write: (value) => (value === undefined ? undefined : parameter.write(value))
+})
+
+/** Declares the parameter `cids`, a list with commas that is omitted if it is empty. */
+export const queryCids = (maxCount: number): Parameter<readonly string[]> => ({
+  name: 'cids',
+  type: 'string',
+  read: (query) => {
+    const cids = listParameter(query, 'cids', 'error decoding Cid', parseCid)
+    if (cids.length <= maxCount) return cids
+    throw new BadRequestError(`parameter cids invalid: it has ${cids.length} CIDs, and ${maxCount} are allowed`)
+  },
+  write: (cids) => (cids.length > 0 ? cids.join(',') : undefined)
 })

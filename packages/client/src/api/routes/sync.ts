@@ -16,12 +16,7 @@ import { nameParams, pinParameters } from './parameters.ts'
 import { queryFlag, queryInteger, queryOf, queryOptional, queryText, unlessAbsent } from './query-of.ts'
 
 const path = queryText('path', 'parameter path invalid', parseTreePath, String)
-const base = queryText<CidString | undefined>(
-  'base',
-  'parameter base invalid',
-  (text) => (text === '' ? undefined : parseCid(text)),
-  (cid) => cid
-)
+const base = queryOptional('base', parseCid)
 const baseQuery = queryOf({ base })
 
 const keepQuery = queryOf<{ readonly keep?: number | undefined }>({

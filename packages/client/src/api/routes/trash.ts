@@ -10,7 +10,6 @@ export const trashRoutes = {
     role: 'read',
     ownerRole: 'read',
     query: trashQuery,
-    parameters: ['cids', 'since', 'by', 'all'],
     answer: streamOf(removedPinCodec),
     meaning: 'Lists the removed pins in the [trash](#trash).'
   }),
@@ -18,7 +17,6 @@ export const trashRoutes = {
     role: 'pin',
     ownerRole: 'pin',
     query: trashQuery,
-    parameters: ['cids', 'since', 'by', 'all'],
     answer: streamOf(trashOutcomeCodec),
     meaning: 'Restores the selected pins from the [trash](#trash).'
   }),
@@ -26,7 +24,6 @@ export const trashRoutes = {
     role: 'admin',
     ownerRole: 'pin',
     query: trashQuery,
-    parameters: ['cids', 'since', 'by', 'all'],
     answer: streamOf(removedPinCodec),
     meaning:
       'Permanently deletes the selected pins from the [trash](#trash). The peers stop keeping content for these pins.'
