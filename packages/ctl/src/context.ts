@@ -29,7 +29,7 @@ export interface Context {
   /** Prints one result and a newline, either as JSON indented by four spaces or as the text that `layout` returns. */
   print<T>(codec: Codec<T>, value: T, layout: (value: T) => string): Promise<void>
   /** Prints each result as it arrives. */
-  printEach<T>(codec: Codec<T>, values: AsyncIterable<T>, layout: (value: T) => string): Promise<void>
+  printEach<T>(codec: Codec<T>, values: AsyncIterable<T> | Iterable<T>, layout: (value: T) => string): Promise<void>
   warn(message: string): Promise<void>
 }
 

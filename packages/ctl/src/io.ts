@@ -98,3 +98,6 @@ export class BrokenPipeError extends Error {
 export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error)
 }
+
+/** Whether the reply to a question of `Io.ask` is a confirmation. */
+export const isYes = (answer: string): boolean => /^y(?:es)?$/i.test(answer.trim())

@@ -22,10 +22,7 @@ import {
   trackerStatuses
 } from '@quorate/client'
 
-/** Sorts by code unit, which for ASCII gives the same order as Go's bytewise sorting in `ipfs-cluster-ctl`. */
-function sorted(items: Iterable<string>): string[] {
-  return [...items].sort((a, b) => (a < b ? -1 : a > b ? 1 : 0))
-}
+// Lists are sorted by code unit, which for ASCII gives the same order as Go's bytewise sorting in `ipfs-cluster-ctl`.
 
 /** Escapes control characters, because text from a peer could otherwise control the terminal. */
 export function printable(text: string): string {
@@ -39,11 +36,11 @@ export function layoutPeer(peer: PeerInfo): string {
   if (peer.error !== '') return `${peer.id} | ERROR: ${printable(peer.error)}`
   const others = Math.max(0, peer.clusterPeers.length - 1)
   const lines = [`${peer.id} | ${printable(peer.peername)} | Sees ${others} other peers`, '  > Addresses:']
-  for (const address of sorted(peer.addresses)) lines.push(`    - ${address}`)
+  for (const address of peer.addresses.toSorted()) lines.push(`    - ${address}`)
   if (peer.ipfs.error !== '') lines.push(`  > IPFS ERROR: ${printable(peer.ipfs.error)}`)
   else {
     lines.push(`  > IPFS: ${peer.ipfs.id ?? ''}`)
-    for (const address of sorted(peer.ipfs.addresses)) lines.push(`    - ${address}`)
+    for (const address of peer.ipfs.addresses.toSorted()) lines.push(`    - ${address}`)
   }
   return lines.join('\n')
 }
@@ -75,7 +72,8 @@ export function layoutAlert(alert: Alert, nowMs: number): string {
 }
 
 export function layoutBandwidth(bandwidth: BandwidthByProtocol): string {
-  return sorted(Object.keys(bandwidth))
+  return Object.keys(bandwidth)
+    .toSorted()
     .map((protocol) => {
       const { totalIn, totalOut, rateIn, rateOut } = bandwidth[protocol]!
       return (
@@ -103,7 +101,7 @@ export function layoutRaftPeer(peer: RaftPeer): string {
     ].join(' | ')
   ]
   if (peer.role !== 'leader') lines.push(`  > Leader: ${peer.leader ?? 'none'}`)
-  if (peer.outgoing.length > 0) lines.push(`  > The membership changes: from ${sorted(peer.outgoing).join(' ')}`)
+  if (peer.outgoing.length > 0) lines.push(`  > The membership changes: from ${peer.outgoing.toSorted().join(' ')}`)
   if (peer.followers.length > 0) lines.push('  > Followers:')
   for (const { id, state, matchIndex, inflightMessages, lastContactMs } of peer.followers) {
     const heard = lastContactMs === undefined ? 'not heard' : `heard ${lastContactMs} ms ago`
@@ -120,7 +118,7 @@ export function layoutRaftLeader({ leader }: RaftLeader): string {
 
 export function layoutStatus(info: GlobalPinInfo): string {
   const lines = [`${info.cid}${info.name === '' ? '' : ` | ${printable(info.name)}`}:`]
-  for (const peer of sorted(Object.keys(info.peerMap))) {
+  for (const peer of Object.keys(info.peerMap).toSorted()) {
     const copy = info.peerMap[peer]!
     const label = printable(copy.peername || peer).padEnd(20)
     const error = copy.error === '' ? '' : `: ${printable(copy.error)}`
@@ -144,7 +142,7 @@ function layoutCopies(copies: StatusCounts): string {
 
 export function layoutCount({ pins, copies, peerMap }: GlobalStatusCount): string {
   const lines = [`${pins} pins`, `    > ${'all peers'.padEnd(20)} : ${layoutCopies(copies)}`]
-  for (const peer of sorted(Object.keys(peerMap))) {
+  for (const peer of Object.keys(peerMap).toSorted()) {
     const count = peerMap[peer]!
     const text = count.error === '' ? layoutCopies(count.copies) : `ERROR: ${printable(count.error)}`
     lines.push(`    > ${printable(count.peername || peer).padEnd(20)} : ${text}`)
@@ -157,7 +155,7 @@ export function layoutCountLine({ pins, copies, peerMap }: GlobalStatusCount): s
   const silent = Object.entries(peerMap).flatMap(([peer, { peername, error }]) =>
     error === '' ? [] : [peername || peer]
   )
-  const missing = silent.length === 0 ? '' : ` | no answer from ${sorted(silent).map(printable).join(', ')}`
+  const missing = silent.length === 0 ? '' : ` | no answer from ${silent.toSorted().map(printable).join(', ')}`
   return `${pins} pins | ${layoutCopies(copies)}${missing}`
 }
 
@@ -174,7 +172,7 @@ export function layoutPin(pin: Pin): string {
     printable(pin.name),
     pin.type.toUpperCase() + (pin.mode === 'direct' ? '-DIRECT' : ''),
     `Repl. Factor: ${everywhere ? '-1' : `${pin.replicationFactorMin}--${pin.replicationFactorMax}`}`,
-    `Allocations: ${everywhere ? '[everywhere]' : `[${sorted(pin.allocations).join(' ')}]`}`,
+    `Allocations: ${everywhere ? '[everywhere]' : `[${pin.allocations.toSorted().join(' ')}]`}`,
     depth,
     `Metadata: ${Object.keys(pin.metadata).length === 0 ? 'no' : 'yes'}`,
     `Exp: ${pin.expireAtMs === undefined ? '∞' : layoutTime(pin.expireAtMs)}`,
@@ -189,7 +187,7 @@ export function layoutAdded(output: AddedOutput): string {
 
 export function layoutRepoGc(gc: GlobalRepoGc): string {
   const lines: string[] = []
-  for (const peer of sorted(Object.keys(gc.peerMap))) {
+  for (const peer of Object.keys(gc.peerMap).toSorted()) {
     const result = gc.peerMap[peer]!
     const label = printable(result.peername || peer).padEnd(15)
     lines.push(result.error === '' ? label : `${label} | ERROR: ${printable(result.error)}`, '  > CIDs:')
@@ -201,3 +199,6 @@ export function layoutRepoGc(gc: GlobalRepoGc): string {
 
 /** Formats a count with its noun, for example `1 pin` or `2 pins`. */
 export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
+
+/** Formats a time as RFC 3339, without the fraction of its second. */
+export const layoutSecond = (ms: number): string => formatTime(Math.floor(ms / 1000) * 1000)

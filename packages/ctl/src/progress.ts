@@ -23,7 +23,7 @@ export interface ProgressBar {
  *
  * @param totalBytes - the size of the upload, or 0 if it is unknown
  */
-export async function showProgress(stream: NodeJS.WritableStream, totalBytes: number): Promise<ProgressBar> {
+async function showProgress(stream: NodeJS.WritableStream, totalBytes: number): Promise<ProgressBar> {
   const { default: cliProgress } = await import('cli-progress')
   const bar = new cliProgress.SingleBar({
     format: (_options, params) =>
@@ -123,4 +123,9 @@ const barWidth = 30
 function drawBar(share: number): string {
   const done = Math.round(Math.min(1, Math.max(0, share)) * barWidth)
   return `[${'='.repeat(done)}${' '.repeat(barWidth - done)}]`
+}
+
+/** Starts to show the progress of an upload: as a bar on a terminal, and otherwise as occasional lines. */
+export async function openBar({ io }: { readonly io: Io }, totalBytes: number): Promise<ProgressBar> {
+  return io.stderrIsTty ? await showProgress(io.stderr, totalBytes) : showLines(io, totalBytes)
 }

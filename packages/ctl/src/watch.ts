@@ -4,15 +4,9 @@
  */
 
 import { pause } from '@quorate/base'
-import {
-  formatTime,
-  type GlobalStatusCount,
-  globalStatusCountCodec,
-  type StatusAllOptions,
-  TransportError
-} from '@quorate/client'
+import { type GlobalStatusCount, globalStatusCountCodec, type StatusAllOptions, TransportError } from '@quorate/client'
 import type { Context } from './context.ts'
-import { layoutCountLine } from './layout.ts'
+import { layoutCountLine, layoutSecond } from './layout.ts'
 import { printStatus } from './views.ts'
 
 const INTERVAL_MS = 1_000
@@ -38,7 +32,7 @@ export async function watchCount(context: Context, local: boolean): Promise<void
     const text = layoutCountLine(count)
     if (text === shown) return
     shown = text
-    const layout = (_: GlobalStatusCount): string => `${formatTime(Math.floor(Date.now() / 1000) * 1000)} | ${text}`
+    const layout = (_: GlobalStatusCount): string => `${layoutSecond(Date.now())} | ${text}`
     if (rewrite) await io.writeOut(`\r\x1b[K${layout(count)}`)
     else await context.print(globalStatusCountCodec, count, layout)
   })

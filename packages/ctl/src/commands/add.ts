@@ -23,7 +23,7 @@ import { CtlError } from '../io.ts'
 import { layoutAdded, printable } from '../layout.ts'
 import { parseMtime } from '../moments.ts'
 import { pinFlags, readPinFlags, readWaitTimeout, waitFlags, waitForCopies } from '../pin-flags.ts'
-import { type ProgressBar, showLines, showProgress } from '../progress.ts'
+import { openBar, type ProgressBar } from '../progress.ts'
 import { warnOfSecrets } from '../secrets.ts'
 import { SkippedFiles } from '../skipped-files.ts'
 import { isOpenFile, measureSources, openSources } from '../sources.ts'
@@ -256,11 +256,6 @@ export const command: Command = {
 
 const showsProgress = (args: Arguments): boolean =>
   args.has('progress') ? args.flag('progress') : !args.flag('quiet') && !args.flag('quieter')
-
-/** Starts to show the progress of an upload: as a bar on a terminal, and otherwise as occasional lines. */
-export async function openBar({ io }: Context, totalBytes: number): Promise<ProgressBar> {
-  return io.stderrIsTty ? await showProgress(io.stderr, totalBytes) : showLines(io, totalBytes)
-}
 
 /**
  * Prints the added files and directories, according to `--quiet`, `--quieter` and `--no-stream`.

@@ -2,13 +2,12 @@
 
 import { type BackupInfo, listBackups } from '@quorate/backup'
 import { formatBytes } from '@quorate/base/format-bytes'
-import { formatTime } from '@quorate/client'
 import { backupJson, printResult } from '../backup/output.ts'
 import { targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command.ts'
 import { layoutColumns } from '../consul.ts'
 import { CtlError, exitCodes } from '../io.ts'
-import { counted, printable } from '../layout.ts'
+import { counted, layoutSecond, printable } from '../layout.ts'
 
 const doing = 'listing backups'
 
@@ -41,7 +40,7 @@ const row = (
   cluster: string
 ): string[] => [
   id,
-  formatTime(timeMs - (timeMs % 1000)),
+  layoutSecond(timeMs),
   cluster,
   String(pinCount),
   formatBytes(bytes),

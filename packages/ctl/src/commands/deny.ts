@@ -3,7 +3,6 @@
 import {
   type Denial,
   denialCodec,
-  formatTime,
   parseCid,
   parseContentAddress,
   parseHashTimeout,
@@ -13,7 +12,7 @@ import { type Arguments, parseOption } from '../arguments.ts'
 import type { CommandEntry } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError, errorMessage } from '../io.ts'
-import { printable } from '../layout.ts'
+import { layoutSecond, printable } from '../layout.ts'
 
 const operands = { usage: '<CID|path|URL>', min: 1, max: 1 }
 
@@ -51,7 +50,7 @@ const sameContent = (variants: readonly string[] = []): string =>
 const lineOf = (...parts: readonly string[]): string => printable(parts.filter((part) => part !== '').join(' | '))
 
 function layoutDenial({ cid, path, reason, by, deniedAtMs, erased, variants }: Denial): string {
-  const since = formatTime(Math.floor(deniedAtMs / 1000) * 1000)
+  const since = layoutSecond(deniedAtMs)
   const state = erased ? 'erased' : 'denied'
   return lineOf(
     cid,

@@ -4,7 +4,7 @@ import { type ErasureReport, erasureReportCodec, type PinClaims, type TreeEntry 
 import { StatusLine } from '../backup/status-line.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { CtlError, exitCodes } from '../io.ts'
+import { CtlError, exitCodes, isYes } from '../io.ts'
 import { counted, printable } from '../layout.ts'
 import { contentOf, hashTimeoutOf, hashTimeoutOption, uncovered } from './deny.ts'
 import { findVariants, layoutEntry, showSearch } from './pin-contains.ts'
@@ -42,7 +42,7 @@ async function confirm(context: Context, cids: readonly string[], isConfirmed: b
   const pins = count === 0 ? '' : `, and remove ${counted(count, 'pin')} with all claims`
   const files = fileCount === 0 ? '' : `, and delete ${counted(fileCount, 'path')} from trees`
   const answer = await io.ask(`Erase ${cids.join(' and ')}${pins}${files}? This cannot be undone [y/N] `)
-  if (!/^y(?:es)?$/i.test(answer.trim())) throw new CtlError('nothing was erased')
+  if (!isYes(answer)) throw new CtlError('nothing was erased')
 }
 
 function layoutReport(

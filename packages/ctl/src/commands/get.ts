@@ -16,7 +16,7 @@ import { walk } from '../content/walk.ts'
 import { type Context, jsonIndentSpaces } from '../context.ts'
 import { CtlError, errorMessage, exitCodes } from '../io.ts'
 import { counted, printable } from '../layout.ts'
-import { showLines, showProgress } from '../progress.ts'
+import { openBar } from '../progress.ts'
 
 /**
  * If a file is in the way, a smaller download than this is discarded, which leaves the target exactly as it was.
@@ -99,14 +99,14 @@ async function unpack(
   { quiet, checksSpace }: { readonly quiet: boolean; readonly checksSpace: boolean },
   context: Context
 ): Promise<Counts> {
-  const { io, signal } = context
+  const { signal } = context
   let counts: Counts | undefined
   try {
     const total = download.declaredBytes
     // What an earlier attempt has saved is not known yet. Large files are also checked one by one.
     if (checksSpace && download.root.type === 'folder' && !target.isContinued)
       requireSpace(target.workFolder, total, 'the folder', download.leastEntries)
-    const bar = quiet ? undefined : io.stderrIsTty ? await showProgress(io.stderr, total) : showLines(io, total)
+    const bar = quiet ? undefined : await openBar(context, total)
     try {
       await using unpacker = new Unpacker(target, (bytes) => bar?.update(bytes), checksSpace)
       counts = unpacker.counts

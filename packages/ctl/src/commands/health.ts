@@ -31,7 +31,7 @@ export const commands: readonly CommandEntry[] = [
     run: async (_args, context) => {
       const alerts = await context.client.healthAlerts({ signal: context.signal })
       if (context.json) return await context.print(alertsCodec, alerts, () => '')
-      for (const alert of alerts) await context.print(alertCodec, alert, (shown) => layoutAlert(shown, Date.now()))
+      await context.printEach(alertCodec, alerts, (shown) => layoutAlert(shown, Date.now()))
     }
   },
   {
@@ -50,8 +50,7 @@ export const commands: readonly CommandEntry[] = [
       if (metrics.length === 0)
         await context.warn(`no member has a metric ${JSON.stringify(name)}; without a name, this lists them`)
       if (context.json) return await context.print(peerMetricsCodec, metrics, () => '')
-      for (const metric of metrics)
-        await context.print(peerMetricCodec, metric, (shown) => layoutMetric(shown, Date.now()))
+      await context.printEach(peerMetricCodec, metrics, (shown) => layoutMetric(shown, Date.now()))
     }
   },
   {

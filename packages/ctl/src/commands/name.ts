@@ -4,7 +4,6 @@ import { createReadStream } from 'node:fs'
 import {
   type ClusterName,
   clusterNameCodec,
-  formatTime,
   keyFormatQuery,
   keyFormats,
   maxKeyFileBytes,
@@ -14,7 +13,7 @@ import {
 } from '@quorate/client'
 import type { CommandEntry } from '../command.ts'
 import { CtlError, errorMessage } from '../io.ts'
-import { printable } from '../layout.ts'
+import { layoutSecond, printable } from '../layout.ts'
 
 const oneName = { usage: '<label>', min: 1, max: 1 }
 
@@ -30,7 +29,7 @@ function layoutName({ label, name, published, announcement, content }: ClusterNa
   const columns = [label, `/ipns/${name}`, published?.value ?? 'not published']
   if (published !== undefined && announcement !== undefined)
     columns.push(
-      `valid until ${formatTime(published.expiresAtMs - (published.expiresAtMs % 1000))}`,
+      `valid until ${layoutSecond(published.expiresAtMs)}`,
       announcementTexts[announcement.state] + (announcement.error === undefined ? '' : `: ${announcement.error}`)
     )
   if (content === undefined || content.state === 'kept') return printable(columns.join(' | '))

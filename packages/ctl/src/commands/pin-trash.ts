@@ -4,7 +4,6 @@
  */
 
 import {
-  formatTime,
   maxTrashCids,
   parseCid,
   type RemovedPin,
@@ -17,7 +16,7 @@ import { type Arguments, parseOption } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError } from '../io.ts'
-import { counted, printable } from '../layout.ts'
+import { counted, layoutSecond, printable } from '../layout.ts'
 import { parseMoment } from '../moments.ts'
 import { listView, relative } from '../views.ts'
 
@@ -71,11 +70,9 @@ function changedBy(args: Arguments, verb: string): readonly TrashSelection[] {
   return selectionsOf(args)
 }
 
-const secondOf = (ms: number): string => formatTime(Math.floor(ms / 1000) * 1000)
-
 function layoutRemoved({ pin, removedAtMs, by, keptUntilMs = 0 }: RemovedPin): string {
-  const kept = keptUntilMs > Date.now() ? ` | Content kept until: ${secondOf(keptUntilMs)}` : ''
-  return printable(`${pin.cid} | ${pin.name} | Removed: ${secondOf(removedAtMs)} | By: ${by}${kept}`)
+  const kept = keptUntilMs > Date.now() ? ` | Content kept until: ${layoutSecond(keptUntilMs)}` : ''
+  return printable(`${pin.cid} | ${pin.name} | Removed: ${layoutSecond(removedAtMs)} | By: ${by}${kept}`)
 }
 
 const contentTexts = {

@@ -3,10 +3,10 @@
  * equivalent.
  */
 
-import { formatTime, type PinClaim, type PinClaims, pinClaimsCodec } from '@quorate/client'
+import { type PinClaim, type PinClaims, pinClaimsCodec } from '@quorate/client'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
-import { printable } from '../layout.ts'
+import { layoutSecond, printable } from '../layout.ts'
 import { cidOf } from './deny.ts'
 
 export function describeClaimant({ holder, id }: PinClaim): string {
@@ -39,7 +39,7 @@ function layoutClaim(claim: PinClaim): string {
     ...(name === '' ? [] : [`Name: ${printable(name)}`]),
     mode === 'direct' ? 'Direct' : 'Recursive',
     ...(claim.holder === 'trash' ? [] : [`Copies: ${copies}`]),
-    ...(expireAtMs === undefined ? [] : [`Until: ${formatTime(Math.floor(expireAtMs / 1000) * 1000)}`])
+    ...(expireAtMs === undefined ? [] : [`Until: ${layoutSecond(expireAtMs)}`])
   ]
   return `    > ${cells.join(' | ')}`
 }

@@ -10,10 +10,10 @@ import { excludeFlags, readExclusions } from '../exclusions.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'
 import { pinFlags, readPinFlags, readWaitTimeout } from '../pin-flags.ts'
+import { openBar } from '../progress.ts'
 import { warnOfSecrets } from '../secrets.ts'
 import { SkippedFiles } from '../skipped-files.ts'
 import { listFolder, measureSources, type WalkOptions } from '../sources.ts'
-import { openBar } from './add.ts'
 
 const { name: _name, 'expire-in': _expiry, protect: _protect, ...placementFlags } = pinFlags
 

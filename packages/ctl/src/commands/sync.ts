@@ -9,10 +9,11 @@ import type { Context } from '../context.ts'
 import { excludeFlags, readExclusions } from '../exclusions.ts'
 import { CtlError, errorMessage, exitCodes } from '../io.ts'
 import { counted, printable } from '../layout.ts'
+import { openBar } from '../progress.ts'
 import { listPaths } from '../skipped-files.ts'
 import { checkMaxDelete } from '../sync/guards.ts'
 import { type SyncOutcome, syncFolder } from '../sync/sync-folder.ts'
-import { openBar, readShapeFlags, shapeFlags } from './add.ts'
+import { readShapeFlags, shapeFlags } from './add.ts'
 
 export const command: Command = {
   examples: [

@@ -4,15 +4,7 @@
  */
 
 import type { Facts } from './facts.ts'
-import type { Finding } from './finding.ts'
-
-export const warning = (message: string, advice: string): Finding => ({
-  check: 'access',
-  ok: true,
-  warning: true,
-  message,
-  advice
-})
+import { type Finding, warning } from './finding.ts'
 
 /**
  * Warns that a peer accepts anonymous callers, which lets owners bypass their limits. Call it only for a cluster that
@@ -25,6 +17,7 @@ export const openToAll = (peer: string, apis: readonly string[] = []): Finding[]
     ? []
     : [
         warning(
+          'access',
           `${peer} accepts requests without a token in ${apis.join(', ')}, so an owner who can reach these APIs can bypass its limits or see the content of others`,
           'create a token with `quorate-ctl token create --role admin`, set "anonymous_role": "none" in these sections of the configuration, and restart the peer'
         )
@@ -32,7 +25,9 @@ export const openToAll = (peer: string, apis: readonly string[] = []): Finding[]
 
 export function openApis({ agent, checks = [], hasOwners }: Facts): Finding[] {
   const found =
-    agent.openApis === undefined ? [] : [warning(`${agent.name}: ${agent.openApis.message}`, agent.openApis.advice)]
+    agent.openApis === undefined
+      ? []
+      : [warning('access', `${agent.name}: ${agent.openApis.message}`, agent.openApis.advice)]
   if (hasOwners !== true) return found
   const nodes = [agent, ...checks.filter(({ id }) => id !== agent.id)]
   return [...found, ...nodes.flatMap(({ name, anonymousApis }) => openToAll(name, anonymousApis))]

@@ -5,7 +5,7 @@
 
 import { type BackupFailureKind, type BackupSchedule, backupScheduleIn, describeBackups } from '@quorate/client'
 import { type Facts, nameOf } from './facts.ts'
-import { type Finding, fine, listNames, note, problem, unknown } from './finding.ts'
+import { type Finding, fine, listNames, note, problem, unknown, warning } from './finding.ts'
 
 const RETRY = 'To retry the backup immediately, restart the server'
 const advice: Readonly<Record<BackupFailureKind, string>> = {
@@ -51,7 +51,6 @@ export function backups(facts: Facts, failure: string | undefined, nowMs = Date.
 
 /** Checks that backups which run on time also contain everything, such as the names, and could be verified. */
 function judgeContent(facts: Facts, { servers, good, leftOut = [] }: BackupSchedule, message: string): Finding {
-  const warning = (text: string, advice: string): Finding => ({ ...fine('backups', text), warning: true, advice })
   if (leftOut.length > 0) {
     const keys = [...new Set(leftOut.flatMap(({ kinds }) => kinds))].map((kind) => `"with_${kind}": true`)
     const names = listNames(leftOut.map(({ peer }) => nameOf(facts, peer)))
@@ -59,6 +58,7 @@ function judgeContent(facts: Facts, { servers, good, leftOut = [] }: BackupSched
       ? '. Names are saved only in encrypted backups. If the target is not encrypted, set password_file and switch to a new, empty target'
       : ''
     return warning(
+      'backups',
       message,
       `set ${keys.join(', ')} in the "backup" section of the configuration of ${names}, then restart each server that you changed${encrypt}`
     )
@@ -66,6 +66,7 @@ function judgeContent(facts: Facts, { servers, good, leftOut = [] }: BackupSched
   const coldFiles = servers.find(({ peer }) => peer === good?.peer)?.verified?.coldFiles ?? 0
   if (coldFiles > 0)
     return warning(
+      'backups',
       `${message}; files in cold storage were not verified: ${coldFiles}`,
       'a restore cannot read these files either. Move them to a storage class that allows immediate reads'
     )

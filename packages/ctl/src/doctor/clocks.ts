@@ -3,7 +3,7 @@
 import type { RaftPeer } from '@quorate/client'
 import { olderPeers } from '@quorate/client/api'
 import type { Facts } from './facts.ts'
-import { type Finding, fine, problem, unknown } from './finding.ts'
+import { type Finding, fine, problem, unknown, warning } from './finding.ts'
 
 /**
  * Maximum tolerated difference between the servers' clocks. The expiry of pins, certificates and tokens depends on
@@ -49,7 +49,7 @@ function wait({ peername, clockMs = 0, trustedClockMs, removalWaitMs = 0 }: Raft
       : `the clock of ${peername} is ${describeJump(clockMs - trustedClockMs)} its last trusted time, and no other server confirms the jump`
   const effect = `the removal of content waits for another ${Math.ceil(removalWaitMs / 60_000)} min of running time`
   const advice = `the clock shows ${new Date(clockMs).toISOString()}. If that is wrong, correct it before the wait ends, or stop ${peername}. If it is right, there is nothing to do`
-  return [{ ...fine('clocks', `${reason}; ${effect}`), warning: true, advice }]
+  return [warning('clocks', `${reason}; ${effect}`, advice)]
 }
 
 function describeJump(ms: number): string {

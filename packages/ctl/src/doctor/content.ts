@@ -4,7 +4,7 @@
 
 import { formatTime } from '@quorate/client'
 import { type Facts, MAX_REPLACEMENTS, nameOf } from './facts.ts'
-import { type Finding, fine, listNames, note, problem, unknown } from './finding.ts'
+import { type Finding, fine, listNames, note, problem, unknown, warning } from './finding.ts'
 
 const MAX_NAME_FINDINGS = 10
 const SEE_FAILURES = 'list all failed copies: quorate-ctl status --filter error'
@@ -45,12 +45,16 @@ export function lackingCopies({ count, failedPins = [], alerts }: Facts): Findin
  * content takes up space, and the new content may be unavailable.
  */
 export function waitingReplacements({ replacements = [] }: Facts): Finding[] {
-  const warning = (message: string, advice: string): Finding => ({ ...fine('pins', message), warning: true, advice })
   return replacements.map(({ cid, name, successor, owner }, at) => {
     if (at === MAX_REPLACEMENTS)
-      return warning('more replacements are waiting', 'to list them all, request GET /replacements from the REST API')
+      return warning(
+        'pins',
+        'more replacements are waiting',
+        'to list them all, request GET /replacements from the REST API'
+      )
     const ctl = owner === '' ? 'quorate-ctl' : `quorate-ctl --owner ${owner}`
     return warning(
+      'pins',
       `${name === '' ? cid : `${name} (${cid})`} was replaced by ${successor}, and is kept until the replacement has enough copies and no name points to it`,
       `see what the replacement is waiting for: ${ctl} status ${successor}. To undo the replacement: ${ctl} pin restore ${cid}`
     )

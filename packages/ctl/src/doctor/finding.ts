@@ -27,6 +27,12 @@ export const note = (check: string, message: string, advice = ''): Finding => ({
   advice
 })
 
+export const warning = (check: string, message: string, advice: string): Finding => ({
+  ...fine(check, message),
+  warning: true,
+  advice
+})
+
 export const problem = (check: string, message: string, advice: string): Finding => ({
   check,
   ok: false,

@@ -4,16 +4,10 @@
  */
 
 import { type Facts, nameOf } from './facts.ts'
-import { type Finding, fine } from './finding.ts'
+import { type Finding, warning } from './finding.ts'
 
 const SLOW_SYNC_MS = 250
 const SLOW_ROUND_TRIP_MS = 500
-
-const warning = (check: string, message: string, advice: string): Finding => ({
-  ...fine(check, message),
-  warning: true,
-  advice
-})
 
 export function slowMachines(facts: Facts): Finding[] {
   const { checks = [] } = facts

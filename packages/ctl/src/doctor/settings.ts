@@ -1,7 +1,7 @@
 /** The `doctor` checks for settings that differ between the servers, and for what mirrors leave out. */
 
 import type { Facts } from './facts.ts'
-import { type Finding, fine, listNames, note } from './finding.ts'
+import { type Finding, listNames, note, warning } from './finding.ts'
 
 export const TREES_NOT_MIRRORED = 'mirrors copy only pins, so trees of files and synced folders are not covered'
 export const MIRROR_A_TREE = 'pin a snapshot of it in its datacenter, as docs/start/sync.md shows'
@@ -19,7 +19,7 @@ export function unequalSettings({ checks = [], members }: Facts): Finding[] {
       'the result of a request now depends on the server that handles it. Set one value on all servers, and restart them one at a time'
     return values.length < 2
       ? []
-      : { ...fine('settings', `the servers disagree about ${key}: ${values.join('; ')}`), warning: true, advice }
+      : warning('settings', `the servers disagree about ${key}: ${values.join('; ')}`, advice)
   })
 }
 

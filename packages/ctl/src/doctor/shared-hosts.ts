@@ -7,9 +7,8 @@
 
 import { isIP } from 'node:net'
 import { isLoopbackIp } from '@quorate/base'
-import { warning } from './access.ts'
 import type { Facts } from './facts.ts'
-import type { Finding } from './finding.ts'
+import { type Finding, warning } from './finding.ts'
 
 /**
  * Returns the registrable domain of a host, for example `example.org` for `a.example.org`. Instead of the Public Suffix
@@ -36,6 +35,7 @@ export function sharedHosts({ agent, checks = [], hasOwners, calledHosts = [] }:
       bySite.set(
         site,
         warning(
+          'access',
           `${name} serves content at ${host}, and the web page of ${page.name} is at ${shared}, so a page that an owner uploads can set cookies that lock you out of the web page`,
           'give the gateway a domain of its own, and set api.gateway.public_url on each peer. See docs/start/host-for-others.md'
         )

@@ -2,7 +2,7 @@
 
 import { formatTime, parseOwnerName, type TreeRollback, treeRollbackCodec } from '@quorate/client'
 import type { Context } from '../context.ts'
-import { CtlError } from '../io.ts'
+import { CtlError, isYes } from '../io.ts'
 import { printable } from '../layout.ts'
 import type { FilesCommand } from './operands.ts'
 
@@ -33,7 +33,7 @@ export const rollbackCommand: FilesCommand = {
     if (!args.flag('yes')) {
       if (io.ask === undefined) throw new CtlError('nothing was changed. Without a terminal, add --yes to roll back')
       const answer = await io.ask('Roll the tree back? This cannot be undone [y/N] ')
-      if (!/^y(?:es)?$/i.test(answer.trim())) throw new CtlError('nothing was changed')
+      if (!isYes(answer)) throw new CtlError('nothing was changed')
     }
     const done = await client.files.rollback({ owner, to: plan.older.root, signal })
     await print(treeRollbackCodec, done, ({ root }) => root)

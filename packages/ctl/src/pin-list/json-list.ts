@@ -4,6 +4,7 @@
  * even on a single line. Called by `read-pin-list.ts`.
  */
 
+import { orUndefined } from '@quorate/base'
 import { maxLineBytes } from '@quorate/client'
 import { type Entry, entryOf, inLine, isComment, type ListEntry, type PinFields } from './entry.ts'
 import { entriesOfObject, isObject } from './json-object.ts'
@@ -182,12 +183,8 @@ export class JsonList {
 }
 
 function parseObject(text: string): PinFields | undefined {
-  try {
-    const value: unknown = JSON.parse(text)
-    return isObject(value) ? value : undefined
-  } catch {
-    return undefined
-  }
+  const value: unknown = orUndefined(() => JSON.parse(text))
+  return isObject(value) ? value : undefined
 }
 
 /**
@@ -202,9 +199,5 @@ function parsePin(line: string): PinFields | undefined {
 
 /** Decodes a JSON string. Any other token is returned unchanged, so that the peer reports it if it is not a CID. */
 function parseString(token: string): string {
-  try {
-    return token.startsWith('"') ? (JSON.parse(token) as string) : token
-  } catch {
-    return token
-  }
+  return token.startsWith('"') ? (orUndefined(() => JSON.parse(token) as string) ?? token) : token
 }

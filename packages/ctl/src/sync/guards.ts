@@ -1,6 +1,6 @@
 /** Keeps `sync` from deleting files by accident. Each guard throws before anything is changed. */
 
-import { CtlError, type Io } from '../io.ts'
+import { CtlError, type Io, isYes } from '../io.ts'
 import { counted, printable } from '../layout.ts'
 import type { Counts } from './compare.ts'
 import type { LocalFolder } from './local-folder.ts'
@@ -61,5 +61,5 @@ export async function confirmDeletions(
   const answer = await ask(
     `This deletes ${deleted} of ${counted(deleted + staying, 'file')} in ${printable(path)}. Continue? [y/N] `
   )
-  if (!/^y(?:es)?$/i.test(answer.trim())) throw new CtlError('nothing was changed')
+  if (!isYes(answer)) throw new CtlError('nothing was changed')
 }
