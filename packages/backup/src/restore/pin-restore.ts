@@ -2,15 +2,13 @@
 
 import { errorMessage } from '@quorate/base'
 import type { Manifest } from '../format/manifest.ts'
-import type { RestoreDestination } from '../ports.ts'
 import { Batcher } from './batch.ts'
-import { BatchSender } from './batch-sender.ts'
-import type { BlockReader } from './block-reader.ts'
+import { BatchSender, type BatchSenderComponents } from './batch-sender.ts'
 import type { ErasedIn } from './denials.ts'
 import { hasExpired, type ListedPin, withoutExpiry } from './listed-pin.ts'
 import type { PinPlan, ShardedPin } from './pin-plan.ts'
 import type { LeftOutEntry, PinNote, RestoreProgress } from './report.ts'
-import { missingAtBackup, type StoredContent } from './stored-content.ts'
+import { missingAtBackup } from './stored-content.ts'
 
 /** Number of pins in each request that asks the cluster which pins it already has. */
 const GROUP_PINS = 1000
@@ -28,11 +26,7 @@ export interface PinRestoreOptions {
   readonly batchBytes?: number | undefined
 }
 
-export interface PinRestoreComponents {
-  readonly destination: RestoreDestination
-  readonly content: StoredContent
-  readonly reader: BlockReader
-}
+export type PinRestoreComponents = Omit<BatchSenderComponents, 'onProgress'>
 
 export class PinRestore implements AsyncDisposable {
   readonly sender: BatchSender

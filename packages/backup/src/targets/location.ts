@@ -79,14 +79,6 @@ function refuseCredentials(text: string, what: string): void {
 }
 
 /**
- * Validates the text that specifies a target, without any I/O.
- *
- * @returns the name of the target, for use in messages
- * @throws {TargetError} if the text is invalid
- */
-export const targetName = (text: string): string => parseLocation(text).name
-
-/**
  * Whether a file or folder with this name appears in a target's listing. Hidden names and `lost+found` are skipped,
  * because operating systems create them in any folder or disk.
  */

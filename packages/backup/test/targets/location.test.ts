@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { parseLocation, targetName } from '../../src/targets/location.ts'
+import { parseLocation } from '../../src/targets/location.ts'
 import type { TargetOptions } from '../../src/targets/options.ts'
 import { readSettings } from '../../src/targets/s3/settings.ts'
 
@@ -11,6 +11,8 @@ function urlOf(text: string, options: TargetOptions = {}): string {
   const { bucketUrl } = readSettings(location, { accessKeyId: 'id', secretAccessKey: 'secret', ...options })
   return `${bucketUrl('eu-west-1')}/${location.prefix}`
 }
+
+const targetName = (text: string): string => parseLocation(text).name
 
 describe('the text of a target', () => {
   it('gives the URL of a bucket', () => {
