@@ -109,9 +109,3 @@ export function gatewayLink(namespace: 'ipfs' | 'ipns' | 'share', id: string): s
 
 /** Returns the address of a download URL as this browser reaches it, which the peer may not know behind a proxy. */
 export const downloadUrlOf = ({ path }: DownloadUrl): string => baseUrl + path
-
-/**
- * Returns the URL for an IPNS name. Returns undefined if no gateway is reachable, because only the gateway resolves
- * names.
- */
-export const nameUrl = (id: string): string | undefined => gatewayLink('ipns', id)

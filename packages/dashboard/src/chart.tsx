@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import type uPlot from 'uplot'
 import type { Sample } from './api.ts'
 import { HISTORY_MS, samples } from './live.ts'
-import { useRead } from './use-read.ts'
+import { useLoaded } from './use-read.ts'
 
 export interface ChartProps {
   readonly title: string
@@ -28,8 +28,7 @@ export function Chart({ title, series, format }: ChartProps) {
   const data: uPlot.AlignedData = [timesMs.map((ms) => ms / 1000), values]
 
   // The library is a fifth of the whole page, so it is loaded only when a chart is shown.
-  const [library, setLibrary] = useState<{ readonly default: typeof uPlot } | undefined>(undefined)
-  useRead(() => import('uplot').then(setLibrary), [])
+  const [library] = useLoaded(() => import('uplot'), [])
   useEffect(() => {
     if (library === undefined) return
     const element = box.current!

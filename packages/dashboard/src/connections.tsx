@@ -1,10 +1,9 @@
 /** Draws the connections between peers as a graph. Missing connections are also listed as text. */
 
-import { type ConnectGraph, nameOf } from '@quorate/client'
-import { useState } from 'preact/hooks'
+import { nameOf } from '@quorate/client'
 import { client } from './api.ts'
 import { overview } from './live.ts'
-import { useRead } from './use-read.ts'
+import { useLoaded } from './use-read.ts'
 
 const SIZE = 320
 const RADIUS = 100
@@ -26,10 +25,9 @@ interface Point {
 
 export function Connections() {
   const { members, alerts, leader } = overview.value
-  const [graph, setGraph] = useState<ConnectGraph | undefined>(undefined)
   // Reload the graph when the members, alerts or leader change, because connections usually change at the same time.
   const version = JSON.stringify([members.map(({ id, status }) => [id, status]), alerts.length, leader])
-  useRead((signal) => client.healthGraph({ signal }).then(setGraph), [version])
+  const [graph] = useLoaded((signal) => client.healthGraph({ signal }), [version])
   // Until the graph has loaded, use the member list, so that the drawing already has its final size.
   const ids = graph === undefined ? members.map(({ id }) => id) : Object.keys(graph.clusterLinks)
   const names = new Map(members.map((member) => [member.id, nameOf(member)]))

@@ -2,12 +2,11 @@
 
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { reporting } from './dialog.tsx'
 import { formatCount } from './format.ts'
 import { changes } from './live.ts'
 import { EmptyList, NotLoaded } from './parts.tsx'
 import { route } from './route.ts'
-import { useRead } from './use-read.ts'
+import { useLoaded } from './use-read.ts'
 
 const PAGE_ROWS = 50
 /**
@@ -52,11 +51,8 @@ export function Directory<T>({
   actions,
   children
 }: DirectoryProps<T>) {
-  const [rows, setRows] = useState<readonly T[] | undefined>(undefined)
-  const [error, setError] = useState('')
   const [view, setView] = useState({ search: route.value.search, order: columns[0], page: 0 })
-  const read = reporting(setError, (signal) => Array.fromAsync(list(signal)).then(setRows))
-  useRead(read, [changes.value], ASK_AGAIN_MS)
+  const [rows, error] = useLoaded((signal) => Array.fromAsync(list(signal)), [changes.value], ASK_AGAIN_MS)
   const things = title.toLowerCase()
   const wanted = view.search.trim().toLowerCase()
   const found = (rows ?? []).filter((row) => textOf(row).toLowerCase().includes(wanted)).sort(view.order?.compare)

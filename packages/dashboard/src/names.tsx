@@ -3,8 +3,8 @@
 import { type ClusterName, type NameAnnouncement, routes } from '@quorate/client'
 import type { ComponentType } from 'preact'
 import { useState } from 'preact/hooks'
-import { client, nameUrl } from './api.ts'
-import { copyText, reporting } from './dialog.tsx'
+import { client, gatewayLink } from './api.ts'
+import { copyText } from './dialog.tsx'
 import { FileChooser } from './file-input.tsx'
 import { formatDate } from './format.ts'
 import { changes } from './live.ts'
@@ -12,7 +12,7 @@ import { CreateName, ExportKey, ImportKey, type NameDialogProps, PublishName, Re
 import { Versions } from './name-versions.tsx'
 import { EmptyList, NotLoaded } from './parts.tsx'
 import { may } from './session.ts'
-import { useRead } from './use-read.ts'
+import { useLoaded } from './use-read.ts'
 
 /** Polling interval for the names. No event reports changes to them. */
 const ASK_AGAIN_MS = 5_000
@@ -35,11 +35,8 @@ const announcementTexts: Readonly<Record<NameAnnouncement['state'], string>> = {
 type Open = 'create' | 'import' | { readonly name: ClusterName; readonly Action: ComponentType<NameDialogProps> }
 
 export function Names() {
-  const [names, setNames] = useState<readonly ClusterName[] | undefined>(undefined)
-  const [error, setError] = useState('')
   const [open, setOpen] = useState<Open | undefined>(undefined)
-  const read = reporting(setError, (signal) => client.names.list({ signal }).then(setNames))
-  useRead(read, [changes.value], ASK_AGAIN_MS)
+  const [names, error] = useLoaded((signal) => client.names.list({ signal }), [changes.value], ASK_AGAIN_MS)
   const mayUpload = may(routes.uploadVersion)
   const onClose = (): void => setOpen(undefined)
   return (
@@ -110,7 +107,7 @@ export function Names() {
 }
 
 function Facts({ name: { name, published, announcement, content } }: { readonly name: ClusterName }) {
-  const url = published && nameUrl(name)
+  const url = published && gatewayLink('ipns', name)
   const address = <code>/ipns/{name}</code>
   return (
     <>

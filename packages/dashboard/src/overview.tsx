@@ -3,7 +3,6 @@
 import { formatBytes } from '@quorate/base/format-bytes'
 import {
   type ClusterName,
-  type DatacenterInfo,
   describeAlert,
   type EventMember,
   type GlobalPinInfo,
@@ -23,7 +22,7 @@ import { failuresOf, readPins, readStatuses } from './pin-pages.ts'
 import { PublicNetwork } from './public-network.tsx'
 import { linkTo } from './route.ts'
 import { Mark, State, type Tone } from './status.tsx'
-import { useRead } from './use-read.ts'
+import { useLoaded } from './use-read.ts'
 
 export function Overview() {
   const { members, leader, pins, stats } = overview.value
@@ -75,8 +74,7 @@ const NAMES_AGAIN_MS = 10_000
 
 /** Returns the IPNS names that point to content which the cluster does not keep. */
 function useDeadNames(): readonly ClusterName[] {
-  const [names, setNames] = useState<readonly ClusterName[]>([])
-  useRead((signal) => client.names.list({ signal }).then(setNames), [], NAMES_AGAIN_MS)
+  const [names = []] = useLoaded((signal) => client.names.list({ signal }), [], NAMES_AGAIN_MS)
   return names.filter(({ content }) => content?.state === 'not-kept')
 }
 
@@ -329,8 +327,7 @@ function Disk({ usedBytes, totalBytes }: { readonly usedBytes: number; readonly 
 
 /** The table of datacenters. It is hidden unless there are at least two. */
 function Datacenters() {
-  const [datacenters, setDatacenters] = useState<readonly DatacenterInfo[]>([])
-  useRead((signal) => Array.fromAsync(client.datacenters({ signal })).then(setDatacenters), [])
+  const [datacenters = []] = useLoaded((signal) => Array.fromAsync(client.datacenters({ signal })), [])
   if (datacenters.length < 2) return null
   return (
     <section aria-labelledby="datacenters">

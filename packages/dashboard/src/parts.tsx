@@ -1,6 +1,7 @@
 /** Small components that several pages and dialogs share: form fields, error messages and placeholders for lists. */
 
 import type { ComponentChildren, InputHTMLAttributes } from 'preact'
+import { linkTo, type PageRoute } from './route.ts'
 
 interface FieldProps extends Omit<InputHTMLAttributes, 'role'> {
   readonly label: string
@@ -50,4 +51,21 @@ export const EmptyList = ({ what, text }: { readonly what: string; readonly text
     <h2>No {what}</h2>
     <p>{text}</p>
   </div>
+)
+
+interface FiltersProps {
+  readonly filters: readonly { readonly name: string; readonly label: string }[]
+  readonly current: string
+  /** Where the links lead. Each link sets its own `filter`. */
+  readonly place: Partial<PageRoute>
+}
+
+export const Filters = ({ filters, current, place }: FiltersProps) => (
+  <nav class="filters" aria-label="Filter">
+    {filters.map(({ name, label }) => (
+      <a key={name} href={linkTo({ ...place, filter: name })} aria-current={name === current ? 'true' : undefined}>
+        {label}
+      </a>
+    ))}
+  </nav>
 )

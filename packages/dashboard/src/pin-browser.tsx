@@ -1,20 +1,17 @@
 /** The page that browses the content of one pin. */
 
-import type { Pin } from '@quorate/client'
-import { useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { CopyLinkButton, DownloadButton } from './content-actions.tsx'
 import { FolderView } from './folder-view.tsx'
 import { shortCid } from './format.ts'
 import { isInternal } from './pin-pages.ts'
 import { linkTo, route } from './route.ts'
-import { useRead } from './use-read.ts'
+import { useLoaded } from './use-read.ts'
 
 export function PinBrowser() {
   const here = route.value
   const { cid, path, after } = here
-  const [pin, setPin] = useState<Pin | undefined>(undefined)
-  useRead(async (signal) => setPin((await client.allocation(cid, { signal })).pin), [cid])
+  const [pin] = useLoaded(async (signal) => (await client.allocation(cid, { signal })).pin, [cid])
   return (
     <main class="folder">
       <FolderView

@@ -6,17 +6,19 @@ import { client } from './api.ts'
 import { Dialog, showNotice, textOf } from './dialog.tsx'
 import { FileChooser } from './file-input.tsx'
 import { overview } from './live.ts'
-import { Field } from './parts.tsx'
+import { Field, Filters } from './parts.tsx'
 import { PinBrowser } from './pin-browser.tsx'
 import { PinDetails } from './pin-details.tsx'
 import { PinList } from './pin-list.tsx'
 import { pinFilters } from './pin-pages.ts'
 import { type Selection, SelectionBar } from './pin-selection.tsx'
-import { go, linkTo, route, searchIn } from './route.ts'
+import { go, route, searchIn } from './route.ts'
 import { may } from './session.ts'
 import { Usage } from './usage.tsx'
 
 export const Pins = () => (route.value.cid !== '' && route.value.path !== '' ? <PinBrowser /> : <PinOverview />)
+
+const filters = Object.entries(pinFilters).map(([name, { label }]) => ({ name, label }))
 
 function PinOverview() {
   const { cid, search, filter, order } = route.value
@@ -42,17 +44,7 @@ function PinOverview() {
         <Usage />
         <div class="toolbar">
           <SearchField search={search} />
-          <nav class="filters" aria-label="Filter">
-            {Object.entries(pinFilters).map(([name, { label }]) => (
-              <a
-                key={name}
-                href={linkTo({ page: 'pins', search, filter: name, order })}
-                aria-current={name === filter ? 'true' : undefined}
-              >
-                {label}
-              </a>
-            ))}
-          </nav>
+          <Filters filters={filters} current={filter} place={{ page: 'pins', search, filter, order }} />
           <div class="actions">
             <select
               aria-label="Order"

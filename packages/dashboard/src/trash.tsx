@@ -6,13 +6,11 @@ import { client } from './api.ts'
 import { Dialog, reporting, showError, showNotice } from './dialog.tsx'
 import { counted, formatAgo, formatDate, shortCid, shortName } from './format.ts'
 import { followCopies, refresh } from './live.ts'
-import { EmptyList, NotLoaded } from './parts.tsx'
+import { type Newest, newestRemoved } from './newest-removed.ts'
+import { EmptyList, Filters, NotLoaded } from './parts.tsx'
 import { linkTo, route } from './route.ts'
 import { isOperator, may } from './session.ts'
 import { Usage } from './usage.tsx'
-
-/** Maximum number of rows. Only the most recently removed pins are shown, but all are counted and can be restored. */
-const MAX_ROWS = 200
 
 const periods: readonly { readonly name: string; readonly label: string; readonly ms?: number }[] = [
   { name: '', label: 'All' },
@@ -20,22 +18,13 @@ const periods: readonly { readonly name: string; readonly label: string; readonl
   { name: 'hour', label: 'Last hour', ms: 3_600_000 }
 ]
 
-interface Listing {
-  readonly rows: readonly RemovedPin[]
-  readonly count: number
+interface Listing extends Newest<RemovedPin> {
   readonly selection: Partial<TrashSelection>
 }
 
 async function readTrash(periodMs: number | undefined, signal: AbortSignal): Promise<Listing> {
   const selection = periodMs === undefined ? { all: true } : { sinceMs: Date.now() - periodMs }
-  const newest = (some: RemovedPin[]) => some.sort((a, b) => b.removedAtMs - a.removedAtMs).slice(0, MAX_ROWS)
-  let rows: RemovedPin[] = []
-  let count = 0
-  for await (const removed of client.removedPins({ ...selection, signal })) {
-    count++
-    if (rows.push(removed) === 10 * MAX_ROWS) rows = newest(rows)
-  }
-  return { rows: newest(rows), count, selection }
+  return { ...(await newestRemoved(client.removedPins({ ...selection, signal }))), selection }
 }
 
 async function restore(selection: Partial<TrashSelection>): Promise<void> {
@@ -86,17 +75,7 @@ export function Trash() {
           </a>
         </p>
         <div class="toolbar">
-          <nav class="filters" aria-label="Filter">
-            {periods.map(({ name, label }) => (
-              <a
-                key={name}
-                href={linkTo({ page: 'trash', filter: name })}
-                aria-current={name === period.name ? 'true' : undefined}
-              >
-                {label}
-              </a>
-            ))}
-          </nav>
+          <Filters filters={periods} current={period.name} place={{ page: 'trash' }} />
           <div class="actions">
             {!isOperator() && may(routes.purgePins) && (
               <button type="button" class="danger" onClick={() => setEmptying(true)}>

@@ -1,6 +1,7 @@
-/** A hook that loads data from the peer while a component is mounted. */
+/** Hooks that load data from the peer while a component is mounted. */
 
-import { useEffect } from 'preact/hooks'
+import { useEffect, useState } from 'preact/hooks'
+import { reporting } from './dialog.tsx'
 
 /**
  * Calls `read` immediately, and again whenever one of `inputs` changes. Errors are ignored, so the component keeps
@@ -26,4 +27,16 @@ export function useRead(
       clearTimeout(timer)
     }
   }, inputs)
+}
+
+/**
+ * Like {@link useRead}, but returns the last result, which is undefined at first, and the error message of the last
+ * call, which is empty after a success.
+ */
+export function useLoaded<T>(read: (signal: AbortSignal) => Promise<T>, inputs: readonly unknown[], againMs?: number) {
+  const [value, setValue] = useState<T | undefined>(undefined)
+  const [error, setError] = useState('')
+  const load = reporting(setError, (signal) => read(signal).then(setValue))
+  useRead(load, inputs, againMs)
+  return [value, error] as const
 }

@@ -9,7 +9,7 @@ import { reporting } from '../dialog.tsx'
 import { FolderView, type Place } from '../folder-view.tsx'
 import { formatDate, shortName } from '../format.ts'
 import { changes } from '../live.ts'
-import { Failure } from '../parts.tsx'
+import { Failure, Filters } from '../parts.tsx'
 import { ChangeCopies, copiesWanted, type Factors } from '../pin-dialogs.tsx'
 import { linkTo, route } from '../route.ts'
 import { may } from '../session.ts'
@@ -28,7 +28,11 @@ treeUploader.resolve(uploadToTree)
 const ASK_AGAIN_MS = 5_000
 /** The folder view gets paths in the tree with this prefix, to tell them from entries that it opens by their CID. */
 const TREE = 'tree'
-const tabs = { '': 'My files', shared: 'Shared', removed: 'Deleted' }
+const tabs = [
+  { name: '', label: 'My files' },
+  { name: 'shared', label: 'Shared' },
+  { name: 'removed', label: 'Deleted' }
+]
 
 const inTree = (path: string): string | undefined => (path.startsWith(TREE) ? path.slice(TREE.length) : undefined)
 /** Resolves a typed path as the peer does, so that the page never takes `/photos/..` for a subfolder. */
@@ -73,17 +77,7 @@ export function Files() {
   return (
     <main class="folder files">
       <Usage />
-      <nav class="filters" aria-label="Filter">
-        {Object.entries(tabs).map(([name, title]) => (
-          <a
-            key={name}
-            href={linkTo({ page: 'files', filter: name })}
-            aria-current={name === filter + cid || undefined}
-          >
-            {title}
-          </a>
-        ))}
-      </nav>
+      <Filters filters={tabs} current={filter + cid} place={{ page: 'files' }} />
       <Failure error={error} />
       {cid !== '' ? (
         <OldVersion />

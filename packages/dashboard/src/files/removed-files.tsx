@@ -3,34 +3,15 @@
 import { type RemovedFile, routes, type TreeStatus } from '@quorate/client'
 import { useState } from 'preact/hooks'
 import { client } from '../api.ts'
-import { Dialog, reporting, showNotice } from '../dialog.tsx'
+import { Dialog, showNotice } from '../dialog.tsx'
 import { counted, folded, formatDate, formatPeriod, shortName } from '../format.ts'
 import { changes } from '../live.ts'
+import { newestRemoved } from '../newest-removed.ts'
 import { EmptyList, Field, NotLoaded } from '../parts.tsx'
 import { go, linkTo, route } from '../route.ts'
 import { may } from '../session.ts'
-import { useRead } from '../use-read.ts'
+import { useLoaded, useRead } from '../use-read.ts'
 import { closeDialog, dialog, find, linkToVersion, nameOf } from './tree.ts'
-
-/** Only the most recently removed files are shown. The user finds the others by searching. */
-const MAX_ROWS = 200
-
-interface Listing {
-  readonly rows: readonly RemovedFile[]
-  readonly count: number
-}
-
-async function readRemoved(path: string, search: string, signal: AbortSignal): Promise<Listing> {
-  const newest = (some: RemovedFile[]) => some.sort((a, b) => b.removedAtMs - a.removedAtMs).slice(0, MAX_ROWS)
-  let rows: RemovedFile[] = []
-  let count = 0
-  for await (const file of client.files.removed(path, { signal })) {
-    if (!folded(file.path).includes(folded(search))) continue
-    count++
-    if (rows.push(file) === 10 * MAX_ROWS) rows = newest(rows)
-  }
-  return { rows: newest(rows), count }
-}
 
 interface RemovedProps {
   readonly status: TreeStatus | undefined
@@ -40,14 +21,11 @@ interface RemovedProps {
 
 export function RemovedFiles({ status, of }: RemovedProps) {
   const [typed, setTyped] = useState('')
-  const [listing, setListing] = useState<Listing | undefined>(undefined)
-  const [error, setError] = useState('')
   // The peer also finds a path inside a deleted folder, whereas other text is compared with the listed paths.
   const [path, search] = typed.startsWith('/') ? [typed, ''] : [of ?? '/', typed.trim()]
-  useRead(
-    reporting(setError, (signal) => readRemoved(path, search, signal).then(setListing)),
-    [typed, status?.revision, changes.value]
-  )
+  const matches = (file: RemovedFile): boolean => folded(file.path).includes(folded(search))
+  const read = (signal: AbortSignal) => newestRemoved(client.files.removed(path, { signal }), matches)
+  const [listing, error] = useLoaded(read, [typed, status?.revision, changes.value])
   const purgeButton = (at: string, label: string, isInRow = false) =>
     may(routes.filesPurge) && (
       <button

@@ -5,13 +5,13 @@ import { createShare, deleteShare, listShares, type Owner, routes, type Share } 
 import { useState } from 'preact/hooks'
 import { client } from '../api.ts'
 import { copyPublicLink, publicLink, whyNoLinks } from '../content-actions.tsx'
-import { copyText, Dialog, reporting, showNotice } from '../dialog.tsx'
+import { copyText, Dialog, showNotice } from '../dialog.tsx'
 import { formatDate, shortName } from '../format.ts'
 import { changes } from '../live.ts'
 import { EmptyList, Failure, NotLoaded } from '../parts.tsx'
 import { Size, useSizes } from '../pin-sizes.tsx'
 import { isOperator, may } from '../session.ts'
-import { useRead } from '../use-read.ts'
+import { useLoaded, useRead } from '../use-read.ts'
 import { closeDialog, dialog, type Item, linkToVersion, nameOf } from './tree.ts'
 
 const DAY_MS = 86_400_000
@@ -129,11 +129,9 @@ function StopDialog({ id, path }: Share) {
 }
 
 export function Shares() {
-  const [shares, setShares] = useState<readonly Share[] | undefined>(undefined)
-  const [error, setError] = useState('')
   const [limit, setLimit] = useState(PAGE_ROWS)
-  const read = reporting(setError, (signal) => Array.fromAsync(listShares(client, { signal })).then(setShares))
-  useRead(read, [changes.value], ASK_AGAIN_MS)
+  const read = (signal: AbortSignal) => Array.fromAsync(listShares(client, { signal }))
+  const [shares, error] = useLoaded(read, [changes.value], ASK_AGAIN_MS)
   const shown = (shares ?? []).toSorted((a, b) => b.createdAtMs - a.createdAtMs).slice(0, limit)
   const sizes = useSizes(shown.map(({ id }) => ({ cid: id, mode: 'recursive' })))
   return (
