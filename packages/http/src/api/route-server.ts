@@ -56,7 +56,7 @@ export const roleOfRoute = (request: FastifyRequest): AccessRole | 'none' => con
 export const ruleOfRoute = (request: FastifyRequest): LimitRule | undefined => configOf(request).rule
 export const readsJson = (request: FastifyRequest): boolean => configOf(request).readsJson === true
 
-type AnyRoute<A> = Route<unknown, unknown, unknown, A>
+type Handler<P, Q, B> = (call: Call<P, Q, B>, request: FastifyRequest, reply: FastifyReply) => Promise<void>
 
 /**
  * Registers route handlers with Fastify. There is one method for each kind of response: a JSON `object`, `none`, a
@@ -105,35 +105,21 @@ export class RouteServer {
   }
 
   object<P, Q, B, T>(route: Route<P, Q, B, ObjectAnswer<T>>, handler: (call: Call<P, Q, B>) => Promise<T>): void {
-    this.#register(route as AnyRoute<unknown>, async (request, reply) => {
-      const { call, done } = this.#begin(route, request, reply)
-      try {
-        const body = encodeLine(route.answer.codec, await handler(call))
-        reply.headers({ 'Content-Type': 'application/json', 'Content-Length': String(Buffer.byteLength(body)) })
-        // Bypass Fastify, which would add a charset to the content type. Node sends the headers and a string body in a
-        // single write.
-        reply.hijack()
-        reply.raw.writeHead(200, headersOf(reply))
-        reply.raw.end(body)
-      } catch (error) {
-        throw refusalOr(error, call.signal)
-      } finally {
-        done()
-      }
+    this.#register(route, async (call, _request, reply) => {
+      const body = encodeLine(route.answer.codec, await handler(call))
+      reply.headers({ 'Content-Type': 'application/json', 'Content-Length': String(Buffer.byteLength(body)) })
+      // Bypass Fastify, which would add a charset to the content type. Node sends the headers and a string body in a
+      // single write.
+      reply.hijack()
+      reply.raw.writeHead(200, headersOf(reply))
+      reply.raw.end(body)
     })
   }
 
   none<P, Q, B>(route: Route<P, Q, B, NoAnswer>, handler: (call: Call<P, Q, B>) => Promise<void>): void {
-    this.#register(route as AnyRoute<unknown>, async (request, reply) => {
-      const { call, done } = this.#begin(route, request, reply)
-      try {
-        await handler(call)
-        return reply.code(204).type('application/json').send()
-      } catch (error) {
-        throw refusalOr(error, call.signal)
-      } finally {
-        done()
-      }
+    this.#register(route, async (call, _request, reply) => {
+      await handler(call)
+      reply.code(204).type('application/json')
     })
   }
 
@@ -160,19 +146,13 @@ export class RouteServer {
   }
 
   /** Registers a route whose response has a special format. The handler writes the response to `reply.raw` itself. */
-  raw<P, Q, B, A>(
-    route: Route<P, Q, B, A>,
-    handler: (call: Call<P, Q, B>, request: FastifyRequest, reply: FastifyReply) => Promise<void>
-  ): void {
-    this.#register(route as AnyRoute<unknown>, async (request, reply) => {
-      const { call, done } = this.#begin(route, request, reply)
+  raw<P, Q, B, A>(route: Route<P, Q, B, A>, handler: Handler<P, Q, B>): void {
+    this.#register(route, async (call, request, reply) => {
       reply.hijack()
       try {
         await handler(call, request, reply)
       } catch (error) {
         this.#fail(request, reply, refusalOr(error, call.signal))
-      } finally {
-        done()
       }
     })
   }
@@ -218,15 +198,12 @@ export class RouteServer {
     response.end(body)
   }
 
-  #register(
-    route: AnyRoute<unknown>,
-    handler: (request: FastifyRequest, reply: FastifyReply) => Promise<unknown>
-  ): void {
+  #register<P, Q, B, A>(route: Route<P, Q, B, A>, handler: Handler<P, Q, B>): void {
     this.#methodsOf.set(route.path, (this.#methodsOf.get(route.path) ?? new Set()).add(route.method))
     this.app.route({
       method: route.method,
       url: route.path,
-      handler,
+      handler: (request, reply) => this.#run(route, handler, request, reply),
       ...(route.maxBodyBytes !== undefined && { bodyLimit: route.maxBodyBytes }),
       config: {
         role: route.role,
@@ -247,14 +224,15 @@ export class RouteServer {
   }
 
   /**
-   * Builds the `Call` for a handler. All parameters are validated before the handler runs, so that a request with an
-   * invalid parameter has no side effects. `done` must be called when the handler has finished.
+   * Runs a handler, and sends the reply unless the handler has taken it over. All parameters are validated before the
+   * handler runs, so that a request with an invalid parameter has no side effects.
    */
-  #begin<P, Q, B, A>(
+  async #run<P, Q, B, A>(
     route: Route<P, Q, B, A>,
+    handler: Handler<P, Q, B>,
     request: FastifyRequest,
     reply: FastifyReply
-  ): { call: Call<P, Q, B>; done: () => void } {
+  ): Promise<unknown> {
     const params = route.params.read(request.params as Record<string, string | undefined>)
     const query = this.#queryOf(route, request.raw.url ?? '')
     const body =
@@ -272,21 +250,23 @@ export class RouteServer {
     if (role !== undefined && role !== this.#role) this.#endRequestsWith(role)
     this.#role = role
     if (this.#stopping.aborted) gone.abort(this.#stopping.reason)
-    const done = (): void => {
+    const call: Call<P, Q, B> = {
+      params,
+      query,
+      body,
+      sender: senderOf(request.raw),
+      by: nameOfSender(request.raw),
+      signal: gone.signal,
+      setHeader: (name, value) => void reply.header(name, value)
+    }
+    try {
+      await handler(call, request, reply)
+      return reply.sent ? undefined : reply.send()
+    } catch (error) {
+      throw refusalOr(error, call.signal)
+    } finally {
       response.off('close', onClose)
       this.#running.delete(gone)
-    }
-    return {
-      call: {
-        params,
-        query,
-        body,
-        sender: senderOf(request.raw),
-        by: nameOfSender(request.raw),
-        signal: gone.signal,
-        setHeader: (name, value) => void reply.header(name, value)
-      },
-      done
     }
   }
 }
