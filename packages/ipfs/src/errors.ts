@@ -46,8 +46,3 @@ export class IpfsTimeoutError extends IpfsUnavailableError {
  * operator to fix the credentials instead of failing.
  */
 export class IpfsDeniedError extends IpfsUnavailableError {}
-
-/** Returns the error to throw for a call that the caller's signal has aborted. */
-export function abortReason(signal: AbortSignal): unknown {
-  return signal.reason ?? new DOMException('This operation was aborted', 'AbortError')
-}

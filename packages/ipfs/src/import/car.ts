@@ -5,15 +5,13 @@
 
 import { type AbortOptions, MalformedError, orUndefined } from '@quorate/base'
 import { base32 } from 'multiformats/bases/base32'
-import type { IpfsBlock } from '../connector.ts'
 import { CarReader } from '../dag/car.ts'
 import { cidText } from '../dag/cid-text.ts'
 import { packCid } from '../dag/cids.ts'
 import { UnixFsBlock } from '../dag/unixfs-block.ts'
-import type { AddEntry, CidString, ImportOptions, ImportOutput } from '../types.ts'
+import type { AddEntry, CidString, ImportOptions } from '../types.ts'
 import { AddError } from './errors.ts'
-
-type CarEvent = { readonly block: IpfsBlock } | { readonly output: ImportOutput }
+import type { ImportEvent } from './refuse-blocks.ts'
 
 /**
  * Yields the blocks and the roots of the CAR files in an upload.
@@ -25,7 +23,7 @@ export async function* importCar(
   entries: AsyncIterable<AddEntry>,
   options: Pick<ImportOptions, 'wrapWithDirectory' | 'needsNoRoot'>,
   { signal }: AbortOptions
-): AsyncGenerator<CarEvent, CidString> {
+): AsyncGenerator<ImportEvent, CidString> {
   if (options.wrapWithDirectory) throw new AddError('invalid-parameter', 'cannot wrap a CAR file upload')
   let root: CidString | undefined
   for await (const entry of entries) {
@@ -43,7 +41,7 @@ async function* importArchive(
   reader: CarReader,
   needsNoRoot: boolean,
   signal: AbortSignal | undefined
-): AsyncGenerator<CarEvent, CidString | undefined> {
+): AsyncGenerator<ImportEvent, CidString | undefined> {
   const archive = JSON.stringify(name)
   const roots = await refusing(`${archive} is not a CAR file`, reader.roots())
   if (roots.length === 0 && !needsNoRoot)

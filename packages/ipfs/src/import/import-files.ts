@@ -9,8 +9,7 @@
  *   files as they arrive, with optional progress reports, then the directories, and the root last.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { threadTurns } from '@quorate/base'
+import { type AbortOptions, readUpTo, threadTurns } from '@quorate/base'
 import { cidText } from '../dag/cid-text.ts'
 import type { DenyListSource } from '../deny/read-guard.ts'
 import type { AddEntry, CidString, FileStat, ImportOptions, ImportOutput, ImportPlace } from '../types.ts'
@@ -188,15 +187,10 @@ class Importer {
   }
 
   async *#symlink(entry: AddEntry): AsyncGenerator<ImportEvent, DagNode> {
-    const parts: Uint8Array[] = []
-    let bytes = 0
-    for await (const part of this.#abortable(entry.content)) {
-      bytes += part.length
-      if (bytes > MAX_SYMLINK_BYTES)
-        throw new AddError('invalid-content', `the target of symbolic link "${entry.path}" is too long`)
-      parts.push(part)
-    }
-    const { node, block } = this.#writer.symlink(Buffer.concat(parts), storedStat(this.#options, entry.stat))
+    const target = await readUpTo(this.#abortable(entry.content), MAX_SYMLINK_BYTES)
+    if (target === undefined)
+      throw new AddError('invalid-content', `the target of symbolic link "${entry.path}" is too long`)
+    const { node, block } = this.#writer.symlink(target, storedStat(this.#options, entry.stat))
     yield { block }
     return node
   }

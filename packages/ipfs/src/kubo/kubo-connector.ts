@@ -27,6 +27,7 @@ import { isLeafCodec } from '../dag/links.ts'
 import { Pace } from '../embedded/store/pace.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { isKuboRefusal } from '../foreign-errors.ts'
+import { assertMayUnpin, type ConnectorLimits, DEFAULT_LIMITS } from '../limits.ts'
 import { parseName } from '../name-key.ts'
 import { DagSearch } from '../search/dag-search.ts'
 import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot } from '../types.ts'
@@ -63,24 +64,12 @@ const STOP_TIMEOUT_MS = 1000
 
 const pinModes = ['recursive', 'direct'] as const
 
-export interface KuboConnectorInit {
+export interface KuboConnectorInit extends Partial<ConnectorLimits> {
   /** The address of the RPC API, e.g. `/ip4/127.0.0.1/tcp/5001`. */
   readonly nodeMultiaddress: MultiaddrString
   /** An `AuthSecret` of Kubo's `API.Authorizations`. @default none */
   readonly nodeAuthSecret?: string
   readonly logger: Logger
-  /** A call fails if nothing is received for this time. 0: never. @default 300000 */
-  readonly ipfsRequestTimeoutMs?: number
-  /** The timeout for removing pins. @default 10800000 (3 hours) */
-  readonly unpinTimeoutMs?: number
-  /**
-   * The timeout for a garbage collection, and for imports that may have to wait for one.
-   *
-   * @default 86400000 (24 hours)
-   */
-  readonly repogcTimeoutMs?: number
-  /** If true, `unpin` rejects every request. */
-  readonly unpinDisable?: boolean
   /**
    * Confirms that a time, in milliseconds since the Unix epoch, has passed. It is asked before the temporary pin of an
    * interrupted upload is removed.
@@ -102,11 +91,9 @@ export function createKuboConnector(init: KuboConnectorInit): IpfsConnector {
 class KuboConnector implements IpfsConnector, KuboFeatures {
   readonly kubo: KuboFeatures = this
   readonly sizes: KuboSizes
-  readonly #init: KuboConnectorInit
+  readonly #limits: ConnectorLimits
   readonly #logger: Logger
   readonly #rpc: KuboRpc
-  readonly #requestTimeoutMs: number
-  readonly #gcTimeoutMs: number
   readonly #stopped = new AbortController()
   /** For each CID that is being pinned, the controller that aborts its current call to Kubo. */
   readonly #attempts = new Map<CidString, AbortController>()
@@ -133,16 +120,14 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   #swarmTimer: NodeJS.Timeout | undefined
 
   constructor(init: KuboConnectorInit) {
-    this.#init = init
+    this.#limits = { ...DEFAULT_LIMITS, ...init }
     this.#logger = init.logger
     const endpoint = parseEndpoint(init.nodeMultiaddress)
     this.#rpc = new KuboRpc(endpoint, new Breaker(init.nodeMultiaddress, init.logger), {
       authorization: authorizationOf(init.nodeAuthSecret ?? ''),
       setting: 'ipfs_connector.ipfshttp.node_auth_secret'
     })
-    this.#requestTimeoutMs = init.ipfsRequestTimeoutMs ?? 5 * 60_000
-    this.#gcTimeoutMs = init.repogcTimeoutMs ?? 24 * 3_600_000
-    this.#shared = new SharedPins(this.#rpc, this.#requestTimeoutMs)
+    this.#shared = new SharedPins(this.#rpc, this.#limits.ipfsRequestTimeoutMs)
     this.sizes = new KuboSizes({ rpc: this.#rpc, pinLsCid: (cid, options) => this.pinLsCid(cid, options) })
     this.#uploads = new UploadPins({
       store: (blocks, root, signal) => this.#import(blocks, root, signal),
@@ -296,9 +281,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   }
 
   async unpin(cid: CidString, options?: AbortOptions): Promise<void> {
-    if (this.#init.unpinDisable === true) {
-      throw new IpfsRequestError('ipfs unpinning is disallowed by configuration on this peer', 'bad-request')
-    }
+    assertMayUnpin(this.#limits)
     parseCid(cid)
     await this.#unpin([cid], options?.signal).catch((error: unknown) => {
       if (!isKuboRefusal(error, 'not-pinned')) throw error
@@ -307,7 +290,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   }
 
   async #unpin(cids: readonly CidString[], signal?: AbortSignal): Promise<void> {
-    const timeoutMs = this.#init.unpinTimeoutMs ?? 3 * 3_600_000
+    const timeoutMs = this.#limits.unpinTimeoutMs
     await this.#rpc.run('pin/rm', { args: cids, signal, timeoutMs })
   }
 
@@ -322,7 +305,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
       for await (const line of this.#rpc.lines('pin/ls', {
         params,
         signal: options?.signal,
-        idleTimeoutMs: this.#requestTimeoutMs
+        idleTimeoutMs: this.#limits.ipfsRequestTimeoutMs
       })) {
         const { Cid } = line as { Cid?: string }
         if (Cid === undefined || Cid === '') continue
@@ -447,7 +430,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     const call = {
       signal,
       // An import that pins gets the longer timeout, because it has to wait for any running garbage collection.
-      timeoutMs: root === undefined ? this.#requestTimeoutMs : this.#gcTimeoutMs,
+      timeoutMs: root === undefined ? this.#limits.ipfsRequestTimeoutMs : this.#limits.repogcTimeoutMs,
       params: { 'pin-roots': String(root !== undefined) },
       file: archiveOf(blocks, root)
     }
@@ -460,16 +443,14 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
 
   async getBlock(cid: CidString, options?: AbortOptions & { readonly isLocal?: boolean }): Promise<Uint8Array> {
     parseCid(cid)
-    const parts: Uint8Array[] = []
     const params = options?.isLocal === true ? { offline: 'true' } : {}
     const request = { ...this.#limited(options), args: [cid], params }
     try {
-      for await (const part of this.#rpc.stream('block/get', request)) parts.push(part)
+      return Buffer.concat(await Array.fromAsync(this.#rpc.stream('block/get', request)))
     } catch (error) {
       if (isKuboRefusal(error, 'not-stored')) throw new IpfsRequestError(error.message, 'not-found', { cause: error })
       throw error
     }
-    return Buffer.concat(parts)
   }
 
   async openFetch(root: PinRoot, origins: readonly MultiaddrString[], options?: AbortOptions): Promise<DagFetch> {
@@ -491,7 +472,11 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
 
   async *cat(cid: CidString, options?: AbortOptions): AsyncIterable<Uint8Array> {
     parseCid(cid)
-    yield* this.#rpc.stream('cat', { args: [cid], signal: options?.signal, idleTimeoutMs: this.#requestTimeoutMs })
+    yield* this.#rpc.stream('cat', {
+      args: [cid],
+      signal: options?.signal,
+      idleTimeoutMs: this.#limits.ipfsRequestTimeoutMs
+    })
   }
 
   async *repoGc(options?: AbortOptions): AsyncIterable<{ cid: CidString }> {
@@ -499,7 +484,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     for await (const line of this.#rpc.lines('repo/gc', {
       params: { 'stream-errors': 'true' },
       signal: options?.signal,
-      idleTimeoutMs: this.#gcTimeoutMs
+      idleTimeoutMs: this.#limits.repogcTimeoutMs
     })) {
       const { Key, Error: message } = line as { Key?: { '/'?: string } | null; Error?: string }
       if (message !== undefined && message !== '') throw new IpfsRequestError(message)
@@ -556,7 +541,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
    * Returns the options for a call with a single response, whose total duration is limited by `ipfs_request_timeout`.
    */
   #limited(options: AbortOptions | undefined): KuboCall {
-    return { signal: options?.signal, timeoutMs: this.#requestTimeoutMs }
+    return { signal: options?.signal, timeoutMs: this.#limits.ipfsRequestTimeoutMs }
   }
 }
 

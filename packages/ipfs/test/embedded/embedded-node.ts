@@ -4,7 +4,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Logger } from '@quorate/base'
-import { createEmbeddedConnector, type EmbeddedLimits } from '../../src/embedded/thread/embedded-connector.ts'
+import { createEmbeddedConnector } from '../../src/embedded/thread/embedded-connector.ts'
+import type { ConnectorLimits } from '../../src/limits.ts'
 import type { SuiteNode } from '../connector-suite.ts'
 
 export const quiet: Logger = {
@@ -22,7 +23,7 @@ export interface TestNode extends SuiteNode {
 
 /** A started node. */
 export async function embeddedNode(
-  init: { folder?: string; storageMaxBytes?: number; logger?: Logger; limits?: Partial<EmbeddedLimits> } = {}
+  init: { folder?: string; storageMaxBytes?: number; logger?: Logger; limits?: Partial<ConnectorLimits> } = {}
 ): Promise<TestNode> {
   const folder = init.folder ?? (await temporaryFolder())
   const connector = createEmbeddedConnector({

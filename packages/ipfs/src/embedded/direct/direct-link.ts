@@ -9,6 +9,7 @@
 import type { Socket } from 'node:net'
 import { asError, errorMessage, Wakeup } from '@quorate/base'
 import { IpfsRequestError } from '../../errors.ts'
+import { malformed } from '../exchange/block-frames.ts'
 import { encodeHeader, FRAME, type Frame, FrameReader } from './frame-reader.ts'
 
 /** Maximum number of concurrent calls in each direction. */
@@ -210,5 +211,3 @@ function finish(call: Call, error: Error | undefined): void {
   call.end ??= error === undefined ? {} : { error }
   call.news.wake()
 }
-
-const malformed = (what: string): Error => new IpfsRequestError(`a known IPFS node sent ${what}`, 'bad-request')

@@ -5,7 +5,7 @@
  */
 
 import { takeBlockBuffer } from '../../dag/block-buffers.ts'
-import { IpfsRequestError } from '../../errors.ts'
+import { malformed } from '../exchange/block-frames.ts'
 
 /** The frame types. The response to a `call` is any number of `item` frames, followed by `end` or `failure`. */
 export const FRAME = { call: 1, item: 2, end: 3, failure: 4 } as const
@@ -51,8 +51,7 @@ export class FrameReader {
       this.#filled = 0
       if (this.#target === header) {
         const bytes = header.readUInt32LE(5)
-        if (bytes > this.#maxBytes)
-          throw new IpfsRequestError(`a known IPFS node sent a frame of ${bytes} bytes`, 'bad-request')
+        if (bytes > this.#maxBytes) throw malformed(`a frame of ${bytes} bytes`)
         this.#target = takeBlockBuffer(bytes)
         if (bytes > 0) continue
       }

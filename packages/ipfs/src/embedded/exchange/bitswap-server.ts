@@ -13,7 +13,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { withBitswap } from '@helia/bitswap'
 import type { Helia } from '@helia/interface'
 import type { Connection, Libp2p, PeerId, Stream, StreamHandler } from '@libp2p/interface'
-import type { SendLimit } from '@quorate/base'
+import { forwardTo, type SendLimit } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { MAX_BLOCK_BYTES } from '../../dag/cids.ts'
 import type { DenyList } from '../../deny/deny-list.ts'
@@ -182,12 +182,7 @@ export class BitswapServer {
       if (held !== undefined) await limit.take(held.byteLength, isSource(id) ? 'member' : 'stranger', draining?.signal)
       if (held === undefined || !sendNow(held)) await stream.onDrain(draining)
     }
-    return new Proxy(stream, {
-      get: (_stream, key) => {
-        const value: unknown = key === 'send' ? send : key === 'onDrain' ? onDrain : Reflect.get(stream, key)
-        return typeof value === 'function' ? value.bind(stream) : value
-      }
-    })
+    return forwardTo(() => stream, { send, onDrain })
   }
 }
 

@@ -116,7 +116,7 @@ function readCid(bytes: Uint8Array, start: number, end: number): CID {
   }
 }
 
-function malformed(what: string): IpfsRequestError {
+export function malformed(what: string): IpfsRequestError {
   return new IpfsRequestError(`a known IPFS node sent ${what}`, 'bad-request')
 }
 

@@ -12,7 +12,7 @@ import { backoffMs, pause } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { markOnlyUse } from '../../dag/block-buffers.ts'
 import { blockKey, matchesCid } from '../../dag/cids.ts'
-import { abortReason, IpfsUnavailableError } from '../../errors.ts'
+import { IpfsUnavailableError } from '../../errors.ts'
 
 /**
  * The pause before the sources are asked again for a missing block. It starts at the first value and doubles up to the
@@ -107,7 +107,7 @@ export class Exchange {
     }
     const { waiting, ended } = want
     const waiter = Promise.withResolvers<Uint8Array>()
-    const stopWaiting = () => waiter.reject(abortReason(signal))
+    const stopWaiting = () => waiter.reject(signal.reason)
     waiting.add(waiter)
     signal.addEventListener('abort', stopWaiting)
     let supplying: AbortController | undefined

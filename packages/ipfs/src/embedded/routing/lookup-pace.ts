@@ -7,6 +7,8 @@
  * one. The pauses between lookups double for as long as the lookups do not help.
  */
 
+import { Backoff } from '@quorate/base'
+
 /** Providers are looked up after no block has arrived for this long. */
 const QUIET_MS = 1000
 /** Replaces `QUIET_MS` before the first block has arrived, if no node is expected to send that block. */
@@ -43,19 +45,11 @@ export interface FetchState {
 }
 
 /** A pause that doubles each time. */
-class Pause {
-  readonly #longestMs: number
-  #ms: number
+class Pause extends Backoff {
   endMs = 0
 
-  constructor(firstMs: number, longestMs: number) {
-    this.#ms = firstMs
-    this.#longestMs = longestMs
-  }
-
   begin(nowMs: number): void {
-    this.endMs = nowMs + this.#ms
-    this.#ms = Math.min(2 * this.#ms, this.#longestMs)
+    this.endMs = nowMs + this.next()
   }
 }
 

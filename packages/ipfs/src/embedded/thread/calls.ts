@@ -46,6 +46,7 @@ export const directCalls = {
   hasLostIndex: async ({ node }) => node.hasLostIndex,
   pinLsCid: async ({ node }, cid: CidString) => node.pins.get(parseCid(cid)),
   resolve: async ({ node, signal }, path: string) => (await resolvePath(path, node.loader.read, signal)).toString(),
+  isOutOfReach: ({ node }, cid: CidString) => node.loader.isOutOfReach(cid),
   repoStat: async ({ node }) => node.writer.repoStat(),
   disks: async ({ node }) => node.disks.statuses(),
   getNameRecords: ({ node, signal }, name: string) => node.routing.getNameRecords(name, signal),
@@ -86,7 +87,6 @@ export const calls = {
   largest: ({ node, signal }, query: LargestQuery) => node.sizes.largest(query, signal),
   lacks: ({ node }, pins: readonly PinRoot[]) => node.gate.lacks(pins),
   compared: ({ onCompared, upload }: NodeCall<ComparisonLine>, id: number) => onCompared(id, upload),
-  isOutOfReach: ({ node }, cid: CidString) => node.loader.isOutOfReach(cid),
   findNear: async ({ node }, cids: string) => (await node.loader.findNear(cids.split(' '))).join(' '),
   putBlocks: ({ node, upload, id, signal }: NodeCall<IpfsBlock>, options: UploadOptions) =>
     node.uploads.put(upload, id, signal, options),

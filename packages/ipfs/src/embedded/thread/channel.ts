@@ -12,7 +12,7 @@
 import { type AbortOptions, Wakeup } from '@quorate/base'
 import type { IpfsBlock } from '../../connector.ts'
 import { isOnlyUse } from '../../dag/block-buffers.ts'
-import { abortReason, IpfsRequestError, type IpfsRequestErrorCode, IpfsUnavailableError } from '../../errors.ts'
+import { IpfsRequestError, type IpfsRequestErrorCode, IpfsUnavailableError } from '../../errors.ts'
 
 /**
  * Flow control windows: the maximum number of bytes that have been sent but not consumed yet. `WINDOW_BYTES` applies to
@@ -190,7 +190,6 @@ function packTogether(items: readonly unknown[], transfer: ArrayBuffer[]): unkno
 class StreamReceiver implements AsyncIterableIterator<unknown> {
   readonly #port: Port
   readonly #id: number
-  readonly #onReturn: () => void
   #items: unknown[] = []
   #next = 0
   #owedBytes = 0
@@ -198,10 +197,9 @@ class StreamReceiver implements AsyncIterableIterator<unknown> {
   #error: unknown
   readonly #wakeup = new Wakeup()
 
-  constructor(port: Port, id: number, onReturn: () => void) {
+  constructor(port: Port, id: number) {
     this.#port = port
     this.#id = id
-    this.#onReturn = onReturn
   }
 
   push(items: readonly unknown[]): void {
@@ -246,7 +244,6 @@ class StreamReceiver implements AsyncIterableIterator<unknown> {
   }
 
   return(): Promise<IteratorResult<unknown>> {
-    this.#onReturn()
     this.end()
     this.#items = []
     this.#next = 0
@@ -286,10 +283,13 @@ interface CallOptions<Call extends AnyCall = AnyCall> {
 export type OptionsOf<F> = CallOptions<ServedBy<F>>
 
 interface PendingCall {
-  readonly settle: (outcome: { value: unknown } | { error: unknown }) => void
-  readonly onProgress: ((value: never) => void) | undefined
-  readonly sender: StreamSender | undefined
-  readonly receiver: StreamReceiver | undefined
+  readonly resolve: (value: unknown) => void
+  readonly reject: (error: unknown) => void
+  readonly signal: AbortSignal | undefined
+  readonly onProgress?: ((value: never) => void) | undefined
+  readonly receiver?: StreamReceiver
+  sender?: StreamSender
+  onAbort?: () => void
 }
 
 /** Sends calls. Used on the main thread. */
@@ -317,42 +317,24 @@ export class Caller<Table> {
   }
 
   async #call(id: number, method: string, args: readonly unknown[], options: CallOptions): Promise<unknown> {
-    const { signal, upload } = options
-    signal?.throwIfAborted()
-    const uploadEnd = upload === undefined ? undefined : new AbortController()
-    const sender = upload && new StreamSender(this.#port, id, false, () => windowBytes(this.#uploads))
-    if (sender !== undefined) this.#uploads++
-    let onAbort: (() => void) | undefined
+    const { signal, onProgress, upload } = options
+    const { promise, resolve, reject } = Promise.withResolvers()
+    const call: PendingCall = { resolve, reject, signal, onProgress }
+    this.#begin(id, method, args, call)
+    if (upload === undefined) return await promise
+    const uploadEnd = new AbortController()
+    this.#uploads++
+    call.sender = new StreamSender(this.#port, id, false, () => windowBytes(this.#uploads))
+    call.sender.send(upload, uploadEnd.signal).then(
+      () => this.#port.postMessage({ type: 'end', id } satisfies Message),
+      // The upload stream failed. Abort the call in the worker, and reject with the stream's error.
+      (error) => this.#abort(id, error)
+    )
     try {
-      return await new Promise<unknown>((resolve, reject) => {
-        this.#pending.set(id, {
-          settle: (outcome) => ('error' in outcome ? reject(outcome.error) : resolve(outcome.value)),
-          onProgress: options.onProgress,
-          sender,
-          receiver: undefined
-        })
-        onAbort = () => {
-          this.#port.postMessage({ type: 'abort', id } satisfies Message)
-          reject(abortReason(signal as AbortSignal))
-        }
-        signal?.addEventListener('abort', onAbort)
-        this.#port.postMessage({ type: 'call', id, method, args } satisfies Message)
-        if (sender !== undefined && upload !== undefined && uploadEnd !== undefined) {
-          sender.send(upload, uploadEnd.signal).then(
-            () => this.#port.postMessage({ type: 'end', id } satisfies Message),
-            (error) => {
-              // The upload stream failed. Abort the call in the worker, and reject with the stream's error.
-              this.#port.postMessage({ type: 'abort', id } satisfies Message)
-              reject(error)
-            }
-          )
-        }
-      })
+      return await promise
     } finally {
-      this.#pending.delete(id)
-      if (sender !== undefined) this.#uploads--
-      if (onAbort !== undefined) signal?.removeEventListener('abort', onAbort)
-      uploadEnd?.abort()
+      this.#uploads--
+      uploadEnd.abort()
     }
   }
 
@@ -362,36 +344,41 @@ export class Caller<Table> {
     args: ArgumentsOf<Table[Name]>,
     { signal }: AbortOptions = {}
   ): AsyncGenerator<ItemOf<Table[Name]>> {
-    signal?.throwIfAborted()
     const id = this.#nextId++
-    let finished = false
-    const abort = () => {
-      if (!finished) this.#port.postMessage({ type: 'abort', id } satisfies Message)
-      finished = true
-    }
-    const receiver = new StreamReceiver(this.#port, id, abort)
-    const onAbort = () => {
-      abort()
-      receiver.end(abortReason(signal as AbortSignal))
-    }
-    this.#pending.set(id, {
-      settle: (outcome) => {
-        finished = true
-        receiver.end('error' in outcome ? outcome.error : undefined)
-      },
-      onProgress: undefined,
-      sender: undefined,
+    const receiver = new StreamReceiver(this.#port, id)
+    this.#begin(id, method, args, {
+      resolve: () => receiver.end(),
+      reject: (error) => receiver.end(error),
+      signal,
       receiver
     })
-    signal?.addEventListener('abort', onAbort)
     try {
-      this.#port.postMessage({ type: 'call', id, method, args } satisfies Message)
       yield* receiver as AsyncIterable<ItemOf<Table[Name]>>
     } finally {
-      abort()
-      this.#pending.delete(id)
-      signal?.removeEventListener('abort', onAbort)
+      this.#abort(id, CALL_ENDED)
     }
+  }
+
+  #begin(id: number, method: string, args: readonly unknown[], call: PendingCall): void {
+    call.signal?.throwIfAborted()
+    this.#port.postMessage({ type: 'call', id, method, args } satisfies Message)
+    this.#pending.set(id, call)
+    call.onAbort = () => this.#abort(id, call.signal?.reason)
+    call.signal?.addEventListener('abort', call.onAbort)
+  }
+
+  /** Removes a call from the pending calls, and returns it to be settled. Undefined if it has already ended. */
+  #end(id: number): PendingCall | undefined {
+    const call = this.#pending.get(id)
+    this.#pending.delete(id)
+    call?.signal?.removeEventListener('abort', call.onAbort!)
+    return call
+  }
+
+  /** Stops a call in the worker and rejects it, unless it has already ended. */
+  #abort(id: number, error: unknown): void {
+    if (this.#pending.has(id)) this.#port.postMessage({ type: 'abort', id } satisfies Message)
+    this.#end(id)?.reject(error)
   }
 
   /** Makes a call without waiting for a result. */
@@ -404,10 +391,10 @@ export class Caller<Table> {
     if (call === undefined) return
     switch (message.type) {
       case 'result':
-        call.settle({ value: message.value })
+        this.#end(message.id)?.resolve(message.value)
         return
       case 'error':
-        call.settle({ error: fromWireError(message.error) })
+        this.#end(message.id)?.reject(fromWireError(message.error))
         return
       case 'progress':
         call.onProgress?.(message.value as never)
@@ -425,8 +412,7 @@ export class Caller<Table> {
 
   /** Fails all pending calls. */
   failAll(error: Error): void {
-    for (const call of [...this.#pending.values()]) call.settle({ error })
-    this.#pending.clear()
+    for (const id of this.#pending.keys()) this.#end(id)?.reject(error)
   }
 }
 
@@ -475,15 +461,12 @@ export class Answerer {
 
   /** Aborts all running calls. */
   abortAll(): void {
-    for (const { controller, upload } of this.#running.values()) {
-      controller.abort()
-      upload.end(controller.signal.reason)
-    }
+    for (const id of this.#running.keys()) this.receive({ type: 'abort', id })
   }
 
   async #serve(id: number, method: string, args: readonly unknown[]): Promise<void> {
     const controller = new AbortController()
-    const upload = new StreamReceiver(this.#port, id, () => undefined)
+    const upload = new StreamReceiver(this.#port, id)
     const sender = new StreamSender(this.#port, id, true, () => windowBytes(this.#running.size))
     if (id !== 0) this.#running.set(id, { controller, upload, sender })
     try {

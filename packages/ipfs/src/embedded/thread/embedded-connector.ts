@@ -9,7 +9,7 @@ import { BoundedMap, errorMessage } from '@quorate/base'
 import type { EmbeddedFeatures, IpfsBlock, IpfsConnector, PutBlocksOptions } from '../../connector.ts'
 import { adoptBlock } from '../../dag/block-buffers.ts'
 import { multihashKey, packCid } from '../../dag/cids.ts'
-import { IpfsRequestError } from '../../errors.ts'
+import { assertMayUnpin, type ConnectorLimits, DEFAULT_LIMITS } from '../../limits.ts'
 import type { PinMode, PinRoot } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
 import { type Calls, directCalls } from './calls.ts'
@@ -18,34 +18,7 @@ import { NodeThread } from './node-thread.ts'
 
 export interface EmbeddedConnectorInit extends EmbeddedNodeInit {
   readonly logger: Logger
-  readonly limits?: Partial<EmbeddedLimits>
-}
-
-/** Limits from the configuration. A timeout of 0 means no timeout. */
-export interface EmbeddedLimits {
-  /**
-   * A call fails if the node sends nothing for this long. This timeout does not apply to pinning.
-   *
-   * @default 300000
-   */
-  readonly ipfsRequestTimeoutMs: number
-  /** @default 10800000 */
-  readonly unpinTimeoutMs: number
-  /** @default 86400000 */
-  readonly repogcTimeoutMs: number
-  /**
-   * Whether unpin requests are rejected.
-   *
-   * @default false
-   */
-  readonly unpinDisable: boolean
-}
-
-const DEFAULT_LIMITS: EmbeddedLimits = {
-  ipfsRequestTimeoutMs: 5 * 60_000,
-  unpinTimeoutMs: 3 * 3_600_000,
-  repogcTimeoutMs: 24 * 3_600_000,
-  unpinDisable: false
+  readonly limits?: Partial<ConnectorLimits>
 }
 
 /**
@@ -102,8 +75,7 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
       }),
     pinSmall: (cids, options) => thread.ask('pinSmall', [cids, options?.blocks ?? []], options, SMALL_PINS_TIMEOUT_MS),
     async unpin(cid, options) {
-      if (limits.unpinDisable)
-        throw new IpfsRequestError('ipfs unpinning is disallowed by configuration on this peer', 'bad-request')
+      assertMayUnpin(limits)
       await thread.ask('unpin', [cid], options, limits.unpinTimeoutMs)
     },
     pinLs: (options) => thread.read('pinLs', [], options),
@@ -114,7 +86,6 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
       return Array.from(await thread.ask('pinLsMany', [cids.join(' ')], options), (letter) => modeLetters[letter])
     },
     verifyPin: ({ cid, mode }, options) => thread.call('verifyPin', [{ cid, mode }], { signal: options?.signal }),
-    isOutOfReach: (cid, options) => thread.ask('isOutOfReach', [cid], options),
     async findNear(cids, options) {
       if (cids.length === 0) return []
       const near = await thread.ask('findNear', [cids.join(' ')], options)

@@ -5,6 +5,7 @@
 
 import { Agent, type IncomingMessage, request } from 'node:http'
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
+import { readUpTo } from '@quorate/base'
 import type { AddressGuard, Trust } from './address-guard.ts'
 import { socketHost, type WebAddress } from './web-address.ts'
 
@@ -98,14 +99,9 @@ export class GuardedHttp {
  * @throws {BadAnswerError} as soon as the body exceeds `maxBytes`
  */
 export async function readBody(response: IncomingMessage, maxBytes: number): Promise<Uint8Array> {
-  const parts: Buffer[] = []
-  let bytes = 0
-  for await (const part of response as AsyncIterable<Buffer>) {
-    bytes += part.length
-    if (bytes > maxBytes) throw new BadAnswerError(`sent more than ${maxBytes} bytes`)
-    parts.push(part)
-  }
+  const body = await readUpTo(response, maxBytes)
+  if (body === undefined) throw new BadAnswerError(`sent more than ${maxBytes} bytes`)
   // The bytes are copied, because a small `Buffer` shares its memory with other buffers and so could not be transferred
   // to another thread.
-  return new Uint8Array(Buffer.concat(parts))
+  return new Uint8Array(body)
 }
