@@ -4,7 +4,7 @@
  */
 
 import { once } from 'node:events'
-import { Deadline } from '@quorate/base'
+import { Deadline, orUndefined } from '@quorate/base'
 import { ApiError, type CidString } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 import type { IpfsConnector } from '@quorate/ipfs'
@@ -51,14 +51,14 @@ export async function heldBlocks(
   if (!isInline && (await connector.embedded?.hasStored?.(root, { signal })))
     return fromMembers(parts, locator, root, signal)
   const asksServer = parts.asksServer?.() === true
-  if (!asksServer && (await isPinned(parts, root))) return connector
+  if (!asksServer && (await pinOf(parts, root))) return connector
   if (await isOnThisNode(parts, root, signal)) return fromMembers(parts, locator, root, signal)
-  if (asksServer && (await isPinned(parts, root))) return connector
+  if (asksServer && (await pinOf(parts, root))) return connector
   const first = isInline ? undefined : await locate(locator, root, signal)
   if (first instanceof Uint8Array) return fromMembers(parts, locator, root, signal, first)
   // Refresh the pinset and check again. Another peer may have acknowledged the pin before this peer has applied it.
   await parts.pins.refresh('default', { signal })
-  if (await isPinned(parts, root)) return connector
+  if (await pinOf(parts, root)) return connector
   throw first ?? notHeld(root)
 }
 
@@ -74,9 +74,9 @@ export async function isStored(parts: HeldContentComponents, root: CID, signal: 
   if (bytes.length === 0) return false
   using deadline = new Deadline(PINSET_TIMEOUT_MS, signal)
   const ask = async (): Promise<boolean> => {
-    if (await isPinned(parts, root)) return true
+    if (await pinOf(parts, root)) return true
     await parts.pins.refresh('default', { signal: deadline.signal })
-    return await isPinned(parts, root)
+    return (await pinOf(parts, root)) !== undefined
   }
   const answer = await Promise.race([ask().catch(() => false), once(deadline.signal, 'abort')])
   signal.throwIfAborted()
@@ -118,7 +118,7 @@ function fromMembers(
       } catch {
         signal.throwIfAborted()
       }
-      isRootPinned = await isPinned(parts, root)
+      isRootPinned = (await pinOf(parts, root)) !== undefined
     }
     if (isRootPinned) return await connector.getBlock(text, { signal })
     let bytes = sent ?? (await locate(locator, cid, signal))
@@ -174,27 +174,27 @@ export async function isOnThisNode(
   }
 }
 
-async function isPinned({ pins }: HeldContentComponents, root: CID): Promise<boolean> {
-  for (const cid of formsOf(root)) if ((await pins.get(cid)) !== undefined) return true
-  return false
+/** Returns the pin of a root, under either version of its CID. */
+export async function pinOf({ pins }: HeldContentComponents, root: CID): ReturnType<Pins['get']> {
+  for (const cid of formsOf(root)) {
+    const pin = await pins.get(cid)
+    if (pin !== undefined) return pin
+  }
+  return undefined
 }
 
 /** Whether the block and all blocks below it are inlined in their CIDs. */
 function isInCid(cid: CID): boolean {
   const bytes = inlineBytes(cid)
-  try {
-    return bytes !== undefined && linksOf(cid, bytes).every(isInCid)
-  } catch {
-    // The block is malformed, or its links cannot be decoded.
-    return false
-  }
+  // `linksOf` throws if the block is malformed, or if its links cannot be decoded.
+  return bytes !== undefined && orUndefined(() => linksOf(cid, bytes).every(isInCid)) === true
 }
 
 /**
  * Yields the CID in each version (0 or 1) under which it could be pinned. The given version comes first, because it is
  * the more likely one.
  */
-export function* formsOf(cid: CID): Generator<CidString> {
+function* formsOf(cid: CID): Generator<CidString> {
   yield cid.toString()
   const hasVersion0 = cid.code === DAG_PB && cid.multihash.code === SHA2_256 && cid.multihash.size === 32
   if (hasVersion0) yield (cid.version === 0 ? cid.toV1() : cid.toV0()).toString()

@@ -6,6 +6,7 @@
  */
 
 import { isIP } from 'node:net'
+import { orUndefined } from '@quorate/base'
 import { BadRequestError, cidToBytes, parseCid } from '@quorate/client/api'
 import { isAllowedBy } from '@quorate/http'
 import { base32 } from 'multiformats/bases/base32'
@@ -79,14 +80,7 @@ export class Hosts {
   }
 }
 
-function isCid(text: string): boolean {
-  try {
-    parseCid(text)
-    return true
-  } catch {
-    return false
-  }
-}
+const isCid = (text: string): boolean => orUndefined(() => parseCid(text)) !== undefined
 
 /**
  * Converts an IPNS key to its canonical base36 form, which fits in a DNS label. Returns undefined if the name is not a
@@ -94,14 +88,12 @@ function isCid(text: string): boolean {
  */
 export function keyOf(name: string): string | undefined {
   if (name.includes('.') || name.length > 128) return undefined
-  try {
+  return orUndefined(() => {
     const hash = name.startsWith('1')
       ? decodeDigest(base58btc.baseDecode(name))
       : CID.decode(cidToBytes(name)).multihash
     return CID.createV1(LIBP2P_KEY, hash).toString(base36)
-  } catch {
-    return undefined
-  }
+  })
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Detects the media type and the character set of a file from its first bytes. Called by `media-type.ts`. */
 
 import { isUtf8 } from 'node:buffer'
+import { orUndefined } from '@quorate/base'
 
 export const UNKNOWN = 'application/octet-stream'
 
@@ -132,10 +133,5 @@ function isJson(text: string, isCut: boolean): boolean {
     const bare = text.replace(/"(?:[^"\\]|\\.?)*(?:"|$)|true|false|null/g, '0')
     return /^[\s\d[\]{}:,.eE+-]*[a-z]{0,4}$/.test(bare) && !/[\]}]\s*[[{]/.test(bare)
   }
-  try {
-    JSON.parse(text)
-    return true
-  } catch {
-    return false
-  }
+  return orUndefined(() => JSON.parse(text)) !== undefined
 }

@@ -21,6 +21,9 @@ import { uploadedFile } from './uploaded-files.ts'
  */
 const CREATE_TIMEOUT_MS = 5_000
 
+/** An admin manages the keys of the cluster, and an owner with the role `pin` manages its own keys. */
+const FOR_KEY_HOLDERS = { role: 'admin', ownerRole: 'pin' } as const
+
 export const LIST_OPTIONS = { ...IPNS_BASE, l: noEffect }
 const GEN_OPTIONS = { ...IPNS_BASE, 'type|t': text('ed25519'), 'size|s': integer(-1) }
 const IMPORT_OPTIONS = { ...IPNS_BASE, 'format|f': text(''), 'allow-any-key-type': noEffect }
@@ -69,8 +72,7 @@ export function keyCommands(names: OwnNames): Commands {
     'key/ls': list,
     'key/list': list,
     'key/gen': command({
-      role: 'admin',
-      ownerRole: 'pin',
+      ...FOR_KEY_HOLDERS,
       args: ['name'],
       options: GEN_OPTIONS,
       async run({ args, options, signal }) {
@@ -84,8 +86,7 @@ export function keyCommands(names: OwnNames): Commands {
       }
     }),
     'key/import': command({
-      role: 'admin',
-      ownerRole: 'pin',
+      ...FOR_KEY_HOLDERS,
       args: ['name'],
       file: 'key',
       options: IMPORT_OPTIONS,
@@ -99,8 +100,7 @@ export function keyCommands(names: OwnNames): Commands {
       }
     }),
     'key/rm': command({
-      role: 'admin',
-      ownerRole: 'pin',
+      ...FOR_KEY_HOLDERS,
       args: ['name...'],
       readsStdin: true,
       options: LIST_OPTIONS,
@@ -116,8 +116,7 @@ export function keyCommands(names: OwnNames): Commands {
       }
     }),
     'key/rename': command({
-      role: 'admin',
-      ownerRole: 'pin',
+      ...FOR_KEY_HOLDERS,
       args: ['name', 'newName'],
       options: RENAME_OPTIONS,
       async run({ args: [was = '', to = ''], options, signal }) {
@@ -137,8 +136,7 @@ export function keyCommands(names: OwnNames): Commands {
       }
     }),
     'key/sign': command({
-      role: 'admin',
-      ownerRole: 'pin',
+      ...FOR_KEY_HOLDERS,
       file: 'data',
       options: { ...IPNS_BASE, ...KEY },
       async run(call) {

@@ -4,6 +4,7 @@
  */
 
 import type { IncomingMessage } from 'node:http'
+import { orUndefined } from '@quorate/base'
 import { type CidString, defaultPinOptions, maxLineBytes, splitLines } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
@@ -69,13 +70,6 @@ export async function requireSuccess(answer: IncomingMessage): Promise<IncomingM
   if (answer.statusCode === 200) return answer
   let text = ''
   for await (const part of answer) if (text.length < 10_000) text += part
-  throw new IpfsRequestError(messageIn(text))
-}
-
-function messageIn(text: string): string {
-  try {
-    return (JSON.parse(text) as { Message: string }).Message
-  } catch {
-    return text
-  }
+  const refusal = orUndefined(() => JSON.parse(text) as { Message: string } | null) ?? { Message: text }
+  throw new IpfsRequestError(refusal.Message)
 }

@@ -7,14 +7,7 @@
  */
 
 import { createHash } from 'node:crypto'
-import {
-  ApiError,
-  BadRequestError,
-  type PeerIdString,
-  parseCid,
-  parsePeerId,
-  UnauthorizedError
-} from '@quorate/client/api'
+import { ApiError, BadRequestError, parseCid, parsePeerId, UnauthorizedError } from '@quorate/client/api'
 import type { HttpApiSection } from '@quorate/config'
 import {
   checkHook,
@@ -32,12 +25,13 @@ import type { Names, PublicNode } from '@quorate/ports'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { CID } from 'multiformats/cid'
 import type { BlockLocator } from '../block-locator.ts'
-import { formsOf, type HeldContentComponents, heldBlocks, isOnThisNode } from '../held-content.ts'
+import { type HeldContentComponents, heldBlocks, isOnThisNode, pinOf } from '../held-content.ts'
+import { MEDIA_TYPES } from '../request.ts'
 import { filterRecords } from './filters.ts'
 import { gatewayRecords, isNearby, nodeRecord, type PeerRecord } from './peer-records.ts'
 
 const PREFIX = '/routing/v1'
-const RECORD_TYPE = 'application/vnd.ipfs.ipns-record'
+const RECORD_TYPE = MEDIA_TYPES['ipns-record']
 const NDJSON_TYPE = 'application/x-ndjson'
 const MAX_JSON_RECORDS = 100
 /** How long a response with results may be cached. `EMPTY_SECONDS` applies to a response without results. */
@@ -138,24 +132,13 @@ async function providersOf(
   }
   const nodes = parts.publicNodes?.() ?? []
   if (nodes.length === 0) return gatewayRecords(raw)
-  const allocations = await allocationsOf(parts, cid)
+  // Undefined if the CID is not pinned, and empty if it is pinned on every member.
+  const allocations = (await pinOf(parts, cid))?.allocations
   const isHere = allocations === undefined && (await isOnThisNode(parts, cid, signal))
   const providers = nodes.filter(({ member, isOwn }) =>
     allocations === undefined ? isOwn && isHere : allocations.length === 0 || allocations.includes(member)
   )
   return [...gatewayRecords(raw), ...providers.map((node) => nodeRecord(node, raw))]
-}
-
-/**
- * Returns the allocations of the pin for a CID. Undefined if the CID is not pinned, and empty if it is pinned on every
- * member.
- */
-async function allocationsOf({ pins }: RoutingComponents, cid: CID): Promise<readonly PeerIdString[] | undefined> {
-  for (const form of formsOf(cid)) {
-    const pin = await pins.get(form)
-    if (pin !== undefined) return pin.allocations
-  }
-  return undefined
 }
 
 /**
