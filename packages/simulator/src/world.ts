@@ -87,18 +87,14 @@ export class World {
   }
 
   /** Like `run`, but waits after each event until all promises have settled. */
-  async runSettled(
-    untilUs: number,
-    dispatch: (event: SimEvent) => boolean,
-    settled: () => Promise<void>
-  ): Promise<void> {
+  async runSettled(untilUs: number, dispatch: (event: SimEvent) => boolean): Promise<void> {
     for (;;) {
       const next = this.#next(untilUs)
       if (next === undefined) return
       const goOn = dispatch(next)
       next.payload = undefined
       this.#free.push(next)
-      await settled()
+      await new Promise((resolve) => setImmediate(resolve))
       if (!goOn) return
     }
   }

@@ -8,7 +8,7 @@
  * judges read the disk, also of nodes that are down.
  */
 
-import type { Effect, Entry, HardState, Index, LogBase } from '../../../raft/src/core/types.ts'
+import type { ClusterConfig, Effect, Entry, HardState, Index, LogBase } from '../../../raft/src/core/types.ts'
 import type { StoredSessionRow } from '../../../raft/src/sessions/session-table.ts'
 import type { Prng } from '../prng.ts'
 import { REGISTERS } from './judges/linearizable.ts'
@@ -55,6 +55,16 @@ export function stateOf({ base, digest, registers, sessions }: SnapshotImage): S
   return { index: base.index, digest, registers, sessions }
 }
 
+export const emptyState = (): StateImage => ({ index: 0, digest: 0, registers: new Array<number>(REGISTERS).fill(0) })
+
+/** The disk of a node that has never run, and knows only this configuration. */
+export const emptyDisk = (config: ClusterConfig): DiskImage => ({
+  hardState: { term: 0, votedFor: undefined },
+  log: new LogImage({ index: 0, term: 0, chain: 0, config }, []),
+  state: emptyState(),
+  snapshots: []
+})
+
 /** The most persist effects in one write. */
 const MAX_GROUP = 1024
 
@@ -64,13 +74,8 @@ export class Disk {
   current: DiskWrite | undefined
   readonly #queue: (PersistEffect | Exclude<DiskWrite, { type: 'persist' }>)[] = []
 
-  constructor(base: LogBase) {
-    this.image = {
-      hardState: { term: 0, votedFor: undefined },
-      log: new LogImage(base, []),
-      state: { index: base.index, digest: 0, registers: new Array<number>(REGISTERS).fill(0) },
-      snapshots: []
-    }
+  constructor(config: ClusterConfig) {
+    this.image = emptyDisk(config)
   }
 
   enqueue(operation: PersistEffect | Exclude<DiskWrite, { type: 'persist' }>): void {

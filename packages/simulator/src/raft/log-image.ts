@@ -3,6 +3,8 @@
  * node's log, which they build from its `persist` effects. Entries are shared, not copied.
  */
 
+import { decodeConfig } from '../../../raft/src/core/members.ts'
+import { payloadOf } from '../../../raft/src/core/record.ts'
 import {
   type ClusterConfig,
   type Entry,
@@ -11,6 +13,20 @@ import {
   type LogBase,
   type Term
 } from '../../../raft/src/core/types.ts'
+import { Violation } from '../violation.ts'
+
+const decodedConfigs = new WeakMap<Entry, ClusterConfig>()
+
+/** Decodes the configuration of an entry. Nodes share entries, so each is decoded only once. */
+export function configOf(entry: Entry): ClusterConfig {
+  let config = decodedConfigs.get(entry)
+  if (config === undefined) {
+    config = decodeConfig(payloadOf(entry))
+    if (config === undefined) throw new Violation('config', `entry ${entry.index} holds no configuration`)
+    decodedConfigs.set(entry, config)
+  }
+  return config
+}
 
 export class LogImage {
   base: LogBase
@@ -99,11 +115,11 @@ export class LogImage {
     return configs.length > back ? (configs[configs.length - 1 - back] as Index) : this.base.index
   }
 
-  /** The configuration that is `back` before the latest one, decoded by `decode`. 0 is the active one. */
-  config(back: number, decode: (entry: Entry) => ClusterConfig): ClusterConfig {
+  /** The configuration that is `back` before the latest one. 0 is the active one. */
+  config(back: number): ClusterConfig {
     const configs = this.configIndexes
     if (configs.length <= back) return this.base.config
     const entry = this.entryAt(configs[configs.length - 1 - back] as Index)
-    return entry === undefined ? this.base.config : decode(entry)
+    return entry === undefined ? this.base.config : configOf(entry)
   }
 }

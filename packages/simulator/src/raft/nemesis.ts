@@ -13,6 +13,8 @@ import type { SimActor, Stage } from './actor.ts'
 import { TraceCode } from './history.ts'
 import { Overload } from './overload.ts'
 import type { ElectionStage } from './surroundings.ts'
+import { Timers } from './timers.ts'
+import type { Workload } from './workload.ts'
 
 const HEALTHS: readonly Health[] = ['good', 'good', 'degraded', 'unfit']
 
@@ -26,13 +28,6 @@ export interface NemesisStats {
   diskFailures: number
 }
 
-export interface NemesisComponents extends Stage {
-  /** A leader was isolated, and its clients do not know it yet. */
-  readonly onLeaderCut?: (slot: number) => void
-  /** The time for which a node was to stay down is over. */
-  readonly onRestart?: (slot: number) => void
-}
-
 export class Nemesis {
   readonly stats: NemesisStats = {
     crashes: 0,
@@ -43,7 +38,8 @@ export class Nemesis {
     strikes: 0,
     diskFailures: 0
   }
-  readonly #c: NemesisComponents
+  readonly #c: Stage
+  readonly #clients: Workload | undefined
   readonly #prng: Prng
   readonly #strikes: Prng
   readonly #hints: Prng
@@ -54,12 +50,15 @@ export class Nemesis {
   readonly #overload: Overload
   /** The approximate time from a decision of one node until it is durable on another. */
   readonly #hopUs: number
-  #stopped = false
+  readonly #timers: Timers
   /** Counts the partitions, so that the end of an earlier one can be ignored. */
   #cut = 0
 
-  constructor(components: NemesisComponents, prng: Prng) {
+  /** @param clients - clients that keep writing to an isolated leader, and read from a node as soon as it is back */
+  constructor(components: Stage, prng: Prng, clients?: Workload) {
+    this.#clients = clients
     this.#c = components
+    this.#timers = new Timers(components.world)
     this.#prng = prng
     this.#strikes = prng.fork('strikes')
     this.#hints = prng.fork('hints')
@@ -67,38 +66,25 @@ export class Nemesis {
     this.#failures = prng.fork('disk failures')
     this.#healths = prng.fork('health')
     this.#insistence = prng.fork('insistence')
-    this.#overload = new Overload(components, prng.fork('overload'))
+    this.#overload = new Overload(components, this.#timers, prng.fork('overload'))
     const { network, disk } = components.profile
     this.#hopUs = network.minDelayUs + network.meanDelayUs + disk.minWriteUs + disk.meanWriteUs
   }
 
   start(): void {
     const { nemesis, traits } = this.#c.profile
-    this.#repeat(nemesis.crashEveryUs, this.#prng.fork('crash'), (prng) => this.#crashSome(prng))
-    this.#repeat(nemesis.pauseEveryUs, this.#prng.fork('pause'), (prng) => this.#pause(prng.pick(this.#c.nodes), prng))
-    this.#repeat(nemesis.partitionEveryUs, this.#prng.fork('partition'), (prng) => this.#partition(prng))
-    this.#repeat(nemesis.churnEveryUs, this.#prng.fork('churn'), (prng) =>
+    this.#timers.repeat(nemesis.crashEveryUs, this.#prng.fork('crash'), (prng) => this.#crashSome(prng))
+    this.#timers.repeat(nemesis.pauseEveryUs, this.#prng.fork('pause'), (prng) =>
+      this.#pause(prng.pick(this.#c.nodes), prng)
+    )
+    this.#timers.repeat(nemesis.partitionEveryUs, this.#prng.fork('partition'), (prng) => this.#partition(prng))
+    this.#timers.repeat(nemesis.churnEveryUs, this.#prng.fork('churn'), (prng) =>
       this.#askForChange(this.#chooseTarget(prng), prng, false)
     )
-    this.#repeat(nemesis.transferEveryUs, this.#prng.fork('transfer'), (prng) => this.#transfer(prng))
-    this.#repeat(traits.healthEveryUs, this.#healths, () => this.#changeHealth())
+    this.#timers.repeat(nemesis.transferEveryUs, this.#prng.fork('transfer'), (prng) => this.#transfer(prng))
+    this.#timers.repeat(traits.healthEveryUs, this.#healths, () => this.#changeHealth())
     this.#overload.start()
     for (const node of this.#c.nodes) this.opened(node.slot)
-  }
-
-  /** Injects a fault of one kind again and again. A mean of 0 turns it off. */
-  #repeat(meanUs: number, prng: Prng, inject: (prng: Prng) => void): void {
-    if (meanUs === 0) return
-    this.#after(1 + prng.exponential(meanUs), () => {
-      inject(prng)
-      this.#repeat(meanUs, prng, inject)
-    })
-  }
-
-  #after(delayUs: number, happen: () => void): void {
-    this.#c.world.after(delayUs, () => {
-      if (!this.#stopped) happen()
-    })
   }
 
   /**
@@ -126,7 +112,7 @@ export class Nemesis {
    * leader. Injects faults then.
    */
   electionSeen(slot: number, stage: ElectionStage): void {
-    if (this.#stopped) return
+    if (this.#timers.stopped) return
     if (stage === 'asks') {
       this.#maybeCrashVoter(slot)
       return
@@ -134,7 +120,7 @@ export class Nemesis {
     this.#maybeStrike(slot)
     if (stage !== 'leads' || !this.#churnAtOnce.chance(this.#c.profile.nemesis.churnAtElection)) return
     const delayUs = 1 + this.#churnAtOnce.below(1 + this.#churnAtOnce.pick([0, 0, 1]) * this.#hopUs)
-    this.#after(delayUs, () => this.#churn(slot))
+    this.#timers.after(delayUs, () => this.#churn(slot))
   }
 
   /** Sometimes crashes a voter that was just asked for its vote, and restarts it before the election is over. */
@@ -143,14 +129,14 @@ export class Nemesis {
     const voter = this.#strikes.pick(this.#c.nodes)
     if (voter.slot === candidate) return
     const delayUs = 1 + this.#strikes.below(4 * this.#hopUs)
-    this.#after(delayUs, () => this.#strike(voter.slot, true))
+    this.#timers.after(delayUs, () => this.#strike(voter.slot, true))
   }
 
   /** Often without any delay, so that the messages which the leader has just sent do not arrive. */
   #maybeStrike(slot: number): void {
     if (!this.#strikes.chance(this.#c.profile.nemesis.strike)) return
     const delayUs = 1 + this.#strikes.below(1 + this.#strikes.pick([0, 0, 1, 3]) * this.#hopUs)
-    this.#after(delayUs, () => this.#strike(slot, false))
+    this.#timers.after(delayUs, () => this.#strike(slot, false))
   }
 
   /** @param brief - crashes the node and restarts it at once */
@@ -170,8 +156,7 @@ export class Nemesis {
 
   /** Ends all faults and repairs everything. All nodes are then running and connected. */
   stop(): void {
-    this.#stopped = true
-    this.#overload.stop()
+    this.#timers.stopped = true
     this.#c.network.unblockAll()
     this.#c.history.note(TraceCode.heal, -1, 0, 0, 'permanently')
     for (const node of this.#c.nodes) {
@@ -202,9 +187,9 @@ export class Nemesis {
     node.crash()
     for (const peer of this.#c.nodes) if (peer !== node) this.#hint(peer.slot, node.slot, false)
     const { boot } = node
-    this.#after(1 + prng.exponential(meanDownUs), () => {
+    this.#timers.after(1 + prng.exponential(meanDownUs), () => {
       if (!node.up && node.boot === boot) this.#restart(node)
-      this.#c.onRestart?.(node.slot)
+      this.#clients?.nodeStarted(node.slot)
     })
   }
 
@@ -282,14 +267,14 @@ export class Nemesis {
   #writeToIsolatedLeader(slot: number): void {
     const node = this.#c.nodes[slot] as SimActor
     if (node.view.role !== 'leader' || !this.#insistence.chance(this.#c.profile.nemesis.insistence)) return
-    this.#c.onLeaderCut?.(slot)
+    this.#clients?.writeBurst(slot)
     const delayUs = 1 + this.#insistence.below(2 * this.#hopUs)
-    this.#after(delayUs, () => this.#churn(slot))
+    this.#timers.after(delayUs, () => this.#churn(slot))
   }
 
   /** The smallest number of other nodes that form a majority of the known voters together with the node at `slot`. */
   #smallestMajority(slot: number, others: readonly number[]): number[] {
-    const { voters } = (this.#c.nodes[slot] as SimActor).view.log.config(0, this.#c.panel.decode)
+    const { voters } = (this.#c.nodes[slot] as SimActor).view.log.config(0)
     const known = others.filter((other) => voters.includes((this.#c.nodes[other] as SimActor).id))
     return known.slice(0, Math.floor(voters.length / 2))
   }
@@ -329,7 +314,7 @@ export class Nemesis {
 
   #scheduleHeal(prng: Prng): void {
     const cut = this.#cut
-    this.#after(1 + prng.exponential(this.#c.profile.nemesis.partitionUs), () => this.#heal(cut))
+    this.#timers.after(1 + prng.exponential(this.#c.profile.nemesis.partitionUs), () => this.#heal(cut))
   }
 
   #heal(cut: number): void {
@@ -361,7 +346,7 @@ export class Nemesis {
   /** @param oneVoter - a change of exactly one voter, which needs no joint configuration */
   #askForChange(node: SimActor, prng: Prng, oneVoter: boolean): void {
     if (!node.up) return
-    const present = node.view.log.config(0, this.#c.panel.decode)
+    const present = node.view.log.config(0)
     const target = this.#drawMembers(present, prng, oneVoter)
     if (this.#tooOld(present, target)) return
     this.stats.changes++

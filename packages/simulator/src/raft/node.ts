@@ -9,7 +9,6 @@
 
 import type { Message } from '../../../raft/src/core/messages.ts'
 import type {
-  ClusterConfig,
   CoreOptions,
   CoreStatus,
   Effect,
@@ -17,8 +16,7 @@ import type {
   Index,
   Input,
   NodeId,
-  RaftCore,
-  Term
+  RaftCore
 } from '../../../raft/src/core/types.ts'
 import type { KnownPeers } from '../../../raft/src/transport/admission.ts'
 import type { Prng } from '../prng.ts'
@@ -28,6 +26,7 @@ import type { SimActor } from './actor.ts'
 import { knownTo } from './admissions.ts'
 import { SimApplier } from './applier.ts'
 import { loadCore } from './bugs/load-core.ts'
+import { checksum } from './checksum.ts'
 import { type Disk, type PersistEffect, stateOf } from './disk.ts'
 import { messageDigest, TraceCode } from './history.ts'
 import type { ElectionConduct } from './judges/election-conduct.ts'
@@ -36,13 +35,11 @@ import type { NodeView } from './judges/view.ts'
 import { drawOptions, upgraded } from './node-traits.ts'
 import { Requests } from './requests.ts'
 import { NodeSnapshots } from './snapshots.ts'
+import { StepReporter } from './step-reporter.ts'
 import type { NodeSurroundings, SteppedNode } from './surroundings.ts'
 
 /** The longest time of a write on a slow disk, if no other fault delays it. */
 export const SLOWEST_WRITE_US = 3_000_000
-
-/** The judges compare the status of a node once in this many steps. */
-const REPORT_EVERY_STEPS = 64
 
 export class SimNode implements SimActor, SteppedNode {
   readonly slot: number
@@ -65,11 +62,9 @@ export class SimNode implements SimActor, SteppedNode {
   /** The members according to the log. */
   #members: KnownPeers = { index: 0, peers: new Set() }
   #held: (() => void)[] = []
-  #steps = 0
+  readonly #reporter: StepReporter
   /** The commit index that the node knows. */
   readonly #known = (): Index => this.status()?.commitIndex ?? 0
-  /** The last term in which this node led and committed. */
-  #committedInTerm: Term = 0
   /** When each write that is not durable yet was requested. */
   readonly #writesMs: number[] = []
   /** The options of this node. Priorities differ between nodes. */
@@ -88,6 +83,7 @@ export class SimNode implements SimActor, SteppedNode {
     this.#around = around
     this.#failures = prng.fork('failures')
     this.#snapshots = new NodeSnapshots(this, prng, around)
+    this.#reporter = new StepReporter(view.slot, view, around)
     this.#slowest = view.slot === 0
     this.applier = new SimApplier(this, prng.fork('applier'), around)
     const { clockSkew } = around.profile.node
@@ -104,7 +100,7 @@ export class SimNode implements SimActor, SteppedNode {
 
   /** Starts the node from the data on its disk. */
   start(): void {
-    const { history, panel, profile, checksum, mutations } = this.#around
+    const { history, panel, profile, mutations } = this.#around
     const { image } = this.disk
     if (this.boot > 0) this.view.version = upgraded(this.view.version, this.#versions, profile.traits)
     this.boot++
@@ -280,14 +276,13 @@ export class SimNode implements SimActor, SteppedNode {
     const { nowMs } = this
     core.step(input, nowMs, out)
     // Most steps are ticks without effects.
-    if (out.length > 0) this.#takeEffects(out)
-    panel.stepped(this.view)
-    if (++this.#steps % REPORT_EVERY_STEPS === 0) panel.reports(this.view, core.status(nowMs))
+    if (out.length > 0) this.#takeEffects(core, out)
+    this.#reporter.stepped(core, nowMs)
     this.applier.beginApply()
     this.beginWrite()
   }
 
-  #takeEffects(out: readonly Effect[]): void {
+  #takeEffects(core: RaftCore, out: readonly Effect[]): void {
     const { panel } = this.#around
     // Entries that a step appends already count for the messages of the same step. So the judges' view gets the log
     // first.
@@ -296,7 +291,7 @@ export class SimNode implements SimActor, SteppedNode {
       if (effect.type === 'persist') panel.persists(this.view, effect, this.#known)
     }
     if (panel.conduct !== undefined) this.#judgeDecisions(panel.conduct, out)
-    for (let i = 0; i < out.length; i++) this.#carryOut(out[i] as Effect)
+    for (let i = 0; i < out.length; i++) this.#carryOut(core, out[i] as Effect)
   }
 
   /** Judges decisions at the time of the step, although the messages may be sent later. */
@@ -317,52 +312,35 @@ export class SimNode implements SimActor, SteppedNode {
     }
   }
 
-  #carryOut(effect: Effect): void {
-    const { history, panel } = this.#around
+  #carryOut(core: RaftCore, effect: Effect): void {
+    this.#reporter.effect(core, effect)
     switch (effect.type) {
       case 'send':
         this.#send(effect.to, effect.message)
         return
       case 'persist':
-        history.note(TraceCode.persist, this.slot, effect.seq, this.view.log.lastIndex)
         this.disk.enqueue(effect)
         this.#writesMs.push(this.nowMs)
         this.view.oldestWriteMs = this.#writesMs[0]
         return
-      case 'apply': {
-        panel.handsToApply(this.view, effect.entries)
-        if (this.view.role === 'leader' && this.#committedInTerm !== this.view.hardState.term) {
-          this.#committedInTerm = this.view.hardState.term
-          this.#around.onElection(this.slot, 'commits')
-        }
+      case 'apply':
         this.applier.enqueue(effect.entries)
-        history.note(TraceCode.apply, this.slot, this.view.handedToApply, effect.entries.length)
         return
-      }
       case 'role-changed':
-        history.note(TraceCode.role, this.slot, effect.term, effect.role.length, effect.role)
-        panel.roleChanged(this.view, effect.role, effect.term)
-        if (effect.role === 'leader') this.#around.onElection(this.slot, 'leads')
-        else if (effect.role === 'candidate') this.#around.onElection(this.slot, 'asks')
         return
       case 'config-changed':
-        history.note(TraceCode.config, this.slot, effect.index, effect.committed ? 1 : 0, JSON.stringify(effect.config))
-        this.#configChanged(effect.index, effect.config)
+        this.#members = knownTo(core)
         return
       case 'need-snapshot':
         this.#snapshots.offer()
         return
       case 'install-snapshot':
-        this.view.installing = true
         this.#snapshots.fetch(effect.from, effect.base)
         return
       case 'compact':
-        history.note(TraceCode.compact, this.slot, effect.base.index, 0)
-        this.view.log.compact(effect.base)
         this.disk.enqueue(effect)
         return
       case 'alarm':
-        history.note(TraceCode.alarm, this.slot, 0, 0, `${effect.code}: ${effect.detail}`)
         if (REFUSED_MESSAGE_CODES.includes(effect.code)) {
           throw new Violation('refused-message', `n${this.slot} refused a message: ${effect.detail}`)
         }
@@ -376,15 +354,6 @@ export class SimNode implements SimActor, SteppedNode {
         return
       default:
         this.requests.answer(effect)
-    }
-  }
-
-  #configChanged(index: Index, config: ClusterConfig): void {
-    const core = this.core as RaftCore
-    this.#members = knownTo(core)
-    const before = core.openConfigs().at(-2)
-    if (this.view.role === 'leader' && before !== undefined) {
-      this.#around.admissions.changed(this.id, index, before, config)
     }
   }
 

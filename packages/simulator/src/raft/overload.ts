@@ -9,6 +9,7 @@
 import type { Prng } from '../prng.ts'
 import { Violation } from '../violation.ts'
 import type { SimActor, Stage } from './actor.ts'
+import type { Timers } from './timers.ts'
 
 /** During an overload without other faults, a write must commit at least once in this many election timeouts. */
 const PATIENCE_TIMEOUTS = 40
@@ -16,12 +17,14 @@ const PATIENCE_TIMEOUTS = 40
 export class Overload {
   readonly #c: Stage
   readonly #prng: Prng
-  #stopped = false
+  readonly #timers: Timers
   #endUs = 0
   #committed = 0
   #committedAtUs = 0
 
-  constructor(stage: Stage, prng: Prng) {
+  /** @param timers - stopping them does not end pauses that have begun. The nemesis does that when all faults end. */
+  constructor(stage: Stage, timers: Timers, prng: Prng) {
+    this.#timers = timers
     this.#c = stage
     this.#prng = prng
   }
@@ -31,15 +34,8 @@ export class Overload {
     if (everyUs > 0) this.#after(this.#prng.exponential(everyUs), () => this.#begin())
   }
 
-  /** Does not end pauses that have begun. The nemesis does that when all faults end. */
-  stop(): void {
-    this.#stopped = true
-  }
-
   #after(delayUs: number, happen: () => void): void {
-    this.#c.world.after(1 + delayUs, () => {
-      if (!this.#stopped) happen()
-    })
+    this.#timers.after(1 + delayUs, happen)
   }
 
   #begin(): void {

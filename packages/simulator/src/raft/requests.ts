@@ -100,7 +100,7 @@ export class Requests {
       case 'read-ready':
         history.note(TraceCode.readReady, this.#node.slot, effect.index, request.knownAtStart)
         panel.promises.readReady(this.#node.slot, effect.index, request.knownAtStart)
-        panel.confirmations?.confirmed(this.#node.view, request.askedAt, this.#node.view.log.config(0, panel.decode))
+        panel.confirmations?.confirmed(this.#node.view, request.askedAt, this.#node.view.log.config(0))
         this.#node.applier.readable(effect.index, request.settle)
         return
       case 'transferred':

@@ -3,18 +3,21 @@
  * `full/simulate-full.ts`, which differ in their nodes.
  */
 
-import { decodeConfig } from '../../../raft/src/core/members.ts'
-import { payloadOf } from '../../../raft/src/core/record.ts'
-import type { ClusterConfig, Entry } from '../../../raft/src/core/types.ts'
-import type { NetworkStats } from '../network.ts'
+import type { Checksum, ClusterConfig } from '../../../raft/src/core/types.ts'
+import { Network, type NetworkStats } from '../network.ts'
+import { Prng } from '../prng.ts'
 import { Violation } from '../violation.ts'
-import type { Stage } from './actor.ts'
+import { World } from '../world.ts'
+import type { SimActor, Stage } from './actor.ts'
+import { Admissions } from './admissions.ts'
 import type { Mutation } from './bugs/mutations.ts'
-import type { DecodeConfig } from './judges/view.ts'
-import type { LivenessPhase } from './liveness.ts'
-import type { Nemesis, NemesisStats } from './nemesis.ts'
+import { History, TraceCode } from './history.ts'
+import { Panel } from './judges/panel.ts'
+import { type LivenessComponents, LivenessPhase } from './liveness.ts'
+import { Nemesis, type NemesisStats } from './nemesis.ts'
+import type { Surroundings } from './surroundings.ts'
 import type { FaultFamily, Pace, SwarmProfile } from './swarm.ts'
-import type { Workload, WorkloadStats } from './workload.ts'
+import { Workload, type WorkloadStats } from './workload.ts'
 
 export interface SimulationInit {
   /** Determines everything in the run. Unsigned 32 bit. */
@@ -69,24 +72,8 @@ export interface SimulationReport {
   readonly replay: string
 }
 
-/** Returns a function that decodes the configuration of an entry. Nodes share entries, so it decodes each only once. */
-export function configReader(): DecodeConfig {
-  const known = new WeakMap<Entry, ClusterConfig>()
-  return (entry) => {
-    let config = known.get(entry)
-    if (config === undefined) {
-      config = decodeConfig(payloadOf(entry))
-      if (config === undefined) throw new Violation('config', `entry ${entry.index} holds no configuration`)
-      known.set(entry, config)
-    }
-    return config
-  }
-}
-
-/** The options that the command of a run contains. */
-type Named = Pick<SimulationInit, 'seed' | 'nodes' | 'faultsMs' | 'consequencesOnly' | 'pace'> & {
-  readonly without?: readonly string[]
-}
+/** The options that both modes have. */
+type CommonInit = Omit<SimulationInit, 'without'> & { readonly without?: readonly string[] }
 
 /**
  * The command that repeats a run.
@@ -94,7 +81,7 @@ type Named = Pick<SimulationInit, 'seed' | 'nodes' | 'faultsMs' | 'consequencesO
  * @param bugs - the planted bugs of all kinds
  * @param modes - options that come before all others
  */
-export function replayCommand(init: Named, bugs: Iterable<string>, ...modes: readonly string[]): string {
+export function replayCommand(init: CommonInit, bugs: Iterable<string>, ...modes: readonly string[]): string {
   const words = [...modes, `--seed=${init.seed}`, `--nodes=${init.nodes ?? 5}`]
   if (init.faultsMs !== undefined) words.push(`--faults-ms=${init.faultsMs}`)
   for (const bug of bugs) words.push(`--mutation=${bug}`)
@@ -104,41 +91,91 @@ export function replayCommand(init: Named, bugs: Iterable<string>, ...modes: rea
   return `npm run test:simulation -- ${words.join(' ')}`
 }
 
-/** The parts of a run. */
-export interface SimulationParts extends Stage {
+/** The parts of a run. Each mode adds its nodes to `stage.nodes`, and dispatches the events of the world. */
+export class Simulation<Node extends SimActor, Payload> {
+  readonly stage: Stage & { readonly nodes: Node[]; readonly network: Network<Payload> }
+  readonly around: Surroundings
+  /** The first configuration. */
+  readonly first: ClusterConfig
+  /** The number of machines, including the spare ones. */
+  readonly size: number
   readonly nemesis: Nemesis
-  readonly workload: Workload
-  readonly liveness: LivenessPhase
-}
+  readonly #workload: Workload
+  readonly #seed: number
 
-/** Converts the error that ended a run into a violation. */
-export function violationOf(error: unknown, { world, history }: SimulationParts): SimulationViolation {
-  const judge = error instanceof Violation ? error.judge : 'exception'
-  const message = error instanceof Violation ? error.message : String(error instanceof Error ? error.stack : error)
-  return { judge, message, atMs: world.nowUs / 1000, lastEvents: history.last(400) }
-}
+  /**
+   * @param mode - only the core mode judges the timing of elections and reads, and has clients that use sessions and
+   *   react to faults
+   */
+  constructor(mode: 'core' | 'full', init: CommonInit, profile: SwarmProfile, checksum: Checksum) {
+    const { seed, nodes: voterCount = 5, mutations = new Set(), consequencesOnly = false } = init
+    const isCore = mode === 'core'
+    const prng = new Prng(seed)
+    this.#seed = seed
+    this.size = voterCount + profile.spares
+    this.first = { voters: Array.from({ length: voterCount }, (_, slot) => `n${slot}`), outgoing: [], learners: [] }
+    const world = new World()
+    const history = new History(world)
+    const network = new Network<Payload>(world, prng.fork('network'), profile.network, this.size)
+    const panel = new Panel(checksum, profile.core.electionTimeoutMs, consequencesOnly, isCore && !consequencesOnly)
+    this.stage = { world, network, history, panel, nodes: [], profile }
+    this.#workload = new Workload(this.stage, prng.fork('workload'), isCore ? profile.workload.sessions : undefined)
+    this.nemesis = new Nemesis(this.stage, prng.fork('nemesis'), isCore ? this.#workload : undefined)
+    this.around = {
+      world,
+      history,
+      panel,
+      profile,
+      mutations,
+      admissions: new Admissions(mutations),
+      onElection: (slot, stage) => {
+        this.nemesis.electionSeen(slot, stage)
+        if (stage === 'leads') this.#workload.leaderSeen(slot)
+      }
+    }
+  }
 
-/** @param replay - the command that repeats the run */
-export function reportOf(
-  { seed, nodes = 5 }: Pick<SimulationInit, 'seed' | 'nodes'>,
-  { world, history, network, panel, profile, nemesis, workload }: SimulationParts,
-  violation: SimulationViolation | undefined,
-  replay: string
-): SimulationReport {
-  return {
-    seed,
-    nodes,
-    violation,
-    traceHash: history.hash(),
-    simulatedMs: world.nowUs / 1000,
-    events: world.events,
-    terms: panel.elections.terms,
-    committed: panel.committed.lastIndex,
-    level: panel.levels.highest,
-    workload: workload.stats,
-    nemesis: nemesis.stats,
-    network: network.stats,
-    profile,
-    replay
+  /** Starts the nodes, the clients and the faults. */
+  start(): void {
+    for (const node of this.stage.nodes) node.start()
+    this.#workload.start()
+    this.nemesis.start()
+  }
+
+  /** Ends all faults, and begins the liveness phase. */
+  endFaults(components: Pick<LivenessComponents, 'around' | 'settled' | 'slackUs'>): LivenessPhase {
+    this.stage.history.note(TraceCode.phase, -1, 2, 0, 'all faults have ended')
+    const phase = new LivenessPhase({ ...this.stage, ...components, nemesis: this.nemesis, workload: this.#workload })
+    phase.begin()
+    return phase
+  }
+
+  /** Converts the error that ended the run into a violation. */
+  violationOf(error: unknown): SimulationViolation {
+    const { world, history } = this.stage
+    const judge = error instanceof Violation ? error.judge : 'exception'
+    const message = error instanceof Violation ? error.message : String(error instanceof Error ? error.stack : error)
+    return { judge, message, atMs: world.nowUs / 1000, lastEvents: history.last(400) }
+  }
+
+  /** @param replay - the command that repeats the run */
+  report(violation: SimulationViolation | undefined, replay: string): SimulationReport {
+    const { world, history, network, panel, profile } = this.stage
+    return {
+      seed: this.#seed,
+      nodes: this.first.voters.length,
+      violation,
+      traceHash: history.hash(),
+      simulatedMs: world.nowUs / 1000,
+      events: world.events,
+      terms: panel.elections.terms,
+      committed: panel.committed.lastIndex,
+      level: panel.levels.highest,
+      workload: this.#workload.stats,
+      nemesis: this.nemesis.stats,
+      network: network.stats,
+      profile,
+      replay
+    }
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import type { Message } from '../../../raft/src/core/messages.ts'
-import type { Checksum, Index, Input, RaftCore, Term } from '../../../raft/src/core/types.ts'
+import type { Index, Input, RaftCore, Term } from '../../../raft/src/core/types.ts'
 import type { Network } from '../network.ts'
 import type { World } from '../world.ts'
 import type { SimActor } from './actor.ts'
@@ -21,6 +21,7 @@ export interface Surroundings {
   readonly world: World
   readonly history: History
   readonly panel: Panel
+  readonly admissions: Admissions
   readonly mutations: ReadonlySet<Mutation>
   /** Changes once, when the liveness phase begins. */
   profile: SwarmProfile
@@ -30,8 +31,6 @@ export interface Surroundings {
 
 export interface NodeSurroundings extends Surroundings {
   readonly network: Network<Message>
-  readonly checksum: Checksum
-  readonly admissions: Admissions
   readonly nodes: readonly SteppedNode[]
   /** A write failed, so the process ends, as with the real driver. */
   readonly onDiskFailure: (slot: number) => void

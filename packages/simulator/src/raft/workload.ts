@@ -6,7 +6,6 @@
  */
 
 import type { Prng } from '../prng.ts'
-import type { World } from '../world.ts'
 import type { SimActor, Stage } from './actor.ts'
 import { registerOf } from './applier.ts'
 import { type History, TraceCode } from './history.ts'
@@ -15,6 +14,7 @@ import type { Outcome } from './outcome.ts'
 import type { SessionProfile } from './session-profile.ts'
 import { SessionWriters } from './sessions.ts'
 import type { WorkloadProfile } from './swarm.ts'
+import { Timers } from './timers.ts'
 
 export interface WorkloadStats {
   proposed: number
@@ -36,7 +36,6 @@ export class Workload {
     reads: 0,
     readsServed: 0
   }
-  readonly #world: World
   readonly #history: History
   readonly #nodes: readonly SimActor[]
   readonly #profile: WorkloadProfile
@@ -44,7 +43,7 @@ export class Workload {
   readonly #reads: Prng
   #believed = 0
   #serial = 0
-  #stopped = false
+  readonly #timers: Timers
   readonly #registers: Linearizability
   /** Draws the register that a read requests. */
   readonly #asked: Prng
@@ -54,7 +53,7 @@ export class Workload {
   readonly #writers: SessionWriters | undefined
 
   constructor({ world, history, nodes, panel, profile }: Stage, prng: Prng, sessions?: SessionProfile) {
-    this.#world = world
+    this.#timers = new Timers(world)
     this.#history = history
     this.#nodes = nodes
     this.#profile = profile.workload
@@ -70,9 +69,9 @@ export class Workload {
 
   start(): void {
     const { meanProposalUs, meanReadUs } = this.#profile
-    this.#repeat(meanProposalUs, this.#writes, () => this.#proposeTo(this.#whom(this.#writes), this.#writes))
-    this.#repeat(meanReadUs, this.#reads, () => this.#readFrom(this.#whom(this.#reads), this.#asked))
-    if (this.#writers !== undefined) this.#repeat(meanProposalUs, this.#sessions, () => this.#writers?.act())
+    this.#timers.repeat(meanProposalUs, this.#writes, () => this.#proposeTo(this.#whom(this.#writes), this.#writes))
+    this.#timers.repeat(meanReadUs, this.#reads, () => this.#readFrom(this.#whom(this.#reads), this.#asked))
+    if (this.#writers !== undefined) this.#timers.repeat(meanProposalUs, this.#sessions, () => this.#writers?.act())
   }
 
   #writersIn(profile: SessionProfile): SessionWriters {
@@ -81,14 +80,14 @@ export class Workload {
       prng: this.#sessions,
       registers: this.#registers,
       whom: (prng) => this.#whom(prng),
-      later: (delayUs, job) => this.#after(delayUs, job),
+      later: (delayUs, job) => this.#timers.after(delayUs, job),
       nextSerial: () => ++this.#serial,
       registerOf
     })
   }
 
   stop(): void {
-    this.#stopped = true
+    this.#timers.stopped = true
   }
 
   /** A node became leader. Most clients learn about it. */
@@ -119,38 +118,23 @@ export class Workload {
     })
   }
 
-  #repeat(meanUs: number, prng: Prng, job: () => void): void {
-    if (meanUs <= 0) return
-    const again = (): void => {
-      job()
-      this.#after(1 + prng.exponential(meanUs), again)
-    }
-    this.#after(1 + prng.exponential(meanUs), again)
-  }
-
-  #after(delayUs: number, job: () => void): void {
-    this.#world.after(delayUs, () => {
-      if (!this.#stopped) job()
-    })
-  }
-
   #whom(prng: Prng): SimActor {
     return (prng.chance(this.#profile.astray) ? prng.pick(this.#nodes) : this.#nodes[this.#believed]) as SimActor
   }
 
   /** Clients that waited for the node read from it at once. */
   nodeStarted(slot: number): void {
-    if (this.#stopped || this.#profile.readsAtStart === 0) return
+    if (this.#timers.stopped || this.#profile.readsAtStart === 0) return
     const node = this.#nodes[slot] as SimActor
     const count = this.#atStart.below(this.#profile.readsAtStart + 1)
     for (let i = 0; i < count; i++) {
-      this.#after(1 + this.#atStart.exponential(10_000), () => this.#readFrom(node, this.#atStart))
+      this.#timers.after(1 + this.#atStart.exponential(10_000), () => this.#readFrom(node, this.#atStart))
     }
   }
 
   /** The clients of a node write many commands at once, whether or not the node can commit them. */
   writeBurst(slot: number): void {
-    if (this.#stopped) return
+    if (this.#timers.stopped) return
     const count = this.#insisting.pick([5, 20, 80])
     for (let i = 0; i < count; i++) this.#proposeTo(this.#nodes[slot] as SimActor, this.#insisting)
   }

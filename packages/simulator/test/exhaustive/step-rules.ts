@@ -3,10 +3,8 @@
  * never truncates its log, and a membership change waits until it is allowed. Called once for each distinct step of a core.
  */
 
-import { decodeConfig } from '../../../raft/src/core/members.ts'
 import type { Message } from '../../../raft/src/core/messages.ts'
-import { payloadOf } from '../../../raft/src/core/record.ts'
-import type { ClusterConfig, Entry, LogBase, NodeId } from '../../../raft/src/core/types.ts'
+import type { Entry, LogBase, NodeId } from '../../../raft/src/core/types.ts'
 import { durableBeforeSend } from '../../src/raft/judges/durable-before-send.ts'
 import { LeaderAppendOnly } from '../../src/raft/judges/leader-append-only.ts'
 import { MembershipBarrier } from '../../src/raft/judges/membership-barrier.ts'
@@ -16,7 +14,7 @@ import { Violation } from '../../src/violation.ts'
 import type { NodeState } from './nodes.ts'
 
 const appendOnly = new LeaderAppendOnly()
-const barrier = new MembershipBarrier((entry) => decodeConfig(payloadOf(entry)) as ClusterConfig)
+const barrier = new MembershipBarrier()
 
 /** @returns the rule that the step from `before` to `after` breaks, or undefined */
 export function checkStep(

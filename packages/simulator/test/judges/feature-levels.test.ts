@@ -19,8 +19,7 @@ function group(versions: readonly number[]): { judge: FeatureLevels; views: Node
     return view
   })
   const slots = new Map(views.map(({ id, slot }) => [id, slot]))
-  const noConfigEntries = (): never => assert.fail('there is none')
-  return { judge: new FeatureLevels(views, slots, noConfigEntries), views }
+  return { judge: new FeatureLevels(views, slots), views }
 }
 
 const raise = (level: number): Entry => makeEntry(2, 1, EntryKind.level, encodeLevel(level), 0, checksum)

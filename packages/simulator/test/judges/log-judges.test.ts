@@ -132,20 +132,19 @@ describe('state-machine-safety', () => {
 describe('committed', () => {
   const voters = ['n0', 'n1', 'n2']
   const config = { voters, outgoing: [], learners: [] }
-  const decode = () => config
   const slotOf = new Map(voters.map((id, slot) => [id, slot]))
 
   it('rejects a commit that is not on the disks of a majority', () => {
     const entries = entriesOf([1])
     const views = [nodeWith(0, entries, config), nodeWith(1, [], config), nodeWith(2, [], config)]
-    const judge = new Committed(views, slotOf, decode)
+    const judge = new Committed(views, slotOf)
     assert.throws(() => judge.observed(views[0]!, 1), objects('committed'))
   })
 
   it('rejects a leader without an entry that was committed in an earlier term', () => {
     const entries = entriesOf([1])
     const views = [nodeWith(0, entries, config), nodeWith(1, entries, config), nodeWith(2, [], config)]
-    const judge = new Committed(views, slotOf, decode)
+    const judge = new Committed(views, slotOf)
     judge.observed(views[0]!, 1)
     const late = views[2]!
     late.hardState = { term: 2, votedFor: 'n2' }
@@ -156,7 +155,7 @@ describe('committed', () => {
   it('rejects a leader that commits an entry of an earlier term by itself', () => {
     const entries = entriesOf([1, 2])
     const views = voters.map((_, slot) => nodeWith(slot, entries, config))
-    const judge = new Committed(views, slotOf, decode)
+    const judge = new Committed(views, slotOf)
     const leader = views[0]!
     leader.role = 'leader'
     leader.hardState = { term: 2, votedFor: 'n0' }
@@ -167,7 +166,7 @@ describe('committed', () => {
   it('rejects a node that drops a committed entry', () => {
     const entries = entriesOf([1])
     const views = voters.map((_, slot) => nodeWith(slot, entries, config))
-    const judge = new Committed(views, slotOf, decode)
+    const judge = new Committed(views, slotOf)
     judge.observed(views[0]!, 1)
     assert.throws(() => judge.truncates(views[1]!, 1), objects('committed'))
   })

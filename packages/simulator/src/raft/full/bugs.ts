@@ -5,6 +5,7 @@
  * bugs of the core.
  */
 
+import { errorCode, forwardTo } from '@quorate/base'
 import type { FileSystem, WritableFile } from '@quorate/base/disk'
 import type { Index } from '../../../../raft/src/core/types.ts'
 import type { LoadedLog, LogContent, LogStorage, PersistBatch, SnapshotStore } from '../../../../raft/src/ports.ts'
@@ -53,35 +54,22 @@ export type DriverBug = (typeof DRIVER_BUGS)[number]
 
 type Bugs = ReadonlySet<DriverBug>
 
-const isFull = (error: unknown): boolean => error instanceof Error && 'code' in error && error.code === 'ENOSPC'
-const isFailed = (error: unknown): boolean => error instanceof Error && 'code' in error && error.code === 'EIO'
-
-/** Returns an object with the methods of `changed`, which passes all other calls on to `target`. */
-export function overriding<T extends object>(target: T, changed: NoInfer<Partial<T>>): T {
-  return new Proxy(target, {
-    get(_, key) {
-      const value: unknown = Reflect.get(changed, key) ?? Reflect.get(target, key)
-      return typeof value === 'function' ? value.bind(target) : value
-    }
-  })
-}
-
 /** Adds the planted bugs that concern files to a file system. */
 export function withFileBugs(files: FileSystem, bugs: Bugs): FileSystem {
   const skipsFolderSync = (path: string): boolean =>
     bugs.has('never-synced') ||
     bugs.has('names-not-synced') ||
     (bugs.has('snapshot-not-synced') && path.includes('/snapshots'))
-  return overriding(files, {
+  return forwardTo(() => files, {
     syncFolder: async (path) => {
       if (!skipsFolderSync(path)) await files.syncFolder(path)
     },
     async open(path, mode, durable) {
       const synced = !bugs.has('never-synced') && !(bugs.has('snapshot-not-synced') && path.includes('/snapshots/'))
-      let file = await files.open(path, mode, durable && synced)
-      if (!synced) file = overriding(file, { sync: async () => {} })
+      const opened = await files.open(path, mode, durable && synced)
+      let file = synced ? opened : forwardTo(() => opened, { sync: async () => {} })
       if (bugs.has('page-cache-trusted') && mode === 'update' && !durable && path.endsWith('.seg')) {
-        file = overriding(file, { write: async () => {}, sync: async () => {} })
+        file = forwardTo(() => opened, { write: async () => {}, sync: async () => {} })
       }
       if (bugs.has('vote-in-one-slot') && path.endsWith('/hard-state')) file = withoutCopy(file)
       if (bugs.has('failed-sync-retried')) file = retrying(file)
@@ -93,7 +81,7 @@ export function withFileBugs(files: FileSystem, bugs: Bugs): FileSystem {
 
 /** Writes only the first of the two slots. */
 function withoutCopy(file: WritableFile): WritableFile {
-  return overriding(file, {
+  return forwardTo(() => file, {
     write: async (buffers, position) => {
       if (position === 0) await file.write(buffers, position)
     }
@@ -102,20 +90,20 @@ function withoutCopy(file: WritableFile): WritableFile {
 
 function retrying(file: WritableFile): WritableFile {
   const again = async (error: unknown): Promise<void> => {
-    if (!isFailed(error)) throw error
+    if (errorCode(error) !== 'EIO') throw error
     await file.sync()
   }
-  return overriding(file, {
+  return forwardTo(() => file, {
     write: (buffers, position) => file.write(buffers, position).catch(again),
     sync: () => file.sync().catch(again)
   })
 }
 
 function ignoringFull(file: WritableFile): WritableFile {
-  return overriding(file, {
+  return forwardTo(() => file, {
     write: (buffers, position) =>
       file.write(buffers, position).catch((error: unknown) => {
-        if (!isFull(error)) throw error
+        if (errorCode(error) !== 'ENOSPC') throw error
       })
   })
 }
@@ -254,7 +242,7 @@ export function withSnapshotBugs(
   bugs: Bugs
 ): SnapshotStore {
   if (!bugs.has('newest-snapshot-pruned')) return store
-  return overriding(store, {
+  return forwardTo(() => store, {
     prune: async () => {
       const newest = await store.latest()
       if (newest !== undefined) await remove(newest.id)

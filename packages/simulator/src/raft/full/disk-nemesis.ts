@@ -14,6 +14,7 @@ import type { Prng } from '../../prng.ts'
 import { Violation } from '../../violation.ts'
 import type { World } from '../../world.ts'
 import { type History, TraceCode } from '../history.ts'
+import { Timers } from '../timers.ts'
 import type { DriverBug } from './bugs.ts'
 import { FileNode, FolderNode, findNode } from './disk-content.ts'
 import type { Extent } from './disk-reader.ts'
@@ -55,10 +56,11 @@ export class DiskNemesis {
   /** Slots whose data differs from what the node wrote. */
   readonly #damaged = new Set<number>()
   readonly #saved = new Map<number, FolderNode>()
-  #stopped = false
+  readonly #timers: Timers
 
   constructor(components: DiskNemesisComponents, prng: Prng) {
     this.#c = components
+    this.#timers = new Timers(components.world)
     this.#prng = prng.fork('disasters')
     this.#fullDisks = prng.fork('full disks')
     const order = prng.fork('victims').shuffle(components.nodes.slice(0, components.voterCount))
@@ -68,23 +70,14 @@ export class DiskNemesis {
   start(): void {
     const { profile } = this.#c
     if (profile.disasters.length > 0 && this.#victims.length > 0) {
-      this.#repeat(this.#prng, profile.disasterEveryUs, () => this.#strike())
+      this.#timers.repeat(profile.disasterEveryUs, this.#prng, () => this.#strike())
     }
-    if (profile.fullDiskEveryUs > 0) this.#repeat(this.#fullDisks, profile.fullDiskEveryUs, () => this.#fill())
-  }
-
-  #repeat(prng: Prng, everyUs: number, act: () => void): void {
-    const { world } = this.#c
-    world.after(1 + prng.exponential(everyUs), () => {
-      if (this.#stopped) return
-      act()
-      this.#repeat(prng, everyUs, act)
-    })
+    this.#timers.repeat(profile.fullDiskEveryUs, this.#fullDisks, () => this.#fill())
   }
 
   /** Adds no further faults. Damaged data stays damaged until a node reads and repairs it. */
   stop(): void {
-    this.#stopped = true
+    this.#timers.stopped = true
     for (const node of this.#c.nodes) node.disk.full = false
   }
 

@@ -15,13 +15,12 @@ import type {
   CoreInit,
   CoreOptions,
   CoreStatus,
-  Index,
   LogBase,
   NodeId,
   RaftCore
 } from '../../../../raft/src/core/types.ts'
 import { openRaftAround } from '../../../../raft/src/driver/driver.ts'
-import type { Clock, LogStorage } from '../../../../raft/src/ports.ts'
+import type { Clock } from '../../../../raft/src/ports.ts'
 import { contextSeed } from '../../../../raft/src/storage/log-reader.ts'
 import { openSegmentLog } from '../../../../raft/src/storage/segment-log.ts'
 import { openSnapshotStore } from '../../../../raft/src/storage/snapshot-files.ts'
@@ -29,10 +28,9 @@ import { largestMessageBytes } from '../../../../raft/src/transport/codec.ts'
 import type { Prng } from '../../prng.ts'
 import type { SimActor } from '../actor.ts'
 import { loadCore } from '../bugs/load-core.ts'
-import type { DiskImage } from '../disk.ts'
+import { type DiskImage, emptyDisk } from '../disk.ts'
 import { messageDigest, TraceCode } from '../history.ts'
 import { NodeView } from '../judges/view.ts'
-import { LogImage } from '../log-image.ts'
 import { drawOptions, upgraded } from '../node-traits.ts'
 import type { Surroundings } from '../surroundings.ts'
 import { type DriverBug, type TruncatedEntries, withFileBugs, withLogBugs, withSnapshotBugs } from './bugs.ts'
@@ -113,12 +111,7 @@ export class FullNode implements SimActor {
   /** Registers a name with the judges and the network. */
   #introduce(id: NodeId): { view: NodeView; reader: DiskReader } {
     const { panel, board } = this.#around
-    const image: DiskImage = {
-      hardState: { term: 0, votedFor: undefined },
-      log: new LogImage({ index: 0, term: 0, chain: 0, config: EMPTY_CONFIG }, []),
-      state: { index: 0, digest: 0, registers: [] },
-      snapshots: []
-    }
+    const image = emptyDisk(EMPTY_CONFIG)
     const view = new NodeView(panel.views.length, id, image)
     panel.admits(view)
     board.slotOf.set(id, this.slot)
@@ -203,12 +196,10 @@ export class FullNode implements SimActor {
       truncated: this.#truncated
     })
     const load = storage.load.bind(storage)
-    const loading: Pick<LogStorage, 'load'> = {
-      load: async () => {
-        const loaded = await load()
-        run.repaired = loaded.faults.length > 0
-        return loaded
-      }
+    storage.load = async () => {
+      const loaded = await load()
+      run.repaired = loaded.faults.length > 0
+      return loaded
     }
     const snapshots = withSnapshotBugs(
       openSnapshotStore({
@@ -232,7 +223,7 @@ export class FullNode implements SimActor {
     const raft = await openRaftAround(
       (init) => this.#createCore(run, machine, init),
       {
-        storage: Object.assign(storage, loading),
+        storage,
         snapshots,
         transport,
         stateMachine: machine,
@@ -332,7 +323,7 @@ export class FullNode implements SimActor {
   }
 
   #createCore(run: ProcessRun, machine: RegisterMachine, init: CoreInit): RaftCore {
-    const { panel, mutations, world, history, judge, consequencesOnly, onElection, board } = this.#around
+    const { panel, mutations, world, judge, consequencesOnly } = this.#around
     const { view, slot } = this
     judge(() => {
       this.#diskChanged()
@@ -345,12 +336,7 @@ export class FullNode implements SimActor {
     const alive = (): boolean => run.process.alive
     const stored = (base: LogBase): boolean => consequencesOnly || holdsSnapshot(this.disk.root, base)
     const onRefusedMessage = (detail: string): void => this.#halted(run, `refused a message: ${detail}`)
-    const onConfig = (index: Index, config: ClusterConfig): void => {
-      const before = core.openConfigs().at(-2)
-      if (view.role === 'leader' && before !== undefined) board.admissions.changed(view.id, index, before, config)
-    }
-    const told = { onElection, onRefusedMessage, onConfig }
-    return watchCore(core, { slot, view, panel, history, world, judge, alive, stored, ...told })
+    return watchCore(core, this.#around, { slot, view, judge, alive, stored, onRefusedMessage })
   }
 
   #stateStands(run: ProcessRun, state: RegisterMachine['state']): void {

@@ -10,16 +10,13 @@ import type { Command, StateMachine, StateSnapshot } from '../../../../raft/src/
 import { decodeCheckedJson, encodeCheckedJson } from '../../../../raft/src/storage/checked-json.ts'
 import { mix32 } from '../../prng.ts'
 import { registerOf } from '../applier.ts'
-import type { StateImage } from '../disk.ts'
-import { REGISTERS } from '../judges/linearizable.ts'
+import { emptyState, type StateImage } from '../disk.ts'
 import { serialOf } from '../sessions.ts'
 
 const FOLDER = '/state'
 const FILE = 'registers.json'
 const INDEX_FILE = 'index.json'
 const CHUNK_BYTES = 48
-
-const emptyState = (): StateImage => ({ index: 0, digest: 0, registers: new Array<number>(REGISTERS).fill(0) })
 
 /** The state cannot be read. The application must rebuild it. */
 class StateDamagedError extends Error {

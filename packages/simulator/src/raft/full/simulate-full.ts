@@ -9,27 +9,16 @@
  */
 
 import { crc32 } from 'node:zlib'
-import type { ClusterConfig } from '../../../../raft/src/core/types.ts'
-import { Network } from '../../network.ts'
 import { Prng } from '../../prng.ts'
-import { EventKind, type SimEvent, World } from '../../world.ts'
-import { Admissions } from '../admissions.ts'
-import { History, TraceCode } from '../history.ts'
-import { Panel } from '../judges/panel.ts'
-import { LivenessPhase } from '../liveness.ts'
-import { Nemesis } from '../nemesis.ts'
+import { EventKind, type SimEvent } from '../../world.ts'
 import {
-  configReader,
   replayCommand,
-  reportOf,
+  Simulation,
   type SimulationInit,
-  type SimulationParts,
   type SimulationReport,
-  type SimulationViolation,
-  violationOf
+  type SimulationViolation
 } from '../simulation.ts'
 import { drawProfile, type FaultFamily } from '../swarm.ts'
-import { Workload } from '../workload.ts'
 import type { DriverBug } from './bugs.ts'
 import { DiskNemesis, type DiskNemesisStats } from './disk-nemesis.ts'
 import { FullNode, type FullSurroundings } from './full-node.ts'
@@ -71,16 +60,10 @@ export function simulateFull(init: FullSimulationInit): Promise<FullSimulationRe
   return new FullSimulation(init).run()
 }
 
-/** Resolves when all promises that an event has affected are settled. */
-const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
-
 class FullSimulation {
   readonly #init: FullSimulationInit
-  readonly #world = new World()
-  readonly #history = new History(this.#world)
-  readonly #nodes: FullNode[] = []
-  readonly #parts: SimulationParts
-  readonly #full: FullProfile
+  readonly #simulation: Simulation<FullNode, Packet>
+  readonly #around: FullSurroundings
   readonly #disks: DiskNemesis
   readonly #service: Service
   #objection: unknown
@@ -91,55 +74,31 @@ class FullSimulation {
     this.#init = init
     const { bugs = new Set<DriverBug>(), consequencesOnly = false, without = [], pace } = init
     const prng = new Prng(init.seed)
-    const voterCount = init.nodes ?? 5
     const drawn = drawProfile(prng.fork('profile'), [...(without as FaultFamily[]), 'slowWorld'], pace)
     const { full, profile } = drawFullProfile(prng.fork('full profile'), drawn, without)
-    this.#full = full
-    const size = voterCount + profile.spares
-    const ids = Array.from({ length: size }, (_, slot) => `n${slot}`)
-    const first: ClusterConfig = { voters: ids.slice(0, voterCount), outgoing: [], learners: [] }
-    const network = new Network<Packet>(this.#world, prng.fork('network'), profile.network, size)
-    const checksum = (bytes: Uint8Array, seed: number): number => crc32(bytes, seed)
-    const panel = new Panel([], configReader(), checksum, profile.core.electionTimeoutMs, consequencesOnly, false)
+    this.#simulation = new Simulation('full', init, profile, crc32)
+    const { stage, around, first, size, nemesis } = this.#simulation
+    const { world, network, nodes } = stage
     const judge = (task: () => void): void => this.#judge(task)
-    const around: FullSurroundings = {
-      world: this.#world,
-      board: new Switchboard(network, new Admissions(init.mutations)),
-      history: this.#history,
-      panel,
-      mutations: init.mutations ?? new Set(),
+    this.#around = {
+      ...around,
+      board: new Switchboard(network, around.admissions),
       bugs,
       consequencesOnly,
       full,
-      profile,
       first,
       judge,
-      onElection: (slot, stage) => {
-        nemesis.electionSeen(slot, stage)
-        if (stage === 'leads') workload.leaderSeen(slot)
-      },
       onOpened: (slot) => nemesis.opened(slot),
       onHalt: (slot, message, faulted) => this.#disks.halted(slot, message, faulted),
       onNotStarted: (slot, error, faulted) => this.#disks.notStarted(slot, error, faulted)
     }
-    for (let slot = 0; slot < size; slot++) this.#nodes.push(new FullNode(slot, prng.fork(`node ${slot}`), around))
-    const components = {
-      world: this.#world,
-      network,
-      history: this.#history,
-      panel,
-      nodes: this.#nodes,
-      profile
-    }
-    const nemesis = new Nemesis(components, prng.fork('nemesis'))
-    this.#service = new Service(this.#world, this.#nodes, profile.core.electionTimeoutMs)
+    for (let slot = 0; slot < size; slot++) nodes.push(new FullNode(slot, prng.fork(`node ${slot}`), this.#around))
+    this.#service = new Service(world, nodes, profile.core.electionTimeoutMs)
     this.#disks = new DiskNemesis(
       {
-        world: this.#world,
-        history: this.#history,
-        nodes: this.#nodes,
+        ...stage,
         profile: full,
-        voterCount,
+        voterCount: first.voters.length,
         bugs,
         crash: (slot) => this.#crash(slot),
         onRenamed: (slot) => this.#service.returns(slot),
@@ -147,16 +106,6 @@ class FullSimulation {
       },
       prng.fork('disks')
     )
-    const workload = new Workload(components, prng.fork('workload'))
-    const liveness = new LivenessPhase({
-      ...components,
-      around,
-      nemesis,
-      workload,
-      settled: () => this.#service.idle,
-      slackUs: DRIVER_SLACK_US
-    })
-    this.#parts = { ...components, nemesis, workload, liveness }
   }
 
   /** Runs a judge within a call of the driver, and keeps its error, which the driver would catch. */
@@ -171,15 +120,15 @@ class FullSimulation {
 
   /** Crashes a node and restarts it later, or at once if the faults have ended. */
   #crash(slot: number): void {
-    const node = this.#nodes[slot] as FullNode
+    const node = this.#simulation.stage.nodes[slot] as FullNode
     if (this.#calm) {
       node.crash()
-      this.#world.after(1000, () => {
+      this.#around.world.after(1000, () => {
         if (!node.up) node.start()
       })
       return
     }
-    this.#parts.nemesis.diskFailed(slot)
+    this.#simulation.nemesis.diskFailed(slot)
   }
 
   async run(): Promise<FullSimulationReport> {
@@ -187,44 +136,40 @@ class FullSimulation {
     try {
       await this.#phases()
     } catch (error) {
-      violation = violationOf(error, this.#parts)
+      violation = this.#simulation.violationOf(error)
     }
-    for (const node of this.#nodes) node.crash()
+    for (const node of this.#simulation.stage.nodes) node.crash()
     const { mutations = [], bugs = [] } = this.#init
     const replay = replayCommand(this.#init, [...mutations, ...bugs], '--full')
-    return { ...reportOf(this.#init, this.#parts, violation, replay), disks: this.#disks.stats, full: this.#full }
+    return { ...this.#simulation.report(violation, replay), disks: this.#disks.stats, full: this.#around.full }
   }
 
   async #phases(): Promise<void> {
-    const { nemesis, workload, liveness, panel } = this.#parts
-    for (const node of this.#nodes) node.start()
-    workload.start()
-    nemesis.start()
+    this.#simulation.start()
     this.#disks.start()
     this.#service.start()
     await this.#run((this.#init.faultsMs ?? DEFAULT_FULL_FAULTS_MS) * 1000, () => true)
-    this.#history.note(TraceCode.phase, -1, 2, 0, 'all faults have ended')
     this.#calm = true
     this.#disks.stop()
-    liveness.begin()
+    const liveness = this.#simulation.endFaults({
+      around: this.#around,
+      settled: () => this.#service.idle,
+      slackUs: DRIVER_SLACK_US
+    })
     await this.#run(Number.MAX_SAFE_INTEGER, () => !liveness.over)
-    panel.registers.judge()
+    this.#around.panel.registers.judge()
   }
 
   async #run(untilUs: number, goesOn: () => boolean): Promise<void> {
-    await this.#world.runSettled(
-      untilUs,
-      (event) => {
-        this.#dispatch(event)
-        return this.#objection === undefined && goesOn()
-      },
-      settled
-    )
+    await this.#around.world.runSettled(untilUs, (event) => {
+      this.#dispatch(event)
+      return this.#objection === undefined && goesOn()
+    })
     if (this.#objection !== undefined) throw this.#objection
   }
 
   #dispatch({ kind, slot, a, b, payload }: SimEvent): void {
-    if (kind === EventKind.deliver) this.#nodes[slot]?.deliver(a, b, payload as Packet)
+    if (kind === EventKind.deliver) this.#simulation.stage.nodes[slot]?.deliver(a, b, payload as Packet)
     else (payload as () => void)()
   }
 }

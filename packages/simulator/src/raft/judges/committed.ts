@@ -8,7 +8,7 @@
 
 import type { Index, NodeId, Term } from '../../../../raft/src/core/types.ts'
 import { Violation } from '../../violation.ts'
-import type { DecodeConfig, NodeView } from './view.ts'
+import type { NodeView } from './view.ts'
 
 export class Committed {
   /** `chains[i]` belongs to index i. Index 0 is the empty history. */
@@ -17,12 +17,10 @@ export class Committed {
   readonly #terms: Term[] = [0]
   readonly #views: readonly NodeView[]
   readonly #slotOf: ReadonlyMap<NodeId, number>
-  readonly #decode: DecodeConfig
 
-  constructor(views: readonly NodeView[], slotOf: ReadonlyMap<NodeId, number>, decode: DecodeConfig) {
+  constructor(views: readonly NodeView[], slotOf: ReadonlyMap<NodeId, number>) {
     this.#views = views
     this.#slotOf = slotOf
-    this.#decode = decode
   }
 
   get lastIndex(): Index {
@@ -97,13 +95,13 @@ export class Committed {
   #standsOnQuorum(view: NodeView, index: Index): void {
     const chain = this.#chains[index] as number
     for (let back = 0; back < 3; back++) {
-      const config = view.log.config(back, this.#decode)
+      const config = view.log.config(back)
       const { voters, outgoing } = config
       const enough = outgoing.length === 0 || this.#majorityHolds(outgoing, index, chain)
       if (enough && this.#majorityHolds(voters, index, chain)) return
       if (view.log.configIndexes.length <= back) break
     }
-    const config = view.log.config(0, this.#decode)
+    const config = view.log.config(0)
     const holders = this.#views.filter((other) => other.disk.log.holds(index, chain)).map((other) => other.id)
     throw new Violation(
       'committed',

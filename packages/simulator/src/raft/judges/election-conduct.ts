@@ -16,7 +16,7 @@ import { quorumReached } from '../../../../raft/src/core/quorum.ts'
 import { MAX_TOLERATED_PAUSES } from '../../../../raft/src/core/stalls.ts'
 import type { ClusterConfig, CoreStatus, Health, Index, NodeId, Role, Term } from '../../../../raft/src/core/types.ts'
 import { Violation } from '../../violation.ts'
-import type { DecodeConfig, NodeView } from './view.ts'
+import type { NodeView } from './view.ts'
 
 /** What the judge remembers of a node since its last start. */
 class Conduct {
@@ -99,12 +99,10 @@ class Conduct {
 }
 
 export class ElectionConduct {
-  readonly #decode: DecodeConfig
   readonly #timeoutMs: number
   readonly #conducts: Conduct[] = []
 
-  constructor(decode: DecodeConfig, electionTimeoutMs: number) {
-    this.#decode = decode
+  constructor(electionTimeoutMs: number) {
     this.#timeoutMs = electionTimeoutMs
   }
 
@@ -121,7 +119,7 @@ export class ElectionConduct {
   }
 
   #config(view: NodeView): ClusterConfig {
-    return view.log.config(0, this.#decode)
+    return view.log.config(0)
   }
 
   #diskHangs(view: NodeView, nowMs: number, limitMs = this.#timeoutMs): boolean {
@@ -335,7 +333,7 @@ export class ElectionConduct {
   /** Whether the node is a voter in the active configuration, or in one since `commitIndex`. */
   #mayBeVoter(view: NodeView, commitIndex: Index): boolean {
     for (let back = 0; ; back++) {
-      if (isVoter(view.log.config(back, this.#decode), view.id)) return true
+      if (isVoter(view.log.config(back), view.id)) return true
       if (view.log.configIndex(back) <= commitIndex || back >= view.log.configIndexes.length) return false
     }
   }

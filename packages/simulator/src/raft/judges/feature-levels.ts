@@ -7,7 +7,7 @@ import { levelOf } from '../../../../raft/src/core/announcements.ts'
 import { membersOf } from '../../../../raft/src/core/members.ts'
 import { type CoreStatus, type Entry, EntryKind, type Index, type NodeId } from '../../../../raft/src/core/types.ts'
 import { Violation } from '../../violation.ts'
-import type { DecodeConfig, NodeView } from './view.ts'
+import type { NodeView } from './view.ts'
 
 export class FeatureLevels {
   /** `#knownFrom[n]` is the lowest commit index with which a node reported level n or a higher one. */
@@ -15,12 +15,10 @@ export class FeatureLevels {
 
   readonly #views: readonly NodeView[]
   readonly #slotOf: ReadonlyMap<NodeId, number>
-  readonly #decode: DecodeConfig
 
-  constructor(views: readonly NodeView[], slotOf: ReadonlyMap<NodeId, number>, decode: DecodeConfig) {
+  constructor(views: readonly NodeView[], slotOf: ReadonlyMap<NodeId, number>) {
     this.#views = views
     this.#slotOf = slotOf
-    this.#decode = decode
   }
 
   /** The highest level at which a node took part. */
@@ -38,7 +36,7 @@ export class FeatureLevels {
     for (const entry of entries) {
       if (entry.kind !== EntryKind.level) continue
       const level = levelOf(entry) ?? 0
-      const old = membersOf(view.log.config(0, this.#decode)).find((id) => this.knownBy(id) < level)
+      const old = membersOf(view.log.config(0)).find((id) => this.knownBy(id) < level)
       if (old === undefined) continue
       throw new Violation(
         'feature-levels',

@@ -4,17 +4,12 @@
  * configuration that another leader replaces, and two majorities without a common member may decide.
  */
 
-import { type ClusterConfig, type Entry, EntryKind, type Index } from '../../../../raft/src/core/types.ts'
+import { type Entry, EntryKind, type Index } from '../../../../raft/src/core/types.ts'
 import { Violation } from '../../violation.ts'
-import type { DecodeConfig, NodeView } from './view.ts'
+import { configOf } from '../log-image.ts'
+import type { NodeView } from './view.ts'
 
 export class MembershipBarrier {
-  readonly #decode: DecodeConfig
-
-  constructor(decode: DecodeConfig) {
-    this.#decode = decode
-  }
-
   /**
    * A leader is about to append entries of its own. `commitIndex` returns the index up to which it considers entries
    * committed.
@@ -22,8 +17,8 @@ export class MembershipBarrier {
   appends(view: NodeView, entries: readonly Entry[], commitIndex: () => Index): void {
     for (const entry of entries) {
       if (entry.kind !== EntryKind.config) continue
-      const before = view.log.config(0, this.#decode)
-      const after: ClusterConfig = this.#decode(entry)
+      const before = view.log.config(0)
+      const after = configOf(entry)
       // Leaving a joint configuration ends a change and does not start one.
       if (before.outgoing.length > 0 && after.outgoing.length === 0) continue
       const committed = commitIndex()

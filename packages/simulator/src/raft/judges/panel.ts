@@ -23,59 +23,42 @@ import { ReadConfirmation } from './read-confirmation.ts'
 import { SelfReport } from './self-report.ts'
 import { SingleVote } from './single-vote.ts'
 import { StateMachineSafety } from './state-machine-safety.ts'
-import type { DecodeConfig, NodeView } from './view.ts'
+import type { NodeView } from './view.ts'
 
 export class Panel {
-  readonly views: NodeView[]
-  readonly slotOf: Map<NodeId, number>
-  readonly decode: DecodeConfig
+  readonly views: NodeView[] = []
+  readonly slotOf = new Map<NodeId, number>()
   readonly elections = new ElectionSafety()
   readonly votes = new SingleVote()
   readonly logs: LogMatching
   readonly appendOnly = new LeaderAppendOnly()
-  readonly committed: Committed
+  readonly committed = new Committed(this.views, this.slotOf)
   readonly states = new StateMachineSafety()
-  readonly selfReports: SelfReport
-  readonly promises: ClientPromises
+  readonly selfReports = new SelfReport()
+  readonly promises = new ClientPromises(this.committed)
   readonly registers = new Linearizability()
   readonly effects = new ExactlyOnce()
-  readonly barrier: MembershipBarrier
+  readonly barrier = new MembershipBarrier()
   /** Undefined with `consequencesOnly`. */
   readonly conduct: ElectionConduct | undefined
   /** Undefined with `consequencesOnly`. */
   readonly confirmations: ReadConfirmation | undefined
-  readonly matches: MatchIndex
-  readonly levels: FeatureLevels
+  readonly matches = new MatchIndex(this.views, this.slotOf)
+  readonly levels = new FeatureLevels(this.views, this.slotOf)
   /**
    * Whether only actual harm is judged. Rules that prevent it are then skipped: durability before sending, the
    * membership barrier, and the status of the nodes.
    */
   readonly #consequencesOnly: boolean
 
-  constructor(
-    views: NodeView[],
-    decode: DecodeConfig,
-    checksum: Checksum,
-    electionTimeoutMs: number,
-    consequencesOnly: boolean,
-    watchesTime = !consequencesOnly
-  ) {
+  constructor(checksum: Checksum, electionTimeoutMs: number, consequencesOnly: boolean, watchesTime: boolean) {
     this.#consequencesOnly = consequencesOnly
-    this.views = views
-    this.slotOf = new Map(views.map((view) => [view.id, view.slot]))
-    this.decode = decode
     this.logs = new LogMatching(checksum)
-    this.committed = new Committed(views, this.slotOf, decode)
-    this.selfReports = new SelfReport(decode)
-    this.promises = new ClientPromises(this.committed)
-    this.barrier = new MembershipBarrier(decode)
-    this.matches = new MatchIndex(views, this.slotOf)
-    this.levels = new FeatureLevels(views, this.slotOf, decode)
     this.confirmations = watchesTime ? new ReadConfirmation() : undefined
-    this.conduct = watchesTime ? new ElectionConduct(decode, electionTimeoutMs) : undefined
+    this.conduct = watchesTime ? new ElectionConduct(electionTimeoutMs) : undefined
   }
 
-  /** Adds a node during the run, because a machine that lost its data returns under a new name. */
+  /** Adds a node. This also happens during the run, when a machine that lost its data returns under a new name. */
   admits(view: NodeView): void {
     this.views.push(view)
     this.slotOf.set(view.id, view.slot)

@@ -5,7 +5,7 @@
 
 import type { ClusterConfig, CoreStatus, NodeId } from '../../../../raft/src/core/types.ts'
 import { Violation } from '../../violation.ts'
-import type { DecodeConfig, NodeView } from './view.ts'
+import type { NodeView } from './view.ts'
 
 const sameList = (left: readonly NodeId[], right: readonly NodeId[]): boolean =>
   left.length === right.length && left.every((id, i) => id === right[i])
@@ -16,13 +16,8 @@ const sameConfig = (left: ClusterConfig, right: ClusterConfig): boolean =>
   sameList(left.learners, right.learners)
 
 export class SelfReport {
-  readonly #decode: DecodeConfig
   /** For each slot, the previous report since the last start. */
   readonly #before: (CoreStatus | undefined)[] = []
-
-  constructor(decode: DecodeConfig) {
-    this.#decode = decode
-  }
 
   started(view: NodeView): void {
     this.#before[view.slot] = undefined
@@ -59,7 +54,7 @@ export class SelfReport {
     if (status.lastIndex !== log.lastIndex)
       return `last index ${status.lastIndex}, having asked to persist ${log.lastIndex}`
     if (status.lastTerm !== log.lastTerm) return `last term ${status.lastTerm}, having asked to persist ${log.lastTerm}`
-    const config = log.config(0, this.#decode)
+    const config = log.config(0)
     if (!sameConfig(status.config, config)) {
       return `configuration ${JSON.stringify(status.config)}; the last in its log, at ${log.configIndex(0)}, is ${JSON.stringify(config)}`
     }

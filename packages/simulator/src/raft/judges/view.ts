@@ -3,7 +3,7 @@
  * with this view, and is never part of it.
  */
 
-import type { ClusterConfig, Entry, HardState, Health, Index, Role, Term } from '../../../../raft/src/core/types.ts'
+import type { HardState, Health, Index, Role, Term } from '../../../../raft/src/core/types.ts'
 import type { DiskImage } from '../disk.ts'
 import { LogImage } from '../log-image.ts'
 
@@ -63,6 +63,3 @@ export class NodeView {
     this.health = 'good'
   }
 }
-
-/** Decodes the configuration in a config entry. */
-export type DecodeConfig = (entry: Entry) => ClusterConfig
