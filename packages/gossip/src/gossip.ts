@@ -6,7 +6,7 @@
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { asError, errorCode, errorMessage, Lock, MalformedError } from '@quorate/base'
+import { errorCode, errorMessage, Lock, MalformedError, untilAborted } from '@quorate/base'
 import { createLinks, type FrameLinks } from '@quorate/wire'
 import type { Gossip, GossipInit, JoinFailure, JoinResult, Member, MemberListener } from './api.ts'
 import { decodeMessage, encodeMessage, MAX_MESSAGE_BYTES } from './codec.ts'
@@ -326,30 +326,19 @@ class Libp2pGossip implements Gossip {
   }
 
   /** Resolves as soon as the condition is true. Rejects if the signal aborts or the condition throws. */
-  #until(condition: () => boolean, signal: AbortSignal): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const finish = (): void => {
-        this.#waiting.delete(check)
-        signal.removeEventListener('abort', onAbort)
+  async #until(condition: () => boolean, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted()
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    const check = (): void => {
+      try {
+        if (condition()) resolve()
+      } catch (error) {
+        reject(error)
       }
-      const check = (): void => {
-        try {
-          if (!condition()) return
-          resolve()
-        } catch (error) {
-          reject(asError(error))
-        }
-        finish()
-      }
-      const onAbort = (): void => {
-        finish()
-        reject(asError(signal.reason))
-      }
-      this.#waiting.add(check)
-      signal.addEventListener('abort', onAbort, { once: true })
-      if (signal.aborted) onAbort()
-      else check()
-    })
+    }
+    this.#waiting.add(check)
+    check()
+    await untilAborted(promise, signal).finally(() => this.#waiting.delete(check))
   }
 
   // --- this node -----------------------------------------------------------------------------------------------------

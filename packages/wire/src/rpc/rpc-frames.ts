@@ -14,6 +14,8 @@
  * | FAILURE | server | refused or failed (1), then name, code and message, each after its length (2); ends the call |
  */
 
+import { ByteReader, ByteWriter, orUndefined } from '@quorate/base'
+
 export const RpcFrame = { request: 1, credit: 2, cancel: 3, response: 4, item: 5, end: 6, failure: 7 } as const
 
 /** The name, code and message of an error are each truncated to this length before they are sent. */
@@ -52,11 +54,7 @@ export function frameHead(type: number, id: number): Uint8Array {
 }
 
 export function creditFrame(id: number, bytes: number): Uint8Array {
-  const frame = Buffer.allocUnsafe(9)
-  frame[0] = RpcFrame.credit
-  frame.writeUInt32LE(id, 1)
-  frame.writeUInt32LE(bytes, 5)
-  return frame
+  return new ByteWriter(9).u8(RpcFrame.credit).u32(id).u32(bytes).finish()
 }
 
 /**
@@ -78,20 +76,13 @@ export function requestHead(id: number, credit: number, method: string): Uint8Ar
 }
 
 export function failureFrame(id: number, failure: RpcFailure): Uint8Array {
-  const texts = [failure.name, failure.code, failure.message].map((text) =>
-    encoder.encode(text).subarray(0, MAX_TEXT_BYTES)
-  )
-  const frame = Buffer.allocUnsafe(texts.reduce((bytes, text) => bytes + 2 + text.length, 6))
-  frame[0] = RpcFrame.failure
-  frame.writeUInt32LE(id, 1)
-  frame[5] = failure.refused ? 1 : 0
-  let at = 6
-  for (const text of texts) {
-    at = frame.writeUInt16LE(text.length, at)
-    frame.set(text, at)
-    at += text.length
+  const frame = new ByteWriter().u8(RpcFrame.failure).u32(id)
+  frame.u8(failure.refused ? 1 : 0)
+  for (const text of [failure.name, failure.code, failure.message]) {
+    const bytes = encoder.encode(text).subarray(0, MAX_TEXT_BYTES)
+    frame.u16(bytes.length).raw(bytes)
   }
-  return frame
+  return frame.finish()
 }
 
 /** Reads the type and the ID of a frame. Undefined if the frame is too short. */
@@ -124,17 +115,9 @@ export function readRequest(frame: Uint8Array): RpcRequest | undefined {
 }
 
 export function readFailure(frame: Uint8Array): RpcFailure | undefined {
-  if (frame.length < 6) return undefined
-  const texts: string[] = []
-  let at = 6
-  for (let i = 0; i < 3; i++) {
-    if (frame.length < at + 2) return undefined
-    const end = at + 2 + (frame[at]! | (frame[at + 1]! << 8))
-    if (frame.length < end) return undefined
-    texts.push(decoder.decode(frame.subarray(at + 2, end)))
-    at = end
-  }
-  return { refused: frame[5] === 1, name: texts[0]!, code: texts[1]!, message: texts[2]! }
+  const reader = new ByteReader(payloadOfFrame(frame))
+  const text = (): string => decoder.decode(reader.raw(reader.u16()))
+  return orUndefined(() => ({ refused: reader.u8() === 1, name: text(), code: text(), message: text() }))
 }
 
 const readU32 = (bytes: Uint8Array, at: number): number =>

@@ -75,11 +75,6 @@ export class RpcServer {
     })
   }
 
-  /** Whether no call is being answered. */
-  get idle(): boolean {
-    return this.#serving.size === 0
-  }
-
   /** Resolves when the queued responses have left, if they go to `peer`. */
   async flushedTo(peer: string, signal: AbortSignal): Promise<void> {
     if (peer === this.#init.peer) await this.#framed.flushed(signal)
