@@ -17,6 +17,7 @@ import {
   type ClusterStatusComponents,
   type ClusterStatusInit
 } from '../../pins/status/cluster-status.ts'
+import { guardWrites } from './guard-writes.ts'
 import { Holders, type HoldersComponents, type HoldersInit } from './holders.ts'
 import { listedPins, listedStatus } from './listed-pins.ts'
 import { type PeerOperationsComponents, type PeerOperationsInit, peerOperations } from './peers.ts'
@@ -107,17 +108,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     id: init.id,
     version: init.version,
     health,
-    trash: {
-      list: (selection, call) => components.trash.list(selection, call),
-      async *restore(selection, call) {
-        refuseIfReadOnly()
-        yield* components.trash.restore(selection, call)
-      },
-      async *purge(selection, call) {
-        refuseIfReadOnly()
-        yield* components.trash.purge(selection, call)
-      }
-    },
+    trash: guardWrites(components.trash, refuseIfReadOnly, { reads: ['list'], streamedWrites: ['restore', 'purge'] }),
     pins: pinOperations({
       pins: listedPins(pins),
       status: listedStatus(pins, status),

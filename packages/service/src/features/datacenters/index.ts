@@ -5,6 +5,7 @@
  */
 
 import type { MirrorsApi } from '@quorate/ports'
+import { guardWrites } from '../../api/operations/guard-writes.ts'
 import { relay } from '../../client-role/relay.ts'
 import type { Feature, FeatureParts } from '../feature.ts'
 import { mirrorMethods } from './calls.ts'
@@ -51,13 +52,5 @@ export const datacenters = {
 } satisfies Feature<Api, Peer, Server>
 
 const onEveryPeer = ({ refuseIfReadOnly }: Peer, mirrors: MirrorsApi): FeatureParts<Api> => ({
-  api: {
-    mirrors: {
-      identity: (call) => mirrors.identity(call),
-      async decide(from, decision, call) {
-        refuseIfReadOnly()
-        await mirrors.decide(from, decision, call)
-      }
-    }
-  }
+  api: { mirrors: guardWrites(mirrors, refuseIfReadOnly, { reads: ['identity'], writes: ['decide'] }) }
 })

@@ -6,6 +6,7 @@
 import type { Pin } from '@quorate/client/api'
 import type { ClusterPeer, PageOptions } from '@quorate/ports'
 import { memoryBySignal, reserveMemory } from '@quorate/rules'
+import { guardWrites } from '../../api/operations/guard-writes.ts'
 import { cidToBytes, idOfCid } from '../../state/pins/pin-codec.ts'
 import { approximateBytes } from '../../state/pins/recent-list.ts'
 
@@ -47,37 +48,24 @@ async function* budgeted<T extends { readonly pin: Pin }>(
 type OwnerParts = Pick<ClusterPeer, 'owners' | 'ownerClaims'>
 
 export function guardOwners({ owners, ownerClaims: claims }: OwnerParts, refuseIfReadOnly: () => void): OwnerParts {
-  async function guarded<T>(call: () => Promise<T>): Promise<T> {
-    refuseIfReadOnly()
-    return await call()
-  }
-  async function* guardedPages<T>(call: () => AsyncIterable<T>): AsyncGenerator<T> {
-    refuseIfReadOnly()
-    yield* call()
-  }
   return {
-    owners: {
-      list: (...call) => owners.list(...call),
-      get: (...call) => owners.get(...call),
-      create: (...call) => guarded(() => owners.create(...call)),
-      set: (...call) => guarded(() => owners.set(...call)),
-      remove: (...call) => guarded(() => owners.remove(...call)),
-      discard: (...call) => guarded(() => owners.discard(...call))
-    },
+    owners: guardWrites(owners, refuseIfReadOnly, {
+      reads: ['list', 'get'],
+      writes: ['create', 'set', 'remove', 'discard']
+    }),
     ownerClaims: {
-      get: (...call) => claims.get(...call),
+      ...guardWrites(claims, refuseIfReadOnly, {
+        reads: ['get', 'changes'],
+        writes: ['claim', 'release'],
+        streamedWrites: ['restore', 'purge']
+      }),
       pages: (owner, call) => budgeted((rest) => claims.pages(owner, { ...call, ...rest }), call),
       async *trashed(owner, selection, call) {
         const open = (rest: PageOptions = {}) => claims.trashed(owner, selection, rest)
         // Entries that are selected by CID are not sorted, so their list cannot be closed and resumed.
         if (selection.cids.length > 1) await reserveMemory('list', call?.signal)
         yield* selection.cids.length > 0 ? open(call) : budgeted(open, call)
-      },
-      changes: (...call) => claims.changes(...call),
-      claim: (...call) => guarded(() => claims.claim(...call)),
-      release: (...call) => guarded(() => claims.release(...call)),
-      restore: (...call) => guardedPages(() => claims.restore(...call)),
-      purge: (...call) => guardedPages(() => claims.purge(...call))
+      }
     }
   }
 }
