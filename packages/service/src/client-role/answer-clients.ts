@@ -40,7 +40,7 @@ export interface AnswerClientsComponents extends FollowComponents {
   readonly servers: Servers
   readonly pins: LocalPins
   readonly trash: Trash
-  readonly pinPages: PinsetState['pages']
+  readonly state: FollowComponents['state'] & Pick<PinsetState, 'pages'>
   /** The operations of this server, the same ones that its REST API calls. */
   readonly peer: Pick<ClusterPeer, 'health' | 'peers'>
   readonly admission: Admission
@@ -170,12 +170,12 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
   })
   handleStream(rpcMethods.pins.list, async function* ({ own, last }, { peer, signal }) {
     const id = Buffer.from(peer)
-    for await (const page of components.pinPages({ signal, after: last }))
+    for await (const page of components.state.pages({ signal, after: last }))
       for (const { record } of page) if (!own || readPinHead(record, id).isHeld) yield record
   })
   handle(rpcMethods.pins.refresh, async ({ consistency, tokenId }, { signal }) => {
     const stale = await pins.refresh(consistency, { signal })
-    const isRevoked = tokenId !== undefined && !stale && !components.tokens().has(tokenId)
+    const isRevoked = tokenId !== undefined && !stale && !components.state.tokens().has(tokenId)
     return withIndex({ stale, ...(isRevoked && { isRevoked }) })
   })
   handle(rpcMethods.pins.scan, async ({ query }, { signal }) => {
@@ -208,8 +208,8 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
 }
 
 /** Registers the handlers that let clients create, use and revoke access tokens. */
-function answerTokens({ rpc, consensus, tokens }: AnswerClientsComponents): void {
+function answerTokens({ rpc, consensus, state }: AnswerClientsComponents): void {
   const [create, revoke] = [consensus.createToken.bind(consensus), consensus.revokeToken.bind(consensus)]
-  const spend = spendOnServer.bind(undefined, { tokens, consensus })
+  const spend = spendOnServer.bind(undefined, { tokens: () => state.tokens(), consensus })
   answer(rpcMethods.tokens, { create, createLimited: create, revoke, spend }, rpc)
 }

@@ -79,8 +79,7 @@ export interface FollowComponents {
   readonly members: Members
   readonly pins: Pick<Pins, 'follow' | 'count'>
   readonly records: PeerRecords
-  readonly tokens: PinsetState['tokens']
-  readonly watchTokens: PinsetState['watchTokens']
+  readonly state: Pick<PinsetState, 'tokens' | 'watchTokens'>
   /** Creates the feeds of all features for a new stream. */
   readonly openFeeds: () => readonly Feed[]
   readonly monitor: PeerMonitor
@@ -117,7 +116,7 @@ export function createFollow(
 }
 
 async function* follow(
-  { raft, consensus, pins, records, tokens: readTokens, watchTokens, openFeeds }: FollowComponents,
+  { raft, consensus, pins, records, state, openFeeds }: FollowComponents,
   directory: () => RowMembers,
   {
     after,
@@ -137,7 +136,7 @@ async function* follow(
   }, after)
   const feeds = which === 'own' ? openFeeds() : []
   const wake = (): void => news.wake()
-  const unwatchers = [watchTokens(wake), ...feeds.map((feed) => feed.watch(wake))]
+  const unwatchers = [state.watchTokens(wake), ...feeds.map((feed) => feed.watch(wake))]
   let told: RowMembers | undefined
   let toldFoundingId: string | undefined
   const tokenSender = new TokenSender(takesTokenChanges)
@@ -150,7 +149,7 @@ async function* follow(
       const members = directory()
       const leader = consensus.leader()
       const isStoring = records.get(peer)?.storing !== undefined
-      const tokens = (): TokenTable => (isStoring ? TokenTable.empty : readTokens())
+      const tokens = (): TokenTable => (isStoring ? TokenTable.empty : state.tokens())
       const foundingId = foundingIn(records)?.id
       yield {
         // `lastIndex` can exceed `appliedIndex`, because the state publishes a change just before Raft counts it as

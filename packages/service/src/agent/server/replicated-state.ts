@@ -155,9 +155,6 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
           ...common,
           rpc: network.rpc,
           records: state.peerRecords,
-          pinPages: (options) => state.pages(options),
-          tokens: () => state.tokens(),
-          watchTokens: (listener) => state.watchTokens(listener),
           trust,
           admission: { isTrusted: network.isTrusted, trust, datacenter: config.cluster.datacenter }
         },

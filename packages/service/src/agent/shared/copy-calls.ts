@@ -5,12 +5,12 @@
 
 import { type AbortOptions, Deadline, errorCode } from '@quorate/base'
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
-import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
-import type { Members, Pins, TrashEntry } from '@quorate/ports'
+import type { PinRoot } from '@quorate/ipfs'
+import type { Pins, TrashEntry } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
-import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_ROOTS } from '../../cluster/rpc/schemas.ts'
+import type { PeerParts } from '../../features/feature.ts'
 import { contentAt, pinLetters, pinnedAt, retryHere, statusAt } from '../../pins/copies/ask.ts'
 import { type ConfirmedPinset, EARLY_COPY_MS } from '../../pins/placement/confirmed-pinset.ts'
 import type { HandOverComponents } from '../../pins/placement/hand-over.ts'
@@ -23,12 +23,8 @@ import { checkContent } from '../../pins/trash/check-content.ts'
  */
 const TRASH_SILENCE_MS = 120_000
 
-export interface CopyCallsComponents {
-  readonly id: PeerIdString
-  readonly rpc: PeerRpc
-  readonly members: Members
+export interface CopyCallsComponents extends Pick<PeerParts, 'id' | 'rpc' | 'members' | 'connector'> {
   readonly pins: Pick<Pins, 'refresh'>
-  readonly connector: IpfsConnector
   readonly confirmed: ConfirmedPinset
   readonly tracker: () => LocalPinTracker
   readonly storingOf: (peer: PeerIdString) => StoringCopies | undefined

@@ -5,11 +5,11 @@
 
 import { each, errorCode, errorMessage } from '@quorate/base'
 import { accessTokenCodec, BadRequestError, encodeJson, type PeerIdString } from '@quorate/client/api'
-import type { BackupState, Member, Members, SavedServices, StoredToken } from '@quorate/ports'
+import type { BackupState, Member, StoredToken } from '@quorate/ports'
 import { clusterClock, isLimited } from '@quorate/rules'
 import * as z from 'zod'
-import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { decodeTokenRecord, encodeTokenRecord, tokenLimits } from '../../state/access/access-token.ts'
+import type { PeerParts } from '../feature.ts'
 import { backupMethods } from './calls.ts'
 
 const VERSION = 1
@@ -40,11 +40,8 @@ const savedNodes = z.object({
   )
 })
 
-export interface ExtrasComponents {
+export interface ExtrasComponents extends Pick<PeerParts, 'services' | 'members' | 'rpc'> {
   readonly backupState: BackupState
-  readonly services: SavedServices
-  readonly members: Members
-  readonly rpc: PeerRpc
 }
 
 export class Extras {

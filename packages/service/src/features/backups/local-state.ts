@@ -9,12 +9,11 @@ import { ApiError, type CidString, checkPin, InvalidPinError, isDenialsLine, typ
 import type { BackupState, Pins, PinsetRecords, SavedClaim, StoredToken } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
 import { clusterClock } from '@quorate/rules'
-import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
-import { type AllocatePin, isExpired } from '../../pins/requests/local-pins.ts'
+import { inBatches } from '../../client-role/relay.ts'
+import { isExpired } from '../../pins/requests/local-pins.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import type { ShardClaims } from '../../pins/shards/shard-claims.ts'
 import { FEATURE_LEVELS } from '../../state/feature-levels.ts'
-import type { MayImport } from '../../state/import/imported-pins.ts'
 import type { OpResult } from '../../state/log/ops.ts'
 import { type ClaimedPin, claimOf, merge, OPERATORS, withoutOwners } from '../../state/pins/claims.ts'
 import { LINEAGE, SHARD_OF, TREE_RETENTION, withoutLineage } from '../../state/pins/marks.ts'
@@ -24,6 +23,7 @@ import { isMarked } from '../../state/pins/stored-claims.ts'
 import type { PinsetState, StateView } from '../../state/pinset-state.ts'
 import { isEmptyVersion } from '../../state/trees/stored-tree.ts'
 import { pinOfTree } from '../../state/trees/tree-writes.ts'
+import type { ServerParts } from '../feature.ts'
 import { restoreSeries, type SavedSeriesComponents, SeriesWriter, saveSeries } from '../names/index.ts'
 import {
   findClaimed,
@@ -38,17 +38,14 @@ import { restoreDenials, saveDenials } from '../takedown/index.ts'
 
 const PINS_PER_TURN = 256
 
-export interface LocalBackupStateComponents {
+export interface LocalBackupStateComponents extends Pick<ServerParts, 'consensus' | 'allocate' | 'mayImport'> {
   readonly raft: Pick<Raft<OpResult>, 'status'>
-  readonly consensus: RaftConsensus
   readonly state: Pick<
     PinsetState,
     'view' | 'get' | 'claims' | 'tokens' | 'series' | 'names' | 'owners' | 'denials' | 'trees'
   >
   readonly pins: Pick<Pins, 'refresh' | 'plan'>
   readonly shards: Pick<ShardClaims, 'isWhole' | 'prepare' | 'finish'>
-  readonly allocate: AllocatePin
-  readonly mayImport: MayImport
 }
 
 export class LocalBackupState implements BackupState {
@@ -103,12 +100,7 @@ export class LocalBackupState implements BackupState {
    * loop turn.
    */
   async #read(cids: readonly CidString[]): Promise<readonly (ClaimedPin | undefined)[]> {
-    const found: (ClaimedPin | undefined)[] = []
-    for (let from = 0; from < cids.length; from += PINS_PER_TURN)
-      found.push(
-        ...(await Promise.all(cids.slice(from, from + PINS_PER_TURN).map((cid) => this.#parts.state.claims(cid))))
-      )
-    return found
+    return await inBatches(cids, PINS_PER_TURN, (some) => Promise.all(some.map((cid) => this.#parts.state.claims(cid))))
   }
 
   async restorePins(pins: readonly Pin[], { signal }: Required<AbortOptions>): ReturnType<BackupState['restorePins']> {

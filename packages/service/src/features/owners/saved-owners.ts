@@ -18,6 +18,7 @@ import {
 } from '@quorate/client/api'
 import type { RestoreResult, SavedClaim } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
+import { inBatches } from '../../client-role/relay.ts'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { completePin } from '../../state/import/complete-pin.ts'
 import { splitBatch } from '../../state/log/ops.ts'
@@ -81,16 +82,9 @@ export async function findClaimed(
   { state }: SavedOwnersComponents,
   asked: readonly { readonly owner: string; readonly cid: CidString }[]
 ): Promise<readonly (Pin | undefined)[]> {
-  const found: (Pin | undefined)[] = []
-  for (let from = 0; from < asked.length; from += PINS_PER_TURN) {
-    const some = asked
-      .slice(from, from + PINS_PER_TURN)
-      .map(async ({ owner, cid }) =>
-        lastingPin(await state.owners.content(owner, cid))?.mode === 'recursive' ? await state.get(cid) : undefined
-      )
-    found.push(...(await Promise.all(some)))
-  }
-  return found
+  const find = async ({ owner, cid }: (typeof asked)[number]) =>
+    lastingPin(await state.owners.content(owner, cid))?.mode === 'recursive' ? await state.get(cid) : undefined
+  return await inBatches(asked, PINS_PER_TURN, (some) => Promise.all(some.map(find)))
 }
 
 /**

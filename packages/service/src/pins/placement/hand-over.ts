@@ -34,6 +34,8 @@ export const HELD: ReadonlySet<TrackerStatus | undefined> = new Set([
   'unpin_error'
 ])
 
+type AskAboutRoots<T> = (peer: PeerIdString, roots: readonly PinRoot[], options: AbortOptions) => Promise<readonly T[]>
+
 export interface HandOverComponents extends CopyCalls {
   readonly members: Members
   readonly pins: Pick<PinsetReader, 'list'>
@@ -41,17 +43,9 @@ export interface HandOverComponents extends CopyCalls {
   /** Lists the trash entries whose retention period has not ended, including shards and CIDs that were pinned again. */
   readonly keptRoots: (options: AbortOptions) => AsyncIterable<readonly PinRoot[]>
   /** Asks a peer whether it has all blocks of each root. */
-  readonly contentAt: (
-    peer: PeerIdString,
-    roots: readonly PinRoot[],
-    options: AbortOptions
-  ) => Promise<readonly ContentState[]>
+  readonly contentAt: AskAboutRoots<ContentState>
   /** Asks a peer whether its IPFS node has pinned each root. */
-  readonly pinnedAt: (
-    peer: PeerIdString,
-    roots: readonly PinRoot[],
-    options: AbortOptions
-  ) => Promise<readonly boolean[]>
+  readonly pinnedAt: AskAboutRoots<boolean>
   readonly logger: Logger
 }
 

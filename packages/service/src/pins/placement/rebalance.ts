@@ -13,6 +13,7 @@
 import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import type { CidString, DiskUse, PeerIdString, Pin, RebalanceProgress } from '@quorate/client/api'
 import type { Metric, PinsetReader } from '@quorate/ports'
+import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { MAX_PIN_SIZES } from '../../cluster/rpc/schemas.ts'
 import { isOuterLineage, LINEAGE, lineageOf } from '../../state/pins/marks.ts'
 
@@ -57,12 +58,7 @@ export interface RebalanceComponents {
    *
    * @returns whether the pin was moved
    */
-  readonly move: (
-    cid: CidString,
-    from: readonly PeerIdString[],
-    to: readonly PeerIdString[],
-    options: AbortOptions
-  ) => Promise<boolean>
+  readonly move: RaftConsensus['reallocate']
   /**
    * Returns the metrics that define the zones over which copies are spread, widest first (for example region, then
    * rack). They are the allocator's `partitionable` metrics.

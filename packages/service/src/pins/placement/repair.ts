@@ -9,10 +9,11 @@
  * The previous holder keeps its copy until the new copies are confirmed (`copies-confirmed.ts`).
  */
 
-import { type AbortOptions, errorMessage, type Logger, LoopWorker, untilBeat, Wakeup } from '@quorate/base'
+import { errorMessage, type Logger, LoopWorker, untilBeat, Wakeup } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import type { Members, PinsetChange, PinsetListener, PinsetReader } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
+import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { isEverywhere } from '../requests/pin-request.ts'
 
 /** How often the leader checks for lost peers. It also checks at once when a server is added or removed. */
@@ -56,12 +57,7 @@ export interface RepairComponents {
    *
    * @returns whether the pin was moved
    */
-  readonly reallocate: (
-    cid: CidString,
-    from: readonly PeerIdString[],
-    to: readonly PeerIdString[],
-    options: AbortOptions
-  ) => Promise<boolean>
+  readonly reallocate: RaftConsensus['reallocate']
   /**
    * Returns the reason why repair is paused, or undefined if it is not.
    *

@@ -65,7 +65,7 @@ import {
   type ReplicationDefaults,
   weakening
 } from './pin-request.ts'
-import { replacementsIn, whyKept, whyNotReplaced } from './why.ts'
+import { replacementsIn, type WhyComponents, whyKept, whyNotReplaced } from './why.ts'
 
 /** Chooses the holders of a pin that is not allocated to all peers. */
 export type AllocatePin = (request: AllocationRequest) => readonly PeerIdString[]
@@ -85,21 +85,8 @@ export interface LocalPinsComponents {
     | 'removal'
   > &
     Partial<Pick<RaftConsensus, 'slackMs'>>
-  readonly state: Pick<
-    PinsetState,
-    | 'get'
-    | 'list'
-    | 'count'
-    | 'scan'
-    | 'claims'
-    | 'withEntry'
-    | 'names'
-    | 'series'
-    | 'denials'
-    | 'listed'
-    | 'isHidden'
-    | 'supersededPages'
-  >
+  readonly state: WhyComponents['state'] &
+    Pick<PinsetState, 'get' | 'list' | 'count' | 'scan' | 'denials' | 'listed' | 'isHidden' | 'supersededPages'>
   readonly shards: Pick<ShardClaims, 'prepare' | 'finish' | 'free' | 'rootsOf'>
   readonly changes: Pick<ChangeFeed, 'follow'>
   readonly allocate: AllocatePin
