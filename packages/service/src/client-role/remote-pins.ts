@@ -77,7 +77,7 @@ export class RemotePins implements Pins {
 
   #read(cid: CidString, call: AbortOptions, lineage?: string) {
     const { link, seen } = this.#parts
-    return link.call('read a pin', methods.get, () => ({ cid, lineage, after: seen.index }), call)
+    return link.call('read a pin', methods.get, () => ({ cid, after: seen.index, ...(lineage && { lineage }) }), call)
   }
 
   /**
