@@ -66,7 +66,7 @@ describe('the overview of top', () => {
   })
 
   it('shows the disk, the copies and the lag of each peer', () => {
-    assert.match(shown([peer(1)], { pinned: 4 }), /peer1 {2}leader {2}healthy +█+░+ +5\.0 GB of 10 GB +4 +3/)
+    assert.match(shown([peer(1)], { pinned: 4 }), /peer1 {2}leader {3}healthy +█+░+ +5\.0 GB of 10 GB +4 +3/)
   })
 
   it('fits into 80 columns, and uses 160', () => {
