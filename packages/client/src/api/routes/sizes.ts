@@ -1,13 +1,16 @@
 /** The routes for the sizes of pins. IPFS Cluster's API has none of these routes. */
 
+import { BadRequestError } from '../errors.ts'
+import { parseCid } from '../identifiers.ts'
 import type { Codec } from '../json.ts'
 import type { Pin } from '../pin-codec.ts'
 import { pinCodec } from '../pin-codec.ts'
+import { listParameter, type QueryCodec } from '../query.ts'
 import * as s from '../shape.ts'
 import type { CidString, PeerIdString } from '../types.ts'
 import { objectOf, route, streamOf } from './declare.ts'
-import { type AllocationsQuery, pinTypeFilter } from './parameters.ts'
-import { queryCids, queryInteger, queryOf } from './query-of.ts'
+import { type AllocationsQuery, allocationsQuery } from './parameters.ts'
+import { queryInteger, queryOf } from './query-of.ts'
 
 export interface SizedPin {
   readonly pin: Pin
@@ -49,7 +52,21 @@ export interface SizesQuery extends Pick<AllocationsQuery, 'filter'> {
 export const sizeLimits = { cids: 100, largest: 1000 } as const
 const DEFAULT_LARGEST = 20
 
-const sizesQuery = queryOf<SizesQuery>({ cids: queryCids(sizeLimits.cids), filter: pinTypeFilter })
+const sizesQuery: QueryCodec<SizesQuery> = {
+  read: (query) => {
+    const cids = listParameter(query, 'cids', 'error decoding Cid', parseCid)
+    if (cids.length > sizeLimits.cids)
+      throw new BadRequestError(
+        `parameter cids invalid: it has ${cids.length} CIDs, and ${sizeLimits.cids} are allowed`
+      )
+    return { cids, filter: allocationsQuery.read(query).filter }
+  },
+  write: ({ cids, filter }) => {
+    const query = allocationsQuery.write({ filter, consistency: 'local' })
+    if (cids.length > 0) query.set('cids', cids.join(','))
+    return query
+  }
+}
 
 const largestQuery = queryOf({ limit: queryInteger('limit', DEFAULT_LARGEST, 1, sizeLimits.largest) })
 
@@ -70,6 +87,7 @@ export const sizeRoutes = {
     role: 'read',
     ownerRole: 'read',
     query: sizesQuery,
+    parameters: ['cids', 'filter'],
     answer: streamOf(sizedPinCodec),
     meaning: 'Lists the pins with [their sizes](#sizes).'
   }),
