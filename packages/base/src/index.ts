@@ -4,6 +4,7 @@
  * @packageDocumentation
  */
 
+export { batchesOf, slicesOf } from './batches.ts'
 export { everyBeat, nextBeat, untilBeat } from './beat.ts'
 export { BoundedMap } from './bounded-map.ts'
 export { ByteReader, ByteWriter, MalformedError, readWhole } from './byte-codec.ts'
@@ -27,13 +28,14 @@ export {
   type MachineAddress,
   machineAddresses
 } from './machine.ts'
+export { addToCount, getOrCreate } from './maps.ts'
 export { Backoff, backoffMs, pause, pauseOrThrow } from './pause.ts'
 export { readUpTo } from './read-up-to.ts'
 export { type RetryInit, retry } from './retry.ts'
 export { Semaphore } from './semaphore.ts'
 export { SendLimit, sendLimit } from './send-limit.ts'
 export { LoopWorker, Tasks } from './tasks.ts'
-export { asError, errorCode, errorMessage, orUndefined } from './thrown.ts'
+export { asError, errorCode, errorMessage, fallbackOn, orUndefined } from './thrown.ts'
 export { longTurns, noteConnection, Turns, threadTurns } from './turns.ts'
 export type { AbortOptions, Logger, Startable, TextLogger } from './types.ts'
 export { untilAborted, Wakeup } from './waits.ts'

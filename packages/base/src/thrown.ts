@@ -51,3 +51,16 @@ export function orUndefined<T>(read: () => T): T | undefined {
     return undefined
   }
 }
+
+/**
+ * Returns a handler for `catch` that replaces an expected error with `fallback`, and rethrows any other error.
+ *
+ * @param expected - the `code` or the class of the error
+ * @example readdir(folder).catch(fallbackOn('ENOENT', []))
+ */
+export function fallbackOn<T = undefined>(expected: string | (new (...args: never[]) => Error), fallback?: T) {
+  return (thrown: unknown): NoInfer<T> => {
+    if (typeof expected === 'string' ? errorCode(thrown) === expected : thrown instanceof expected) return fallback as T
+    throw thrown
+  }
+}

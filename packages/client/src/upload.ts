@@ -2,8 +2,7 @@
 
 import { readObjectAnswer, readStreamAnswer } from './answers.ts'
 import type { AddedOutput } from './api/add-codec.ts'
-import type { AddOptions } from './api/add-options.ts'
-import { addDefaultsOf, usesRawLeaves } from './api/add-options.ts'
+import { type AddOptions, addDefaultsOf, usesRawLeaves } from './api/add-options.ts'
 import type { AddAnswer, Route } from './api/route.ts'
 import { type AddSource, createBoundary, encodeMultipart } from './multipart.ts'
 import type { AbortOptions, Requester } from './requester.ts'

@@ -6,6 +6,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
+import { addToCount, getOrCreate } from '@quorate/base'
 import { type AccessRole, ApiError, accessRoles } from '@quorate/client/api'
 import type { HttpDatacenters } from '@quorate/ports'
 import { abortWithToken, refusalOr, senderOf, whileAdmitted } from './authenticate.ts'
@@ -90,16 +91,13 @@ function waits(url: string): boolean {
  * @throws {ApiError} `too-many-streams` if the limit has been reached
  */
 function countWaiting(datacenters: HttpDatacenters, name: string, response: ServerResponse): void {
-  const counts = waiting.get(datacenters) ?? new Map<string, number>()
-  waiting.set(datacenters, counts)
+  const counts = getOrCreate(waiting, datacenters, () => new Map<string, number>())
   const count = counts.get(name) ?? 0
   if (count >= MAX_WAITING)
     throw new ApiError('too-many-streams', `${count} requests wait for changes in datacenter '${name}' already`)
   counts.set(name, count + 1)
   response.once('close', () => {
-    const left = counts.get(name)! - 1
-    if (left === 0) counts.delete(name)
-    else counts.set(name, left)
+    addToCount(counts, name, -1)
   })
 }
 

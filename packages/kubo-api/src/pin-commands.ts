@@ -3,6 +3,7 @@
  * proxy. Each command checks all its arguments before it changes anything.
  */
 
+import { fallbackOn } from '@quorate/base'
 import { type CidString, defaultPinOptions, type Pin, PinNotFoundError, parseContentPath } from '@quorate/client/api'
 import { nameOfSender, withWarning } from '@quorate/http'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
@@ -131,10 +132,6 @@ export async function cidsAt(connector: IpfsConnector, call: ProxyCall): Promise
 }
 
 export async function pinOf(peer: ClusterPeer, cid: CidString, signal: AbortSignal): Promise<Pin | undefined> {
-  try {
-    return (await peer.pins.allocation(cid, 'default', { signal })).pin
-  } catch (error) {
-    if (error instanceof PinNotFoundError) return undefined
-    throw error
-  }
+  const found = await peer.pins.allocation(cid, 'default', { signal }).catch(fallbackOn(PinNotFoundError))
+  return found?.pin
 }

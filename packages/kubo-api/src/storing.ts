@@ -9,8 +9,7 @@ import type { Recoding } from '@quorate/ipfs/edit'
 import { memoryBySignal } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
-import type { ProxyCall } from './commands.ts'
-import { type CommandParts, FOR_PINNERS } from './commands.ts'
+import { type CommandParts, FOR_PINNERS, type ProxyCall } from './commands.ts'
 import { flag, integer, text } from './options.ts'
 
 const STORING_OPTIONS = { pin: flag(false), 'allow-big-block': flag(false) }

@@ -1,6 +1,6 @@
 /** Restores a backup into a cluster through the HTTP API of one of its peers. */
 
-import { orUndefined } from '@quorate/base'
+import { orUndefined, slicesOf } from '@quorate/base'
 import {
   ApiError,
   type BlockFrame,
@@ -28,8 +28,8 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
       error instanceof ApiError ? error.code === 'bad-request' : error instanceof TransportError,
     async has(lines, signal) {
       const answers: boolean[] = []
-      for (let from = 0; from < lines.length; from += backupLimits.cids) {
-        const pins = lines.slice(from, from + backupLimits.cids).map(pinOf)
+      for (const batch of slicesOf(lines, backupLimits.cids)) {
+        const pins = batch.map(pinOf)
         const readable = pins.filter((pin) => pin !== undefined)
         const [cids, owners] = [readable.map(({ cid }) => cid), readable.map(({ owner }) => owner)]
         const stored = (await calls.repeated(() => client.backup.stored(cids, { signal, owners }), signal)).values()

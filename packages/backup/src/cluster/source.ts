@@ -1,6 +1,6 @@
 /** Reads the pins and the content of a cluster for a backup, through the HTTP API of one of its peers. */
 
-import { freeBytes } from '@quorate/base'
+import { freeBytes, slicesOf } from '@quorate/base'
 import { backupLimits, isDenialsLine, linesOfDenials, type QuorateClient, TransportError } from '@quorate/client'
 import { inlineBytes } from '@quorate/ipfs/blocks'
 import type { CID } from 'multiformats/cid'
@@ -76,9 +76,9 @@ export function clusterSource(client: QuorateClient): BackupSource {
       return { ...pinset, [Symbol.asyncDispose]: close }
     },
     async *blocks(cids, signal) {
-      for (let from = 0; from < cids.length; from += backupLimits.cids) {
+      for (const batch of slicesOf(cids, backupLimits.cids)) {
         const wanted = new Map<string, CID>()
-        for (const cid of cids.slice(from, from + backupLimits.cids)) {
+        for (const cid of batch) {
           const bytes = inlineBytes(cid)
           if (bytes === undefined) wanted.set(keyOf(cid.bytes), cid)
           else yield { cid, bytes }

@@ -1,6 +1,6 @@
 /** Decides for each pin of a restore whether and how it is sent to the cluster. */
 
-import { errorMessage } from '@quorate/base'
+import { errorMessage, slicesOf } from '@quorate/base'
 import type { Manifest } from '../format/manifest.ts'
 import { Batcher } from './batch.ts'
 import { BatchSender, type BatchSenderComponents } from './batch-sender.ts'
@@ -85,8 +85,7 @@ export class PinRestore implements AsyncDisposable {
     }
     await this.#flush()
     const failed = new Set(this.sender.failed.map(({ cid }) => cid))
-    for (let from = 0; from < sharded.length; from += GROUP_PINS) {
-      const some = sharded.slice(from, from + GROUP_PINS)
+    for (const some of slicesOf(sharded, GROUP_PINS)) {
       // Ask the cluster whether each root is complete. If the cluster already had the root, that pin may reference
       // different shards than the backup does.
       const isWhole = await this.#parts.destination.has(

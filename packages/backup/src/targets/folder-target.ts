@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto'
 import type { Stats } from 'node:fs'
 import { lchown, mkdir, open, readdir, readFile, rename, rm, stat, unlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, fallbackOn, getOrCreate, slicesOf } from '@quorate/base'
 import { isDiskFull, syncFolder } from '@quorate/base/disk'
 import type { Target, TargetEntry } from '../ports.ts'
 import { isListed, splitFolder, splitPath } from './location.ts'
@@ -28,9 +28,7 @@ const STATS_AT_ONCE = 64
 
 const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException | undefined)?.code ?? ''
 
-function unlessMissing(error: unknown): undefined {
-  if (codeOf(error) !== 'ENOENT') throw error
-}
+const unlessMissing = fallbackOn('ENOENT')
 
 /** Some file systems have no owners, or do not let root change them. */
 function unlessForbidden(error: unknown): undefined {
@@ -121,8 +119,7 @@ export class FolderTarget implements Target {
     const full = join(this.name, ...names)
     const missing = (error: unknown): Promise<undefined> => this.#unlessMissing(error)
     const children = (await this.#attempt(doing, signal, () => readdir(full).catch(missing)))?.filter(isListed) ?? []
-    for (let start = 0; start < children.length; start += STATS_AT_ONCE) {
-      const group = children.slice(start, start + STATS_AT_ONCE)
+    for (const group of slicesOf(children, STATS_AT_ONCE)) {
       const all = await this.#attempt(doing, signal, () =>
         Promise.all(group.map((child) => stat(join(full, child)).catch(missing)))
       )
@@ -198,14 +195,12 @@ export class FolderTarget implements Target {
       await syncFolder(dirname(folder))
       if (names[0] === TEMPORARY) await removeAbandoned(folder)
     }
-    const made =
-      this.#folders.get(folder) ??
+    return getOrCreate(this.#folders, folder, () =>
       make().catch((error: unknown) => {
         this.#folders.delete(folder)
         throw error
       })
-    this.#folders.set(folder, made)
-    return made
+    )
   }
 }
 

@@ -8,6 +8,7 @@ import { randomBytes } from 'node:crypto'
 import type { Stats } from 'node:fs'
 import { realpath, rm, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { fallbackOn } from '../thrown.ts'
 import { type FileSystem, fileSystemOf, writeFileAtomically } from './file-system.ts'
 import { withRoom } from './folder-reserve.ts'
 import { thisSystem } from './operating-system.ts'
@@ -25,7 +26,7 @@ export async function replaceFile(
   content: string | Uint8Array,
   options: { readonly mode: number; readonly keepMode?: boolean; readonly keepOwner?: boolean }
 ): Promise<void> {
-  const present = await stat(path).catch(missingIsUndefined)
+  const present = await stat(path).catch(fallbackOn('ENOENT'))
   const file = present === undefined ? path : await realpath(path)
   const mode = present !== undefined && options.keepMode === true ? present.mode & 0o777 : options.mode
   const fileSystem = creatingWith(mode, present !== undefined, options.keepOwner === true ? present : undefined)
@@ -62,8 +63,3 @@ const creatingWith = (mode: number, ignoresUmask: boolean, owner: Stats | undefi
       }
     }
   })
-
-function missingIsUndefined(error: unknown): undefined {
-  if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined
-  throw error
-}

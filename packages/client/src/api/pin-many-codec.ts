@@ -5,8 +5,7 @@
  */
 
 import { type Codec, DecodeError, readObject } from './json.ts'
-import type { PinOptions } from './pin-codec.ts'
-import { checkPinDepth, pinOptionFields } from './pin-codec.ts'
+import { checkPinDepth, type PinOptions, pinOptionFields } from './pin-codec.ts'
 import { checkPinOptions } from './pin-limits.ts'
 import { parseOrigin } from './pin-options.ts'
 import * as s from './shape.ts'

@@ -4,6 +4,7 @@
  */
 
 import { isIP, isIPv4, isIPv6 } from 'node:net'
+import { getOrCreate } from '@quorate/base'
 import type { GroupMember, PeerIdString } from '@quorate/client/api'
 import { type Check, type CheckStatus, checkStatuses, type NodeServices, type Service } from '@quorate/config'
 import { isBuiltIn, isOnlyLocal, listed, withoutLocal } from './built-in.ts'
@@ -117,9 +118,7 @@ function addInstance(services: Map<string, ServiceInstance[]>, node: CatalogNode
   const key = service.name.toLowerCase()
   const checks = node.checks.filter(({ serviceId }) => serviceId === '' || serviceId === service.id)
   const instance = { node, service, checks, status: worstStatus(checks) }
-  const others = services.get(key)
-  if (others === undefined) services.set(key, [instance])
-  else others.push(instance)
+  getOrCreate(services, key, () => []).push(instance)
 }
 
 export const worstStatus = (checks: readonly Check[]): CheckStatus =>

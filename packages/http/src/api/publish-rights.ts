@@ -1,6 +1,6 @@
 /** Permission checks that the REST API and the IPFS proxy make before they publish an IPNS name. */
 
-import { type AbortOptions, errorCode } from '@quorate/base'
+import { type AbortOptions, fallbackOn } from '@quorate/base'
 import { ApiError, formatDuration, type RecordTimes } from '@quorate/client/api'
 import type { OwnNames } from '@quorate/ports'
 import { idIn, LONGEST_MS, withoutOwner } from '@quorate/rules'
@@ -29,9 +29,7 @@ export async function allowedName(
 ): Promise<string> {
   if (sender?.names === undefined || (mayUseName(sender, which) && idIn(withoutOwner(which)) === undefined))
     return which
-  const found = await names.get(which, call).catch((error: unknown) => {
-    if (errorCode(error) !== 'name-not-found') throw error
-  })
+  const found = await names.get(which, call).catch(fallbackOn('name-not-found'))
   if (found !== undefined && mayUseName(sender, found.label)) return found.label
   throw new ApiError('forbidden', `${sender.name} may only publish and roll back ${sender.names.join(', ')}`)
 }

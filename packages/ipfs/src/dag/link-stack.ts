@@ -5,7 +5,7 @@
 
 import type { CID } from 'multiformats/cid'
 import type { Allowance } from './allowance.ts'
-import { packCid, unpackCid } from './cids.ts'
+import { unpackCid } from './cids.ts'
 import { NodeSet } from './multihash-set.ts'
 
 /**
@@ -25,12 +25,7 @@ export class LinkStack {
     this.#allowance = allowance
   }
 
-  /** Pushes links so that the first link in the list is popped first. */
-  pushAll(cids: readonly CID[]): void {
-    this.pushPacked(cids.map(packCid))
-  }
-
-  /** Like `pushAll`, for links that are already encoded by `packCid`. */
+  /** Pushes links that are encoded by `packCid`, so that the first link in the list is popped first. */
   pushPacked(links: readonly string[]): void {
     for (const link of links.toReversed()) this.#links.push(link)
     this.#allowance.hold(links.reduce((sum, link) => sum + LINK_BYTES + link.length, 0))

@@ -11,8 +11,7 @@
 
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Logger, WorkerStatus } from '@quorate/base'
-import { errorMessage, SendLimit } from '@quorate/base'
+import { errorMessage, type Logger, SendLimit, type WorkerStatus } from '@quorate/base'
 import { ballastFolderFor, FEW_MAPPED_TABLES, isDamage, keepReserve } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import { DenyList } from '../deny/deny-list.ts'

@@ -5,8 +5,7 @@
  * answers again.
  */
 
-import type { Logger } from '@quorate/base'
-import { Backoff } from '@quorate/base'
+import { Backoff, type Logger } from '@quorate/base'
 import { IpfsDeniedError, IpfsUnavailableError } from '../errors.ts'
 
 const FIRST_PAUSE_MS = 250

@@ -14,7 +14,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { decode, encode } from '@ipld/dag-cbor'
-import { orUndefined } from '@quorate/base'
+import { batchesOf, orUndefined } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type { IpfsBlock } from '../connector.ts'
@@ -27,19 +27,8 @@ const BATCH_BYTES = 8 * 1024 * 1024
 const BATCH_BLOCKS = 4096
 
 /** Groups blocks into batches, keeping their order. No batch is empty. */
-export async function* inBatches(blocks: AsyncIterable<IpfsBlock>): AsyncGenerator<readonly IpfsBlock[]> {
-  let batch: IpfsBlock[] = []
-  let bytes = 0
-  for await (const block of blocks) {
-    batch.push(block)
-    bytes += block.bytes.byteLength
-    if (bytes < BATCH_BYTES && batch.length < BATCH_BLOCKS) continue
-    yield batch
-    batch = []
-    bytes = 0
-  }
-  if (batch.length > 0) yield batch
-}
+export const inBatches = (blocks: AsyncIterable<IpfsBlock>): AsyncGenerator<readonly IpfsBlock[]> =>
+  batchesOf(blocks, { count: BATCH_BLOCKS, bytes: BATCH_BYTES }, (block) => block.bytes.byteLength)
 
 /** The marker at the start of each batch's root, by which `uploadTime` recognizes such a root. */
 const MARK = 'quorate upload'

@@ -4,8 +4,7 @@
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
-import type { AbortOptions, Logger } from '@quorate/base'
-import { BoundedMap, CallGroups, errorMessage } from '@quorate/base'
+import { type AbortOptions, BoundedMap, CallGroups, errorMessage, fallbackOn, type Logger } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type {
@@ -327,9 +326,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
 
   /** Reads a block from Kubo's own store. Returns undefined if Kubo lacks the block or refuses to read it. */
   #readStored(block: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    return this.getBlock(block.toString(), { isLocal: true, signal }).catch((error: unknown): undefined => {
-      if (!(error instanceof IpfsRequestError)) throw error
-    })
+    return this.getBlock(block.toString(), { isLocal: true, signal }).catch(fallbackOn(IpfsRequestError))
   }
 
   openSearch(block: SearchTarget, folder: string): BlockSearch {

@@ -4,8 +4,7 @@
  * create a pin and to remove it. Used by `kubo-connector.ts`.
  */
 
-import type { Logger } from '@quorate/base'
-import { CallGroups, errorMessage, Lock } from '@quorate/base'
+import { CallGroups, errorMessage, Lock, type Logger } from '@quorate/base'
 import type { IpfsBlock } from '../connector.ts'
 import { parseCid, rawCidOf } from '../dag/cids.ts'
 import { mayHaveLinks } from '../dag/links.ts'

@@ -5,7 +5,7 @@
 
 import { open, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { errorCode, pause } from '@quorate/base'
+import { errorCode, fallbackOn, pause } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import { type Denial, groupDenials, type Pin } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
@@ -65,7 +65,7 @@ async function exportRunning(
   write: WritePins,
   withoutOwners: boolean
 ): Promise<number> {
-  const { ApiError, createClient, denialsOfLine, isDenialsLine } = await import('@quorate/client')
+  const { createClient, denialsOfLine, isDenialsLine } = await import('@quorate/client')
   const { findRunningPeer } = await import('../node/data-folder/running-peer.ts')
   const [user] = Object.entries(config.api.restapi?.basicAuthCredentials ?? {})
   const credentials = {
@@ -78,9 +78,7 @@ async function exportRunning(
   io.err(`The peer is running: asking it at ${options.multiaddr}\n`)
   // A daemon of an older release lacks some of these routes.
   const ifKnown = <T>(rows: Promise<readonly T[]>): Promise<readonly T[]> =>
-    rows.catch((error: unknown) =>
-      error instanceof ApiError && error.code === 'route-not-found' ? [] : Promise.reject(error)
-    )
+    rows.catch(fallbackOn('route-not-found', []))
   noteNames((await ifKnown(client.names.list())).length, io)
   const owners = await ifKnown(Array.fromAsync(client.backup.owners(), (row) => (row as { owner: string }).owner))
   const series = await ifKnown(Array.fromAsync(client.backup.series()))
@@ -108,7 +106,7 @@ export async function withSnapshot(client: Pick<QuorateClient, 'allocation'>, tr
   if (lineageOf(tree) === undefined) return tree
   const { pin } = await client
     .allocation(tree.cid, { consistency: 'linearizable' })
-    .catch((error: unknown) => (errorCode(error) === 'pin-not-found' ? { pin: tree } : Promise.reject(error)))
+    .catch(fallbackOn('pin-not-found', { pin: tree }))
   // The tree may have left this root meanwhile, and the snapshot alone may keep less.
   const keepsAll = pin.mode === 'recursive' && pin.expireAtMs === undefined
   return keepsAll ? { ...pin, metadata: { ...pin.metadata, ...tree.metadata } } : tree
@@ -251,7 +249,7 @@ async function writeChunks(path: string, chunks: AsyncIterable<string>): Promise
     await writeFileAtomically(nodeFileSystem, folder, name, bytes(), `${name}.partial`)
   } catch (error) {
     await rm(join(folder, `${name}.partial`), { force: true }).catch(() => undefined)
-    if ((error as NodeJS.ErrnoException).code !== 'EACCES') throw error
+    if (errorCode(error) !== 'EACCES') throw error
     const advice = `Under sudo, let your own shell write the file: quorate-service state export > ${name}`
     throw new Error(`Cannot write ${path}: this user has no permission. ${advice}`, { cause: error })
   }

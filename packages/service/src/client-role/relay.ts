@@ -1,6 +1,6 @@
 /** Derives both ends of the operations that `cluster/rpc/relayed.ts` declares. */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, batchesOf, slicesOf } from '@quorate/base'
 import type { PageOptions, WarnOptions } from '@quorate/ports'
 import * as z from 'zod'
 import type { Payload } from '../cluster/rpc/method.ts'
@@ -15,7 +15,7 @@ type Fields = Record<string, unknown>
 
 const OF_RELAY = new Set(['after', 'stamp', 'last', 'index', 'warnings'])
 /** A page ends at this number of rows or of bytes. */
-const PAGE = { rows: 256, bytes: 64 * 1024 } as const
+const PAGE = { count: 256, bytes: 64 * 1024 } as const
 
 const keysOf = (shape: z.ZodRawShape): string[] => Object.keys(shape).filter((key) => !OF_RELAY.has(key))
 const pick = (from: unknown, keys: readonly string[]): Fields =>
@@ -76,22 +76,13 @@ function caller(method: Relayed, calls: ServerCalls, common: CallPolicy): (...gi
   }
 }
 
-export async function* inPages<T>(rows: AsyncIterable<T> | T[], bytesOf: (row: T) => number): AsyncGenerator<T[]> {
-  const page: T[] = []
-  let bytes = 0
-  for await (const row of rows) {
-    bytes += bytesOf(row)
-    if (page.push(row) < PAGE.rows && bytes < PAGE.bytes) continue
-    yield page.splice(0)
-    bytes = 0
-  }
-  if (page.length > 0) yield page
-}
+export const inPages = <T>(rows: AsyncIterable<T> | T[], bytesOf: (row: T) => number): AsyncGenerator<T[]> =>
+  batchesOf(rows, PAGE, bytesOf)
 
 /** Splits a long request. The batches go one after another, because a later item may depend on an earlier one. */
 export async function inBatches<T, R>(all: readonly T[], size: number, send: (some: T[]) => Promise<readonly R[]>) {
   const results: R[] = []
-  for (let from = 0; from < all.length; from += size) results.push(...(await send(all.slice(from, from + size))))
+  for (const batch of slicesOf(all, size)) results.push(...(await send(batch)))
   return results
 }
 

@@ -1,6 +1,6 @@
 /** Implements the API operations that upload content (`add`) and read it (`cat`). */
 
-import { type AbortOptions, limitGarbageInSteps, retry, threadTurns } from '@quorate/base'
+import { type AbortOptions, limitGarbageInSteps, retry, slicesOf, threadTurns } from '@quorate/base'
 import {
   type AddedOutput,
   type AddOptions,
@@ -344,8 +344,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     await this.#pinAll(others, options, { ...call, warn })
     const named = await withDefaultName(pins, root, options, call)
     let shortfall = await copies.wait(await pins.pin(root, named, { ...call, warn }), call)
-    for (let at = 0; at < others.length; at += CONCURRENT_WAITS) {
-      const some = others.slice(at, at + CONCURRENT_WAITS).map(async (cid) => {
+    for (const batch of slicesOf(others, CONCURRENT_WAITS)) {
+      const some = batch.map(async (cid) => {
         const pin = await pins.get(cid)
         return pin && (await copies.wait(pin, call))
       })

@@ -4,6 +4,7 @@
  * others see.
  */
 
+import { getOrCreate } from '@quorate/base'
 import type { Member } from '../../../gossip/src/api.ts'
 import { encodeMessage } from '../../../gossip/src/codec.ts'
 import { conflictOf } from '../../../gossip/src/conflicts.ts'
@@ -315,9 +316,7 @@ export class GossipGroup {
       backlog: []
     }
     this.#nodes.push(node)
-    const processes = this.#byPeerId.get(peerId)
-    if (processes === undefined) this.#byPeerId.set(peerId, [node])
-    else processes.push(node)
+    getOrCreate(this.#byPeerId, peerId, () => []).push(node)
     this.#start(node)
     return node
   }

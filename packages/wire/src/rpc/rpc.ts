@@ -8,7 +8,7 @@
 
 import type { Connection, Stream } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { asError, errorMessage } from '@quorate/base'
+import { addToCount, asError, errorMessage } from '@quorate/base'
 import { RpcTimeoutError, RpcUnreachableError } from '../errors.ts'
 import { type Libp2pHost, peerAddress, peerOfAddress } from '../host.ts'
 import type { Frame } from '../streams/framed-stream.ts'
@@ -321,9 +321,7 @@ class Endpoint implements RpcEndpoint {
         return true
       },
       end: () => {
-        const count = this.#serving.get(peer)! - 1
-        if (count === 0) this.#serving.delete(peer)
-        else this.#serving.set(peer, count)
+        addToCount(this.#serving, peer, -1)
       },
       onClose: () => this.#servers.delete(server)
     })

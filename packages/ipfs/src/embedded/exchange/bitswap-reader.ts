@@ -4,7 +4,7 @@
  */
 
 import type { Stream } from '@libp2p/interface'
-import { asError } from '@quorate/base'
+import { addToCount, asError } from '@quorate/base'
 
 /** Maximum size of a message. Other nodes send messages of up to 4 MiB. */
 const MAX_MESSAGE_BYTES = 4 * 1024 * 1024 + 64 * 1024
@@ -145,9 +145,7 @@ export class BitswapReader {
   }
 
   #count(peer: string, bytes: number): void {
-    const sum = (this.#bytes.get(peer) ?? 0) + bytes
-    if (sum === 0) this.#bytes.delete(peer)
-    else this.#bytes.set(peer, sum)
+    addToCount(this.#bytes, peer, bytes)
     this.#allBytes += bytes
   }
 }

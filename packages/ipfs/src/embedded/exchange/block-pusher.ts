@@ -9,8 +9,7 @@
  * Over a slow uplink, only one node gets the blocks, and the others fetch them from it (`push-lead.ts`).
  */
 
-import type { Logger } from '@quorate/base'
-import { freeBytes, Semaphore, Wakeup } from '@quorate/base'
+import { freeBytes, type Logger, Semaphore, Wakeup } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import { packCid, unpackCid } from '../../dag/cids.ts'

@@ -9,7 +9,7 @@
  * @see docs/decisions/0044-servers-pass-on.md
  */
 
-import { Semaphore } from '@quorate/base'
+import { getOrCreate, Semaphore } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../../errors.ts'
@@ -54,11 +54,8 @@ export function relayBlocks(
 ): void {
   const transfers = new Semaphore(TRANSFERS)
   const calls = new Map<string, { readonly has: Semaphore; readonly get: Semaphore }>()
-  const callsOf = (node: string) => {
-    const known = calls.get(node) ?? { has: new Semaphore(CALLS_OF_NODE), get: new Semaphore(CALLS_OF_NODE) }
-    calls.set(node, known)
-    return known
-  }
+  const callsOf = (node: string) =>
+    getOrCreate(calls, node, () => ({ has: new Semaphore(CALLS_OF_NODE), get: new Semaphore(CALLS_OF_NODE) }))
 
   rpc.handle('find', async (request) => {
     const { nodes, cids } = decodeRelayed(request)

@@ -8,7 +8,7 @@
  * including an upload.
  */
 
-import { backoffMs, pause } from '@quorate/base'
+import { backoffMs, getOrCreate, pause } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { markOnlyUse } from '../../dag/block-buffers.ts'
 import { blockKey, matchesCid } from '../../dag/cids.ts'
@@ -223,11 +223,9 @@ export class Exchange {
    * request. The pause cannot be aborted, because aborting a timer costs more than processing a small block.
    */
   #sharedPause(pauseMs: number): Promise<unknown> {
-    const shared =
-      this.#pauses.get(pauseMs) ??
+    return getOrCreate(this.#pauses, pauseMs, () =>
       pause(pauseMs - (performance.now() % pauseMs), undefined, { ref: false }).then(() => this.#pauses.delete(pauseMs))
-    this.#pauses.set(pauseMs, shared)
-    return shared
+    )
   }
 
   async #ask(want: Want): Promise<void> {

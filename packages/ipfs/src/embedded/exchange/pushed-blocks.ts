@@ -6,6 +6,7 @@
  * too long. The sender ends the upload after enough peers have pinned the root.
  */
 
+import { getOrCreate } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import { returnPiece } from '../../dag/block-buffers.ts'
@@ -97,8 +98,7 @@ export class PushedBlocks {
   }
 
   #upload(peer: string, id: number): Upload {
-    const uploads = this.#uploads.get(peer) ?? new Map<number, Upload>()
-    this.#uploads.set(peer, uploads)
+    const uploads = getOrCreate(this.#uploads, peer, () => new Map<number, Upload>())
     let upload = uploads.get(id)
     if (upload === undefined) {
       if (uploads.size >= MAX_UPLOADS) {

@@ -8,7 +8,7 @@
 import { randomInt } from 'node:crypto'
 import type { Libp2p } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { orUndefined } from '@quorate/base'
+import { orUndefined, slicesOf } from '@quorate/base'
 import { withoutPeerId } from '@quorate/wire/hosts'
 import { type Neighbourhood, REPLICATION, type Server } from './dht-lookup.ts'
 import { addProvider, type DhtAnswer, encodePeer, findNode, getProviders } from './dht-messages.ts'
@@ -70,8 +70,7 @@ export class DhtClient {
    */
   async addProvider(server: Server, multihashes: readonly Uint8Array[], signal: AbortSignal): Promise<void> {
     const provider = encodePeer({ id: this.#id, addresses: this.#init.addresses().map(({ bytes }) => bytes) })
-    for (let at = 0; at < multihashes.length; at += GROUP_RECORDS) {
-      const group = multihashes.slice(at, at + GROUP_RECORDS)
+    for (const group of slicesOf(multihashes, GROUP_RECORDS)) {
       // go-libp2p does not acknowledge records. A server handles messages in order, however, so a query for one of the
       // records that is sent after the group serves as an acknowledgement.
       const question = getProviders(group[randomInt(group.length)] as Uint8Array)

@@ -8,7 +8,7 @@
  * around the key the lookup has covered.
  */
 
-import { Wakeup } from '@quorate/base'
+import { getOrCreate, Wakeup } from '@quorate/base'
 import type { DhtAnswer, NamedPeer } from './dht-messages.ts'
 import { closestTo, commonPrefixBits, keyOfMultihash } from './key-space.ts'
 
@@ -103,9 +103,7 @@ export async function lookUp(init: LookupInit): Promise<Neighbourhood> {
   const candidates = new Map<string, Candidate>()
   const note = (server: Server): Candidate => {
     const state = init.isDead(server) ? 'dead' : 'new'
-    const known = candidates.get(server.name) ?? { key: server.key, server, state, isNamed: false }
-    candidates.set(server.name, known)
-    return known
+    return getOrCreate(candidates, server.name, () => ({ key: server.key, server, state, isNamed: false }))
   }
   const closest = (keep: (candidate: Candidate) => boolean): Candidate[] =>
     closestTo(key, [...candidates.values()].filter(keep), REPLICATION)

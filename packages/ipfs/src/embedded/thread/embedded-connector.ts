@@ -4,8 +4,7 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import type { AbortOptions, Logger, WorkerStatus } from '@quorate/base'
-import { BoundedMap, errorMessage } from '@quorate/base'
+import { type AbortOptions, BoundedMap, errorMessage, type Logger, type WorkerStatus } from '@quorate/base'
 import type { EmbeddedFeatures, IpfsBlock, IpfsConnector, PutBlocksOptions } from '../../connector.ts'
 import { adoptBlock } from '../../dag/block-buffers.ts'
 import { multihashKey, packCid } from '../../dag/cids.ts'

@@ -10,7 +10,7 @@
 
 import { close, open, read } from 'node:fs'
 import { promisify } from 'node:util'
-import { Lock } from '@quorate/base'
+import { getOrCreate, Lock } from '@quorate/base'
 import { markShared, takeBlockBuffer } from '../../dag/block-buffers.ts'
 import { ByteCache } from '../../dag/byte-cache.ts'
 import { inBatches } from '../batches.ts'
@@ -262,7 +262,6 @@ function runsOf(places: readonly Place[]): Place[][] {
 
 function release(pack: OpenPack): void {
   if (--pack.users > 0) return
-  const lock = closing.get(pack.folder) ?? new Lock()
-  closing.set(pack.folder, lock)
+  const lock = getOrCreate(closing, pack.folder, () => new Lock())
   lock.run(async () => closeFile(await pack.file)).catch(() => undefined)
 }

@@ -6,6 +6,7 @@
 import { isIP, type LookupFunction } from 'node:net'
 import type { Transport } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { addToCount } from '@quorate/base'
 import { withoutPeerId } from '@quorate/wire/hosts'
 import { type AddressGuard, AddressRefusedError, type Trust } from './address-guard.ts'
 
@@ -31,9 +32,7 @@ export class DialGuard {
   trustOrigins(origins: readonly Multiaddr[]): Disposable {
     const count = (change: number): void => {
       for (const key of origins.map(withoutPeerId)) {
-        const pins = (this.#origins.get(key) ?? 0) + change
-        if (pins === 0) this.#origins.delete(key)
-        else this.#origins.set(key, pins)
+        addToCount(this.#origins, key, change)
       }
     }
     count(1)

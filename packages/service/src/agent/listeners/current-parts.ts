@@ -4,8 +4,7 @@
  * running at that time.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { forwardTo } from '@quorate/base'
+import { type AbortOptions, forwardTo } from '@quorate/base'
 import type { PeerIdString, PeerInfo, RaftPeer } from '@quorate/client/api'
 import type { ClusterPeer, CurrentDenyList, HttpAgent, PeersApi } from '@quorate/ports'
 import { unknownPeer } from '../../cluster/consensus/leadership.ts'

@@ -9,6 +9,7 @@ import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
+import { fallbackOn } from '@quorate/base'
 
 export interface DashboardFile {
   readonly type: string
@@ -47,10 +48,7 @@ async function load(): Promise<ReadonlyMap<string, DashboardFile>> {
 /** Reads the prebuilt files. @returns undefined in a source checkout, which has none */
 async function readShipped(): Promise<ReadonlyMap<string, Uint8Array> | undefined> {
   const folder = fileURLToPath(new URL('./ui', import.meta.url))
-  const names = await readdir(folder).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return undefined
-    throw error
-  })
+  const names = await readdir(folder).catch(fallbackOn('ENOENT'))
   if (names === undefined) return undefined
   return new Map(await Promise.all(names.map(async (name) => [name, await readFile(join(folder, name))] as const)))
 }

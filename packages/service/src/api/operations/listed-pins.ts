@@ -4,8 +4,7 @@
  * gateway treat hidden pins like any other pin.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { forwardTo } from '@quorate/base'
+import { type AbortOptions, forwardTo } from '@quorate/base'
 import type { CidString, PinInfoShort } from '@quorate/client/api'
 import type { ListOptions, Pins } from '@quorate/ports'
 import { globalOf, synthesize } from '../../pins/status/global-status.ts'

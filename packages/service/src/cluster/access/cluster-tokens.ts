@@ -4,8 +4,7 @@
  * `http/src/authenticate.ts` checks tokens, and the routes under `/tokens` manage them.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { Deadline } from '@quorate/base'
+import { type AbortOptions, Deadline } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { AccessTokens, StoredToken } from '@quorate/ports'
 import { clusterClock, idOfToken, isTokenOf } from '@quorate/rules'

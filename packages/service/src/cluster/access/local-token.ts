@@ -11,7 +11,7 @@
 import { generateKeyPairSync, privateDecrypt, publicEncrypt, randomBytes } from 'node:crypto'
 import { chmod, lstat, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { errorCode, errorMessage, type Logger, pause, untilBeat } from '@quorate/base'
+import { errorMessage, fallbackOn, type Logger, pause, untilBeat } from '@quorate/base'
 import * as z from 'zod'
 
 const LOOK_INTERVAL_MS = 1000
@@ -41,7 +41,7 @@ export async function askForToken(folder: string, name: string): Promise<string>
     await put(`${base}.request`, { name, publicKey: keys.publicKey.export({ type: 'spki', format: 'pem' }) })
     const signal = AbortSignal.timeout(WAIT_MS)
     while (await pause(ANSWER_INTERVAL_MS, signal)) {
-      const text = await readFile(`${base}.answer`, 'utf8').catch(ifMissing)
+      const text = await readFile(`${base}.answer`, 'utf8').catch(fallbackOn('ENOENT'))
       if (text === undefined) continue
       const answer = JSON.parse(text) as Answer
       if ('error' in answer) throw new Error(answer.error)
@@ -77,7 +77,7 @@ export function serveLocalTokens(folder: string, create: CreateToken, logger: Pi
 }
 
 async function answer(file: string, create: CreateToken, stopping: AbortSignal): Promise<void> {
-  const found = await lstat(file).catch(ifMissing)
+  const found = await lstat(file).catch(fallbackOn('ENOENT'))
   if (found?.isFile() !== true) return
   if (Date.now() - found.mtimeMs > STALE_MS) return await rm(file, { force: true })
   if (!file.endsWith('.request')) return
@@ -104,8 +104,4 @@ async function put(file: string, value: object): Promise<void> {
   await writeFile(`${file}.tmp`, JSON.stringify(value), { flag: 'wx' })
   await chmod(`${file}.tmp`, 0o644)
   await rename(`${file}.tmp`, file)
-}
-
-function ifMissing(error: unknown): undefined {
-  if (errorCode(error) !== 'ENOENT') throw error
 }

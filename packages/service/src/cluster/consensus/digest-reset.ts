@@ -7,8 +7,7 @@
  * leader without a digest proposes a command at which all peers start a new digest (decision 0020).
  */
 
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger } from '@quorate/base'
 import type { Raft } from '@quorate/raft'
 import { DIGEST_RESET, encodeOperation, type OpResult } from '../../state/log/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'

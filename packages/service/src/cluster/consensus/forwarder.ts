@@ -9,8 +9,8 @@
  * (`proposals.ts` of `@quorate/raft`).
  */
 
-import type { PeerIdString } from '@quorate/client/api'
-import { ApiError } from '@quorate/client/api'
+import { getOrCreate } from '@quorate/base'
+import { ApiError, type PeerIdString } from '@quorate/client/api'
 import { RpcRemoteError } from '@quorate/wire'
 import { MAX_PROPOSED_OPS, type ProposeOutcome } from '../rpc/schemas.ts'
 
@@ -72,8 +72,7 @@ export class Forwarder {
       write.onAbandoned?.()
     }
     signal.addEventListener('abort', onAbort, { once: true })
-    const lane = this.#lanes.get(leader) ?? { queued: [], sent: 0 }
-    this.#lanes.set(leader, lane)
+    const lane = getOrCreate(this.#lanes, leader, () => ({ queued: [], sent: 0 }))
     lane.queued.push(write)
     this.#send(leader, lane)
     try {

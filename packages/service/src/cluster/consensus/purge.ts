@@ -1,6 +1,6 @@
 /** Commits the commands that purge entries from the trash of the operators or of an owner. */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, slicesOf } from '@quorate/base'
 import type { TrashEntry } from '@quorate/ports'
 import { batchLimits } from '../../state/log/ops.ts'
 import { ownerClaimant } from '../../state/pins/claims.ts'
@@ -19,10 +19,8 @@ export async function purgeEntries(
   owner?: string
 ): Promise<void> {
   const scope = owner === undefined ? undefined : { claimant: ownerClaimant(owner, 'trash') }
-  for (let at = 0; at < purged.length; at += batchLimits.changes) {
-    const entries = purged
-      .slice(at, at + batchLimits.changes)
-      .map(({ pin, removedAtMs }) => ({ cidBytes: cidToBytes(pin.cid), removedAtMs }))
+  for (const batch of slicesOf(purged, batchLimits.changes)) {
+    const entries = batch.map(({ pin, removedAtMs }) => ({ cidBytes: cidToBytes(pin.cid), removedAtMs }))
     const { result } = await consensus.commit({ kind: 'purge', entries, scope }, options)
     if (!result.ok && result.code !== 'RESULT_GONE') throw new Error(`Cannot purge removed pins: ${result.message}`)
   }

@@ -7,6 +7,7 @@
 
 import type { Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
+import { addToCount } from '@quorate/base'
 import {
   type RpcEndpoint,
   type RpcRefusedCode,
@@ -135,9 +136,7 @@ export class PassOn {
   }
 
   #count(to: string, change: number): void {
-    const calls = (this.#calls.get(to) ?? 0) + change
-    if (calls === 0) this.#calls.delete(to)
-    else this.#calls.set(to, calls)
+    addToCount(this.#calls, to, change)
     this.#allCalls += change
   }
 }

@@ -9,7 +9,7 @@
  * `read-policies.ts` has the limits for each purpose of a read, such as a download or a backup.
  */
 
-import { Deadline, errorMessage, type Logger, Semaphore } from '@quorate/base'
+import { Deadline, errorMessage, type Logger, Semaphore, slicesOf } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
 import { builtInBytes, MAX_BLOCK_BYTES, matchesCid } from '@quorate/ipfs/dag'
 import type { BlockAnswer, BlockReader, Member, Members, ReadPurpose } from '@quorate/ports'
@@ -138,8 +138,8 @@ export class ClusterBlocks implements BlockReader {
     using deadline = new Deadline(stallTimeoutMs, signal, stalled)
     lane.readCount++
     try {
-      for (let from = 0; from < cids.length; from += MAX_CIDS)
-        for await (const answer of this.#readPage(cids.slice(from, from + MAX_CIDS), lane, deadline.signal)) {
+      for (const batch of slicesOf(cids, MAX_CIDS))
+        for await (const answer of this.#readPage(batch, lane, deadline.signal)) {
           yield answer
           deadline.resume()
         }

@@ -5,7 +5,7 @@
  * A *shortfall* is the report that tells the caller which copies are missing, and why.
  */
 
-import type { AbortOptions, Logger } from '@quorate/base'
+import { type AbortOptions, type Logger, slicesOf } from '@quorate/base'
 import {
   type AddOptions,
   type CidString,
@@ -232,8 +232,7 @@ export class Copies {
 
   async #known(roots: readonly CidString[], call: AbortOptions): Promise<readonly CidString[]> {
     const known: CidString[] = []
-    for (let at = 0; at < roots.length; at += LOOKUPS_AT_ONCE) {
-      const some = roots.slice(at, at + LOOKUPS_AT_ONCE)
+    for (const some of slicesOf(roots, LOOKUPS_AT_ONCE)) {
       const found = await Promise.all(some.map((cid) => this.#components.lookUp(cid, call)))
       const isKnown = found.map(({ pin, kept }) => (pin ? !(PARTS_UNTIL in pin.metadata) : kept !== undefined))
       known.push(...some.filter((_cid, position) => isKnown[position]))

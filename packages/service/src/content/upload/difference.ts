@@ -10,7 +10,7 @@
  * and its answer does not reveal what others store.
  */
 
-import { FairSlots } from '@quorate/base'
+import { FairSlots, orUndefined } from '@quorate/base'
 import {
   ApiError,
   BadRequestError,
@@ -168,7 +168,7 @@ export class Difference {
       await this.#step()
       notes = cid.length === 0 ? notes + 1 : 0
       if (notes > 2) throw new BadRequestError('more than two text frames follow each other')
-      const frame = cid.length === 0 ? noteOf(bytes) : { cid: cidOf(cid), bytes }
+      const frame = cid.length === 0 ? noteOf(bytes) : { cid: readCid(cid, CID.decode), bytes }
       if ('cid' in frame || frame.parts === undefined) yield frame
       else if (!isFirst || frame.root !== undefined)
         throw new BadRequestError('parts must be named alone, in the first frame')
@@ -187,7 +187,7 @@ export class Difference {
         else yield frame
         continue
       }
-      const cid = await this.#ifOld(cidOf(frame.cid))
+      const cid = await this.#ifOld(readCid(frame.cid, CID.decode))
       const [piece] = await Array.fromAsync(this.#read([cid]), ({ bytes }) => bytes && Buffer.from(bytes))
       if (piece === undefined) throw new ApiError('content-not-found', `no peer has the spooled block ${cid}`)
       // The numbers keep a short request from naming the same large block again and again.
@@ -212,7 +212,7 @@ export class Difference {
     const pause = this.#step()
     if (pause !== undefined) await pause
     if (this.#fresh.hasBytes(cid)) this.#linked.addBytes(cid)
-    else if (!this.#old.hasBytes(cid)) await this.#ifOld(cidOf(cid))
+    else if (!this.#old.hasBytes(cid)) await this.#ifOld(readCid(cid, CID.decode))
   }
 
   /** Returns the CID if the sender has it. Blocks are opened only now, so that many of them share one read. */
@@ -267,12 +267,13 @@ export class Difference {
   }
 }
 
-function cidOf(bytes: Uint8Array): CID {
+/** Decodes the CID of a frame. @throws {BadRequestError} */
+export function readCid<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
   try {
-    return CID.decode(bytes)
+    return decode(bytes)
   } catch (cause) {
     const hex = Buffer.from(bytes.subarray(0, 40)).toString('hex')
-    throw new BadRequestError(`the bytes "${hex}" are not a CID`, { cause })
+    throw new BadRequestError(`a frame has the bytes "${hex}", which are not a CID`, { cause })
   }
 }
 
@@ -290,11 +291,7 @@ function asRequest<T>(decode: () => T): T {
 }
 
 function pbNodeOf(cid: CID, bytes: Uint8Array): PbNode | undefined {
-  try {
-    return cid.code === DAG_PB ? new PbNode(bytes) : undefined
-  } catch {
-    return undefined
-  }
+  return cid.code === DAG_PB ? orUndefined(() => new PbNode(bytes)) : undefined
 }
 
 /** Yields one link at a time, because a list of 50,000 keeps the garbage collector busy for a long turn. */

@@ -6,7 +6,7 @@
  * An offer only saves time. A holder that refuses or misses it fetches the blocks like those of any other pin.
  */
 
-import { CallGroups, Deadline, sendLimit } from '@quorate/base'
+import { addToCount, CallGroups, Deadline, sendLimit } from '@quorate/base'
 import type { CidString, PeerIdString } from '@quorate/client/api'
 import { type IpfsBlock, sizeOfBlocks } from '@quorate/ipfs'
 import type { PinTracker } from '@quorate/ports'
@@ -108,7 +108,7 @@ export class Offers {
   #reserve({ blocks, holders }: Upload): boolean {
     const size = sizeOfBlocks(blocks)
     if (holders.some((peer) => (this.#sentBytes.get(peer) ?? 0) + size > MAX_SENT_BYTES)) return false
-    for (const peer of new Set(holders)) if (peer !== this.#self) this.#count(peer, size)
+    for (const peer of new Set(holders)) if (peer !== this.#self) addToCount(this.#sentBytes, peer, size)
     return true
   }
 
@@ -124,7 +124,7 @@ export class Offers {
     if (peer === this.#self) return await tracker.offer(uploads.map(({ cid }) => ({ cid, blocks: [] })))
     using reserved = new DisposableStack()
     const size = sizeOfBlocks(uploads.flatMap(({ blocks }) => blocks))
-    reserved.defer(() => this.#count(peer, -size))
+    reserved.defer(() => addToCount(this.#sentBytes, peer, -size))
     const offers = uploads.map(({ cid, blocks, earlyAs }) => ({
       cid,
       blocks: blocks.map(({ cid, bytes }) => ({ cid, bytes })),
@@ -167,11 +167,5 @@ export class Offers {
       })
     }
     return await promise.finally(() => clearTimeout(timer))
-  }
-
-  #count(peer: PeerIdString, change: number): void {
-    const bytes = (this.#sentBytes.get(peer) ?? 0) + change
-    if (bytes === 0) this.#sentBytes.delete(peer)
-    else this.#sentBytes.set(peer, bytes)
   }
 }

@@ -37,6 +37,7 @@ import type { BackupApi } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { readFrames } from '../../api/rest/frames.ts'
 import type { RestApiComponents } from '../../api/rest/rest-api.ts'
+import { readCid } from '../../content/upload/difference.ts'
 import { restoreNames, saveNames } from './saved-names.ts'
 
 /**
@@ -181,15 +182,6 @@ async function send(response: ServerResponse, part: Uint8Array, signal: AbortSig
 
 /** Drains the rest of a request body. Otherwise the caller would block while sending it. */
 const discardRest = (request: IncomingMessage): void => void request.resume()
-
-function readCid<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
-  try {
-    return decode(bytes)
-  } catch (cause) {
-    const hex = Buffer.from(bytes.subarray(0, 40)).toString('hex')
-    throw new BadRequestError(`a frame has the bytes "${hex}", which are not a CID`, { cause })
-  }
-}
 
 /** Number of CID lists that are currently being received. */
 let listCount = 0

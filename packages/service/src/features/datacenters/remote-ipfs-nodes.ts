@@ -8,7 +8,7 @@
  *   to the nodes of members.
  */
 
-import { nextBeat, readUpTo } from '@quorate/base'
+import { getOrCreate, nextBeat, readUpTo } from '@quorate/base'
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import type { HttpDatacenters, Informer } from '@quorate/ports'
 import * as z from 'zod'
@@ -99,8 +99,7 @@ export class RemoteIpfsNodes {
     const never = Number.NEGATIVE_INFINITY
     const all = new Map(this.#found)
     const asking = others.map(async ({ name, reachable }) => {
-      const found = all.get(name) ?? { nodes: [], nodesAtMs: never, ids: undefined, idsAtMs: never }
-      all.set(name, found)
+      const found = getOrCreate(all, name, () => ({ nodes: [], nodesAtMs: never, ids: undefined, idsAtMs: never }))
       if (reachable) await Promise.all([this.#askPeers(name, found, signal), this.#askIds(name, found, signal)])
     })
     await Promise.all(asking)

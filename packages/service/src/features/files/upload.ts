@@ -5,7 +5,7 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { type AbortOptions, Deadline, errorCode } from '@quorate/base'
+import { type AbortOptions, Deadline, fallbackOn, slicesOf } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import type { IpfsBlock, TreeEdit } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
@@ -113,10 +113,9 @@ export class Upload implements TreeUpload {
 
   async isKept(root: CidString): Promise<boolean> {
     const { tree, name, signal } = this.#init
-    const { claims } = await this.#parts.pins.claims(root, { signal }).catch((error: unknown) => {
-      if (errorCode(error) !== 'pin-not-found') throw error
-      return { claims: [] }
-    })
+    const { claims } = await this.#parts.pins
+      .claims(root, { signal })
+      .catch(fallbackOn('pin-not-found', { claims: [] }))
     const holder = tree === '' ? 'upload' : 'owner-upload'
     const own = claims.filter((claim) => claim.holder === holder && claim.id === tree && claim.pin.mode === 'recursive')
     // The cluster's pin does not have the names of owners' claims.
@@ -190,10 +189,9 @@ export class Upload implements TreeUpload {
   }
 
   async release(cids: readonly CidString[]): Promise<void> {
-    for (let at = 0; at < cids.length; at += RELEASES_AT_ONCE) {
+    for (const some of slicesOf(cids, RELEASES_AT_ONCE)) {
       using deadline = new Deadline(RELEASE_MS, undefined)
       const { signal } = deadline
-      const some = cids.slice(at, at + RELEASES_AT_ONCE)
       await Promise.allSettled(
         some.map(async (cid) => await this.#parts.link.release(this.#init.tree, cid, { signal }))
       )

@@ -1,6 +1,6 @@
 /** Lists, creates, changes and removes owners on a server. */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, slicesOf } from '@quorate/base'
 import { ApiError, type Owner, type OwnerChanges, type OwnerLimits } from '@quorate/client/api'
 import type { OwnerRemovalOptions, OwnersApi } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
@@ -32,11 +32,8 @@ export class LocalOwners implements OwnersApi {
     const { state, pins } = this.#parts
     await pins.refresh('default', call)
     const names = state.owners.names()
-    for (let from = 0; from < names.length; from += PAGE_OWNERS)
-      yield names
-        .slice(from, from + PAGE_OWNERS)
-        .flatMap((name) => state.owners.all.get(name) ?? [])
-        .map(shown)
+    for (const batch of slicesOf(names, PAGE_OWNERS))
+      yield batch.flatMap((name) => state.owners.all.get(name) ?? []).map(shown)
   }
 
   async get(name: string, { signal }: AbortOptions = {}): Promise<Owner> {

@@ -11,7 +11,7 @@
  * upload again after 30 minutes.
  */
 
-import { type AbortOptions, Backoff } from '@quorate/base'
+import { type AbortOptions, Backoff, slicesOf } from '@quorate/base'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { ApiError, errorCodes, formatDuration, type Owner } from '@quorate/client/api'
 import type { OwnersApi } from '@quorate/ports'
@@ -177,8 +177,7 @@ export class Rooms {
     this.#discardingBlocks += blocks.length
     account.discardingBytes += bytes
     try {
-      for (let at = 0; at < blocks.length; at += MAX_DISCARDED_BLOCKS)
-        if (!(await this.#owners.discard(blocks.slice(at, at + MAX_DISCARDED_BLOCKS)))) return false
+      for (const batch of slicesOf(blocks, MAX_DISCARDED_BLOCKS)) if (!(await this.#owners.discard(batch))) return false
       return true
     } catch {
       return false

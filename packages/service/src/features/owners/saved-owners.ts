@@ -3,7 +3,7 @@
  * may legitimately exceed a limit that was lowered later. The trash and uploads without a pin are not saved.
  */
 
-import { type AbortOptions, asError, each, errorCode, errorMessage, threadTurns } from '@quorate/base'
+import { type AbortOptions, asError, each, errorMessage, fallbackOn, slicesOf, threadTurns } from '@quorate/base'
 import {
   BadRequestError,
   type CidString,
@@ -137,9 +137,9 @@ export async function restoreOwners(
     const { quotaBytes = 0, maxPins = 0, maxCopies = 0, createdMs = clusterClock.now() } = record ?? {}
     const present = state.owners.all.get(owner)
     if (present === undefined) {
-      await ownerLog.create(owner, { quotaBytes, maxPins, maxCopies }, createdMs, call).catch((error: unknown) => {
-        if (errorCode(error) !== 'owner-exists') throw error
-      })
+      await ownerLog
+        .create(owner, { quotaBytes, maxPins, maxCopies }, createdMs, call)
+        .catch(fallbackOn('owner-exists'))
       if (record === undefined) notes.push(`the backup lacks the limits of the owner ${owner}. Set them with owner set`)
     } else if (record && (['quotaBytes', 'maxPins', 'maxCopies'] as const).some((key) => present[key] !== record[key]))
       notes.push(`the owner ${owner} keeps its limits, which differ from those of the backup`)
@@ -171,9 +171,9 @@ async function claimMissing<Saved extends { readonly owner: string; readonly pin
   const byOwner = Map.groupBy(saved.keys(), (at) => saved[at]!.owner)
   await each([...byOwner], AT_ONCE, async ([owner, positions]) => {
     const planned: (NewClaim & { readonly at: number })[] = []
-    for (let from = 0; from < positions.length; from += PINS_PER_TURN) {
+    for (const batch of slicesOf(positions, PINS_PER_TURN)) {
       await threadTurns.next()
-      const some = positions.slice(from, from + PINS_PER_TURN).map(async (at) => {
+      const some = batch.map(async (at) => {
         try {
           if (!state.owners.all.has(owner)) throw new Error(`there is no owner "${owner}"`)
           const claim = await plan(saved[at]!, await state.owners.content(owner, saved[at]!.pin.cid))

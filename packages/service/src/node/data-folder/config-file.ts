@@ -3,6 +3,7 @@
  * and `identity.ts`.
  */
 
+import { fallbackOn } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 import { editJson, type JsonObject, readTextFile } from '@quorate/config'
 import { folderLayout } from './paths.ts'
@@ -21,9 +22,6 @@ export async function saveConfig(folder: string, document: JsonObject): Promise<
  * comments, layout and line endings are preserved.
  */
 export async function saveJson(path: string, document: JsonObject, indent: string): Promise<void> {
-  const written = await readTextFile(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return ''
-    throw error
-  })
+  const written = await readTextFile(path).catch(fallbackOn('ENOENT', ''))
   await replaceFile(path, editJson(written, document, indent), { mode: 0o600 })
 }

@@ -5,6 +5,7 @@
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { fallbackOn } from '@quorate/base'
 import * as z from 'zod'
 import { DamagedFileError, readChecked, writeChecked } from './group-file.ts'
 
@@ -15,12 +16,8 @@ const FILE = 'founding.json'
  * it takes part in its cluster.
  */
 export async function readFoundingId(folder: string): Promise<string | undefined> {
-  try {
-    return (await readChecked(join(folder, FILE), z.object({ id: z.string() })))?.id
-  } catch (error) {
-    if (error instanceof DamagedFileError) return undefined
-    throw error
-  }
+  const read = await readChecked(join(folder, FILE), z.object({ id: z.string() })).catch(fallbackOn(DamagedFileError))
+  return read?.id
 }
 
 /** Stores the founding ID. If `id` is undefined because the cluster has no founding ID, the file is deleted. */

@@ -11,6 +11,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { resolve } from 'node:path'
+import { fallbackOn } from '@quorate/base'
 import { exists } from '@quorate/base/disk'
 import {
   applyEnvironment,
@@ -27,7 +28,7 @@ import {
   readUsedNode,
   warningsOf
 } from '@quorate/config'
-import { ConfigError, ConfigFolderError } from '@quorate/config/errors'
+import { ConfigError } from '@quorate/config/errors'
 import { saveConfig } from './config-file.ts'
 import { createIdentity, loadIdentity, saveIdentity } from './identity.ts'
 import { describeIpfsNode, kuboIn, newDocument } from './new-document.ts'
@@ -92,7 +93,8 @@ export async function initFolder(options: InitOptions): Promise<boolean> {
       options.source === undefined
         ? readDocument(document, folder, options.env, layout.config, { usedNode, settings: options.settings ?? [] })
         : undefined
-    const identity = (await existingIdentity(folder, options.env)) ?? (await createIdentity())
+    const identity =
+      (await loadIdentity(folder, options.env).catch(fallbackOn('NO_IDENTITY'))) ?? (await createIdentity())
 
     await closeNewFolder(folder, JSON.stringify(document).includes(`/unix${folder}/`))
     // The configuration is written after the identity, because scripts repeat an interrupted `init` only if
@@ -158,15 +160,6 @@ async function makeDocument(options: InitOptions, peers: readonly string[]): Pro
     cluster.secret = secret.toLowerCase()
   }
   return document
-}
-
-async function existingIdentity(folder: string, env: Environment) {
-  try {
-    return await loadIdentity(folder, env)
-  } catch (error) {
-    if (error instanceof ConfigFolderError && error.code === 'NO_IDENTITY') return undefined
-    throw error
-  }
 }
 
 /** The addresses whose ports `--randomports` replaces, so that several peers can run on one machine. */

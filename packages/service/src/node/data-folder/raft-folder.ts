@@ -8,7 +8,7 @@
 
 import { readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { errorCode } from '@quorate/base'
+import { fallbackOn } from '@quorate/base'
 import { syncFolder } from '@quorate/base/disk'
 import { ConfigFolderError } from '@quorate/config/errors'
 
@@ -72,10 +72,5 @@ export async function backUpRaft(dataFolder: string, backupsRotate: number): Pro
 
 /** Lists the names in a folder. A missing folder is treated as empty. */
 export async function namesIn(folder: string): Promise<readonly string[]> {
-  try {
-    return await readdir(folder)
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return []
-    throw error
-  }
+  return await readdir(folder).catch(fallbackOn('ENOENT', []))
 }

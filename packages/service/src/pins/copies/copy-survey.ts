@@ -4,7 +4,7 @@
  * not asked again.
  */
 
-import { type AbortOptions, errorMessage, pauseOrThrow } from '@quorate/base'
+import { type AbortOptions, errorMessage, getOrCreate, pauseOrThrow, slicesOf } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, PinInfo, StatusCounts } from '@quorate/client/api'
 import { clusterClock } from '@quorate/rules'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
@@ -49,8 +49,7 @@ export class CopySurvey {
     const { shards, gap } = await chainOf(pin, this.#parts, this.#call)
     if (gap !== undefined) return gap
     let first: ContentGap | undefined
-    for (let from = 0; from < shards.length; from += SHARDS_AT_ONCE) {
-      const some = shards.slice(from, from + SHARDS_AT_ONCE)
+    for (const some of slicesOf(shards, SHARDS_AT_ONCE)) {
       const gaps = await Promise.all(some.map((shard) => this.#gapOfCopies(shard, `its shard ${shard.cid}`, ADD_AGAIN)))
       const lost = gaps.find((found) => found?.status === 'pin_error')
       if (lost !== undefined) return lost
@@ -103,13 +102,11 @@ export class CopySurvey {
   }
 
   #isSettled(peer: PeerIdString): Promise<boolean> {
-    const isSettled =
-      this.#settled.get(peer) ??
+    return getOrCreate(this.#settled, peer, () =>
       this.#parts.countAt(peer).then(
         (counts) => Object.entries(counts).every(([status, count]) => status === 'pinned' || count === 0),
         () => false
       )
-    this.#settled.set(peer, isSettled)
-    return isSettled
+    )
   }
 }

@@ -3,7 +3,7 @@
  * call asks a peer about up to `MAX_CIDS` pins.
  */
 
-import { pauseOrThrow } from '@quorate/base'
+import { pauseOrThrow, slicesOf } from '@quorate/base'
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Members, PinTracker } from '@quorate/ports'
@@ -167,8 +167,7 @@ export class ManyCopies {
     signal: AbortSignal
   ): Promise<number | undefined> {
     let confirmed = 0
-    for (let from = 0; from < counts.length; from += MAX_CIDS) {
-      const some = counts.slice(from, from + MAX_CIDS)
+    for (const some of slicesOf(counts, MAX_CIDS)) {
       const pins = some.map(({ pin }) => pin)
       const asking = pinnedAt(this.#parts, peer, pins, { retry, signal, timeoutMs: CALL_TIMEOUT_MS })
       const arePinned = await asking.catch(() => signal.throwIfAborted())

@@ -8,7 +8,7 @@
  * claims, so the lists are read at each removal instead.
  */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, slicesOf } from '@quorate/base'
 import { type CidString, InvalidPinError, type Pin } from '@quorate/client/api'
 import type { Claimant, PinsetChange, RemovalOptions } from '@quorate/ports'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
@@ -197,8 +197,8 @@ export class ShardClaims {
   async #claim(root: Pin, shards: readonly Pin[], replaces: Claimant | undefined, call: AbortOptions): Promise<void> {
     const { state, consensus } = this.#parts
     const claimant = rootClaimant(root.cid)
-    for (let at = 0; at < shards.length; at += batchLimits.changes) {
-      const some = shards.slice(at, at + batchLimits.changes).map(async (shard) => {
+    for (const batch of slicesOf(shards, batchLimits.changes)) {
+      const some = batch.map(async (shard) => {
         const claimed = await state.claims(shard.cid)
         const own = claimOf(claimed, claimant)
         const wanted = claimOfRoot(root, own ?? claimOf(claimed, OPERATORS) ?? shard)

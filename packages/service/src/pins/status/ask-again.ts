@@ -5,8 +5,7 @@
  * or because its tracker is still starting. The connection may also break during the request.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { errorCode, retry } from '@quorate/base'
+import { type AbortOptions, errorCode, retry } from '@quorate/base'
 
 const PAUSE_MS = 100
 

@@ -3,6 +3,7 @@
  * but the pins themselves are read from the pinset. Used by `cluster-status.ts`.
  */
 
+import { slicesOf } from '@quorate/base'
 import type { CopyPage, PinsetReader, UnsettledCopy } from '@quorate/ports'
 import { MAX_TIME_MS } from '../../cluster/rpc/storing-answers.ts'
 import { cidFromBytes, encodePin } from '../../state/pins/pin-codec.ts'
@@ -36,8 +37,8 @@ export async function* checkedList(
   }
   for await (const { copies } of pages) {
     if (copies.length === 0) unknown++
-    for (let at = 0; at < copies.length; at += CONCURRENT_READS)
-      yield { copies: (await Promise.all(copies.slice(at, at + CONCURRENT_READS).map(check))).flat() }
+    for (const batch of slicesOf(copies, CONCURRENT_READS))
+      yield { copies: (await Promise.all(batch.map(check))).flat() }
     if (unknown > MAX_UNKNOWN_PINS) throw new Error(`it lists more than ${MAX_UNKNOWN_PINS} pins that do not exist`)
   }
 }

@@ -10,8 +10,7 @@
  * request for it is waiting at a moment when the limit allows another check.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { BoundedMap, errorMessage } from '@quorate/base'
+import { type AbortOptions, BoundedMap, errorMessage } from '@quorate/base'
 import type { PinCheck, PinRoot } from '@quorate/ipfs'
 import type { CheckAnswer, CheckRequest } from '../../cluster/rpc/methods.ts'
 import type { TrackerClock } from '../../node/clock.ts'

@@ -3,8 +3,7 @@
  * `runner.ts`.
  */
 
-import type { Logger } from '@quorate/base'
-import { backoffMs, errorMessage } from '@quorate/base'
+import { backoffMs, errorMessage, type Logger } from '@quorate/base'
 import { type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
 import { pauseOn, type TrackerClock } from '../../node/clock.ts'
 

@@ -7,7 +7,7 @@
  * if the deadline has passed or the pin is no longer in the trash.
  */
 
-import { errorMessage, type Logger } from '@quorate/base'
+import { errorMessage, type Logger, slicesOf } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { KeptLookUp, Retention } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
@@ -146,8 +146,7 @@ export class KeptCopies {
         if (checksAll || bySystemClock(note.untilMs) <= clock.now()) due.push(note)
         else earliestMs = Math.min(earliestMs, note.untilMs)
       }
-      for (let at = 0; at < due.length; at += CONCURRENT_LOOKUPS)
-        earliestMs = Math.min(earliestMs, await this.#check(due.slice(at, at + CONCURRENT_LOOKUPS)))
+      for (const batch of slicesOf(due, CONCURRENT_LOOKUPS)) earliestMs = Math.min(earliestMs, await this.#check(batch))
     }
     return earliestMs
   }

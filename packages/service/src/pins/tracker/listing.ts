@@ -8,10 +8,9 @@
  * appear to be missing. A comparison of only a part of the pins asks Kubo about each of them instead.
  */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, slicesOf } from '@quorate/base'
 import type { CidString, PinMode } from '@quorate/client/api'
-import type { IpfsConnector } from '@quorate/ipfs'
-import { ipfsDeadline } from '@quorate/ipfs'
+import { type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
 import type { IpfsPinState } from './decide.ts'
 
 /**
@@ -108,8 +107,7 @@ export class Listings {
     return {
       prepare: async (pins) => {
         listing.modes.clear()
-        for (let at = 0; at < pins.length; at += ASKED_AT_ONCE)
-          await Promise.all(pins.slice(at, at + ASKED_AT_ONCE).map(ask))
+        for (const batch of slicesOf(pins, ASKED_AT_ONCE)) await Promise.all(batch.map(ask))
       },
       states: (pins) => listing.states(pins),
       close: listing.close

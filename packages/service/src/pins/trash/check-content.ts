@@ -3,8 +3,7 @@
  * check through `kept-content.ts` when it restores removed pins.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { Deadline, each, errorCode } from '@quorate/base'
+import { type AbortOptions, Deadline, each, errorCode } from '@quorate/base'
 import type { ContentState } from '@quorate/client/api'
 import { type IpfsConnector, isKuboRefusal, type PinRoot } from '@quorate/ipfs'
 import { isLeafCodec, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'

@@ -3,7 +3,7 @@
  * entries.
  */
 
-import { type AbortOptions, errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage, slicesOf } from '@quorate/base'
 import {
   ApiError,
   type CidString,
@@ -222,8 +222,8 @@ export class LocalTrash implements Trash {
       return failure(root, 'some of its shards were not found, and restoring it would end its direct pin. Add it again')
     const asRoot = { ...call, claimant: rootClaimant(root.cid) }
     let content: TrashOutcome['content'] = list.fault === undefined ? 'present' : 'collected'
-    for (let at = 0; at < shards.length; at += batchLimits.changes) {
-      for (const shard of await this.#restorePins(shards.slice(at, at + batchLimits.changes), find, asRoot)) {
+    for (const batch of slicesOf(shards, batchLimits.changes)) {
+      for (const shard of await this.#restorePins(batch, find, asRoot)) {
         if (shard.error !== '') return failure(root, `cannot restore its shard ${shard.cid}: ${shard.error}`)
         content = worstContent(content, shard.content)
       }
@@ -263,9 +263,8 @@ export function renewed(removed: Pin): Pin {
 type Find = (pins: readonly Pin[]) => Promise<readonly FoundContent[]>
 
 async function isIntact({ shards, fault }: ShardList, find: Find): Promise<boolean> {
-  for (let at = 0; at < shards.length; at += batchLimits.changes)
-    if ((await find(shards.slice(at, at + batchLimits.changes))).some(({ content }) => content !== 'present'))
-      return false
+  for (const batch of slicesOf(shards, batchLimits.changes))
+    if ((await find(batch)).some(({ content }) => content !== 'present')) return false
   return fault === undefined
 }
 

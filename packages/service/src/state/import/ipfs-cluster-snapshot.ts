@@ -13,7 +13,7 @@ import { createReadStream } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { multiaddr } from '@multiformats/multiaddr'
-import { ByteReader, MalformedError } from '@quorate/base'
+import { ByteReader, fallbackOn, MalformedError } from '@quorate/base'
 import { cidFromBytes, type Pin, type PinType, parsePeerId } from '@quorate/client/api'
 import { base32upper } from 'multiformats/bases/base32'
 import { base58btc } from 'multiformats/bases/base58'
@@ -29,10 +29,7 @@ export interface IpfsClusterSnapshot {
 /** Returns the newest complete snapshot in `raft/`, or undefined if there is none. */
 export async function findIpfsClusterSnapshot(raftFolder: string): Promise<IpfsClusterSnapshot | undefined> {
   const snapshots = join(raftFolder, 'snapshots')
-  const names = await readdir(snapshots).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return []
-    throw error
-  })
+  const names = await readdir(snapshots).catch(fallbackOn('ENOENT', []))
   const found: (IpfsClusterSnapshot & { readonly term: number })[] = []
   for (const name of names) {
     if (!/^\d+-\d+-\d+$/.test(name)) continue

@@ -8,7 +8,7 @@
  */
 
 import { hash } from 'node:crypto'
-import { type ByteReader, type ByteWriter, errorMessage, MalformedError } from '@quorate/base'
+import { type ByteReader, type ByteWriter, errorMessage, MalformedError, orUndefined } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import type { Claimant } from '@quorate/ports'
 import { ownerIn } from '@quorate/rules'
@@ -179,11 +179,7 @@ export function withoutPin(series: Series, cid: CidString): Series {
 export function pointsInto(value: string | undefined, cid: CidString): boolean {
   const [, namespace, root = ''] = (value ?? '').split('/')
   if (namespace === 'ipns') return false
-  try {
-    return CID.parse(root).toV1().equals(CID.parse(cid).toV1())
-  } catch {
-    return false
-  }
+  return orUndefined(() => CID.parse(root).toV1().equals(CID.parse(cid).toV1())) ?? false
 }
 
 /**

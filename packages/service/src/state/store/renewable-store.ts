@@ -7,8 +7,7 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Logger } from '@quorate/base'
-import { errorMessage } from '@quorate/base'
+import { errorMessage, type Logger } from '@quorate/base'
 import { isDamage, openDatabase, startSafely, withRoom } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
 

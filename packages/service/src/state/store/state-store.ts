@@ -30,7 +30,7 @@
  */
 
 import { readdir } from 'node:fs/promises'
-import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
+import { ByteReader, ByteWriter, fallbackOn, MalformedError } from '@quorate/base'
 import { isDamage } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
 import { refuseNewerVersion, storeFormats } from '../../node/data-folder/formats.ts'
@@ -312,9 +312,6 @@ function decodeNumbers(bytes: Uint8Array): number[] {
  * of the state would be mistaken for the whole state.
  */
 async function lacksCurrent(folder: string): Promise<boolean> {
-  const names: string[] = await readdir(folder).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return []
-    throw error
-  })
+  const names: string[] = await readdir(folder).catch(fallbackOn('ENOENT', []))
   return names.some((name) => /^MANIFEST|\.(ldb|log|sst)$/.test(name)) && !names.includes('CURRENT')
 }

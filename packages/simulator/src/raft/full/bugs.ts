@@ -5,7 +5,7 @@
  * bugs of the core.
  */
 
-import { errorCode, forwardTo } from '@quorate/base'
+import { errorCode, fallbackOn, forwardTo } from '@quorate/base'
 import type { FileSystem, WritableFile } from '@quorate/base/disk'
 import type { Index } from '../../../../raft/src/core/types.ts'
 import type { LoadedLog, LogContent, LogStorage, PersistBatch, SnapshotStore } from '../../../../raft/src/ports.ts'
@@ -101,10 +101,7 @@ function retrying(file: WritableFile): WritableFile {
 
 function ignoringFull(file: WritableFile): WritableFile {
   return forwardTo(() => file, {
-    write: (buffers, position) =>
-      file.write(buffers, position).catch((error: unknown) => {
-        if (errorCode(error) !== 'ENOSPC') throw error
-      })
+    write: (buffers, position) => file.write(buffers, position).catch(fallbackOn('ENOSPC'))
   })
 }
 

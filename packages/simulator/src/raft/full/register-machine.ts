@@ -129,8 +129,7 @@ export class RegisterMachine implements StateMachine<number> {
   }
 
   async restore(index: Index, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const parts: Uint8Array[] = []
-    for await (const chunk of chunks) parts.push(chunk)
+    const parts = await Array.fromAsync(chunks)
     const state = JSON.parse(Buffer.concat(parts).toString()) as StateImage
     if (state.index !== index) throw new Error(`The snapshot at ${index} holds a state at ${state.index}`)
     await this.#save(state)

@@ -3,6 +3,7 @@
  * (step 2 of "The life of a pin" in `docs/design/architecture.md`).
  */
 
+import { slicesOf } from '@quorate/base'
 import { type CidString, type GlobalPinInfo, type Pin, type PinOptions, routes, staleHeader } from '@quorate/client/api'
 import {
   type Call,
@@ -88,6 +89,6 @@ async function* statusOf(
   signal: AbortSignal
 ): AsyncIterable<readonly GlobalPinInfo[]> {
   if (cids.length > CONCURRENT_CIDS) await reserveMemory('list', signal)
-  for (let at = 0; at < cids.length; at += CONCURRENT_CIDS)
-    yield await Promise.all(cids.slice(at, at + CONCURRENT_CIDS).map((cid) => pins.status(cid, { local }, { signal })))
+  for (const batch of slicesOf(cids, CONCURRENT_CIDS))
+    yield await Promise.all(batch.map((cid) => pins.status(cid, { local }, { signal })))
 }

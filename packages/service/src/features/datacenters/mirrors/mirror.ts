@@ -15,6 +15,7 @@ import {
   pause,
   pauseOrThrow,
   retry,
+  slicesOf,
   Wakeup
 } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
@@ -269,8 +270,8 @@ export class Mirror {
       different = new Map()
     }
     await this.#copy(source, different, signal)
-    for (let at = 0; at < removed.length; at += GROUP_PINS)
-      await this.#copy(source, new Map(removed.slice(at, at + GROUP_PINS).map((cid) => [cid, undefined])), signal)
+    for (const batch of slicesOf(removed, GROUP_PINS))
+      await this.#copy(source, new Map(batch.map((cid) => [cid, undefined])), signal)
     this.#successors.endComparison()
     this.#advance(source, index)
   }

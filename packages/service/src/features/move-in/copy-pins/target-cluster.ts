@@ -3,7 +3,7 @@
  * pin, pinning, and uploading content.
  */
 
-import { type AbortOptions, retry } from '@quorate/base'
+import { type AbortOptions, fallbackOn, retry } from '@quorate/base'
 import { ApiError, errorCodes, PinNotFoundError, parseCid, type QuorateClient } from '@quorate/client'
 import type { PinSource, SourcePin } from './pin-source.ts'
 
@@ -44,9 +44,7 @@ export class TargetCluster {
   async holding({ cid, mode }: Pick<SourcePin, 'cid' | 'mode'>): Promise<Holding> {
     // The read is linearizable, because a stale answer could hide an existing pin, which would then be overwritten.
     const asked = { ...this.#call, consistency: 'linearizable' } as const
-    const found = await this.#retrying(() => this.#client.allocation(cid, asked)).catch((error: unknown) => {
-      if (!(error instanceof PinNotFoundError)) throw error
-    })
+    const found = await this.#retrying(() => this.#client.allocation(cid, asked)).catch(fallbackOn(PinNotFoundError))
     if (found === undefined) return { kind: 'absent' }
     const { pin } = found
     // Sharded content counts as complete, because its shards have their own pins.

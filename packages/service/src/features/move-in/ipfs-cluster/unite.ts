@@ -6,7 +6,7 @@
  * the other missed an unpin, and only dropping the pin could lose content.
  */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, batchesOf } from '@quorate/base'
 import { type CidString, checkPin, type Pin } from '@quorate/client/api'
 import { batchLimits } from '../../../state/log/ops.ts'
 import { decodePin, encodePin } from '../../../state/pins/pin-codec.ts'
@@ -76,18 +76,5 @@ export async function unite(
 }
 
 /** Groups pin records into batches that each fit into one Raft command. */
-export async function* inBatches(
-  records: Iterable<Uint8Array> | AsyncIterable<Uint8Array>
-): AsyncGenerator<Uint8Array[]> {
-  let batch: Uint8Array[] = []
-  let bytes = 0
-  for await (const record of records) {
-    batch.push(record)
-    bytes += record.length
-    if (batch.length < batchLimits.changes && bytes < batchLimits.bytes) continue
-    yield batch
-    batch = []
-    bytes = 0
-  }
-  if (batch.length > 0) yield batch
-}
+export const inBatches = (records: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array[]> =>
+  batchesOf(records, { count: batchLimits.changes, bytes: batchLimits.bytes }, (record) => record.length)

@@ -6,7 +6,7 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { type AbortOptions, each, errorCode, errorMessage } from '@quorate/base'
+import { type AbortOptions, each, errorCode, errorMessage, fallbackOn } from '@quorate/base'
 import { exists } from '@quorate/base/disk'
 import { EMPTY_FOLDER, IpfsRequestError } from '@quorate/ipfs'
 import type { KuboReader } from '@quorate/ipfs/kubo-reader'
@@ -112,11 +112,7 @@ export function privateByConfig({ Routing: { Type }, Bootstrap, Bitswap }: KuboC
 const hasDht = async (kubo: KuboReader, options: AbortOptions): Promise<boolean> =>
   (await unlessRefused(kubo.ask('stats/dht', options))) !== undefined
 
-const unlessRefused = <T>(call: Promise<T>): Promise<T | undefined> =>
-  call.catch((error: unknown) => {
-    if (error instanceof IpfsRequestError) return undefined
-    throw error
-  })
+const unlessRefused = <T>(call: Promise<T>): Promise<T | undefined> => call.catch(fallbackOn(IpfsRequestError))
 
 interface Repository {
   readonly folder: string

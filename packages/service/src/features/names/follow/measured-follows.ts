@@ -5,8 +5,7 @@
 import { Backoff, BoundedMap, Tasks } from '@quorate/base'
 import type { ClusterPeer } from '@quorate/ports'
 import { measureOf } from '../versions/owner-view.ts'
-import type { LocalFollowsComponents } from './local-follows.ts'
-import { MAX_OWNER_FOLLOWS } from './local-follows.ts'
+import { type LocalFollowsComponents, MAX_OWNER_FOLLOWS } from './local-follows.ts'
 
 /**
  * Maximum time for which fetched blocks are protected from garbage collection while the holders copy them. After that,

@@ -6,7 +6,7 @@
  * there.
  */
 
-import { errorCode } from '@quorate/base'
+import { errorCode, fallbackOn } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { OwnName, OwnNames } from '@quorate/ports'
 import { relay } from '../../../client-role/relay.ts'
@@ -63,9 +63,7 @@ export function remoteNames(client: ServerCalls, received: NameReceiver): OwnNam
     async remove(which, options) {
       // Remove the name by its ID, so that a retry cannot remove a new name that has the same label.
       const name = await names.get(which, options)
-      await names.remove(ownedId(name), options).catch((error: unknown) => {
-        if (errorCode(error) !== 'name-not-found') throw error
-      })
+      await names.remove(ownedId(name), options).catch(fallbackOn('name-not-found'))
       await received.arrival(name.id, undefined)
       return name
     },

@@ -1,7 +1,6 @@
 /** Creates a server's parts for versions and follows, including the worker that keeps the follows up to date. */
 
-import type { AbortOptions } from '@quorate/base'
-import { forwardTo } from '@quorate/base'
+import { type AbortOptions, forwardTo } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import { refuseDenied } from '../../../pins/requests/refuse-denied.ts'
 import { FollowUpdater } from '../follow/follow-updater.ts'

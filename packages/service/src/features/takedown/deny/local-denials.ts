@@ -1,6 +1,6 @@
 /** Reads and changes the list of denied content on a server. Clients reach it through `remote-denials.ts`. */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, slicesOf } from '@quorate/base'
 import { ApiError, type CidString, checkDenial, type Denial } from '@quorate/client/api'
 import type { DenialRequest, Denials, DeniedBlock } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
@@ -54,7 +54,7 @@ export class LocalDenials implements Denials {
     await this.#parts.pins.refresh('default', call)
     const all = Array.from(this.#parts.state.denials.all.values(), shownDenial)
     all.sort((a, b) => a.deniedAtMs - b.deniedAtMs || (a.cid < b.cid ? -1 : 1))
-    for (let from = 0; from < all.length; from += PAGE_DENIALS) yield all.slice(from, from + PAGE_DENIALS)
+    yield* slicesOf(all, PAGE_DENIALS)
   }
 
   async add(request: DenialRequest, call: WriteOptions = {}): Promise<Denial> {

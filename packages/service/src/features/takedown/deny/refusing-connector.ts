@@ -3,8 +3,7 @@
  * use the unwrapped node, because members continue to store denied blocks.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { forwardTo } from '@quorate/base'
+import { type AbortOptions, forwardTo } from '@quorate/base'
 import { type CidString, formatContentPath, parseContentPath } from '@quorate/client/api'
 import type { DagFetch, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
 import {

@@ -3,8 +3,7 @@
  * state, and a peer extends it by following the links of the blocks that it can read.
  */
 
-import type { AbortOptions } from '@quorate/base'
-import { orUndefined } from '@quorate/base'
+import { type AbortOptions, orUndefined } from '@quorate/base'
 import { BadRequestError, type CidString } from '@quorate/client/api'
 import {
   DAG_CBOR,

@@ -5,7 +5,7 @@
  * blocks.
  */
 
-import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
+import { type AbortOptions, errorCode, errorMessage, slicesOf } from '@quorate/base'
 import {
   ApiError,
   BadRequestError,
@@ -122,7 +122,7 @@ export async function* erase(
   const removed = [...found.values()]
     .map((root) => ({ ...root, claims: root.claims.filter((claim) => !isOfTree(claim)) }))
     .filter(({ claims, names }) => claims.length + names.length > 0)
-  for (let at = 0; at < removed.length; at += MAX_CIDS) yield { ...NO_NEWS, removed: removed.slice(at, at + MAX_CIDS) }
+  for (const batch of slicesOf(removed, MAX_CIDS)) yield { ...NO_NEWS, removed: batch }
   for await (const report of awaitPeers(parts, indexes, signal))
     yield { ...report, variants, ...(variantsError && { variantsError }) }
 }
@@ -214,8 +214,7 @@ async function* clearTrees(
     const remove = (signal: AbortSignal) => removeFromTrees(parts.trees, entries, { signal })
     const { removed, failures } = yield* withHeartbeat(remove, NO_NEWS, signal)
     for (const owner of failures.keys()) failed.add(owner)
-    for (let at = 0; at < removed.length; at += MAX_REPORT_ENTRIES)
-      yield { ...NO_NEWS, files: removed.slice(at, at + MAX_REPORT_ENTRIES) }
+    for (const batch of slicesOf(removed, MAX_REPORT_ENTRIES)) yield { ...NO_NEWS, files: batch }
     entries = []
     for (const { list } of inTrees) {
       const { files } = yield* searchFor(parts, list.cid, signal)

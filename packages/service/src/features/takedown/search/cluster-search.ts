@@ -4,7 +4,7 @@
  * (`remote-search.ts`).
  */
 
-import { type AbortOptions, each, errorCode, errorMessage } from '@quorate/base'
+import { type AbortOptions, each, errorCode, errorMessage, slicesOf } from '@quorate/base'
 import {
   ApiError,
   type CidString,
@@ -124,14 +124,13 @@ export class ClusterSearch implements ServerSearch {
     for await (const _step of stepsOf(work, call.signal)) yield report()
     const last = report()
     const roots = [...found.roots].sort()
-    for (let at = 0; at < roots.length; at += REPORT_ROOTS) {
+    for (const batch of slicesOf(roots, REPORT_ROOTS)) {
       call.signal?.throwIfAborted()
-      const described = await Promise.all(roots.slice(at, at + REPORT_ROOTS).map((root) => found.describe(root, call)))
+      const described = await Promise.all(batch.map((root) => found.describe(root, call)))
       yield { ...last, found: described.flat(), unasked: [] }
     }
     const entries = [...files.values()]
-    for (let at = 0; at < entries.length; at += MAX_REPORT_ENTRIES)
-      yield { ...last, files: entries.slice(at, at + MAX_REPORT_ENTRIES), unasked: [] }
+    for (const batch of slicesOf(entries, MAX_REPORT_ENTRIES)) yield { ...last, files: batch, unasked: [] }
     yield { ...last, done: true }
   }
 

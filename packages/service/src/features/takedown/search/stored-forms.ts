@@ -3,7 +3,7 @@
  * Unlike other variants, they cannot be computed from the content, so each member looks for them (decision 0088).
  */
 
-import { errorCode, errorMessage, Semaphore } from '@quorate/base'
+import { errorCode, errorMessage, fallbackOn, Semaphore } from '@quorate/base'
 import type { CidString, Variants } from '@quorate/client/api'
 import { localBlock } from '@quorate/ipfs/dag'
 import { FeatureOffError } from '../../../state/feature-levels.ts'
@@ -31,10 +31,7 @@ export function connectForms(
 
   async function search(formsOf: readonly CidString[], signal: AbortSignal): Promise<CidString[]> {
     const call = { signal }
-    const trees = await api.trees.list(call).catch((error: unknown) => {
-      if (error instanceof FeatureOffError) return []
-      throw error
-    })
+    const trees = await api.trees.list(call).catch(fallbackOn(FeatureOffError, []))
     if (trees.length === 0) return []
     const target = { formsOf }
     await using walk =

@@ -3,6 +3,7 @@
  * entries instead (`erase/tree-removal.ts`). Only blocks that this peer has are read.
  */
 
+import { fallbackOn, slicesOf } from '@quorate/base'
 import { escapeName, unescapeName } from '@quorate/base/byte-names'
 import { type CidString, maxCidLength, type TreeEntry } from '@quorate/client/api'
 import { type BlockSearch, EMPTY_FOLDER, type IpfsConnector, TreeEditError } from '@quorate/ipfs'
@@ -52,8 +53,8 @@ export async function* entriesContaining(init: TreeSearchInit): AsyncGenerator<T
   const isBlock = (cid: CidString): boolean => blockKey(parseCid(cid)) === blockKey(parseCid(block))
   const among = async (cids: readonly CidString[]): Promise<ReadonlySet<CidString>> => {
     const found = new Set<CidString>()
-    for (let at = 0; at < cids.length; at += PAGE_LINKS) {
-      const roots = Array.from(new Set(cids.slice(at, at + PAGE_LINKS)), (cid) => ({ cid, mode: 'recursive' }) as const)
+    for (const batch of slicesOf(cids, PAGE_LINKS)) {
+      const roots = Array.from(new Set(batch), (cid) => ({ cid, mode: 'recursive' }) as const)
       for (const cid of await search.among(roots, { signal })) found.add(cid)
     }
     return found
@@ -74,12 +75,8 @@ export async function* entriesContaining(init: TreeSearchInit): AsyncGenerator<T
         editor[Symbol.dispose]()
         editor = open(root)
       }
-      try {
-        return (await editor.linkAt(`/${names.join('/')}`))?.cid === cid
-      } catch (error) {
-        if (error instanceof TreeEditError) return false
-        throw error
-      }
+      const link = await editor.linkAt(`/${names.join('/')}`).catch(fallbackOn(TreeEditError))
+      return link?.cid === cid
     }
     async function linksToBlock(cid: CidString): Promise<FolderLink[] | undefined> {
       const links = isBlock(cid) ? undefined : await folderLinks(cid, await read(cid))
@@ -145,10 +142,7 @@ export async function* entriesContaining(init: TreeSearchInit): AsyncGenerator<T
     }
   }
 
-  const all = await trees.list({ signal }).catch((error: unknown) => {
-    if (error instanceof FeatureOffError) return []
-    throw error
-  })
+  const all = await trees.list({ signal }).catch(fallbackOn(FeatureOffError, []))
   for (const { tree, root, outerRoot } of all) {
     let cost = 0
     for await (const entry of inTree(tree, root, outerRoot)) {
