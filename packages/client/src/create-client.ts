@@ -5,11 +5,11 @@
 import { createDefaultTransport } from '#transport'
 import { ownerHeader, parseOwnerName } from './api/owner-codec.ts'
 import { QuorateClient } from './client.ts'
-import { ClientConfigError, endpointFromMultiaddr, endpointFromUrl } from './endpoint.ts'
+import { ClientConfigError, type EndpointOptions, endpointFromMultiaddr, endpointFromUrl } from './endpoint.ts'
 import { createFetchTransport } from './fetch-transport.ts'
 import type { Endpoint, Transport } from './transport.ts'
 
-export interface ClientOptions {
+export interface ClientOptions extends EndpointOptions {
   /**
    * The URL of the API of a peer, such as `http://127.0.0.1:9094` or `https://example.org/quorate`. Several URLs are
    * tried in order if a peer cannot be reached.
@@ -52,20 +52,6 @@ export interface ClientOptions {
    * @default 0, the request fails with `not-ready`
    */
   readonly startWaitMs?: number
-  /** Use HTTPS for multiaddrs that do not specify a protocol. @default false */
-  readonly https?: boolean
-  /**
-   * Whether to verify the peer's TLS certificate. Node.js only.
-   *
-   * @default true
-   */
-  readonly verifyCertificate?: boolean
-  /**
-   * Opens a connection to an address that ends in `/p2p/<peer ID>`, and resolves with a `Duplex`. Node only.
-   *
-   * @default none
-   */
-  readonly connectLibp2p?: (multiaddr: string) => Promise<unknown>
   /** Replaces `request` of `node:http` and `node:https`, for example to go through a proxy. Node.js only. */
   readonly openRequest?: Endpoint['openRequest']
   /** Wraps the function that sends each request. */

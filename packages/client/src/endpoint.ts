@@ -15,7 +15,7 @@ export interface EndpointOptions {
   /** Use HTTPS for multiaddrs that do not specify a protocol. @default false */
   readonly https?: boolean
   /**
-   * Whether to verify the peer's TLS certificate.
+   * Whether to verify the peer's TLS certificate. Node.js only.
    *
    * @default true
    */

@@ -3,16 +3,13 @@
 import type { IpfsBlock } from '../connector.ts'
 import { cidText } from '../dag/cid-text.ts'
 import { type PutBlock, UnixfsWriter } from '../import/unixfs.ts'
+import type { ImportOptions } from '../types.ts'
 import type { WriteData } from './edits.ts'
 
 export const CHUNK_BYTES = 256 * 1024
 
 /** The format of the blocks of a write. It depends on the file, and `TreeEditor.writeFormat` determines it. */
-export interface WriteFormat {
-  readonly cidVersion: 0 | 1
-  readonly hash: string
-  readonly rawLeaves: boolean
-}
+export type WriteFormat = Pick<ImportOptions, 'cidVersion' | 'hash' | 'rawLeaves'>
 
 /**
  * Stores the data as the file that `ipfs files write --create` makes of it. That file has the trickle layout, except

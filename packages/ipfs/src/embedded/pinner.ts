@@ -11,13 +11,13 @@
 
 import { Deadline, limitGarbageInSteps } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import type { IpfsBlock, PinCheck, PinProgress } from '../connector.ts'
+import type { IpfsPinOptions, PinCheck, PinProgress } from '../connector.ts'
 import { assertHashKnown, parseCid } from '../dag/cids.ts'
 import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { assertCodecKnown, isLeafCodec } from '../dag/links.ts'
 import type { NodeSet } from '../dag/multihash-set.ts'
 import { IpfsRequestError } from '../errors.ts'
-import type { CidString, MultiaddrString, PinMode, PinRoot } from '../types.ts'
+import type { CidString, MultiaddrString, PinRoot } from '../types.ts'
 import type { BlockLoader } from './block-loader.ts'
 import { type FetchControl, LineageTurns } from './lineage-turns.ts'
 import type { Network } from './network.ts'
@@ -37,15 +37,12 @@ import { type PinLine, type PinStore, pinLine, type StoredPin } from './store/pi
 const SMALL_PINS_MS = 3000
 
 /** The fields of `IpfsPinOptions` that can be sent to the node's worker thread. */
-export interface NodePinOptions extends TableHint {
-  readonly mode: PinMode
+export interface NodePinOptions
+  extends TableHint,
+    Pick<IpfsPinOptions, 'mode' | 'isAtRemote' | 'pinnedAtMs' | 'blocks' | 'isOnlyCopy'> {
   readonly origins?: readonly MultiaddrString[] | undefined
-  readonly isAtRemote?: boolean | undefined
-  readonly pinnedAtMs?: number | undefined
   /** Set by `pinSmall`. The pin then fails if the DAG is large, or if the sources do not deliver a block at once. */
   readonly isSmall?: boolean
-  readonly blocks?: readonly IpfsBlock[] | undefined
-  readonly isOnlyCopy?: boolean | undefined
 }
 
 export interface PinnerComponents {

@@ -16,7 +16,6 @@
  */
 
 import type { Logger } from '@quorate/base'
-import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import { markShared } from '../../dag/block-buffers.ts'
 import { blockKey } from '../../dag/cids.ts'
@@ -24,7 +23,7 @@ import { inBatches, type Question } from '../batches.ts'
 import type { DirectLinks } from '../direct/direct-links.ts'
 import { AheadBlocks } from './ahead-blocks.ts'
 import { BULK_BYTES, decodeRecords, encodeCids, encodeRelayed, isAlone, MAX_CIDS } from './block-frames.ts'
-import { type Found, findThroughRelays } from './block-relay.ts'
+import { type FindComponents, type Found, findThroughRelays } from './block-relay.ts'
 import { LikelySources } from './likely-sources.ts'
 import { verifyBlock } from './verify-block.ts'
 
@@ -138,17 +137,12 @@ interface Source {
  */
 type Located = Source | 'nowhere' | undefined
 
-export interface BlockClientComponents {
-  readonly rpc: RpcEndpoint
+export interface BlockClientComponents extends FindComponents {
   readonly direct: Pick<DirectLinks, 'get' | 'prepare'>
   /** Returns the connected sources. */
   readonly sources: () => readonly string[]
-  /** Returns the connected sources that act as relays. */
-  readonly relays: () => readonly string[]
   /** Whether a source belongs to this cluster. False for the sources in other datacenters. */
   readonly isTrusted: (node: string) => boolean
-  /** Returns the trusted nodes that are not connected. */
-  readonly unreached: () => readonly string[]
   /** Returns all connected nodes that may be asked by bitswap. */
   readonly peers: () => readonly string[]
   /** Called for each requested block that arrives. The bytes are verified against the CID. */

@@ -14,12 +14,14 @@
 import { type AbortOptions, everyBeat, Lock, type Logger, retry } from '@quorate/base'
 import { ApiError, type Founding, LastPeerError, type MultiaddrString, type PeerIdString } from '@quorate/client/api'
 import { type MembershipChange, type NodeId, nodeNameOf, peerOf, type Raft } from '@quorate/raft'
+import type * as z from 'zod'
 import type { PeerRecord } from '../../state/access/peer-record.ts'
 import { encodeOperation, type OpResult } from '../../state/log/ops.ts'
 import { notInvited, type Trust } from '../access/trust.ts'
 import { IdentityInUseError } from '../identity-in-use.ts'
 import type { Sessions } from '../network/sessions.ts'
 import { nameOfPeer } from '../peer-names.ts'
+import type { joined } from '../rpc/schemas.ts'
 import { foundingIn } from './founding-id.ts'
 import type { Grants } from './grants.ts'
 import { namesIn, namesOf, peersOf } from './member-names.ts'
@@ -69,17 +71,7 @@ export interface JoinRequest {
   readonly returns?: boolean | undefined
 }
 
-export interface JoinAnswer {
-  readonly clusterId: string
-  readonly founding?: Founding | undefined
-  /** True if the joining peer already is a member and has its data. Nothing was changed. */
-  readonly alreadyMember: boolean
-  readonly peers: { id: string; peername: string; addresses: string[] }[]
-  /** The index of the committed configuration that contains the joining peer and `peers`. */
-  readonly index: number
-  /** Proves to other members that the joining peer was admitted (`cluster/consensus/grants.ts`). */
-  readonly proof: Uint8Array
-}
+export type JoinAnswer = Readonly<z.infer<typeof joined>>
 
 const without = (names: readonly NodeId[], peer: PeerIdString): NodeId[] =>
   names.filter((name) => peerOf(name) !== peer)

@@ -256,9 +256,12 @@ export const founding = z.object({ id: z.string().max(128), foundedAtMs: count.e
 export const joined = z.object({
   clusterId: z.string(),
   founding,
+  /** True if the joining peer already is a member and has its data. Nothing was changed. */
   alreadyMember: z.boolean(),
   peers: z.array(member),
+  /** The index of the committed configuration that contains the joining peer and `peers`. */
   index: count,
+  /** Proves to other members that the joining peer was admitted (`cluster/consensus/grants.ts`). */
   proof: z.custom<Uint8Array>((value) => value instanceof Uint8Array && value.length <= MAX_PROOF_BYTES)
 })
 

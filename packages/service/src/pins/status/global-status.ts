@@ -14,10 +14,9 @@ import type {
   Pin,
   PinInfoShort,
   StatusCounts,
-  StoringCopies,
   TrackerStatus
 } from '@quorate/client/api'
-import type { CopyLabel, CopyPage, PinRecord, UnsettledCopy } from '@quorate/ports'
+import type { CopyLabel, CopyPage, Member, PinRecord, UnsettledCopy } from '@quorate/ports'
 import { decodePin } from '../../state/pins/pin-codec.ts'
 import { concerns, settledStatus } from '../tracker/decide.ts'
 import { mergePages, noPages } from '../tracker/merge.ts'
@@ -35,12 +34,7 @@ export const FAILED_TIMEOUT_MS = 1_000
 
 const noAddresses: readonly string[] = []
 
-export interface PeerLabel {
-  readonly id: PeerIdString
-  readonly peername: string
-  /** For a storing member, whether its copies count towards the minimum. Undefined for any other member. */
-  readonly storing?: StoringCopies | undefined
-}
+export type PeerLabel = Pick<Member, 'id' | 'peername' | 'storing'>
 
 /**
  * Builds the status of a copy that its peer has not reported. The peer was not asked, did not respond, or left the copy

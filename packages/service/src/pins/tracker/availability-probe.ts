@@ -11,9 +11,8 @@
 
 import { Backoff, BoundedMap, Tasks, untilBeat, Wakeup } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
-import type { IpfsConnector } from '@quorate/ipfs'
-import type { TrackerClock } from '../../node/clock.ts'
-import type { OperationStore, Update } from './operation-store.ts'
+import type { Update } from './operation-store.ts'
+import type { TrackerParts } from './parts.ts'
 import { TRIAL_MS } from './run.ts'
 import type { Runner } from './runner.ts'
 
@@ -47,11 +46,8 @@ const MAX_NEW = 4 * GROUP
  */
 const MAX_PREFERRED = GROUP
 
-export interface AvailabilityProbeComponents {
-  readonly store: OperationStore
+export interface AvailabilityProbeComponents extends TrackerParts<'store' | 'connector' | 'clock'> {
   readonly runner: Runner
-  readonly connector: IpfsConnector
-  readonly clock: TrackerClock
 }
 
 type Waiting = readonly [id: string, cid: CidString]

@@ -10,18 +10,12 @@
  * new run. Kubo does not report runs.
  */
 
-import type { Logger } from '@quorate/base'
 import { isDamage } from '@quorate/base/disk'
-import type { PeerIdString } from '@quorate/client/api'
-import type { IpfsConnector } from '@quorate/ipfs'
-import type { PinRecordReader } from '@quorate/ports'
-import type { TrackerClock } from '../../node/clock.ts'
 import { cidFromBytes } from '../../state/pins/pin-codec.ts'
 import { noteDamage } from '../../state/store/renewable-store.ts'
 import { isUnavailable } from './ipfs-watch.ts'
 import type { LastVersions } from './last-versions.ts'
-import type { Listings } from './listing.ts'
-import type { OperationStore } from './operation-store.ts'
+import type { TrackerParts } from './parts.ts'
 import { reconcile, type Slice } from './reconcile.ts'
 import type { Runner } from './runner.ts'
 
@@ -40,21 +34,14 @@ const PASS_MS = 24 * 3_600_000
  */
 const LEAST_SLICE_HELD = 1_000
 
-export interface ComparisonsComponents {
-  readonly peerId: PeerIdString
-  readonly pinset: PinRecordReader
-  readonly connector: IpfsConnector
-  readonly listings: Listings
-  readonly store: OperationStore
+export interface ComparisonsComponents
+  extends TrackerParts<'peerId' | 'pinset' | 'connector' | 'listings' | 'store' | 'clock' | 'logger' | 'stopping'> {
   /** The folder in which `store` keeps its database. */
   readonly folder: string
   readonly runner: Runner
   readonly versions: Pick<LastVersions, 'found'>
-  readonly clock: TrackerClock
-  readonly logger: Logger
   /** Called after a comparison has queued operations. */
   readonly onProblemsChanged?: () => void
-  readonly stopping: AbortSignal
 }
 
 export class Comparisons {

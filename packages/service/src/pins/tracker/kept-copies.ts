@@ -7,14 +7,13 @@
  * if the deadline has passed or the pin is no longer in the trash.
  */
 
-import { errorMessage, type Logger, slicesOf } from '@quorate/base'
-import type { PeerIdString } from '@quorate/client/api'
-import type { KeptLookUp, Retention } from '@quorate/ports'
+import { errorMessage, slicesOf } from '@quorate/base'
+import type { Retention } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
-import type { TrackerClock } from '../../node/clock.ts'
 import { concerns } from './decide.ts'
 import { queuedOperation } from './operation.ts'
-import type { OperationStore, Update } from './operation-store.ts'
+import type { Update } from './operation-store.ts'
+import type { TrackerParts } from './parts.ts'
 import { placeholderPin } from './reconcile.ts'
 
 /** Maximum number of concurrent reads of the trash. On a client, each read is a call to a server. */
@@ -33,16 +32,9 @@ const SHORTEST_PAUSE_MS = 1000
 const LONGEST_PAUSE_MS = 10 * 60_000
 const RETRY_MS = 10_000
 
-export interface KeptCopiesComponents {
-  readonly peerId: PeerIdString
-  readonly store: OperationStore
-  readonly lookUp: KeptLookUp
-  /** Writes updates to the store, and starts their operations. Must be called inside `OperationStore.exclusive`. */
-  readonly write: (updates: readonly Update[]) => Promise<void>
-  readonly clock: TrackerClock
-  readonly logger: Logger
-  readonly stopping: AbortSignal
-}
+export type KeptCopiesComponents = TrackerParts<
+  'peerId' | 'store' | 'lookUp' | 'write' | 'clock' | 'logger' | 'stopping'
+>
 
 /**
  * Converts the deadline of retained content from the cluster's clock to the system clock. An inexact result is

@@ -10,27 +10,18 @@
 
 import { type AbortOptions, orUndefined } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
-import type { IpfsConnector } from '@quorate/ipfs'
 import { inlineBytes, localBlock, NodeSet, PbNode, parseCid, unpackCid, walkDag } from '@quorate/ipfs/dag'
-import type { KeptLookUp } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
-import type { TrackerClock } from '../../node/clock.ts'
 import { lineageOf } from '../../state/pins/marks.ts'
 import { EMPTY_ROOT } from '../../state/trees/stored-tree.ts'
-import { idOf, type LastVersion, type OperationStore, type Update } from './operation-store.ts'
+import { idOf, type LastVersion } from './operation-store.ts'
+import type { TrackerParts } from './parts.ts'
 
 /** Measuring the room for a tree reads its blocks, so the result is reused for this multiple of the time it took. */
 const REUSE_FACTOR = 100
 const LEAST_REUSE_MS = 4000
 
-export interface LastVersionsComponents {
-  readonly store: OperationStore
-  readonly connector: IpfsConnector
-  readonly lookUp: KeptLookUp
-  /** Writes updates to the store, and starts their operations. Must be called inside `OperationStore.exclusive`. */
-  readonly write: (updates: readonly Update[]) => Promise<void>
-  readonly clock: TrackerClock
-}
+export type LastVersionsComponents = TrackerParts<'store' | 'connector' | 'lookUp' | 'write' | 'clock'>
 
 export class LastVersions {
   readonly #parts: LastVersionsComponents

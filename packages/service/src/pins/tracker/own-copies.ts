@@ -3,19 +3,19 @@
  * repairing it, and taking over the content of a removed pin from a peer that is being drained.
  */
 
-import { type AbortOptions, Deadline, type Logger } from '@quorate/base'
-import type { CidString, PeerIdString, PinInfo } from '@quorate/client/api'
-import type { IpfsConnector, PinCheck, PinProgress, PinRoot } from '@quorate/ipfs'
-import type { KeptLookUp, PinsetReader } from '@quorate/ports'
+import { type AbortOptions, Deadline } from '@quorate/base'
+import type { CidString, PinInfo } from '@quorate/client/api'
+import type { PinCheck, PinProgress, PinRoot } from '@quorate/ipfs'
+import type { PinsetReader } from '@quorate/ports'
 import type { CheckAnswer } from '../../cluster/rpc/methods.ts'
-import type { TrackerClock } from '../../node/clock.ts'
 import { lineageOf } from '../../state/pins/marks.ts'
 import { latestRoot } from '../placement/latest-root.ts'
 import { type CopyChecksComponents, MAX_DETAIL_LENGTH } from './copy-checks.ts'
 import { concerns, covers } from './decide.ts'
 import type { KuboRepair } from './kubo-repair.ts'
 import { queuedOperation } from './operation.ts'
-import { idOf, type OperationStore, type Update } from './operation-store.ts'
+import { idOf } from './operation-store.ts'
+import type { TrackerParts } from './parts.ts'
 
 /**
  * Fetching the content of a removed pin fails after this time without progress. This is shorter than the default
@@ -23,19 +23,12 @@ import { idOf, type OperationStore, type Update } from './operation-store.ts'
  */
 const STALL_MS = 30_000
 
-export interface OwnCopiesComponents {
-  readonly peerId: PeerIdString
-  readonly connector: IpfsConnector
+export interface OwnCopiesComponents
+  extends TrackerParts<'peerId' | 'connector' | 'store' | 'lookUp' | 'write' | 'clock' | 'logger'> {
   readonly pinset: Pick<PinsetReader, 'get'>
-  readonly store: OperationStore
-  readonly lookUp: KeptLookUp
   readonly status: (cid: CidString, options: AbortOptions) => Promise<PinInfo>
   readonly recover: (cid: CidString, options: AbortOptions) => Promise<PinInfo>
-  /** Writes updates to the store, and starts their operations. Must be called inside `OperationStore.exclusive`. */
-  readonly write: (updates: readonly Update[]) => Promise<void>
   readonly repairInKubo: KuboRepair
-  readonly clock: TrackerClock
-  readonly logger: Logger
 }
 
 export function ownCopies(

@@ -7,20 +7,16 @@
  * they are no longer in the pinset, even if this peer missed the change.
  */
 
-import { defaultPinOptions, type PeerIdString, type Pin } from '@quorate/client/api'
-import type { PinRecordReader } from '@quorate/ports'
+import { defaultPinOptions, type Pin } from '@quorate/client/api'
 import { lineageOf } from '../../state/pins/marks.ts'
 import { cidFromBytes, decodePin, readPinHead } from '../../state/pins/pin-codec.ts'
 import { decideOnCompare } from './decide.ts'
-import type { IpfsPins, Listings } from './listing.ts'
+import type { IpfsPins } from './listing.ts'
 import { mergePages } from './merge.ts'
-import type { Entry, OperationStore, Update } from './operation-store.ts'
+import type { Entry, Update } from './operation-store.ts'
+import type { TrackerParts } from './parts.ts'
 
-export interface ReconcileComponents {
-  readonly peerId: PeerIdString
-  readonly pinset: PinRecordReader
-  readonly listings: Listings
-  readonly store: OperationStore
+export interface ReconcileComponents extends TrackerParts<'peerId' | 'pinset' | 'listings' | 'store'> {
   /**
    * True if the IPFS node has lost its index since the last comparison. A missing pin then does not mean that its
    * content was lost.

@@ -5,15 +5,15 @@
 
 import { errorMessage } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
-import { type IpfsConnector, IpfsRequestError, type PinProgress, type PinRoot } from '@quorate/ipfs'
-import type { KeptLookUp, Retention } from '@quorate/ports'
+import { IpfsRequestError, type PinProgress, type PinRoot } from '@quorate/ipfs'
+import type { Retention } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
-import type { TrackerClock } from '../../node/clock.ts'
 import { awaitsParts, lineageOf, MIRRORED_FROM } from '../../state/pins/marks.ts'
 import type { AwaitedPins } from './awaited.ts'
 import type { KuboRepair } from './kubo-repair.ts'
 import type { LastVersions } from './last-versions.ts'
 import { failedOperation, formatSeconds, type Operation, postponedOperation, type TrackerConfig } from './operation.ts'
+import type { TrackerParts } from './parts.ts'
 
 /**
  * The runner uses some of its slots for *trials*: short attempts that find out whether the content of a pin is
@@ -60,9 +60,7 @@ export type ReasonToKeep = (
 /** Finds the previous version of a pin that does not name one. It never rejects. */
 export type PredecessorOf = (pin: Pin, signal: AbortSignal) => Promise<CidString | undefined> | undefined
 
-export interface RunComponents {
-  readonly connector: IpfsConnector
-  readonly clock: TrackerClock
+export interface RunComponents extends TrackerParts<'connector' | 'clock' | 'lookUp'> {
   /** Returns a random number in [0, 1). */
   readonly random: () => number
   /**
@@ -75,7 +73,6 @@ export interface RunComponents {
   readonly reasonToKeep: ReasonToKeep
   readonly versions: Pick<LastVersions, 'whilePinning' | 'failedForSpace' | 'unpinned' | 'has'>
   readonly repairInKubo: KuboRepair
-  readonly lookUp: KeptLookUp
   readonly predecessorOf?: PredecessorOf | undefined
   /** Takes an error message, and returns it with added advice on how to fix the problem. */
   readonly advise: (message: string) => string

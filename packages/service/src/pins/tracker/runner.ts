@@ -27,13 +27,13 @@
  * polls the node until it responds.
  */
 
-import type { Logger } from '@quorate/base'
 import type { StalledPin } from '@quorate/client/api'
 import { lineageOf } from '../../state/pins/marks.ts'
 import { IpfsWatch, isUnavailable } from './ipfs-watch.ts'
 import type { Attempt } from './next-step.ts'
 import { isDue, type Lane, type Operation, sameWork, type TrackerConfig } from './operation.ts'
-import type { OperationStore, Scheduled, Update } from './operation-store.ts'
+import type { Scheduled, Update } from './operation-store.ts'
+import type { TrackerParts } from './parts.ts'
 import { Rounds } from './rounds.ts'
 import { graceMsOf, Run, type RunComponents, TRIAL_MS } from './run.ts'
 
@@ -49,9 +49,7 @@ const MAX_WAITING_TREES = 10_000
  */
 const UNWRITTEN_PAUSE_MS = 10_000
 
-export interface RunnerComponents extends RunComponents {
-  readonly store: OperationStore
-  readonly logger: Logger
+export interface RunnerComponents extends RunComponents, TrackerParts<'store' | 'logger'> {
   /** Called when the IPFS node is available again. */
   readonly onIpfsBack: () => void
   /** Called when a pin has completed. */

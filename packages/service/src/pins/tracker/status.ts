@@ -12,27 +12,23 @@
 
 import { type AbortOptions, errorMessage } from '@quorate/base'
 import type { CidString, IpfsId, PeerIdString, Pin, PinInfo, TrackerStatus } from '@quorate/client/api'
-import { type IpfsConnector, IpfsTimeoutError, ipfsDeadline } from '@quorate/ipfs'
-import type { CopyLabel, ListedCopy, PageOptions, PinRecord, PinRecordReader, UnsettledCopy } from '@quorate/ports'
+import { IpfsTimeoutError, ipfsDeadline } from '@quorate/ipfs'
+import type { CopyLabel, ListedCopy, PageOptions, PinRecord, UnsettledCopy } from '@quorate/ports'
 import { awaitsParts } from '../../state/pins/marks.ts'
 import { decodePin, encodePin, readPinHead } from '../../state/pins/pin-codec.ts'
 import { concerns, covers, type IpfsPinState, settledStatuses } from './decide.ts'
 import { answersWithin } from './ipfs-watch.ts'
-import type { AskedPin, IpfsPins, Listings } from './listing.ts'
+import type { AskedPin, IpfsPins } from './listing.ts'
 import { mergePages, noPages } from './merge.ts'
 import { nextOfOperation, nextOfSettled } from './next-step.ts'
 import { hasPriority, type Operation, queuedOperation, type TrackerConfig } from './operation.ts'
-import { type Entry, idOf, type OperationStore } from './operation-store.ts'
+import { type Entry, idOf } from './operation-store.ts'
+import type { TrackerParts } from './parts.ts'
 import type { Runner } from './runner.ts'
 
-export interface StatusComponents {
-  readonly peerId: PeerIdString
+export interface StatusComponents extends TrackerParts<'peerId' | 'pinset' | 'connector' | 'listings' | 'store'> {
   readonly peername: () => string
   readonly ipfsId: () => IpfsId | undefined
-  readonly pinset: PinRecordReader
-  readonly connector: IpfsConnector
-  readonly listings: Listings
-  readonly store: OperationStore
   readonly runner: Runner
   readonly config: TrackerConfig
   /** True if the last comparison with the IPFS node succeeded and the tracker has dropped no pinset change since. */
