@@ -6,6 +6,7 @@ import type { ConfigSetting } from '@quorate/config'
 import type { InitOptions } from '../node/data-folder/init.ts'
 import { type CommandIo, Questions } from '../node/terminal/io.ts'
 import { kuboMultiaddr } from '../node/terminal/kubo-address.ts'
+import { UsageError } from '../node/terminal/values.ts'
 
 export interface InitArguments {
   readonly folder: string
@@ -27,12 +28,10 @@ export async function runInit(init: InitArguments, io: CommandIo): Promise<numbe
       init.consensus === 'crdt'
         ? 'Quorate agrees by raft only; leave --consensus out, or say --consensus raft'
         : 'it must be raft'
-    io.err(`cannot use --consensus ${init.consensus}: ${reason}\n`)
-    return 1
+    throw new UsageError(`cannot use --consensus ${init.consensus}: ${reason}`)
   }
   if (init.sourceUrl !== undefined && !/^https?:\/\/[^/]/.test(init.sourceUrl)) {
-    io.err(`cannot use the source ${init.sourceUrl}: it must be an http or https address\n`)
-    return 1
+    throw new UsageError(`cannot use the source ${init.sourceUrl}: it must be an http or https address`)
   }
   const others: Readonly<Record<string, string | false>> = {
     'cluster.secret': init.customSecret && '--custom-secret',
@@ -41,16 +40,13 @@ export async function runInit(init: InitArguments, io: CommandIo): Promise<numbe
   }
   for (const { option, key } of init.settings) {
     const other = init.sourceUrl === undefined ? others[key.name] : 'a source'
-    if (!other) continue
-    io.err(`cannot use ${option} with ${other}, which also decides ${key.name}\n`)
-    return 1
+    if (other) throw new UsageError(`cannot use ${option} with ${other}, which also decides ${key.name}`)
   }
   if (init.ipfs !== 'embedded' && init.ipfs !== 'localhost' && /^[\w-]+$/.test(init.ipfs ?? '')) {
     // A single word, such as `kubo`, is more likely a mistaken keyword than the name of a host.
-    io.err(
-      `cannot use --ipfs ${init.ipfs}. Did you mean "embedded"? For Kubo, give an address such as 127.0.0.1:5001\n`
+    throw new UsageError(
+      `cannot use --ipfs ${init.ipfs}. Did you mean "embedded"? For Kubo, give an address such as 127.0.0.1:5001`
     )
-    return 1
   }
   // The import is dynamic, because loading libp2p's key functions would slow down commands such as `version`.
   const { initFolder } = await import('../node/data-folder/init.ts')
@@ -71,12 +67,10 @@ export async function runInit(init: InitArguments, io: CommandIo): Promise<numbe
     confirmOverwrite: async (file) =>
       init.force || (await questions.confirm(`${file} exists and will be overwritten.`)),
     say: (message) => io.err(`${message}\n`),
-    ...(init.customSecret
-      ? {
-          secret: async () =>
-            (await questions.ask('Enter the cluster secret (32 bytes in hexadecimal): ', { hidden: true })) ?? ''
-        }
-      : {})
+    ...(init.customSecret && {
+      secret: async () =>
+        (await questions.ask('Enter the cluster secret (32 bytes in hexadecimal): ', { hidden: true })) ?? ''
+    })
   }
   if (!(await initFolder(options))) {
     io.err('nothing was changed\n')

@@ -13,13 +13,9 @@ export async function withLockedFolder(
   const { lockDataFolder } = await import('../node/data-folder/markers.ts')
   const { refuseNewerStores } = await import('../state/store/stored-versions.ts')
   await requireConfig(folder)
-  const lock = await lockDataFolder(folder)
-  try {
-    using questions = new Questions(io)
-    const config = await loadCommandConfig(folder, io)
-    await refuseNewerStores(config)
-    return await command(config, questions)
-  } finally {
-    lock.release()
-  }
+  using _lock = await lockDataFolder(folder)
+  using questions = new Questions(io)
+  const config = await loadCommandConfig(folder, io)
+  await refuseNewerStores(config)
+  return await command(config, questions)
 }

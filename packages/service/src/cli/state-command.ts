@@ -33,15 +33,11 @@ export async function runStateExport(
   withoutOwners = false
 ): Promise<number> {
   const config = await loadCommandConfig(folder, io)
-  const lock = await lockUnlessRunning(folder)
-  try {
-    const write = (pins: AsyncIterable<Pin>): Promise<number> => writePins(treesAsPins(pins, io), file, io)
-    const count = await (lock === undefined ? exportRunning : exportStopped)(config, io, write, withoutOwners)
-    io.err(`${count} pins written to ${file ?? 'standard output'}\n`)
-    return 0
-  } finally {
-    lock?.release()
-  }
+  using lock = await lockUnlessRunning(folder)
+  const write = (pins: AsyncIterable<Pin>): Promise<number> => writePins(treesAsPins(pins, io), file, io)
+  const count = await (lock === undefined ? exportRunning : exportStopped)(config, io, write, withoutOwners)
+  io.err(`${count} pins written to ${file ?? 'standard output'}\n`)
+  return 0
 }
 
 /** An export cannot represent a tree of files, so its roots become ordinary pins, which keep the content. */

@@ -44,18 +44,14 @@ export async function editConfig(
     if (cause instanceof ConfigFolderError) throw cause
     throw new ConfigFolderError('FOLDER_UNUSABLE', `cannot change ${file}: ${fileFault(cause)}`, { cause })
   }
-  const lock = await lockConfig(folder).catch(unwritable)
-  try {
-    const { text, document: before } = await readOwnConfig(folder)
-    const after = edit(before)
-    if (!isDeepStrictEqual(before, after))
-      await replaceFile(file, editJson(text, after, '  '), { mode: 0o600, keepMode: true, keepOwner: true }).catch(
-        unwritable
-      )
-    return { before, after }
-  } finally {
-    lock.release()
-  }
+  using _lock = await lockConfig(folder).catch(unwritable)
+  const { text, document: before } = await readOwnConfig(folder)
+  const after = edit(before)
+  if (!isDeepStrictEqual(before, after))
+    await replaceFile(file, editJson(text, after, '  '), { mode: 0o600, keepMode: true, keepOwner: true }).catch(
+      unwritable
+    )
+  return { before, after }
 }
 
 async function lockConfig(folder: string): Promise<FolderLock> {

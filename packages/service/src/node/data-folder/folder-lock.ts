@@ -18,7 +18,7 @@ import { errorMessage } from '@quorate/base'
 import { ConfigFolderError } from '@quorate/config/errors'
 import { folderLayout } from './paths.ts'
 
-export interface FolderLock {
+export interface FolderLock extends Disposable {
   /** Releases the lock. Further calls have no effect. */
   release(): void
 }
@@ -52,11 +52,10 @@ export function lockFolder(folder: string, file = folderLayout(folder).lock): Fo
   }
   const lock = database
   held.add(lock)
-  return {
-    release() {
-      if (held.delete(lock)) lock.close()
-    }
+  const release = (): void => {
+    if (held.delete(lock)) lock.close()
   }
+  return { release, [Symbol.dispose]: release }
 }
 
 function lockError(file: string, error: unknown): ConfigFolderError {

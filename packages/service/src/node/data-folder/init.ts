@@ -84,40 +84,36 @@ export async function initFolder(options: InitOptions): Promise<boolean> {
   const present = await exists(layout.config)
   // No other process can use a new folder, so it needs no lock.
   const isUsed = present || (await exists(layout.identity))
-  const lock = isUsed ? await (await import('./markers.ts')).lockDataFolder(folder) : undefined
-  try {
-    if (present && !(await options.confirmOverwrite(layout.config))) return false
-    const document = options.source === undefined ? await makeDocument(options, peers) : { source: options.source }
-    const usedNode = await readUsedNode(folder, options.env)
-    const config =
-      options.source === undefined
-        ? readDocument(document, folder, options.env, layout.config, { usedNode, settings: options.settings ?? [] })
-        : undefined
-    const identity =
-      (await loadIdentity(folder, options.env).catch(fallbackOn('NO_IDENTITY'))) ?? (await createIdentity())
+  using _lock = isUsed ? await (await import('./markers.ts')).lockDataFolder(folder) : undefined
+  if (present && !(await options.confirmOverwrite(layout.config))) return false
+  const document = options.source === undefined ? await makeDocument(options, peers) : { source: options.source }
+  const usedNode = await readUsedNode(folder, options.env)
+  const config =
+    options.source === undefined
+      ? readDocument(document, folder, options.env, layout.config, { usedNode, settings: options.settings ?? [] })
+      : undefined
+  const identity =
+    (await loadIdentity(folder, options.env).catch(fallbackOn('NO_IDENTITY'))) ?? (await createIdentity())
 
-    await closeNewFolder(folder, JSON.stringify(document).includes(`/unix${folder}/`))
-    // The configuration is written after the identity, because scripts repeat an interrupted `init` only if
-    // `service.json` is missing.
-    const isNewIdentity = !(await exists(layout.identity))
-    if (isNewIdentity) await saveIdentity(folder, identity)
-    await saveConfig(folder, document)
-    options.say(`configuration written to ${layout.config}.`)
-    if (isNewIdentity) options.say(`new identity written to ${layout.identity}`)
-    const peerstore = new PeerstoreFile(config?.cluster.peerstoreFile ?? resolve(folder, 'peerstore'))
-    const count = await peerstore.add(peers)
-    options.say(
-      count === 0
-        ? `new empty peerstore written to ${peerstore.path}.`
-        : `peerstore written to ${peerstore.path} with ${count} entries.`
-    )
-    for (const line of config === undefined ? [] : describeIpfsNode(config)) options.say(line)
-    for (const warning of config === undefined ? notWritten(options.env) : warningsOf(config))
-      options.say(`warning: ${warning}`)
-    return true
-  } finally {
-    lock?.release()
-  }
+  await closeNewFolder(folder, JSON.stringify(document).includes(`/unix${folder}/`))
+  // The configuration is written after the identity, because scripts repeat an interrupted `init` only if
+  // `service.json` is missing.
+  const isNewIdentity = !(await exists(layout.identity))
+  if (isNewIdentity) await saveIdentity(folder, identity)
+  await saveConfig(folder, document)
+  options.say(`configuration written to ${layout.config}.`)
+  if (isNewIdentity) options.say(`new identity written to ${layout.identity}`)
+  const peerstore = new PeerstoreFile(config?.cluster.peerstoreFile ?? resolve(folder, 'peerstore'))
+  const count = await peerstore.add(peers)
+  options.say(
+    count === 0
+      ? `new empty peerstore written to ${peerstore.path}.`
+      : `peerstore written to ${peerstore.path} with ${count} entries.`
+  )
+  for (const line of config === undefined ? [] : describeIpfsNode(config)) options.say(line)
+  for (const warning of config === undefined ? notWritten(options.env) : warningsOf(config))
+    options.say(`warning: ${warning}`)
+  return true
 }
 
 /**

@@ -192,24 +192,20 @@ export async function writeFolder(
 ): Promise<number> {
   const layout = migrationLayout(path)
   await makePrivateFolder(path)
-  const lock = await lockDataFolder(path)
-  try {
-    if (await hasStarted(path)) throw new Error(`the peer in ${path} has been started meanwhile. Nothing was changed`)
-    await mkdir(layout.root, { recursive: true, mode: 0o700 })
-    const read = `${layout.pins}.new`
-    const count = pins === undefined ? 0 : await stagePins(read, pins, Date.now())
-    await rm(folderLayout(path).config, { force: true })
-    await syncFolder(path)
-    const peerstore = resolve(path, 'peerstore')
-    for (const old of [layout.pins, layout.finish, peerstore]) await rm(old, { recursive: true, force: true })
-    if (pins !== undefined) await rename(read, layout.pins)
-    const id = identity.peerId.toString()
-    await writeMigration(path, { id, trusted: [...trusted], peers: [...peers], joined: [], isFinished: false })
-    await saveIdentity(path, identity)
-    await new PeerstoreFile(peerstore).add(addresses)
-    await saveConfig(path, document)
-    return count
-  } finally {
-    lock.release()
-  }
+  using _lock = await lockDataFolder(path)
+  if (await hasStarted(path)) throw new Error(`the peer in ${path} has been started meanwhile. Nothing was changed`)
+  await mkdir(layout.root, { recursive: true, mode: 0o700 })
+  const read = `${layout.pins}.new`
+  const count = pins === undefined ? 0 : await stagePins(read, pins, Date.now())
+  await rm(folderLayout(path).config, { force: true })
+  await syncFolder(path)
+  const peerstore = resolve(path, 'peerstore')
+  for (const old of [layout.pins, layout.finish, peerstore]) await rm(old, { recursive: true, force: true })
+  if (pins !== undefined) await rename(read, layout.pins)
+  const id = identity.peerId.toString()
+  await writeMigration(path, { id, trusted: [...trusted], peers: [...peers], joined: [], isFinished: false })
+  await saveIdentity(path, identity)
+  await new PeerstoreFile(peerstore).add(addresses)
+  await saveConfig(path, document)
+  return count
 }

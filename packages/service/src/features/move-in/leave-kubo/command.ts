@@ -59,7 +59,7 @@ export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Pro
   const { folder, kuboRepo, skipNames, skipFiles, settings = [] } = args
   await requireConfig(folder)
   using parts = new DisposableStack()
-  const isRunning = parts.adopt(await lockUnlessRunning(folder), (lock) => lock?.release()) === undefined
+  const isRunning = parts.use(await lockUnlessRunning(folder)) === undefined
   // The variables of the embedded node are meant for the new configuration. They are left out here so that they are not
   // reported as ignored.
   const others = Object.entries(io.env).filter(([name]) => !name.startsWith('CLUSTER_EMBEDDED_'))
