@@ -108,4 +108,9 @@ export class Activity {
       ...(progress && { progress: { ...progress, done: this.#done } })
     }
   }
+
+  /** Returns the status of a worker that runs only on the leader, for a peer that is not the leader. */
+  standby(): WorkerStatus {
+    return { ...this.status(), state: 'standby', detail: 'the leader does this' }
+  }
 }

@@ -1,6 +1,6 @@
 /** Resolves the path arguments of the proxy's commands, and reads the blocks and UnixFS entries that they refer to. */
 
-import { errorCode, errorMessage } from '@quorate/base'
+import { errorCode } from '@quorate/base'
 import { BadRequestError, formatContentPath, parseContentPath } from '@quorate/client/api'
 import { readingAlong } from '@quorate/http'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
@@ -14,7 +14,7 @@ import {
   parseCid,
   readableBlocks
 } from '@quorate/ipfs/dag'
-import { isLostBlock, lostBlockError } from '@quorate/rules'
+import { isLostBlock, lostBlockError, orBadRequest } from '@quorate/rules'
 import type { CID } from 'multiformats/cid'
 import type { ProxyCall } from './commands.ts'
 import { quoted } from './options.ts'
@@ -32,11 +32,7 @@ export const withoutScheme = (argument: string): string =>
  */
 export function ipfsPath(argument: string): string {
   const path = withoutScheme(argument)
-  try {
-    return formatContentPath(parseContentPath(path.startsWith('/') ? path : `/ipfs/${path}`))
-  } catch (cause) {
-    throw new BadRequestError(errorMessage(cause), { cause })
-  }
+  return orBadRequest('', () => formatContentPath(parseContentPath(path.startsWith('/') ? path : `/ipfs/${path}`)))
 }
 
 /**

@@ -5,6 +5,7 @@
  * @packageDocumentation
  */
 
+export { orBadRequest } from './bad-request.ts'
 export * from './cluster-clock.ts'
 export * from './lost-tree.ts'
 export * from './name-rules.ts'

@@ -158,12 +158,8 @@ export async function putFlag(target: Target, path: string, text: string, signal
  * @returns the paths of each retired file's marks, by the path of the file
  */
 export async function listRetired(target: Target, signal: AbortSignal): Promise<Map<string, string[]>> {
-  const retired = new Map<string, string[]>()
-  for (const mark of await listPaths(target, 'retired', RETIRED_PATH, signal)) {
-    const path = mark.replace(RETIRED_PATH, '$1/$2')
-    retired.set(path, [...(retired.get(path) ?? []), mark])
-  }
-  return retired
+  const marks = await listPaths(target, 'retired', RETIRED_PATH, signal)
+  return Map.groupBy(marks, (mark) => mark.replace(RETIRED_PATH, '$1/$2'))
 }
 
 /**

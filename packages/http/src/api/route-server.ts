@@ -5,17 +5,17 @@
  */
 
 import type { ServerResponse } from 'node:http'
-import { errorMessage, threadTurns } from '@quorate/base'
+import { threadTurns } from '@quorate/base'
 import {
   type AccessRole,
   ApiError,
-  BadRequestError,
   encodeLine,
   type NoAnswer,
   type ObjectAnswer,
   type Route,
   type StreamAnswer
 } from '@quorate/client/api'
+import { orBadRequest } from '@quorate/rules'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { abortWithToken, type LimitRule, nameOfSender, refusalOr, type Sender, senderOf } from '../authenticate.ts'
 import { errorResponse } from '../error-response.ts'
@@ -236,7 +236,9 @@ export class RouteServer {
     const params = route.params.read(request.params as Record<string, string | undefined>)
     const query = this.#queryOf(route, request.raw.url ?? '')
     const body =
-      route.bodyCodec === undefined ? (undefined as B) : readBody(() => route.bodyCodec!.decode(request.body))
+      route.bodyCodec === undefined
+        ? (undefined as B)
+        : orBadRequest('error decoding request body', () => route.bodyCodec!.decode(request.body))
     const gone = new AbortController()
     const response = reply.raw
     abortWithToken(request.raw, response, gone)
@@ -268,14 +270,6 @@ export class RouteServer {
       response.off('close', onClose)
       this.#running.delete(gone)
     }
-  }
-}
-
-function readBody<B>(decode: () => B): B {
-  try {
-    return decode()
-  } catch (error) {
-    throw new BadRequestError(`error decoding request body: ${errorMessage(error)}`, { cause: error })
   }
 }
 

@@ -13,6 +13,7 @@ import { errorMessage, noteShortLived } from '@quorate/base'
 import { bytesOfName, nameOfBytes, unescapeName } from '@quorate/base/byte-names'
 import { BadRequestError } from '@quorate/client/api'
 import type { AddEntry, FileStat } from '@quorate/ipfs'
+import { orBadRequest } from '@quorate/rules'
 import { confirmAdmitted, senderOf } from '../authenticate.ts'
 import { linkShare, type RequestShare } from '../request-budget.ts'
 import { MultipartParser, type PartHead } from './multipart-parser.ts'
@@ -148,15 +149,11 @@ export function pacerOf(
 }
 
 function createParser(request: IncomingMessage): MultipartParser {
-  try {
+  return orBadRequest("request Content-Type isn't multipart/form-data", () => {
     const contentType = request.headers['content-type'] ?? ''
     if (!isMultipart(request)) throw new Error(`it is ${JSON.stringify(contentType.slice(0, 80))}`)
     return new MultipartParser(contentType)
-  } catch (error) {
-    throw new BadRequestError(`request Content-Type isn't multipart/form-data: ${errorMessage(error)}`, {
-      cause: error
-    })
-  }
+  })
 }
 
 /** @param confirm - awaited after the last entry. If it rejects, the upload fails before it is pinned */

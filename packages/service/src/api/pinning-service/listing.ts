@@ -8,12 +8,12 @@
 
 import { BadRequestError, type CidString, type Pin, PinNotFoundError, parseCid, parseTime } from '@quorate/client/api'
 import type { ClusterPeer } from '@quorate/ports'
+import { orBadRequest } from '@quorate/rules'
 import { approximateBytes } from '../../state/pins/recent-list.ts'
 import {
   createdOf,
   decidingCopies,
   detailsOf,
-  field,
   jsonObject,
   type RequestStatus,
   readMeta,
@@ -187,7 +187,7 @@ export function readListQuery(query: URLSearchParams): ListQuery {
     throw new BadRequestError(`limit must be a whole number from 1 to ${MAX_LIMIT}`)
   const meta = query.get('meta') || '{}'
   return {
-    cids: new Set(wordsOf(query, 'cid').map((text) => field('cid', () => parseCid(text)))),
+    cids: new Set(wordsOf(query, 'cid').map((text) => orBadRequest('cid', () => parseCid(text)))),
     hasName: nameTest(query.get('name') ?? '', query.get('match') || 'exact'),
     statuses: readStatuses(wordsOf(query, 'status')),
     before: readTime(query, 'before'),
@@ -228,7 +228,7 @@ function nameTest(name: string, match: string): (other: string) => boolean {
 function readTime(query: URLSearchParams, name: string): ListTime | undefined {
   const text = query.get(name) ?? ''
   if (text === '') return undefined
-  const ms = field(name, () => parseTime(text)) ?? 0
+  const ms = orBadRequest(name, () => parseTime(text)) ?? 0
   const digits = /[.,]\d{3}(\d{0,6})/.exec(text)?.[1] ?? ''
   return { ms, text: withNanoseconds(ms, digits.padEnd(6, '0')) }
 }

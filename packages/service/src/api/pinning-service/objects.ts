@@ -8,7 +8,6 @@
  */
 
 import { createHash } from 'node:crypto'
-import { errorMessage } from '@quorate/base'
 import {
   BadRequestError,
   type CidString,
@@ -23,6 +22,7 @@ import {
   type TrackerStatus
 } from '@quorate/client/api'
 import { isObject } from '@quorate/config'
+import { orBadRequest } from '@quorate/rules'
 
 export type RequestStatus = 'queued' | 'pinning' | 'pinned' | 'failed'
 export const requestStatuses: readonly RequestStatus[] = ['queued', 'pinning', 'pinned', 'failed']
@@ -121,11 +121,11 @@ export function readPin(body: string): { readonly cid: CidString; readonly optio
     throw new BadRequestError(`name must be a text of at most ${MAX_NAME_CHARACTERS} characters`)
   if (!Array.isArray(origins)) throw new BadRequestError('origins must be a list of multiaddresses')
   return {
-    cid: field('cid', () => parseCid(cid)),
+    cid: orBadRequest('cid', () => parseCid(cid)),
     options: {
       ...defaultPinOptions,
       name,
-      origins: origins.map((origin) => field('origins', () => parseMultiaddr(String(origin)))),
+      origins: origins.map((origin) => orBadRequest('origins', () => parseMultiaddr(String(origin)))),
       metadata: readMeta(meta)
     }
   }
@@ -140,16 +140,7 @@ export function readMeta(value: unknown): Readonly<Record<string, string>> {
 
 /** @throws {BadRequestError} if the text is not a JSON object */
 export function jsonObject(text: string, what: string): Readonly<Record<string, unknown>> {
-  const value = field(what, () => JSON.parse(text) as unknown)
+  const value = orBadRequest(what, () => JSON.parse(text) as unknown)
   if (!isObject(value)) throw new BadRequestError(`${what} must be a JSON object`)
   return value
-}
-
-/** Reads a field of the body or a parameter of the query, and reports a failure as a bad request that names it. */
-export function field<T>(name: string, read: () => T): T {
-  try {
-    return read()
-  } catch (error) {
-    throw new BadRequestError(`${name}: ${errorMessage(error)}`, { cause: error })
-  }
 }

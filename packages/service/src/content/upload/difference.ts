@@ -37,7 +37,7 @@ import {
   RAW
 } from '@quorate/ipfs/dag'
 import type { BlockReader } from '@quorate/ports'
-import { holdMemory, memoryBySignal, nextTurnOf } from '@quorate/rules'
+import { holdMemory, memoryBySignal, nextTurnOf, orBadRequest } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
 
 /** Maximum number of blocks that are opened with one read, and that one request may ask for. */
@@ -194,9 +194,9 @@ export class Difference {
       if (piece.length < 4 || piece.length > 4 + syncLimits.spoolBytes || piece.readUInt32BE() !== count)
         throw new BadRequestError(`${cid} is not the spooled block number ${count}`)
       count++
-      yield* asRequest(() => decoder!.push(piece.subarray(4)))
+      yield* orBadRequest('', () => decoder!.push(piece.subarray(4)))
     }
-    asRequest(() => decoder?.end())
+    orBadRequest('', () => decoder?.end())
   }
 
   async #useParts(parts: readonly CidString[]): Promise<void> {
@@ -279,15 +279,7 @@ export function readCid<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T):
 
 function noteOf(bytes: Uint8Array = NO_BYTES): SyncNote {
   if (bytes.length > MAX_NOTE_BYTES) throw new ApiError('too-large', `a text frame may have ${MAX_NOTE_BYTES} bytes`)
-  return asRequest(() => syncNoteCodec.decode(parseJson(new TextDecoder().decode(bytes), 'a text frame')))
-}
-
-function asRequest<T>(decode: () => T): T {
-  try {
-    return decode()
-  } catch (cause) {
-    throw new BadRequestError((cause as Error).message, { cause })
-  }
+  return orBadRequest('', () => syncNoteCodec.decode(parseJson(new TextDecoder().decode(bytes), 'a text frame')))
 }
 
 function pbNodeOf(cid: CID, bytes: Uint8Array): PbNode | undefined {

@@ -63,7 +63,6 @@ export class Upkeep extends LoopWorker {
   }
 
   override status(): WorkerStatus {
-    const status = this.activity.status()
-    return this.#parts.isLeader() ? status : { ...status, state: 'standby', detail: 'the leader does this' }
+    return this.#parts.isLeader() ? this.activity.status() : this.activity.standby()
   }
 }

@@ -110,9 +110,9 @@ export class Expiry extends LoopWorker {
   }
 
   override status(): WorkerStatus {
-    const status = this.activity.status()
     const isLeader = this.#parts.raft.status().role === 'leader'
-    if (!isLeader) return { ...status, state: 'standby', detail: 'the leader does this' }
+    if (!isLeader) return this.activity.standby()
+    const status = this.activity.status()
     const reason = this.#parts.pausedFor?.()
     return reason === undefined ? status : { ...status, state: 'off', detail: reason }
   }

@@ -77,8 +77,7 @@ export class Replacements extends LoopWorker {
   }
 
   override status(): WorkerStatus {
-    const status = this.activity.status()
-    return this.#parts.isLeader() ? status : { ...status, state: 'standby', detail: 'the leader does this' }
+    return this.#parts.isLeader() ? this.activity.status() : this.activity.standby()
   }
 
   protected async run(signal: AbortSignal): Promise<void> {

@@ -50,7 +50,7 @@ export class OldEntries extends LoopWorker {
   override status(): WorkerStatus {
     const status = this.activity.status()
     if (!this.#parts.consensus.hasTrash()) return { ...status, state: 'off', detail: TRASH_IS_OFF }
-    return this.#parts.isLeader() ? status : { ...status, state: 'standby', detail: 'the leader does this' }
+    return this.#parts.isLeader() ? status : this.activity.standby()
   }
 
   protected async run(signal: AbortSignal): Promise<void> {

@@ -24,7 +24,7 @@ import { contentDisposition, MEDIA_TYPES, mediaTypeOf, SNIFFED_BYTES } from '@qu
 import { allowsAnybody, headersOf, type RouteServer, requestBudget } from '@quorate/http'
 import { contentOf, openEntry } from '@quorate/ipfs/dag'
 import type { AccessTokens } from '@quorate/ports'
-import { clusterClock } from '@quorate/rules'
+import { clusterClock, orBadRequest } from '@quorate/rules'
 import type { FastifyRequest } from 'fastify'
 import { BINARY, findEntries, openFile, readsOf, sendContent } from '../content-download.ts'
 import type { ContentReader, OpenContent } from '../content-reader.ts'
@@ -171,11 +171,7 @@ export function downloadUrlRoutes(
 }
 
 function checkedPath(text: string): string {
-  try {
-    return formatContentPath(parseContentPath(text))
-  } catch (cause) {
-    throw new BadRequestError(`error parsing path: ${(cause as Error).message}`, { cause })
-  }
+  return orBadRequest('error parsing path', () => formatContentPath(parseContentPath(text)))
 }
 
 async function usualFormat({ cid, blocks }: OpenContent): Promise<ContentFormat> {

@@ -63,7 +63,7 @@ export class Mirrors implements BackgroundWorker {
   status(): WorkerStatus {
     const status = this.#activity.status()
     if (this.#rules.size === 0) return { ...status, state: 'off', detail: 'cluster.mirrors is empty' }
-    if (this.#leading === undefined) return { ...status, state: 'standby', detail: 'the leader does this' }
+    if (this.#leading === undefined) return this.#activity.standby()
     const all = this.#mirrors.map((mirror) => mirror.status())
     const isBehind = all.some(({ state, lagMs }) => state !== 'following' || lagMs > 0)
     return {

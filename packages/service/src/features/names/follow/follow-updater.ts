@@ -60,8 +60,8 @@ export class FollowUpdater extends LoopWorker {
   }
 
   override status(): WorkerStatus {
+    if (!this.#parts.isLeader()) return this.activity.standby()
     const status = this.activity.status()
-    if (!this.#parts.isLeader()) return { ...status, state: 'standby', detail: 'the leader does this' }
     // Leave out the follows of owners. Their errors are not faults of the cluster, and each owner sees them in its own
     // list.
     const all = this.#parts.follows.all().filter(({ id }) => ownerIn(id) === undefined)

@@ -68,8 +68,8 @@ export class Republisher extends LoopWorker {
   }
 
   override status(): WorkerStatus {
+    if (!this.#parts.isLeader()) return this.activity.standby()
     const status = this.activity.status()
-    if (!this.#parts.isLeader()) return { ...status, state: 'standby', detail: 'the leader does this' }
     const all = [...this.announcements()]
     const failing = all.filter(([, { state }]) => state === 'failing')
     if (failing[0] !== undefined) {

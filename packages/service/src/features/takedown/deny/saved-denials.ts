@@ -3,15 +3,9 @@
  * `saved-denials.ts` of the client package.
  */
 
-import { type AbortOptions, errorMessage } from '@quorate/base'
-import {
-  BadRequestError,
-  checkDenial,
-  type Denial,
-  denialsOfLine,
-  linesOfDenials,
-  variantOf
-} from '@quorate/client/api'
+import type { AbortOptions } from '@quorate/base'
+import { checkDenial, type Denial, denialsOfLine, linesOfDenials, variantOf } from '@quorate/client/api'
+import { orBadRequest } from '@quorate/rules'
 import type { PinsetState } from '../../../state/pinset-state.ts'
 import { hashOfCid, newDenial, shownDenial } from '../../../state/takedown/stored-denial.ts'
 import { commitDenial, type DenialLog } from './denial-log.ts'
@@ -41,15 +35,13 @@ export function saveDenials({ state }: SavedDenialsComponents): string[] {
  * @throws {BadRequestError}
  */
 export function readSavedDenials(line: unknown): readonly Denial[] {
-  try {
-    return denialsOfLine(line).map(({ erased, ...saved }) => {
+  return orBadRequest('cannot read the denied content of the backup', () =>
+    denialsOfLine(line).map(({ erased, ...saved }) => {
       const denial = { ...saved, reason: saved.reason || WITHOUT_REASON }
       checkDenial(denial)
       return { ...newDenial(denial, Math.max(0, Math.floor(saved.deniedAtMs))), erased }
     })
-  } catch (cause) {
-    throw new BadRequestError(`cannot read the denied content of the backup: ${errorMessage(cause)}`, { cause })
-  }
+  )
 }
 
 /**
