@@ -97,6 +97,14 @@ it('-bind keeps all ports to one address, unless the IPFS node has one of its ow
   assert.deepEqual(await outerPorts('-bind=127.0.0.1 -config-file=ipfs.json'), ['0.0.0.0:4001'])
 })
 
+it('a node says that mDNS has no route, and a command accepts a closed pipe', { skip }, async (context) => {
+  const host = await (await openBed(context)).host('alone', { lan: '192.168.1.10/24' })
+  await host.run('ip route del default && quorate-service init --private')
+  assert.equal((await host.attempt('quorate-service config get cluster | true')).stderr, '')
+  await host.start('quorate-service daemon').ready()
+  assert.match(host.daemon.log, /WARN.*no route for multicast/)
+})
+
 it('two peers on a laptop find each other in the next network', { skip }, async (context) => {
   const laptop = await (await openBed(context)).host('laptop', { home: '192.168.1.10/24' })
   laptop.env.CLUSTER_MDNSINTERVAL = '0s'

@@ -1,6 +1,7 @@
 /**
  * Checks the text of an access token against its stored record. The text has the form `quorate_<id>_<secret>`. The HTTP
- * listener uses these functions for each request, and `service/src/state/access/access-token.ts` uses them to create tokens.
+ * listener uses these functions for each request, and `service/src/state/access/access-token.ts` uses them to create
+ * tokens.
  */
 
 import { createHash, timingSafeEqual } from 'node:crypto'

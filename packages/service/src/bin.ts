@@ -17,7 +17,7 @@ if (process.argv.includes('agent')) process.on('SIGHUP', () => undefined)
 // A reader such as `head` may close the pipe early. The command still finishes, because it may be changing files.
 for (const stream of [process.stdout, process.stderr])
   stream.on('error', ({ code, message }: NodeJS.ErrnoException) => {
-    if (code === 'EPIPE' || stream === process.stderr) return
+    if (code === 'EPIPE' || stream === process.stderr || process.exitCode === 1) return
     process.stderr.write(`error: cannot write the output: ${message}\n`)
     process.exitCode = 1
   })

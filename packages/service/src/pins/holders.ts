@@ -32,8 +32,8 @@ export function leastCopies(pin: Pin, members: Members): number {
 }
 
 /**
- * Returns a function that gives the holders whose copies count towards a pin's minimum. If there are `fullMembers` among
- * them, one of those must confirm its copy, because a storing member could report a copy that it does not have.
+ * Returns a function that gives the holders whose copies count towards a pin's minimum. If there are `fullMembers`
+ * among them, one of those must confirm its copy, because a storing member could report a copy that it does not have.
  */
 export function countedHolders(members: Members) {
   const storing = new Map(members.list().map((member) => [member.id, member.storing]))

@@ -286,8 +286,8 @@ export class RaftConsensus {
   }
 
   /**
-   * Commits a change to the versions of a name or a follow (a series, see `state/names/series.ts`). Pins that the change
-   * removes are moved to the trash.
+   * Commits a change to the versions of a name or a follow (a series, see `state/names/series.ts`). Pins that the
+   * change removes are moved to the trash.
    *
    * @throws {ApiError} `not-ready` while a server does not support series, and `over-quota` if the change exceeds an
    *   owner's limits

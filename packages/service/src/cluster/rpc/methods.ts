@@ -201,8 +201,8 @@ export const rpcMethods = {
     /** Forwards a `Cluster.join` request to the leader on behalf of `peer`. */
     join: unary('Consensus.join', 'server', { peer: peerId, ...joiner }, joined),
     /**
-     * Leader only: appends operations (`state/log/ops.ts`) to the log. For each operation, it returns the log index and the
-     * result, or the reason for the failure.
+     * Leader only: appends operations (`state/log/ops.ts`) to the log. For each operation, it returns the log index and
+     * the result, or the reason for the failure.
      */
     propose: unary(
       'Consensus.propose',

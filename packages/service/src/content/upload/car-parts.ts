@@ -7,8 +7,8 @@
  * like any other content. The pin of the list is removed when an upload completes the DAG. If that never happens, the
  * pin expires.
  *
- * The parts are recorded only in the pinset, through metadata keys (`state/pins/marks.ts`). No peer keeps a record of its
- * own, so each part can be uploaded to a different peer.
+ * The parts are recorded only in the pinset, through metadata keys (`state/pins/marks.ts`). No peer keeps a record of
+ * its own, so each part can be uploaded to a different peer.
  */
 
 import { decode, encode } from '@ipld/dag-cbor'

@@ -1,6 +1,6 @@
 /**
- * Commits the commands that change owners and their claims (`state/owners/owner-ops.ts`), and turns refusals into API errors.
- * Removing a single pin is not here, because it uses `logUnpin` of the consensus.
+ * Commits the commands that change owners and their claims (`state/owners/owner-ops.ts`), and turns refusals into API
+ * errors. Removing a single pin is not here, because it uses `logUnpin` of the consensus.
  */
 
 import { type AbortOptions, pause } from '@quorate/base'

@@ -6,8 +6,8 @@
  * blocks of refused uploads that are passed to its `discard` method, and the strays (`strays.ts`) that it has
  * listed as the leader.
  *
- * A small change of an owner's tree leaves no record (`state/trees/tree-writes.ts`). Every server remembers the old roots of
- * such trees instead, and the leader has them deleted in large groups.
+ * A small change of an owner's tree leaves no record (`state/trees/tree-writes.ts`). Every server remembers the old
+ * roots of such trees instead, and the leader has them deleted in large groups.
  */
 
 import { type AbortOptions, backoffMs, Deadline, errorMessage, LoopWorker, nextBeat } from '@quorate/base'

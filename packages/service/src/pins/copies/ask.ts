@@ -1,6 +1,6 @@
 /**
- * Asks a member about its copies. The member may be this peer. Uploads, trees, restores, drains, erasures and the status
- * all ask through these functions.
+ * Asks a member about its copies. The member may be this peer. Uploads, trees, restores, drains, erasures and the
+ * status all ask through these functions.
  */
 
 import { type AbortOptions, each } from '@quorate/base'
@@ -38,7 +38,10 @@ export function statusAt(
 export const awaitedStatus = (asker: StatusAsker, cid: CidString) => (peer: PeerIdString, signal: AbortSignal) =>
   statusAt(asker, peer, cid, { signal, isAwaited: true, timeoutMs: STATUS_TIMEOUT_MS })
 
-/** Returns a function that asks for a report. It allows for a member that is starting, but hardly waits for a failed one. */
+/**
+ * Returns a function that asks for a report. It allows for a member that is starting, but hardly waits for a failed
+ * one.
+ */
 export function reportedStatus(asker: StatusAsker, peer: PeerIdString, hasFailed: boolean, call: AbortOptions) {
   const timeoutMs = hasFailed ? FAILED_TIMEOUT_MS : STATUS_TIMEOUT_MS
   const ask = (cid: CidString) => statusAt(asker, peer, cid, { ...call, timeoutMs })

@@ -3,9 +3,9 @@
  * the claim on its old root, also on a holder that could not fetch the new one. `placement/copies-confirmed.ts` asks
  * here whether such a root must stay, and `features/files/rollback.ts` goes back to it if the current version is lost.
  *
- * There is one record for each lineage (`state/pins/marks.ts`), so the root and the outer root of a tree have one each. The
- * records are in the tracker's database, which is not synced. If a record is lost or outdated, the next comparison or
- * unpin of a root of that tree corrects it.
+ * There is one record for each lineage (`state/pins/marks.ts`), so the root and the outer root of a tree have one each.
+ * The records are in the tracker's database, which is not synced. If a record is lost or outdated, the next comparison
+ * or unpin of a root of that tree corrects it.
  */
 
 import { type AbortOptions, orUndefined } from '@quorate/base'

@@ -1,6 +1,6 @@
 /**
- * Commits the commands that change the list of denied content (`state/takedown/stored-denial.ts`), and turns refusals into API
- * errors.
+ * Commits the commands that change the list of denied content (`state/takedown/stored-denial.ts`), and turns refusals
+ * into API errors.
  */
 
 import { ApiError } from '@quorate/client/api'
