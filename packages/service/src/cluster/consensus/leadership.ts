@@ -36,9 +36,7 @@ const LEAST_ATTEMPTS = 5
  * needs several syncs for the last entries and its vote. Writes wait meanwhile, by default for up to 15 s.
  */
 const PATIENCE_MS = 8_000
-/**
- * A transfer is not retried if its target has not responded for this long. A busy peer may take a second to respond.
- */
+/** If Raft has not heard from the target of a transfer for this long, the leader checks that it is still there. */
 const SILENCE_MS = 3_000
 /** A peer that does not answer within this time is listed with an error. */
 const STATUS_TIMEOUT_MS = 3_000
@@ -166,23 +164,21 @@ export class Leadership implements Servers {
         // This peer has stepped down, so an election is under way. The error makes `transfer` retry and wait for the
         // result.
         if (isLate && raft.status().role !== 'leader') throw new NotLeaderError(raft.status().leader)
-        const waitedMs = performance.now() - sinceMs
-        const isOver = attempt >= LEAST_ATTEMPTS && waitedMs >= PATIENCE_MS
-        if (!isLate || isOver || !this.#answers(node, waitedMs)) throw translate(error, to)
+        const isOver = attempt >= LEAST_ATTEMPTS && performance.now() - sinceMs >= PATIENCE_MS
+        if (!isLate || isOver || !(await this.#answers(node, signal))) throw translate(error, to)
       }
     }
   }
 
   /**
-   * Whether this leader has heard from `node` within `SILENCE_MS`. If `node` is undefined, any other node is enough.
-   * A node that has never answered this leader may still be writing the new term, so its silence counts as `waitedMs`.
+   * Whether `node` is running and can be reached. If `node` is undefined, any other node is enough. Its Raft messages
+   * wait for its disk, which may need several syncs in a row. So a silent node is asked for its status, which does not.
    */
-  #answers(node: NodeId | undefined, waitedMs: number): boolean {
-    const { peers } = this.#parts.raft.status()
-    return peers.some(
-      ({ id, lastContactAgoMs: agoMs }) =>
-        (node === undefined || id === node) && (Number.isFinite(agoMs) ? agoMs : waitedMs) <= SILENCE_MS
-    )
+  async #answers(node: NodeId | undefined, signal: AbortSignal): Promise<boolean> {
+    const peers = this.#parts.raft.status().peers.filter(({ id }) => node === undefined || id === node)
+    if (peers.some(({ lastContactAgoMs }) => lastContactAgoMs <= SILENCE_MS)) return true
+    const statuses = await Promise.all(peers.map(({ id }) => this.#statusOf(peerOf(id), { signal })))
+    return statuses.some(({ error }) => error === '')
   }
 }
 

@@ -124,6 +124,18 @@ describe('a transfer of leadership', () => {
     assert.equal(raft.asked.length, 3 + 5 + 16)
   })
 
+  it('is retried while a peer that waits for its disk still reports its status', async () => {
+    const { raft, rpc, leadership } = setUp('a')
+    raft.progress = [{ id: 'c', lastContactAgoMs: 4000 } as PeerStatus]
+    raft.onTransfer = () => Promise.reject(named('ProposalRefusedError', { reason: 'transfer-failed' }))
+    rpc.onCall = async () => {
+      if (raft.asked.length === 3) throw new Error('the connection was lost')
+      return { error: '' }
+    }
+    await assert.rejects(leadership.transfer('c'), { code: 'transfer-failed' })
+    assert.deepEqual(rpc.calls, Array(3).fill('c Consensus.status'))
+  })
+
   it('waits for the result of the election that it has begun', async () => {
     const { raft, leadership } = setUp('a')
     raft.onTransfer = async () => {
