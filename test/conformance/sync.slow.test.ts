@@ -106,7 +106,8 @@ class Destination {
       throw new ApiError('too-large', 'the proxy refuses it')
     const difference = this.differenceOf(base, all)
     for (const { cid, bytes } of await Array.fromAsync(difference.read())) {
-      this.blocks.set(cid, bytes)
+      // The command frees its buffers once they are sent, so keep a copy, as a real peer does.
+      this.blocks.set(cid, Uint8Array.from(bytes))
       this.sent.push(cid)
     }
     return difference
