@@ -90,6 +90,7 @@ export function createHolder(
       peername: () => config.cluster.peername,
       connector,
       pinset: sources.ownPins,
+      missesChanges: sources.pinset === undefined,
       folder: folders.tracker,
       logger: logger('pintracker'),
       ipfsId: () => swarm.id(),

@@ -19,7 +19,8 @@
  * writes, so the schedule is rebuilt after one. A lost `/h/` key cannot be rebuilt if its pin was removed meanwhile,
  * and the copy would then stay forever. Each new `/h/` key is therefore synced in the background, while the node pins
  * the CID. While more batches are waiting, the sync waits for the last of them, or for the first pin that completes.
- * `own-copies.ts` syncs the `/k/` keys that it writes for the same reason.
+ * A client pins only after that sync (see `missesChanges` in `tracker.ts`). `own-copies.ts` syncs the `/k/` keys that
+ * it writes for the same reason.
  *
  * Completed operations are deleted from the start of a lane, but LevelDB keeps deleted keys for a while. A read that
  * began at the start of the lane would have to skip all of them, so `lane-queue.ts` continues where its last read
@@ -325,6 +326,12 @@ export class OperationStore {
   /** Makes the earlier writes durable. Call it inside `exclusive`. */
   sync(): Promise<void> {
     return syncLog(this.#store)
+  }
+
+  /** Resolves when the `/h/` keys that were written so far are synced, or the sync has failed. */
+  whenHeldSynced(): Promise<void> {
+    if (this.#needsSync) this.#syncSoon()
+    return this.exclusive(async () => {})
   }
 
   #syncSoon(): void {

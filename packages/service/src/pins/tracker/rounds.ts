@@ -120,7 +120,8 @@ export class Rounds {
 
   /** Runs a round, and returns the pins that the node has completed. Never rejects. */
   async perform(pins: readonly StoredOperation[]): Promise<readonly StoredOperation[]> {
-    const { connector, clock, offers, onFetched } = this.#parts
+    const { connector, clock, offers, onFetched, beforePin } = this.#parts
+    if (beforePin) await beforePin()
     const beganMs = clock.elapsed()
     const cids = pins.map(({ operation }) => operation.pin.cid)
     const blocks = pins.flatMap(({ id }) => offers.take(id) ?? [])

@@ -70,6 +70,8 @@ export interface RunComponents extends TrackerParts<'connector' | 'clock' | 'loo
   readonly onFetched: (root: PinRoot) => void
   /** The blocks that uploads have sent ahead of their pins. */
   readonly offers: Pick<AwaitedPins, 'isOffered' | 'take'>
+  /** If it is set, the IPFS node is asked to pin only after it has resolved. */
+  readonly beforePin?: (() => Promise<void>) | undefined
   readonly reasonToKeep: ReasonToKeep
   readonly versions: Pick<LastVersions, 'whilePinning' | 'failedForSpace' | 'unpinned' | 'has'>
   readonly repairInKubo: KuboRepair
@@ -265,6 +267,8 @@ export class Run {
     const { pin, kind } = this.operation
     const { signal } = this.#controller
     if (kind === 'unpin') return await this.#unpin()
+    if (this.#components.beforePin) await this.#components.beforePin()
+    signal.throwIfAborted()
     await this.#components.versions.whilePinning(pin, { signal }, () => this.#pin(pin))
   }
 

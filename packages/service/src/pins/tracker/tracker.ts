@@ -111,6 +111,11 @@ export interface TrackerComponents {
   readonly lookUp?: KeptLookUp
   readonly predecessorOf?: PredecessorOf
   /**
+   * True on a client, which has no log from which it could learn after a restart that a pin was removed. The record of
+   * a new copy must therefore be on disk before the node's pin is, or a power failure could leave that pin forever.
+   */
+  readonly missesChanges?: boolean
+  /**
    * Takes the error message of a failed pin, and returns it with added advice on how to fix the problem.
    *
    * @default the message is left unchanged
@@ -209,6 +214,7 @@ export class LocalPinTracker implements PinTracker {
         onPinned: (id) => this.#listings.pinned(id),
         onFetched: (root) => checks.fetched(root),
         offers: this.#awaited,
+        beforePin: this.#components.missesChanges ? () => store.whenHeldSynced() : undefined,
         repairInKubo,
         versions,
         reasonToKeep: this.#components.reasonToKeep ?? (async () => undefined),

@@ -56,6 +56,13 @@ describe('the record of a new copy', () => {
     store.isBehind = () => false
     assert.equal(await syncsAfter(1, queued(1), none), 3)
     assert.equal(await syncsAfter(3, queued(3), none), 3)
+    // A client waits for the sync before it pins, even if more batches follow.
+    store.isBehind = () => true
+    assert.equal(await syncsAfter(4), 3)
+    let isSynced = false
+    sync.mock.mockImplementation(() => new Promise(setImmediate).then(() => void (isSynced = true)))
+    await store.whenHeldSynced()
+    assert.ok(isSynced)
   })
 })
 
