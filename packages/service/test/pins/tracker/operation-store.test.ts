@@ -60,7 +60,10 @@ describe('the record of a new copy', () => {
     store.isBehind = () => true
     assert.equal(await syncsAfter(4), 3)
     let isSynced = false
-    sync.mock.mockImplementation(() => new Promise(setImmediate).then(() => void (isSynced = true)))
+    sync.mock.mockImplementation(async () => {
+      await new Promise(setImmediate)
+      isSynced = true
+    })
     await store.whenHeldSynced()
     assert.ok(isSynced)
   })
