@@ -102,7 +102,8 @@ describe('the libraries, packed and installed into an empty folder', () => {
       'http',
       'ipfs',
       'kubo-api',
-      'ports'
+      'ports',
+      'rules'
     ])
     assert.deepEqual(await readdir(join(inService, 'ipfs')), ['README.md', 'dist', 'package.json'])
   })
