@@ -87,7 +87,7 @@ export class PbNode {
     return links
   }
 
-  /** Keeps only the first link of each name, as UnixFS demands of whoever lists or changes a directory. */
+  /** Keeps only the first link of each name, as UnixFS requires when a directory is listed or changed. */
   dropRepeatedNames(): void {
     const seen = new Set<string>()
     const isFirst = Array.from({ length: this.linkCount }, (_, at) => seen.size < seen.add(this.name(at) ?? '').size)

@@ -23,7 +23,7 @@ const [SECONDS, NANOSECONDS] = [0x08, 0x15]
 export const NO_BYTES = new Uint8Array()
 const NO_LINKS = new PbNode(NO_BYTES)
 
-/** Whoever created the block chose its numbers, so they may have any size. */
+/** The numbers in a block are untrusted input, so they may have any size. */
 export class UnixFsBlock {
   /** The type that the block declares. `bytes` stands for a block with the codec `raw`. */
   readonly kind: 'bytes' | (typeof KINDS)[number] = 'bytes'

@@ -22,7 +22,7 @@ const NAME_BYTES = 96
 
 interface Attributes {
   readonly mode?: number | undefined
-  /** The modification time in seconds since 1970. Whoever created the block chose it, so it may be any number. */
+  /** The modification time in seconds since 1970. It is untrusted input, so it may be any number. */
   readonly mtimeSeconds?: number | undefined
 }
 

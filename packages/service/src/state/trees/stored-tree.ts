@@ -101,7 +101,7 @@ const REMEMBERED_EDITS = 512
 
 export const treeKey = (id: string): string => `${TREE_PREFIX}${id}/`
 
-/** Returns the record of a tree, or that of an empty tree with the revision 0 if there is none. */
+/** Returns the record of a tree. A tree without a record is returned as empty, with revision 0. */
 export const treeIn = (trees: StoredTrees, id: string): StoredTree =>
   trees.get(id) ?? { id, revision: 0, bytes: 0, edits: new Uint8Array(0) }
 

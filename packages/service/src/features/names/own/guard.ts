@@ -20,7 +20,7 @@ export function guardNames(
     ...guardWrites(names, refuseIfReadOnly, {
       // `saved` is not guarded, because a server must be able to make backups in follower mode too.
       reads: ['get', 'publicKey', 'saved'],
-      // Exporting counts as a write, because whoever has the key can change the name.
+      // Exporting counts as a write, because the exported key can be used to change the name.
       writes: ['sign', 'create', 'publish', 'rename', 'remove', 'importKey', 'restore', 'exportKey']
     })
   }
