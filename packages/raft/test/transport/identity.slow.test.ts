@@ -141,8 +141,14 @@ class World implements AsyncDisposable {
   }
 }
 
-/** `a` and `b` acknowledge an entry that `c` never receives. Then all of them are stopped. */
-async function acknowledgeWithout(world: World, a: Peer, b: Peer, c: Peer): Promise<void> {
+/**
+ * `c` records a start of `b`. Then `a` and `b` acknowledge an entry that `c` never receives, and all are stopped.
+ *
+ * @param boot - the number of the current start of `b`
+ */
+async function acknowledgeWithout(world: World, a: Peer, b: Peer, c: Peer, boot = 1): Promise<void> {
+  // Two followers can both hear from the leader before they have exchanged hellos.
+  await until('c has met b', () => new Map(c.seen.entries()).get(b.id)?.boot === boot)
   await world.kill(c)
   await a.raft!.propose(bytes('acknowledged'))
   await until('b has it', () => b.machine.texts.includes('acknowledged'))
@@ -227,7 +233,7 @@ describe('a voter whose disk was restored from an older copy', () => {
     // `c` records the second start of `b`, and stops before the entry is written.
     await world.run(b)
     await until('b is back', () => b.raft!.status().leader === a.id)
-    await acknowledgeWithout(world, a, b, c)
+    await acknowledgeWithout(world, a, b, c, 2)
     b.folder = copy
     b.machine = older
     await world.run(c)
