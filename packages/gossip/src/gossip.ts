@@ -494,7 +494,7 @@ class Libp2pGossip implements Gossip {
     }
   }
 
-  async #learn({ peerId, addresses }: Pick<MemberRecord, 'peerId' | 'addresses'>): Promise<void> {
+  async #learn({ peerId, addresses }: RememberedPeer): Promise<void> {
     try {
       const multiaddrs = addresses.map((address) => multiaddr(address))
       await this.#init.libp2p.peerStore.merge(peerIdFromString(peerId), { multiaddrs })

@@ -4,13 +4,11 @@ import { mkdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorMessage, Lock } from '@quorate/base'
 import { nodeFileSystem, writeFileAtomically } from '@quorate/base/disk'
+import type { MemberRecord } from './core/types.ts'
 
 const NAME = 'members.json'
 
-export interface RememberedPeer {
-  readonly peerId: string
-  readonly addresses: readonly string[]
-}
+export type RememberedPeer = Pick<MemberRecord, 'peerId' | 'addresses'>
 
 const isPeer = (value: unknown): value is RememberedPeer => {
   const { peerId, addresses } = (value ?? {}) as Partial<RememberedPeer>

@@ -6,7 +6,7 @@
 import { publicKeyFromProtobuf, publicKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PrivateKey, PublicKey } from '@libp2p/interface'
 import { peerIdFromPublicKey } from '@libp2p/peer-id'
-import { MalformedError } from '@quorate/base'
+import { MalformedError, orUndefined } from '@quorate/base'
 import type { MemberRecord } from './core/types.ts'
 import { GossipInputError } from './errors.ts'
 import { FieldReader, FieldWriter } from './fields.ts'
@@ -143,12 +143,7 @@ function readKey(bytes: Uint8Array): PublicKey {
 }
 
 function verifies(key: PublicKey, bytes: Uint8Array, signature: Uint8Array): boolean {
-  try {
-    // All key types that a peer can have verify synchronously. The strict comparison ensures that a promise is never
-    // mistaken for success.
-    return key.verify(bytes, signature) === true
-  } catch {
-    // Some key types throw if the bytes do not have the format of a signature.
-    return false
-  }
+  // All key types that a peer can have verify synchronously. The strict comparison ensures that a promise is never
+  // mistaken for success. Some key types throw if the bytes do not have the format of a signature.
+  return orUndefined(() => key.verify(bytes, signature)) === true
 }

@@ -133,10 +133,8 @@ export function objectCommands(parts: CommandParts): Commands {
 }
 
 function dagBytesOf({ cid, bytes }: Block): number {
-  const node = cid.code === DAG_PB ? new PbNode(bytes) : undefined
-  let size = bytes.length
-  for (let at = 0; at < (node?.linkCount ?? 0); at++) size += node!.size(at)
-  return Math.min(size, Number.MAX_SAFE_INTEGER)
+  const linkedBytes = cid.code === DAG_PB ? new PbNode(bytes).linkedBytes : 0
+  return Math.min(bytes.length + linkedBytes, Number.MAX_SAFE_INTEGER)
 }
 
 function change(type: number, names: readonly string[], before?: CID, after?: CID): string {

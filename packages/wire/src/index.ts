@@ -12,7 +12,8 @@ export * from './errors.ts'
 export type { Libp2pHost, WireLogger } from './host.ts'
 export { boundedYamux } from './library-patches/bounded-yamux.ts'
 export { fastNoise } from './library-patches/fast-noise.ts'
-export { createLinks, type FrameLinks, type LinksHandler, type LinksInit } from './links/links.ts'
+export { createLinks, type FrameLinks, type LinksHandler } from './links/links.ts'
+export type { LinksInit } from './links/peer-link.ts'
 export {
   greetingBytes,
   INVITED,

@@ -3,70 +3,52 @@
  * behind them.
  */
 
-export interface GossipOptions {
+export const DEFAULT_OPTIONS = {
   /** Time between two ticks. */
-  readonly tickMs: number
+  tickMs: 100,
   /** Number of rings that connect the members. Each member has two neighbours in each ring. */
-  readonly rings: number
+  rings: 4,
   /** A neighbour is pinged when it has been silent for this long. */
-  readonly probeIntervalMs: number
+  probeIntervalMs: 1000,
   /** Interval between repeated pings to a neighbour that does not respond. */
-  readonly pingRetryMs: number
+  pingRetryMs: 200,
   /** If a neighbour has not responded for this long, other members are asked to probe it. */
-  readonly directTimeoutMs: number
+  directTimeoutMs: 500,
   /**
    * If neither a direct nor an indirect probe has succeeded this long after the first ping, the neighbour is accused.
    */
-  readonly probeTimeoutMs: number
+  probeTimeoutMs: 1000,
   /** Number of members that are asked to probe a neighbour that does not respond. */
-  readonly indirectProbes: number
+  indirectProbes: 3,
   /**
    * The shortest suspicion timeout, which is the time that an accused member has to refute the accusation. It applies
    * when enough members have accused it.
    */
-  readonly suspicionMs: number
+  suspicionMs: 1600,
   /** Replaces `suspicionMs` for a member whose connection was closed and could not be reopened. */
-  readonly closedSuspicionMs: number
+  closedSuspicionMs: 800,
   /** The suspicion timeout is multiplied by this factor while there is only one accuser. */
-  readonly suspicionFactor: number
+  suspicionFactor: 3,
   /** Minimum time between two messages to one peer that are sent only to deliver updates. */
-  readonly newsIntervalMs: number
+  newsIntervalMs: 50,
   /** Two linked members compare their tables when the hashes have differed for this long. */
-  readonly compareAfterMs: number
+  compareAfterMs: 1500,
   /**
    * How long a temporary link to a peer that is not a neighbour is kept, for example so that one node can join the
    * other's group.
    */
-  readonly contactMs: number
+  contactMs: 15_000,
   /** How long a temporary link is kept if it was opened only to probe a peer for another member. */
-  readonly probeContactMs: number
+  probeContactMs: 1000,
   /** Time between two attempts to reach a failed member. */
-  readonly reconnectIntervalMs: number
+  reconnectIntervalMs: 10_000,
   /** A member is removed from the table this long after it failed or left. */
-  readonly forgetAfterMs: number
+  forgetAfterMs: 72 * 3_600_000,
   /**
    * Maximum number of members in the table. When the table is full, a new member replaces one that has failed or left.
    * If there is no such member, the new member is ignored.
    */
-  readonly maxMembers: number
-}
-
-export const DEFAULT_OPTIONS: GossipOptions = {
-  tickMs: 100,
-  rings: 4,
-  probeIntervalMs: 1000,
-  pingRetryMs: 200,
-  directTimeoutMs: 500,
-  probeTimeoutMs: 1000,
-  indirectProbes: 3,
-  suspicionMs: 1600,
-  closedSuspicionMs: 800,
-  suspicionFactor: 3,
-  newsIntervalMs: 50,
-  compareAfterMs: 1500,
-  contactMs: 15_000,
-  probeContactMs: 1000,
-  reconnectIntervalMs: 10_000,
-  forgetAfterMs: 72 * 3_600_000,
   maxMembers: 10_000
 }
+
+export type GossipOptions = Readonly<typeof DEFAULT_OPTIONS>

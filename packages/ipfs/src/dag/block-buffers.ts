@@ -8,7 +8,7 @@
  * buffers for the blocks that it receives. A buffer that is never returned is simply garbage collected.
  */
 
-import { freeBytes } from '@quorate/base'
+import { freeBytes, getOrCreate } from '@quorate/base'
 
 /** A block of at least this size counts as large. A download that reads a large block probably reads many more. */
 export const LARGE_BLOCK_BYTES = 128 * 1024
@@ -95,9 +95,7 @@ export function returnPiece(piece: Uint8Array): void {
 
 function keepSpare(buffer: ArrayBufferLike): void {
   if (spareBytes + buffer.byteLength > MAX_SPARE_BYTES) dropSpare()
-  const sameSize = spare.get(buffer.byteLength) ?? []
-  sameSize.push(buffer)
-  spare.set(buffer.byteLength, sameSize)
+  getOrCreate(spare, buffer.byteLength, () => []).push(buffer)
   spareBytes += buffer.byteLength
   idle = idle?.refresh() ?? setTimeout(dropSpare, IDLE_MS).unref()
 }

@@ -7,7 +7,7 @@
  */
 
 import { MAX_BLOCK_BYTES, RAW, unpackCid } from '../dag/cids.ts'
-import { encodeFileFields, encodeLeaf, type FilePart } from '../import/dag-pb.ts'
+import { encodeFileFields, encodeLeaf, type FileFields, type FilePart } from '../import/dag-pb.ts'
 import { MAX_CHILDREN } from '../import/unixfs.ts'
 import type { FileStat } from '../types.ts'
 import { type CidFormat, type DecodedBlock, type EditBlocks, type Link, malformed, VERSION_0 } from './edit-blocks.ts'
@@ -26,13 +26,10 @@ const MAX_DEPTH = 64
 /** The zeros of a gap take almost no space, but whoever reads the file has to go through them. */
 const MAX_GAP_BYTES = 16 * 1024 ** 3
 
-export interface FileNode {
-  readonly type: 'bytes' | 'raw' | 'file' | 'symlink'
+/** A node has either content or parts, although empty data may occur beside parts. */
+export interface FileNode extends Omit<FileFields, 'type'> {
+  readonly type: FileFields['type'] | 'bytes'
   readonly format: CidFormat
-  /** A node has either content or parts, although empty data may occur beside parts. */
-  readonly data: Uint8Array | undefined
-  readonly parts: readonly FilePart[]
-  readonly stat: FileStat | undefined
 }
 
 export const emptyFile = (format: CidFormat): FileNode => ({

@@ -21,11 +21,10 @@ import { DialOrder, finishSlowHandshakes, INBOUND_HANDSHAKE_MS, offered } from '
 import { announceListenAddresses } from '@quorate/wire/library-patches'
 import type { Libp2pOptions } from 'libp2p'
 import type { SharedPort } from './direct/shared-port.ts'
-import type { EmbeddedNetwork } from './init.ts'
+import type { EmbeddedNodeInit } from './init.ts'
 import { dhtService } from './routing/dht-service.ts'
 import type { ConnectionLimits } from './transport/connection-limits.ts'
 import type { DialGuard } from './transport/dial-guard.ts'
-import type { CertificateFiles } from './transport/web-socket-listener.ts'
 import { webSockets } from './transport/web-sockets.ts'
 
 /**
@@ -39,13 +38,9 @@ const OUT_OF_REACH = 10_000
  */
 const PEER_AGE_MS = 48 * 3_600_000
 
-export interface HostInit {
-  readonly network: EmbeddedNetwork
+export interface HostInit
+  extends Pick<EmbeddedNodeInit, 'network' | 'listenMultiaddrs' | 'announceMultiaddrs' | 'certificate'> {
   readonly privateKey: PrivateKey
-  readonly listenMultiaddrs: readonly string[]
-  /** Addresses at which other nodes reach this one, in addition to its listen addresses. */
-  readonly announceMultiaddrs?: readonly string[]
-  readonly certificate?: CertificateFiles | undefined
   /** Checks each address before it is dialled. Only a public node uses the guard. */
   readonly guard: DialGuard
   readonly limits: ConnectionLimits

@@ -106,7 +106,6 @@ interface PublicParts {
   readonly routing: PublicRouting
   readonly addresses: AddressGuard
   readonly dials: DialGuard
-  readonly announceMultiaddrs: readonly string[]
   readonly hostInit: HostInit
 }
 
@@ -258,17 +257,17 @@ export class Network {
     return direct
   }
 
-  #watchAddresses({ routing, addresses, announceMultiaddrs }: PublicParts): PublicAddresses {
+  #watchAddresses({ routing, addresses, hostInit }: PublicParts): PublicAddresses {
     const own = new PublicAddresses(
       {
         libp2p: this.#libp2p,
         guard: addresses,
-        isSource: (peer) => this.isSource(peer),
+        isSource: (peer) => this.#swarm.isSource(peer),
         explore: async (signal) => routing.dhtPeerCount > 0 && (await this.dht.closestPeers(randomBytes(32), signal)),
         autoNat: new AutoNat(this.#libp2p, () => this.#limits.arrivals),
         logger: this.#components.logger
       },
-      announceMultiaddrs
+      hostInit.announceMultiaddrs ?? []
     )
     let isInDht = false
     const compare = (): void => {
@@ -291,7 +290,6 @@ export class Network {
     let network: Network | undefined
     const addresses = new AddressGuard(init.allowedNetworks ?? [])
     const dials = new DialGuard(addresses)
-    const announceMultiaddrs = init.announceMultiaddrs ?? []
     const limits = new ConnectionLimits({
       isKnown: (peer) => (network === undefined ? false : network.#swarm.isKnown(peer)),
       isNeeded: ({ remoteAddr }) => !isPublic || dials.isOrigin(remoteAddr)
@@ -299,23 +297,20 @@ export class Network {
     const privateKey = await loadOrCreateIdentity(init.folder, components.logger)
     const port = new SharedPort()
     const hostInit: HostInit = {
-      network: init.network,
+      ...init,
       privateKey,
       port,
-      listenMultiaddrs: init.listenMultiaddrs,
-      announceMultiaddrs,
-      certificate: init.certificate,
       guard: dials,
       limits,
       outerAddress: () => (network === undefined ? undefined : network.#own?.confirmed),
-      isSource: (address) => network?.isSource(peerOf(address) ?? '') ?? false
+      isSource: (address) => (network === undefined ? false : network.#swarm.isSource(peerOf(address) ?? ''))
     }
     const libp2p = await createLibp2p(await hostOptions(hostInit))
     const routing = isPublic
       ? new (await import('./routing/public-routing.ts')).PublicRouting(libp2p, addresses, init)
       : undefined
     const host = { limits, port, identity: new TlsIdentity(privateKey) }
-    const publicParts = routing && { routing, addresses, dials, announceMultiaddrs, hostInit }
+    const publicParts = routing && { routing, addresses, dials, hostInit }
     network = new Network(libp2p, components, host, publicParts)
     limits.start(libp2p)
     await Promise.resolve(libp2p.start()).catch(async (cause: unknown) => {
@@ -356,11 +351,6 @@ export class Network {
     await this.#libp2p.stop()
   }
 
-  /** Whether a node is a source: a trusted node or a remote node. */
-  isSource(peer: string): boolean {
-    return this.#swarm.isSource(peer)
-  }
-
   get peerId(): string {
     return this.#libp2p.peerId.toString()
   }
@@ -388,11 +378,6 @@ export class Network {
     return this.#public?.routing
   }
 
-  /** The addresses that are announced to the DHT. */
-  #announcedAddresses(): Multiaddr[] {
-    return this.#own?.announced() ?? []
-  }
-
   /** Reports whether this node is connected to the DHT and reachable from the internet. Undefined on a private node. */
   publicStatus(): PublicStatus | undefined {
     if (this.#public === undefined || this.#own === undefined) return undefined
@@ -411,7 +396,7 @@ export class Network {
     return new DhtClient({
       libp2p: this.#libp2p,
       protocol: AMINO_DHT_PROTOCOL,
-      addresses: () => this.#announcedAddresses()
+      addresses: () => this.#own?.announced() ?? []
     })
   }
 
@@ -505,7 +490,7 @@ export class Network {
       const pin = {
         origins: new Set(all.flatMap(idOf)),
         mayAskAll: !isStoredBefore,
-        isSource: this.isSource.bind(this)
+        isSource: (peer: string) => this.#swarm.isSource(peer)
       }
       const ask: AskStrangers = (cid, asking) =>
         this.#bitswap.wantFrom(strangerAudience({ ...pin, isNowhere: () => this.#isNowhere(cid) }), cid, asking)

@@ -2,6 +2,7 @@
 
 import type { IncomingMessage } from 'node:http'
 import { StringDecoder } from 'node:string_decoder'
+import { orUndefined } from '@quorate/base'
 import { IpfsRequestError } from '../errors.ts'
 
 const MAX_ERROR_BYTES = 64 * 1024
@@ -77,11 +78,8 @@ export async function refusalOf(response: IncomingMessage, command: string): Pro
     return bytes <= MAX_ERROR_BYTES
   })
   const text = Buffer.concat(parts).toString().trim()
-  try {
-    const { Message } = JSON.parse(text) as { Message?: unknown }
-    if (typeof Message === 'string') return Message
-  } catch {
-    // The response is not in Kubo's error format. It may come from a proxy, or from Kubo's HTTP server.
-  }
+  const refusal = orUndefined(() => JSON.parse(text) as { Message?: unknown } | null)
+  if (typeof refusal?.Message === 'string') return refusal.Message
+  // The response is not in Kubo's error format. It may come from a proxy, or from Kubo's HTTP server.
   return `Kubo refused ${command} with status ${response.statusCode}${text === '' ? '' : `: ${text.slice(0, 500)}`}`
 }

@@ -301,11 +301,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     const interrupted: CidString[] = []
     for (const mode of pinModes) {
       const params = { type: mode, stream: 'true' }
-      for await (const line of this.#rpc.lines('pin/ls', {
-        params,
-        signal: options?.signal,
-        idleTimeoutMs: this.#limits.ipfsRequestTimeoutMs
-      })) {
+      for await (const line of this.#rpc.lines('pin/ls', { ...this.#streamed(options), params })) {
         const { Cid } = line as { Cid?: string }
         if (Cid === undefined || Cid === '') continue
         yield { cid: Cid, mode }
@@ -469,11 +465,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
 
   async *cat(cid: CidString, options?: AbortOptions): AsyncIterable<Uint8Array> {
     parseCid(cid)
-    yield* this.#rpc.stream('cat', {
-      args: [cid],
-      signal: options?.signal,
-      idleTimeoutMs: this.#limits.ipfsRequestTimeoutMs
-    })
+    yield* this.#rpc.stream('cat', { ...this.#streamed(options), args: [cid] })
   }
 
   async *repoGc(options?: AbortOptions): AsyncIterable<{ cid: CidString }> {
@@ -539,6 +531,11 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
    */
   #limited(options: AbortOptions | undefined): KuboCall {
     return { signal: options?.signal, timeoutMs: this.#limits.ipfsRequestTimeoutMs }
+  }
+
+  /** Returns the options for a call with a streamed response, whose pauses are limited by `ipfs_request_timeout`. */
+  #streamed(options: AbortOptions | undefined): KuboCall {
+    return { signal: options?.signal, idleTimeoutMs: this.#limits.ipfsRequestTimeoutMs }
   }
 }
 

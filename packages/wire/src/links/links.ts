@@ -15,53 +15,16 @@
 import type { Connection, PeerId, Stream } from '@libp2p/interface'
 import { asError, BoundedMap } from '@quorate/base'
 import { WireProtocolError } from '../errors.ts'
-import type { Libp2pHost, WireLogger } from '../host.ts'
 import { type Frame, FramedStream } from '../streams/framed-stream.ts'
 import {
   HELLO_ACCEPTED,
   HELLO_REFUSED,
   LINK_WANTED,
+  type LinksInit,
   MAX_HELLO_BYTES,
   MAX_REASON_BYTES,
-  PeerLink,
-  type PeerLinkInit
+  PeerLink
 } from './peer-link.ts'
-
-export interface LinksInit {
-  readonly libp2p: Libp2pHost
-  /** The protocol ID, such as `/quorate/raft/1`. */
-  readonly protocol: string
-  /** Maximum size of a frame that is sent or accepted. If a peer announces a larger frame, its stream is aborted. */
-  readonly maxFrameBytes: number
-  /** Maximum number of bytes queued for one peer. Frames that do not fit are dropped. */
-  readonly maxQueuedBytes: number
-  /** Returns the hello, which is the first frame on each stream that this side opens. It must be smaller than 4 KiB. */
-  readonly hello: () => Uint8Array
-  /**
-   * Checks the hello, which is the first frame on each stream that a peer opens.
-   *
-   * @returns undefined to accept the stream, or the reason for refusing it. The reason is sent to the peer for its
-   *   operator to read
-   */
-  readonly onHello: (peer: string, hello: Uint8Array) => string | undefined
-  readonly logger?: WireLogger
-  /** The first pause before dialling again, in milliseconds. @default 50 */
-  readonly minRedialMs?: number
-  /** The longest pause before dialling again, in milliseconds. @default 1000 */
-  readonly maxRedialMs?: number
-  /**
-   * The timeout of one connection attempt in milliseconds, from dialling until the peer has answered the hello.
-   *
-   * @default 3000
-   */
-  readonly dialTimeoutMs?: number
-  /**
-   * Returns a random number in [0, 1), which adds jitter to the pauses before redialling.
-   *
-   * @default Math.random
-   */
-  readonly random?: () => number
-}
 
 /** The callbacks for link events. They are called synchronously from network events, and must not throw. */
 export interface LinksHandler {
@@ -256,18 +219,8 @@ class Links implements FrameLinks {
   }
 
   #link(peer: string): PeerLink {
-    const { libp2p, protocol, maxFrameBytes, maxQueuedBytes, hello, logger } = this.#init
-    const linkInit: PeerLinkInit = {
-      host: libp2p,
-      peer,
-      protocol,
-      maxFrameBytes,
-      maxQueuedBytes,
-      hello,
-      minRedialMs: this.#init.minRedialMs ?? 50,
-      maxRedialMs: this.#init.maxRedialMs ?? 1000,
-      dialTimeoutMs: this.#init.dialTimeoutMs ?? 3000,
-      random: this.#init.random ?? Math.random,
+    const { protocol, logger } = this.#init
+    return new PeerLink(this.#init, peer, this.#wanted.has(peer), {
       onUp: () => this.#handler?.onUp(peer),
       onDown: () => this.#handler?.onDown(peer),
       onRefused: (reason) => this.#onRefused(peer, reason),
@@ -275,8 +228,7 @@ class Links implements FrameLinks {
         logger?.debug(`${protocol}: no link to ${peer}: ${error.message}`)
         this.#handler?.onFailed?.(peer, error)
       }
-    }
-    return new PeerLink(linkInit, this.#wanted.has(peer))
+    })
   }
 
   #onRefused(peer: string, reason: string): void {

@@ -12,7 +12,7 @@
  */
 
 import { asError, backoffMs, Wakeup } from '@quorate/base'
-import { type Libp2pHost, peerAddress } from '../host.ts'
+import { type Libp2pHost, peerAddress, type WireLogger } from '../host.ts'
 import { type Frame, FramedStream } from '../streams/framed-stream.ts'
 
 export const HELLO_REFUSED = 0
@@ -33,18 +33,43 @@ export const MAX_HELLO_BYTES = 4096
 /** Maximum length of the reason for a refusal. A longer reason is truncated. */
 export const MAX_REASON_BYTES = 1024
 
-export interface PeerLinkInit {
-  readonly host: Libp2pHost
-  readonly peer: string
+export interface LinksInit {
+  readonly libp2p: Libp2pHost
+  /** The protocol ID, such as `/quorate/raft/1`. */
   readonly protocol: string
+  /** Maximum size of a frame that is sent or accepted. If a peer announces a larger frame, its stream is aborted. */
   readonly maxFrameBytes: number
+  /** Maximum number of bytes queued for one peer. Frames that do not fit are dropped. */
   readonly maxQueuedBytes: number
-  readonly minRedialMs: number
-  readonly maxRedialMs: number
-  /** The timeout of one attempt, which covers dialling, opening the stream, and receiving the reply to the hello. */
-  readonly dialTimeoutMs: number
-  readonly random: () => number
+  /** Returns the hello, which is the first frame on each stream that this side opens. It must be smaller than 4 KiB. */
   readonly hello: () => Uint8Array
+  /**
+   * Checks the hello, which is the first frame on each stream that a peer opens.
+   *
+   * @returns undefined to accept the stream, or the reason for refusing it. The reason is sent to the peer for its
+   *   operator to read
+   */
+  readonly onHello: (peer: string, hello: Uint8Array) => string | undefined
+  readonly logger?: WireLogger
+  /** The first pause before dialling again, in milliseconds. @default 50 */
+  readonly minRedialMs?: number
+  /** The longest pause before dialling again, in milliseconds. @default 1000 */
+  readonly maxRedialMs?: number
+  /**
+   * The timeout of one connection attempt in milliseconds, from dialling until the peer has answered the hello.
+   *
+   * @default 3000
+   */
+  readonly dialTimeoutMs?: number
+  /**
+   * Returns a random number in [0, 1), which adds jitter to the pauses before redialling.
+   *
+   * @default Math.random
+   */
+  readonly random?: () => number
+}
+
+interface PeerLinkEvents {
   readonly onUp: () => void
   readonly onDown: () => void
   readonly onRefused: (reason: string) => void
@@ -59,7 +84,9 @@ export interface PeerLinkInit {
 const SLOW_FACTOR = 4
 
 export class PeerLink {
-  readonly #init: PeerLinkInit
+  readonly #init: LinksInit
+  readonly #peer: string
+  readonly #events: PeerLinkEvents
   readonly #stopped = new AbortController()
   /** The open stream, once the peer has accepted the hello. */
   #up: FramedStream | undefined
@@ -73,8 +100,10 @@ export class PeerLink {
   /**
    * @param wanted - true if this side wants the link itself, and false if it keeps the link only to reply to the peer
    */
-  constructor(init: PeerLinkInit, wanted: boolean) {
+  constructor(init: LinksInit, peer: string, wanted: boolean, events: PeerLinkEvents) {
     this.#init = init
+    this.#peer = peer
+    this.#events = events
     this.#wanted = wanted
     void this.#run()
   }
@@ -121,7 +150,7 @@ export class PeerLink {
     const closing = up?.close()
     this.#stopped.abort()
     await closing
-    if (up !== undefined) this.#init.onDown()
+    if (up !== undefined) this.#events.onDown()
   }
 
   async #run(): Promise<void> {
@@ -131,7 +160,7 @@ export class PeerLink {
         await this.#connectAndHold()
       } catch (error) {
         if (stopped.aborted) return
-        this.#init.onFailed(asError(error))
+        this.#events.onFailed(asError(error))
       }
       if (!stopped.aborted) await this.#pause()
     }
@@ -142,11 +171,12 @@ export class PeerLink {
    * hello is accepted.
    */
   async #connectAndHold(): Promise<void> {
-    const { host, peer, protocol, maxFrameBytes, maxQueuedBytes } = this.#init
-    const isConnected = host.getConnections?.().some(({ remotePeer }) => remotePeer.toString() === peer) === true
-    const dialTimeoutMs = this.#init.dialTimeoutMs * (this.#failures > 0 && isConnected ? SLOW_FACTOR : 1)
+    const peer = this.#peer
+    const { libp2p, protocol, maxFrameBytes, maxQueuedBytes } = this.#init
+    const isConnected = libp2p.getConnections?.().some(({ remotePeer }) => remotePeer.toString() === peer) === true
+    const dialTimeoutMs = (this.#init.dialTimeoutMs ?? 3000) * (this.#failures > 0 && isConnected ? SLOW_FACTOR : 1)
     const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(dialTimeoutMs)])
-    const stream = await host.dialProtocol(peerAddress(peer), protocol, { signal, maxOutboundStreams: 8 })
+    const stream = await libp2p.dialProtocol(peerAddress(peer), protocol, { signal, maxOutboundStreams: 8 })
     const over = Promise.withResolvers<void>()
     const framed: FramedStream = new FramedStream(stream, {
       maxFrameBytes,
@@ -156,7 +186,7 @@ export class PeerLink {
         const wasUp = this.#up === framed
         if (wasUp) {
           this.#up = undefined
-          this.#init.onDown()
+          this.#events.onDown()
         }
         if (wasUp || error === undefined) over.resolve()
         else over.reject(error)
@@ -178,11 +208,11 @@ export class PeerLink {
       this.#up = framed
       this.#failures = 0
       this.#tellWanted()
-      this.#init.onUp()
+      this.#events.onUp()
       return
     }
     if (frame[0] === HELLO_REFUSED) {
-      this.#init.onRefused(new TextDecoder().decode(frame.subarray(1, 1 + MAX_REASON_BYTES)))
+      this.#events.onRefused(new TextDecoder().decode(frame.subarray(1, 1 + MAX_REASON_BYTES)))
     }
     framed.abort(new Error('the peer refused the hello'))
   }
@@ -192,7 +222,7 @@ export class PeerLink {
    * `maxRedialMs`. The actual pause is a random 50 to 100 % of that, so that peers do not all dial at the same time.
    */
   #pause(): Promise<boolean> {
-    const { minRedialMs, maxRedialMs, random } = this.#init
+    const { minRedialMs = 50, maxRedialMs = 1000, random = Math.random } = this.#init
     const ceilingMs = backoffMs(minRedialMs, maxRedialMs, this.#failures++)
     return this.#wakeup.wait(ceilingMs * (0.5 + random() / 2), this.#stopped.signal, { ref: false })
   }

@@ -168,10 +168,7 @@ export class RpcClient {
 
   #onFrame(frame: Uint8Array): void {
     const head = readHead(frame)
-    if (head === undefined) {
-      this.#broken('a frame without a head')
-      return
-    }
+    if (head === undefined) throw this.#protocolError('a frame without a head')
     const call = this.#pending.get(head.id)
     switch (head.type) {
       case RpcFrame.response:
@@ -182,10 +179,7 @@ export class RpcClient {
         return
       case RpcFrame.item: {
         if (call === undefined) return
-        if (call.credit <= 0) {
-          this.#broken('more than it had credit for')
-          return
-        }
+        if (call.credit <= 0) throw this.#protocolError('more than it had credit for')
         const payload = payloadOfFrame(frame)
         call.credit -= itemCost(payload)
         call.receiver.onItem(payload)
@@ -196,10 +190,7 @@ export class RpcClient {
         return
       case RpcFrame.failure: {
         const failure = readFailure(frame)
-        if (failure === undefined) {
-          this.#broken('a bad failure')
-          return
-        }
+        if (failure === undefined) throw this.#protocolError('a bad failure')
         const { refused, name, code, message } = failure
         const error =
           refused && refusedCodes.has(code)
@@ -209,7 +200,7 @@ export class RpcClient {
         return
       }
       default:
-        this.#broken(`a frame of type ${head.type}`)
+        throw this.#protocolError(`a frame of type ${head.type}`)
     }
   }
 
@@ -224,7 +215,7 @@ export class RpcClient {
     this.#lastUsedMs = performance.now()
   }
 
-  #broken(what: string): void {
-    this.#framed.abort(new WireProtocolError(`Cannot read the answers of ${this.peer}: ${what}`))
+  #protocolError(what: string): WireProtocolError {
+    return new WireProtocolError(`Cannot read the answers of ${this.peer}: ${what}`)
   }
 }

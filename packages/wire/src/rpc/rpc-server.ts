@@ -5,7 +5,7 @@
  */
 
 import type { Stream } from '@libp2p/interface'
-import { Wakeup } from '@quorate/base'
+import { addToCount, Wakeup } from '@quorate/base'
 import { type RpcRefusedCode, WireProtocolError } from '../errors.ts'
 import { FramedStream } from '../streams/framed-stream.ts'
 import {
@@ -27,13 +27,8 @@ export interface RpcServerInit {
   readonly limits: RpcLimits
   readonly handler: (method: string) => RpcHandler | undefined
   readonly authorize: (peer: string, method: string) => boolean
-  /**
-   * Counts a new call towards the peer's limit, which applies across all of its streams.
-   *
-   * @returns false if the peer already has too many calls in progress
-   */
-  readonly begin: () => boolean
-  readonly end: () => void
+  /** The number of calls in progress for each peer. It is shared, because `maxCalls` applies across all streams. */
+  readonly callCounts: Map<string, number>
   readonly onClose: () => void
 }
 
@@ -86,27 +81,18 @@ export class RpcServer {
 
   #onFrame(frame: Uint8Array): void {
     const head = readHead(frame)
-    if (head === undefined) {
-      this.#broken('a frame without a head')
-      return
-    }
+    if (head === undefined) throw this.#protocolError('a frame without a head')
     const call = this.#serving.get(head.id)
     switch (head.type) {
       case RpcFrame.request: {
         const request = readRequest(frame)
-        if (request === undefined || call !== undefined) {
-          this.#broken('a bad request')
-          return
-        }
+        if (request === undefined || call !== undefined) throw this.#protocolError('a bad request')
         this.#onRequest(head.id, request)
         return
       }
       case RpcFrame.credit: {
         const bytes = readCredit(frame)
-        if (bytes === undefined) {
-          this.#broken('a bad credit')
-          return
-        }
+        if (bytes === undefined) throw this.#protocolError('a bad credit')
         if (call === undefined) return
         call.credit = Math.min(call.credit + bytes, 0xffff_ffff)
         call.wakeup.wake()
@@ -117,16 +103,16 @@ export class RpcServer {
         call?.wakeup.wake()
         return
       default:
-        this.#broken(`a frame of type ${head.type}`)
+        throw this.#protocolError(`a frame of type ${head.type}`)
     }
   }
 
-  #broken(what: string): void {
-    this.#framed.abort(new WireProtocolError(`Cannot read a call of ${this.#init.peer}: ${what}`))
+  #protocolError(what: string): WireProtocolError {
+    return new WireProtocolError(`Cannot read a call of ${this.#init.peer}: ${what}`)
   }
 
   #onRequest(id: number, request: RpcRequest): void {
-    const { peer, authorize, handler } = this.#init
+    const { peer, authorize, handler, callCounts, limits } = this.#init
     const { method } = request
     const run = handler(method)
     // Check the authorization first, so that an unauthorized peer does not learn whether the method exists.
@@ -138,15 +124,16 @@ export class RpcServer {
       this.#refuse(id, 'unknown-method', `There is no method ${method}`)
       return
     }
-    if (!this.#init.begin()) {
+    if ((callCounts.get(peer) ?? 0) >= limits.maxCalls) {
       this.#refuse(id, 'busy', `Peer ${peer} has too many calls in progress`)
       return
     }
+    addToCount(callCounts, peer, 1)
     const call: Serving = { abort: new AbortController(), credit: request.credit, wakeup: new Wakeup() }
     this.#serving.set(id, call)
     void this.#run(id, call, run, request).finally(() => {
       this.#serving.delete(id)
-      this.#init.end()
+      addToCount(callCounts, peer, -1)
     })
   }
 

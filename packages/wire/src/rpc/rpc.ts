@@ -8,7 +8,7 @@
 
 import type { Connection, Stream } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { addToCount, asError, errorMessage } from '@quorate/base'
+import { asError, errorMessage } from '@quorate/base'
 import { RpcTimeoutError, RpcUnreachableError } from '../errors.ts'
 import { type Libp2pHost, peerAddress, peerOfAddress } from '../host.ts'
 import type { Frame } from '../streams/framed-stream.ts'
@@ -314,15 +314,7 @@ class Endpoint implements RpcEndpoint {
       limits: this.#limits,
       authorize: this.#init.authorize,
       handler: (method) => this.#handlers.get(method),
-      begin: () => {
-        const count = this.#serving.get(peer) ?? 0
-        if (count >= this.#limits.maxCalls) return false
-        this.#serving.set(peer, count + 1)
-        return true
-      },
-      end: () => {
-        addToCount(this.#serving, peer, -1)
-      },
+      callCounts: this.#serving,
       onClose: () => this.#servers.delete(server)
     })
     this.#servers.add(server)

@@ -35,7 +35,7 @@ export class FrameParser {
 
   /**
    * @param maxFrameBytes - maximum size of a frame, excluding its header
-   * @param onFrame - called with each frame, in order. Must not throw
+   * @param onFrame - called with each frame, in order. If it throws, the parser must not be used again
    * @param onCopied - for a frame that spans chunks, called with each piece after it has been copied into the complete
    *   frame
    */

@@ -57,7 +57,7 @@ export interface FramedStreamInit {
   readonly receiveWindowBytes?: number | undefined
   /**
    * Called when a frame arrives. The frame shares memory with the network buffers, so it may be kept but must not be
-   * modified.
+   * modified. If the callback throws, the stream is aborted with that error.
    */
   readonly onFrame: (frame: Uint8Array) => void
   /**
@@ -233,10 +233,7 @@ export class FramedStream {
     if (this.#closed) return
     for (const chunk of chunks) {
       const failure = this.#parser.push(chunk)
-      if (failure !== undefined) {
-        this.abort(new WireProtocolError(`Cannot read from the stream: ${failure}`))
-        return
-      }
+      if (failure !== undefined) throw new WireProtocolError(`Cannot read from the stream: ${failure}`)
     }
   }
 

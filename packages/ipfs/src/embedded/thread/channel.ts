@@ -49,7 +49,7 @@ export type Message =
   | { readonly type: 'call'; readonly id: number; readonly method: string; readonly args: readonly unknown[] }
   | { readonly type: 'abort'; readonly id: number }
   | { readonly type: 'chunk'; readonly id: number; readonly items: readonly unknown[] }
-  | { readonly type: 'end'; readonly id: number; readonly error?: WireError }
+  | { readonly type: 'end'; readonly id: number }
   | { readonly type: 'credit'; readonly id: number; readonly bytes: number }
   | { readonly type: 'progress'; readonly id: number; readonly value: unknown }
   | { readonly type: 'result'; readonly id: number; readonly value: unknown }
@@ -405,8 +405,6 @@ export class Caller<Table> {
       case 'credit':
         call.sender?.credit(message.bytes)
         return
-      default:
-        return
     }
   }
 
@@ -453,8 +451,6 @@ export class Answerer {
         return
       case 'credit':
         call.sender.credit(message.bytes)
-        return
-      default:
         return
     }
   }

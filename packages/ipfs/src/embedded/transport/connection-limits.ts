@@ -19,40 +19,32 @@ import { peerOf } from '../swarm.ts'
 import { isPublicIp } from './address-guard.ts'
 import { networkOf } from './ip-network.ts'
 
-export interface Limits {
+const LIMITS = {
   /** Maximum number of inbound connections from strangers. */
-  readonly inbound: number
+  inbound: 256,
   /**
    * The fair share of inbound connections for one network. When the `inbound` limit is reached, a network that exceeds
    * its share loses a connection, even a busy one, to make room for another network.
    */
-  readonly networkShare: number
+  networkShare: 32,
   /** Above this number of outbound connections to strangers, unused ones are closed without waiting for `idleMs`. */
-  readonly outbound: number
+  outbound: 150,
   /**
    * Maximum number of inbound connections that are still in their handshake, so that their peer ID is not known yet.
    */
-  readonly handshakes: number
+  handshakes: 128,
   /** Maximum number of concurrent dials to strangers. Four times as many dials may be queued. */
-  readonly dials: number
+  dials: 200,
   /**
    * The number of connections to DHT servers that are kept open even when idle, so that a lookup has servers to start
    * from.
    */
-  readonly dhtServers: number
-  /** A connection is idle if it has carried no request and no block for this long. */
-  readonly idleMs: number
-}
-
-const LIMITS: Limits = {
-  inbound: 256,
-  networkShare: 32,
-  outbound: 150,
-  handshakes: 128,
-  dials: 200,
   dhtServers: 8,
+  /** A connection is idle if it has carried no request and no block for this long. */
   idleMs: 20_000
 }
+
+export type Limits = Readonly<typeof LIMITS>
 
 /** Reduces the numbers of sockets in proportion if the limit of open files is low. */
 function withinDescriptors(limits: Limits): Limits {
