@@ -3,23 +3,18 @@
  * backups are scheduled.
  */
 
-import { backupScheduleIn, backupsFail, backupsMetric, describeBackups, nameOf, type PeerMetric } from '@quorate/client'
-import { useState } from 'preact/hooks'
+import { backupScheduleIn, backupsFail, backupsMetric, describeBackups, nameOf } from '@quorate/client'
 import { client } from './api.ts'
 import { overview } from './live.ts'
 import { Mark } from './status.tsx'
-import { useRead } from './use-read.ts'
+import { usePolled } from './use-read.ts'
 
 const READ_INTERVAL_MS = 10_000
 
 export function Backups() {
   const { members, alerts, stats } = overview.value
-  const [metrics, setMetrics] = useState<readonly PeerMetric[]>([])
   const hasAlert = alerts.some(({ name }) => name === 'backup')
-  const read = async (signal: AbortSignal): Promise<void> => {
-    if (!document.hidden) setMetrics(await client.metrics(backupsMetric, { signal }))
-  }
-  useRead(read, [hasAlert], READ_INTERVAL_MS)
+  const [metrics = []] = usePolled((signal) => client.metrics(backupsMetric, { signal }), [hasAlert], READ_INTERVAL_MS)
   // Prefer the peer's clock, because the browser's clock may be wrong.
   const nowMs = stats?.timeMs ?? Date.now()
   const schedule = backupScheduleIn(metrics, nowMs)

@@ -3,17 +3,16 @@
 import { type EventMember, groupCopies, type Invitation, nameOf } from '@quorate/client'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { copyText, Dialog, showError, showNotice } from './dialog.tsx'
+import { copyText, Dialog, DialogButton, DialogOutlet, showError, showNotice } from './dialog.tsx'
 import { counted, formatCount, formatTime } from './format.ts'
 import { overview } from './live.ts'
 import { MemberState, Role } from './overview.tsx'
-import { useRead } from './use-read.ts'
+import { useLoaded } from './use-read.ts'
 
 type Action = { readonly kind: 'drain' | 'remove' | 'lead'; readonly member: EventMember }
 
 export function Cluster() {
   const { members, leader, stats } = overview.value
-  const [action, setAction] = useState<Action | undefined>(undefined)
   const [invitation, setInvitation] = useState<Invitation | undefined>(undefined)
   const details = useDetails(members)
   const undrain = (member: EventMember): void => {
@@ -40,14 +39,13 @@ export function Cluster() {
             const name = nameOf(member)
             const own = stats?.peers.find(({ id }) => id === member.id)
             const actionButton = (kind: Action['kind'], text: string, label = `${text} ${name}`) => (
-              <button
-                type="button"
+              <DialogButton
                 class={kind === 'remove' ? 'danger' : undefined}
                 aria-label={label}
-                onClick={() => setAction({ kind, member })}
+                opens={<ActionDialog kind={kind} member={member} />}
               >
                 {text}
-              </button>
+              </DialogButton>
             )
             return (
               <li key={member.id}>
@@ -86,7 +84,7 @@ export function Cluster() {
           })}
         </ul>
       </section>
-      {action !== undefined && <ActionDialog {...action} onClose={() => setAction(undefined)} />}
+      <DialogOutlet />
     </main>
   )
 }
@@ -107,22 +105,21 @@ function describeQuorum(members: readonly EventMember[]): string {
 
 /** Loads the host address and the version of each member that responds, as display text keyed by peer ID. */
 function useDetails(members: readonly EventMember[]): ReadonlyMap<string, string> {
-  const [details, setDetails] = useState<ReadonlyMap<string, string>>(new Map())
   const version = members.map(({ id, status }) => `${id} ${status}`).join()
-  const read = async (signal: AbortSignal): Promise<void> => {
+  const read = async (signal: AbortSignal) => {
     const found = new Map<string, string>()
     for await (const { id, version, addresses } of client.peers({ signal })) {
       const hosts = addresses.map((address) => /^\/(?:ip[46]|dns[46]?)\/([^/]+)/.exec(address)?.[1] ?? '')
       const host = hosts.find((name) => name !== '' && !/^(127\.|::1$)/.test(name))
       found.set(id, [host, version === '' ? '' : `version ${version}`].filter(Boolean).join(' · '))
     }
-    setDetails(found)
+    return found
   }
-  useRead(read, [version])
-  return details
+  const [details] = useLoaded(read, [version])
+  return details ?? new Map()
 }
 
-function ActionDialog({ kind, member, onClose }: Action & { readonly onClose: () => void }) {
+function ActionDialog({ kind, member }: Action) {
   const name = nameOf(member)
   // Show the peer's state and the end of its ID, because a lost peer and its replacement can have the same name.
   const identity = (
@@ -140,14 +137,13 @@ function ActionDialog({ kind, member, onClose }: Action & { readonly onClose: ()
           await client.peersTransfer(member.id)
           showNotice(`${name} leads the cluster.`)
         }}
-        onClose={onClose}
       >
         <p>The cluster stays available. Changes may take a moment longer while the leadership moves.</p>
       </Dialog>
     )
   if (kind === 'drain')
     return (
-      <Dialog title={`Drain ${name}?`} action="Drain" onSubmit={() => startDrain(member)} onClose={onClose}>
+      <Dialog title={`Drain ${name}?`} action="Drain" onSubmit={() => startDrain(member)}>
         <p>
           Its pins move to other peers, and it gets no new ones. It stays a member. You can end the draining at any
           time.
@@ -164,7 +160,6 @@ function ActionDialog({ kind, member, onClose }: Action & { readonly onClose: ()
         await client.peerRemove(member.id)
         showNotice(`${name} is not a member any more.`)
       }}
-      onClose={onClose}
     >
       <p>
         Its pins move to other peers first, which can take a while. Then it leaves the cluster, and its daemon stops.

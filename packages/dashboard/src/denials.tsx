@@ -1,9 +1,8 @@
 /** The page on which an admin blocks content by adding it to the list of denied content, or allows it again. */
 
 import type { Denial } from '@quorate/client'
-import { useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Dialog, showNotice, textOf } from './dialog.tsx'
+import { Dialog, DialogButton, showNotice, textOf } from './dialog.tsx'
 import { type Column, Directory } from './directory.tsx'
 import { formatAgo, shortCid, shortName } from './format.ts'
 import { Field } from './parts.tsx'
@@ -29,8 +28,28 @@ const columns: readonly Column<Denial>[] = [
 ]
 
 export function Denials() {
-  const [open, setOpen] = useState<'add' | Denial | undefined>(undefined)
-  const onClose = (): void => setOpen(undefined)
+  return (
+    <Directory
+      title="Denials"
+      introduction="No peer serves or accepts denied content. It stays on the disks until you run quorate-ctl erase."
+      list={(signal) => client.denials.list({ signal })}
+      keyOf={({ cid }) => cid}
+      textOf={({ cid, variants = [], path, reason, by }) => [cid, ...variants, path, reason, by].join(' ')}
+      columns={columns}
+      actions={(denial) => (
+        <DialogButton aria-label={`Allow ${denial.cid}`} opens={<AllowContent {...denial} />}>
+          Allow
+        </DialogButton>
+      )}
+    >
+      <DialogButton class="primary" opens={<DenyContent />}>
+        Deny content
+      </DialogButton>
+    </Directory>
+  )
+}
+
+function DenyContent() {
   const add = async (values: FormData): Promise<void> => {
     const { variantsError } = await client.denials.add(textOf(values, 'content'), textOf(values, 'reason'))
     const old = (await client.denials.tooOld().catch(() => [])).map(({ name }) => name).join(', ')
@@ -41,47 +60,24 @@ export function Denials() {
     showNotice(['The content is denied.', ...warnings].join(' '), warnings.length > 0)
   }
   return (
-    <Directory
-      title="Denials"
-      introduction="No peer serves or accepts denied content. It stays on the disks until you run quorate-ctl erase."
-      list={(signal) => client.denials.list({ signal })}
-      keyOf={({ cid }) => cid}
-      textOf={({ cid, variants = [], path, reason, by }) => [cid, ...variants, path, reason, by].join(' ')}
-      columns={columns}
-      actions={(denial) => (
-        <button type="button" aria-label={`Allow ${denial.cid}`} onClick={() => setOpen(denial)}>
-          Allow
-        </button>
-      )}
-    >
-      <button type="button" class="primary" onClick={() => setOpen('add')}>
-        Deny content
-      </button>
-      {open === 'add' && (
-        <Dialog title="Deny content" action="Deny" isDangerous onSubmit={add} onClose={onClose}>
-          <Field
-            label="CID, path or URL"
-            hint="such as https://example.org/photo.jpg"
-            name="content"
-            required
-            spellcheck={false}
-          />
-          <Field label="Reason" hint="only admins see it" name="reason" required />
-        </Dialog>
-      )}
-      {typeof open === 'object' && (
-        <Dialog
-          title="Allow this again?"
-          action="Allow"
-          onSubmit={() => client.denials.remove(open.cid)}
-          onClose={onClose}
-        >
-          <p>
-            <strong class="name">{open.cid}</strong>{' '}
-            {open.erased ? 'can be added again. Peers that have not erased it yet keep it.' : 'is served again.'}
-          </p>
-        </Dialog>
-      )}
-    </Directory>
+    <Dialog title="Deny content" action="Deny" isDangerous onSubmit={add}>
+      <Field
+        label="CID, path or URL"
+        hint="such as https://example.org/photo.jpg"
+        name="content"
+        required
+        spellcheck={false}
+      />
+      <Field label="Reason" hint="only admins see it" name="reason" required />
+    </Dialog>
   )
 }
+
+const AllowContent = ({ cid, erased }: Denial) => (
+  <Dialog title="Allow this again?" action="Allow" onSubmit={() => client.denials.remove(cid)}>
+    <p>
+      <strong class="name">{cid}</strong>{' '}
+      {erased ? 'can be added again. Peers that have not erased it yet keep it.' : 'is served again.'}
+    </p>
+  </Dialog>
+)

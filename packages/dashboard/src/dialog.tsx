@@ -2,8 +2,8 @@
 
 import { signal } from '@preact/signals'
 import { escapeBidi } from '@quorate/base/escape-bidi'
-import type { ComponentChildren } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import type { ButtonHTMLAttributes, ComponentChildren } from 'preact'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { refresh } from './live.ts'
 import { Failure } from './parts.tsx'
 
@@ -69,6 +69,24 @@ export function Notices() {
 
 export const textOf = (values: FormData, field: string): string => String(values.get(field) ?? '').trim()
 
+const openDialog = signal<ComponentChildren>(undefined)
+
+export function showDialog(dialog: ComponentChildren): void {
+  openDialog.value = dialog
+}
+
+export const closeDialog = (): void => showDialog(undefined)
+
+/** The place on a page where `showDialog` shows its dialog. Leaving the page closes the dialog. */
+export function DialogOutlet() {
+  useLayoutEffect(() => closeDialog, [])
+  return <>{openDialog.value}</>
+}
+
+export const DialogButton = ({ opens, ...button }: ButtonHTMLAttributes & { readonly opens: ComponentChildren }) => (
+  <button type="button" onClick={() => showDialog(opens)} {...(button as object)} />
+)
+
 export interface DialogProps {
   readonly title: string
   readonly children: ComponentChildren
@@ -82,7 +100,8 @@ export interface DialogProps {
    * `'stay'`. An error is shown inside the dialog. The signal aborts when the dialog closes.
    */
   readonly onSubmit?: (values: FormData, signal: AbortSignal) => Promise<unknown>
-  readonly onClose: () => void
+  /** By default, this removes the dialog that was passed to `showDialog`. */
+  readonly onClose?: (() => void) | undefined
 }
 
 export function Dialog({ title, children, action, isDangerous = false, isDone, onSubmit, onClose }: DialogProps) {
@@ -109,7 +128,7 @@ export function Dialog({ title, children, action, isDangerous = false, isDone, o
     }
   }
   return (
-    <dialog ref={dialog} aria-labelledby="dialog-title" onClose={onClose}>
+    <dialog ref={dialog} aria-labelledby="dialog-title" onClose={onClose ?? closeDialog}>
       <form onSubmit={(event) => void submit(event as unknown as SubmitEvent)}>
         <h2 id="dialog-title">{title}</h2>
         {children}

@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
+import { DialogOutlet } from './dialog.tsx'
 import { formatCount } from './format.ts'
 import { changes } from './live.ts'
 import { EmptyList, NotLoaded } from './parts.tsx'
@@ -36,7 +37,7 @@ interface DirectoryProps<T> {
   readonly columns: readonly Column<T>[]
   /** Renders the buttons of a row. */
   readonly actions: (row: T) => ComponentChildren
-  /** The page's own buttons and dialogs. */
+  /** The page's own buttons. */
   readonly children: ComponentChildren
 }
 
@@ -72,6 +73,7 @@ export function Directory<T>({
           onInput={({ currentTarget }) => setView({ ...view, search: currentTarget.value, page: 0 })}
         />
         {children}
+        <DialogOutlet />
       </div>
       {warning !== '' && <p class="failure">{warning}</p>}
       {error !== '' || rows === undefined ? (

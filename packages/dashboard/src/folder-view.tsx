@@ -143,11 +143,7 @@ export function FolderView(props: FolderViewProps) {
         </div>
       </div>
       {listing === undefined || content === undefined ? (
-        <NotLoaded what="content" error={error}>
-          <button type="button" onClick={() => setAttempt(attempt + 1)}>
-            Try again
-          </button>
-        </NotLoaded>
+        <NotLoaded what="content" error={error} onRetry={() => setAttempt(attempt + 1)} />
       ) : listing.entry.type !== 'directory' ? (
         <Preview key={`${listing.entry.cid} ${name}`} content={content} />
       ) : (

@@ -8,7 +8,7 @@ import { emptyOverview, nameOf, routes } from '@quorate/client'
 import { type ComponentType, render } from 'preact'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Notices, reporting } from './dialog.tsx'
+import { Notices } from './dialog.tsx'
 import { DropZone } from './file-input.tsx'
 import { connection, connectionError, overview, start, summary } from './live.ts'
 import { Overview } from './overview.tsx'
@@ -18,7 +18,7 @@ import { linkTo, type PageRoute, route } from './route.ts'
 import { isOperator, may, needsToken } from './session.ts'
 import { SignIn, User } from './sign-in.tsx'
 import { Uploads } from './uploads.tsx'
-import { useRead } from './use-read.ts'
+import { useLoaded, useRead } from './use-read.ts'
 
 interface PageEntry {
   readonly title: string
@@ -82,13 +82,7 @@ function App() {
 /** Returns a page that loads its code when it is first shown. */
 function later(name: keyof LaterPages): ComponentType {
   return () => {
-    const [error, setError] = useState('')
-    useRead(
-      reporting(setError, async () => {
-        laterPages.value = await import('./later-pages.ts')
-      }),
-      []
-    )
+    const [, error] = useLoaded(async () => (laterPages.value = await import('./later-pages.ts')), [])
     const Page = laterPages.value?.[name]
     return Page ? (
       <Page />

@@ -3,27 +3,17 @@
  * of them.
  */
 
-import { type NameVersion, routes } from '@quorate/client'
-import { useState } from 'preact/hooks'
+import { type ClusterName, routes } from '@quorate/client'
 import { client } from './api.ts'
-import { Dialog, messageOf, showNotice } from './dialog.tsx'
+import { Dialog, showNotice } from './dialog.tsx'
 import { formatDate, shortCid, shortName } from './format.ts'
-import type { NameDialogProps } from './name-dialogs.tsx'
 import { may } from './session.ts'
-import { useRead } from './use-read.ts'
+import { useLoaded } from './use-read.ts'
 
-export function Versions({ name: { label }, onClose }: NameDialogProps) {
-  const [versions, setVersions] = useState<readonly NameVersion[]>([])
-  const [note, setNote] = useState('Reading the versions…')
-  const read = (signal: AbortSignal) =>
-    client.versions.list(label, { signal }).then(
-      (list) => {
-        setVersions(list.versions)
-        setNote(list.versions.length === 0 ? 'There are none. Each folder that you publish becomes a version.' : '')
-      },
-      (failure) => setNote(messageOf(failure))
-    )
-  useRead(read, [label])
+export function Versions({ label }: ClusterName) {
+  const [list, error] = useLoaded((signal) => client.versions.list(label, { signal }), [label])
+  const versions = list?.versions ?? []
+  const note = list ? 'There are none. Each folder that you publish becomes a version.' : 'Reading the versions…'
   const switchTo = async (values: FormData): Promise<void> => {
     const to = Number(values.get('version'))
     await client.versions.rollBack(label, { to })
@@ -32,8 +22,8 @@ export function Versions({ name: { label }, onClose }: NameDialogProps) {
   const choice = may(routes.rollBack) &&
     versions.some(({ isCurrent }) => !isCurrent) && { action: 'Switch', onSubmit: switchTo }
   return (
-    <Dialog title={`Versions of ${label}`} {...choice} onClose={onClose}>
-      {note !== '' && <p role="status">{note}</p>}
+    <Dialog title={`Versions of ${label}`} {...choice}>
+      {versions.length === 0 && <p role="status">{error || note}</p>}
       {versions.map(({ number, cid, publishedAtMs, by, isCurrent }) => (
         <label key={number} class="choice">
           <input type="radio" name="version" value={number} disabled={isCurrent} required />

@@ -2,13 +2,12 @@
 
 import { type ClusterName, type NameAnnouncement, routes } from '@quorate/client'
 import type { ComponentType } from 'preact'
-import { useState } from 'preact/hooks'
 import { client, gatewayLink } from './api.ts'
-import { copyText } from './dialog.tsx'
+import { copyText, DialogButton, DialogOutlet } from './dialog.tsx'
 import { FileChooser } from './file-input.tsx'
 import { formatDate } from './format.ts'
 import { changes } from './live.ts'
-import { CreateName, ExportKey, ImportKey, type NameDialogProps, PublishName, RemoveName } from './name-dialogs.tsx'
+import { CreateName, ExportKey, ImportKey, PublishName, RemoveName } from './name-dialogs.tsx'
 import { Versions } from './name-versions.tsx'
 import { EmptyList, NotLoaded } from './parts.tsx'
 import { may } from './session.ts'
@@ -17,7 +16,7 @@ import { useLoaded } from './use-read.ts'
 /** Polling interval for the names. No event reports changes to them. */
 const ASK_AGAIN_MS = 5_000
 
-const actions: readonly (readonly [string, ComponentType<NameDialogProps>, Parameters<typeof may>[0]])[] = [
+const actions: readonly (readonly [string, ComponentType<ClusterName>, Parameters<typeof may>[0]])[] = [
   ['Publish', PublishName, routes.namePublish],
   ['Versions', Versions, routes.nameVersions],
   ['Export', ExportKey, routes.nameExport],
@@ -32,27 +31,19 @@ const announcementTexts: Readonly<Record<NameAnnouncement['state'], string>> = {
   unknown: 'The leader does not say whether it is announced.'
 }
 
-type Open = 'create' | 'import' | { readonly name: ClusterName; readonly Action: ComponentType<NameDialogProps> }
-
 export function Names() {
-  const [open, setOpen] = useState<Open | undefined>(undefined)
   const [names, error] = useLoaded((signal) => client.names.list({ signal }), [changes.value], ASK_AGAIN_MS)
   const mayUpload = may(routes.uploadVersion)
-  const onClose = (): void => setOpen(undefined)
   return (
     <main class="names">
       <div class="heading">
         <h1>Names</h1>
         <div class="actions">
-          {may(routes.nameImport) && (
-            <button type="button" onClick={() => setOpen('import')}>
-              Import a key
-            </button>
-          )}
+          {may(routes.nameImport) && <DialogButton opens={<ImportKey />}>Import a key</DialogButton>}
           {may(routes.nameCreate) && (
-            <button type="button" class="primary" onClick={() => setOpen('create')}>
+            <DialogButton class="primary" opens={<CreateName />}>
               Create a name
-            </button>
+            </DialogButton>
           )}
         </div>
       </div>
@@ -85,23 +76,16 @@ export function Names() {
                 {actions
                   .filter(([, , route]) => may(route))
                   .map(([verb, Action]) => (
-                    <button
-                      key={verb}
-                      type="button"
-                      aria-label={`${verb} ${name.label}`}
-                      onClick={() => setOpen({ name, Action })}
-                    >
+                    <DialogButton key={verb} aria-label={`${verb} ${name.label}`} opens={<Action {...name} />}>
                       {verb}
-                    </button>
+                    </DialogButton>
                   ))}
               </div>
             </li>
           ))}
         </ul>
       )}
-      {open === 'create' && <CreateName onClose={onClose} />}
-      {open === 'import' && <ImportKey onClose={onClose} />}
-      {typeof open === 'object' && <open.Action name={open.name} onClose={onClose} />}
+      <DialogOutlet />
     </main>
   )
 }

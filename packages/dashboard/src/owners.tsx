@@ -5,18 +5,13 @@ import type { Owner, OwnerLimits } from '@quorate/client'
 import type { ComponentType } from 'preact'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Dialog, showNotice, textOf } from './dialog.tsx'
+import { Dialog, DialogButton, showNotice, textOf } from './dialog.tsx'
 import { type Column, Directory } from './directory.tsx'
 import { formatCount } from './format.ts'
 import { Field } from './parts.tsx'
 import { CreateToken } from './tokens.tsx'
 import { Share } from './usage.tsx'
 import { useRead } from './use-read.ts'
-
-interface OwnerDialogProps {
-  readonly owner: Owner
-  readonly onClose: () => void
-}
 
 const columns: readonly Column<Owner>[] = [
   { title: 'Name', cell: ({ name }) => name, compare: (a, b) => (a.name < b.name ? -1 : 1) },
@@ -33,19 +28,15 @@ const columns: readonly Column<Owner>[] = [
   { title: 'Copies', cell: ({ maxCopies }) => (maxCopies === 0 ? 'no limit' : `at most ${maxCopies}`) }
 ]
 
-const actions: readonly (readonly [string, ComponentType<OwnerDialogProps>])[] = [
-  ['New token', ({ owner, onClose }) => <CreateToken owner={owner.name} onClose={onClose} />],
+const actions: readonly (readonly [string, ComponentType<Owner>])[] = [
+  ['New token', ({ name }) => <CreateToken owner={name} />],
   ['Limits', ChangeLimits],
   ['Remove', RemoveOwner]
 ]
 
-type Open = 'create' | { readonly owner: Owner; readonly Action: ComponentType<OwnerDialogProps> }
-
 export function Owners() {
-  const [open, setOpen] = useState<Open | undefined>(undefined)
   const [openApis, setOpenApis] = useState('')
   useRead(async (signal) => setOpenApis((await client.agent({ signal })).anonymousApis?.join(', ') ?? ''), [])
-  const onClose = (): void => setOpen(undefined)
   return (
     <Directory
       title="Owners"
@@ -60,22 +51,15 @@ export function Owners() {
       columns={columns}
       actions={(owner) =>
         actions.map(([verb, Action]) => (
-          <button
-            key={verb}
-            type="button"
-            aria-label={`${verb}: ${owner.name}`}
-            onClick={() => setOpen({ owner, Action })}
-          >
+          <DialogButton key={verb} aria-label={`${verb}: ${owner.name}`} opens={<Action {...owner} />}>
             {verb}
-          </button>
+          </DialogButton>
         ))
       }
     >
-      <button type="button" class="primary" onClick={() => setOpen('create')}>
+      <DialogButton class="primary" opens={<CreateOwner />}>
         Create an owner
-      </button>
-      {open === 'create' && <CreateOwner onClose={onClose} />}
-      {typeof open === 'object' && <open.Action owner={open.owner} onClose={onClose} />}
+      </DialogButton>
     </Directory>
   )
 }
@@ -127,20 +111,20 @@ function limitsOf(values: FormData): OwnerLimits {
   return { quotaBytes, maxPins: numberOf('pins'), maxCopies: numberOf('copies') }
 }
 
-function CreateOwner({ onClose }: Pick<OwnerDialogProps, 'onClose'>) {
+function CreateOwner() {
   const create = async (values: FormData): Promise<void> => {
     const { name } = await client.ownerCreate(textOf(values, 'name'), limitsOf(values))
     showNotice(`${name} created. It needs a token to sign in.`)
   }
   return (
-    <Dialog title="Create an owner" action="Create" onSubmit={create} onClose={onClose}>
+    <Dialog title="Create an owner" action="Create" onSubmit={create}>
       <Field label="Name" name="name" required autocapitalize="none" spellcheck={false} placeholder="blog" />
       <LimitFields />
     </Dialog>
   )
 }
 
-function ChangeLimits({ owner, onClose }: OwnerDialogProps) {
+function ChangeLimits(owner: Owner) {
   const change = async (values: FormData): Promise<void> => {
     // Send only the limits that were edited, because another admin may have changed the others in the meantime.
     const changed = Object.entries(limitsOf(values)).filter(([key, value]) => value !== owner[key as keyof OwnerLimits])
@@ -149,20 +133,20 @@ function ChangeLimits({ owner, onClose }: OwnerDialogProps) {
     showNotice(`The limits of ${owner.name} are changed.`)
   }
   return (
-    <Dialog title={`Limits of ${owner.name}`} action="Change" onSubmit={change} onClose={onClose}>
+    <Dialog title={`Limits of ${owner.name}`} action="Change" onSubmit={change}>
       <LimitFields {...owner} />
       <p class="quiet">A lower limit deletes nothing.</p>
     </Dialog>
   )
 }
 
-function RemoveOwner({ owner: { name }, onClose }: OwnerDialogProps) {
+function RemoveOwner({ name }: Owner) {
   const remove = async (values: FormData): Promise<void> => {
     await client.ownerRemove(name, { purgeTrash: values.has('purge-trash') })
     showNotice(`${name} removed`)
   }
   return (
-    <Dialog title={`Remove ${name}?`} action="Remove" isDangerous onSubmit={remove} onClose={onClose}>
+    <Dialog title={`Remove ${name}?`} action="Remove" isDangerous onSubmit={remove}>
       <p>This revokes its tokens. The cluster refuses it while the owner has content or names.</p>
       <label class="choice">
         <input type="checkbox" name="purge-trash" />

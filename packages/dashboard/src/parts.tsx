@@ -1,6 +1,6 @@
 /** Small components that several pages and dialogs share: form fields, error messages and placeholders for lists. */
 
-import type { ComponentChildren, InputHTMLAttributes } from 'preact'
+import type { InputHTMLAttributes } from 'preact'
 import { linkTo, type PageRoute } from './route.ts'
 
 interface FieldProps extends Omit<InputHTMLAttributes, 'role'> {
@@ -29,18 +29,22 @@ interface NotLoadedProps {
   /** What the list contains, such as `pins`. */
   readonly what: string
   readonly error: string
-  /** Shown below the error message. */
-  readonly children?: ComponentChildren
+  /** If set, the error message has a button that calls it. */
+  readonly onRetry?: () => void
 }
 
 /** Takes the place of a list that could not be read or, if `error` is empty, that is still being read. */
-export function NotLoaded({ what, error, children }: NotLoadedProps) {
+export function NotLoaded({ what, error, onRetry }: NotLoadedProps) {
   if (error === '') return <p class="empty quiet">Reading the {what}…</p>
   return (
     <div class="empty" role="alert">
       <h2>The {what} cannot be read</h2>
       <p>{error}</p>
-      {children}
+      {onRetry && (
+        <button type="button" onClick={onRetry}>
+          Try again
+        </button>
+      )}
     </div>
   )
 }

@@ -28,7 +28,7 @@ export function ClaimNote({ claims }: { readonly claims: readonly PinClaim[] }) 
 interface DialogOfPin {
   readonly pin: Pin
   readonly children: ComponentChildren
-  readonly onClose: () => void
+  readonly onClose?: () => void
 }
 
 export function RenamePin({ pin, children, onClose }: DialogOfPin) {

@@ -105,13 +105,7 @@ export function PinList({ search, filter, order, selection }: ListProps) {
   }
 
   if (error !== '' || state === 'reading')
-    return (
-      <NotLoaded what="pins" error={error}>
-        <button type="button" onClick={() => setAttempt(attempt + 1)}>
-          Try again
-        </button>
-      </NotLoaded>
-    )
+    return <NotLoaded what="pins" error={error} onRetry={() => setAttempt(attempt + 1)} />
   const gaps = (filter === 'largest' ? sizeGaps.value : []).map(({ peer, peername, reason }) => (
     <p key={peer} class="count quiet" role="status">
       Pins of {peername || peer} may be missing: {reason}

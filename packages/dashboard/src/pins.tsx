@@ -3,7 +3,7 @@
 import { type Pin, routes } from '@quorate/client'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Dialog, showNotice, textOf } from './dialog.tsx'
+import { Dialog, DialogButton, DialogOutlet, showNotice, textOf } from './dialog.tsx'
 import { FileChooser } from './file-input.tsx'
 import { overview } from './live.ts'
 import { Field, Filters } from './parts.tsx'
@@ -22,7 +22,6 @@ const filters = Object.entries(pinFilters).map(([name, { label }]) => ({ name, l
 
 function PinOverview() {
   const { cid, search, filter, order } = route.value
-  const [isPinning, setPinning] = useState(false)
   // Trim only the text that is searched for. The input keeps its spaces, because the user may still be typing.
   const wanted = search.trim()
   const [selected, setSelected] = useState<Selection['pins'] | undefined>(undefined)
@@ -67,9 +66,7 @@ function PinOverview() {
               <FileChooser label="Folder" isFolder>
                 Add folder
               </FileChooser>
-              <button type="button" onClick={() => setPinning(true)}>
-                Pin a CID
-              </button>
+              <DialogButton opens={<PinDialog />}>Pin a CID</DialogButton>
             </div>
           )}
         </div>
@@ -83,7 +80,7 @@ function PinOverview() {
         />
       </div>
       {cid !== '' && <PinDetails key={cid} cid={cid} />}
-      {isPinning && <PinDialog onClose={() => setPinning(false)} />}
+      <DialogOutlet />
     </main>
   )
 }
@@ -105,7 +102,7 @@ function SearchField({ search }: { readonly search: string }) {
   )
 }
 
-function PinDialog({ onClose }: { readonly onClose: () => void }) {
+function PinDialog() {
   const pin = async (values: FormData): Promise<void> => {
     const text = (name: string): string => textOf(values, name)
     const copies = Number(text('copies'))
@@ -117,7 +114,7 @@ function PinDialog({ onClose }: { readonly onClose: () => void }) {
     go({ page: 'pins', cid })
   }
   return (
-    <Dialog title="Pin a CID" action="Pin" onSubmit={pin} onClose={onClose}>
+    <Dialog title="Pin a CID" action="Pin" onSubmit={pin}>
       <Field label="CID or path" name="content" required spellcheck={false} placeholder="bafy… or /ipns/…" />
       <Field label="Name" hint="optional" name="name" />
       <Field

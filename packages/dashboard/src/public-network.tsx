@@ -3,33 +3,23 @@
  * hidden for a private cluster.
  */
 
-import {
-  nameOf,
-  type PublicReach,
-  publicDetailsIn,
-  publicDetailsMetric,
-  publicReachIn,
-  publicReachMetric
-} from '@quorate/client'
-import { useState } from 'preact/hooks'
+import { nameOf, publicDetailsIn, publicDetailsMetric, publicReachIn, publicReachMetric } from '@quorate/client'
 import { client } from './api.ts'
 import { overview } from './live.ts'
 import { Mark } from './status.tsx'
-import { useRead } from './use-read.ts'
+import { usePolled } from './use-read.ts'
 
 const READ_INTERVAL_MS = 15_000
 const MAX_NAMES = 4
 
 export function PublicNetwork() {
   const { members } = overview.value
-  const [found, setFound] = useState<readonly PublicReach[]>([])
-  const read = async (signal: AbortSignal): Promise<void> => {
-    if (document.hidden) return
+  const read = async (signal: AbortSignal) => {
     const metrics = (name: string) => client.metrics(name, { signal })
     const [states, details] = await Promise.all([metrics(publicReachMetric), metrics(publicDetailsMetric)])
-    setFound([...publicReachIn(states), ...publicDetailsIn(details)])
+    return [...publicReachIn(states), ...publicDetailsIn(details)]
   }
-  useRead(read, [], READ_INTERVAL_MS)
+  const [found = []] = usePolled(read, [], READ_INTERVAL_MS)
   if (found.length === 0) return null
   const subject = (peers: readonly string[]): string => {
     const names = peers.map((peer) => nameOf(members.find(({ id }) => id === peer) ?? { id: peer, peername: '' }))

@@ -3,7 +3,7 @@
 import type { AccessRole, AccessToken, CreatedAccessToken } from '@quorate/client'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Dialog, showNotice, textOf } from './dialog.tsx'
+import { Dialog, DialogButton, showNotice, textOf } from './dialog.tsx'
 import { type Column, Directory } from './directory.tsx'
 import { formatAgo, formatDate, shortName } from './format.ts'
 import { Field } from './parts.tsx'
@@ -35,8 +35,6 @@ const columns: readonly Column<AccessToken>[] = [
 ]
 
 export function Tokens() {
-  const [open, setOpen] = useState<'create' | AccessToken | undefined>(undefined)
-  const onClose = (): void => setOpen(undefined)
   return (
     <Directory
       title="Tokens"
@@ -46,16 +44,14 @@ export function Tokens() {
       textOf={({ id, name, role, owner, names = [] }) => [id, name, role, owner, ...names].join(' ')}
       columns={columns}
       actions={(token) => (
-        <button type="button" aria-label={`Revoke ${shortName(token.name || token.id)}`} onClick={() => setOpen(token)}>
+        <DialogButton aria-label={`Revoke ${shortName(token.name || token.id)}`} opens={<RevokeToken token={token} />}>
           Revoke
-        </button>
+        </DialogButton>
       )}
     >
-      <button type="button" class="primary" onClick={() => setOpen('create')}>
+      <DialogButton class="primary" opens={<CreateToken />}>
         Create a token
-      </button>
-      {open === 'create' && <CreateToken onClose={onClose} />}
-      {typeof open === 'object' && <RevokeToken token={open} onClose={onClose} />}
+      </DialogButton>
     </Directory>
   )
 }
@@ -68,7 +64,7 @@ const roleTexts: Readonly<Record<AccessRole, string>> = {
 
 const DAY_MS = 86_400_000
 
-export function CreateToken({ owner = '', onClose }: { readonly owner?: string; readonly onClose: () => void }) {
+export function CreateToken({ owner = '' }: { readonly owner?: string }) {
   const [role, setRole] = useState<AccessRole>('pin')
   const [created, setCreated] = useState<CreatedAccessToken | undefined>(undefined)
   const create = async (values: FormData): Promise<'stay'> => {
@@ -87,12 +83,12 @@ export function CreateToken({ owner = '', onClose }: { readonly owner?: string; 
   const plain = { autocapitalize: 'none', spellcheck: false } as const
   if (created !== undefined)
     return (
-      <Dialog title="The new token" onClose={onClose}>
+      <Dialog title="The new token">
         <Secret text={created.token} />
       </Dialog>
     )
   return (
-    <Dialog title="Create a token" action="Create" onSubmit={create} onClose={onClose}>
+    <Dialog title="Create a token" action="Create" onSubmit={create}>
       <Field label="Name" hint="who or what uses it" name="name" />
       <label>
         Role
@@ -149,13 +145,13 @@ function Secret({ text }: { readonly text: string }) {
 
 const focus = (element: HTMLElement | null): void => element?.focus()
 
-function RevokeToken({ token: { id, name }, onClose }: { readonly token: AccessToken; readonly onClose: () => void }) {
+function RevokeToken({ token: { id, name } }: { readonly token: AccessToken }) {
   const revoke = async (): Promise<void> => {
     await client.tokenRevoke(id)
     showNotice('The token is revoked.')
   }
   return (
-    <Dialog title="Revoke this token?" action="Revoke" isDangerous onSubmit={revoke} onClose={onClose}>
+    <Dialog title="Revoke this token?" action="Revoke" isDangerous onSubmit={revoke}>
       <p>
         The peers refuse <strong class="name">{shortName(name || id)}</strong> from now on. Its pins stay.
       </p>

@@ -3,7 +3,7 @@
 import { type RemovedPin, routes, type TrashSelection } from '@quorate/client'
 import { useEffect, useState } from 'preact/hooks'
 import { client } from './api.ts'
-import { Dialog, reporting, showError, showNotice } from './dialog.tsx'
+import { Dialog, DialogButton, DialogOutlet, reporting, showError, showNotice } from './dialog.tsx'
 import { counted, formatAgo, formatDate, shortCid, shortName } from './format.ts'
 import { followCopies, refresh } from './live.ts'
 import { type Newest, newestRemoved } from './newest-removed.ts'
@@ -54,15 +54,26 @@ async function empty(): Promise<void> {
   showNotice(`${counted(count, 'pin')} deleted.`)
 }
 
+const bringBack = (selection: Partial<TrashSelection>): Promise<void> => restore(selection).finally(refresh)
+
+const RestoreAll = ({ count, selection }: Listing) => (
+  <Dialog title={`Restore ${counted(count, 'pin')}?`} action="Restore" onSubmit={() => bringBack(selection)}>
+    <p>They come back with their options. Expired pins come back without their expiry.</p>
+  </Dialog>
+)
+
+const EmptyTrash = () => (
+  <Dialog title="Empty the trash?" action="Empty" isDangerous onSubmit={empty}>
+    <p>None of the removed pins can be restored afterwards. Their content stops counting for your quota.</p>
+  </Dialog>
+)
+
 export function Trash() {
   const period = periods.find(({ name }) => name === route.value.filter) ?? periods[0]!
   const [listing, setListing] = useState<Listing | undefined>(undefined)
   const [error, setError] = useState('')
-  const [asked, setAsked] = useState<Listing | undefined>(undefined)
-  const [isEmptying, setEmptying] = useState(false)
   const read = reporting(setError, (signal) => readTrash(period.ms, signal).then(setListing))
   useEffect(() => followCopies(read), [period])
-  const bringBack = (selection: Partial<TrashSelection>): Promise<void> => restore(selection).finally(refresh)
   return (
     <main class="pins trash">
       <h1 class="hidden">Trash</h1>
@@ -78,44 +89,25 @@ export function Trash() {
           <Filters filters={periods} current={period.name} place={{ page: 'trash' }} />
           <div class="actions">
             {!isOperator() && may(routes.purgePins) && (
-              <button type="button" class="danger" onClick={() => setEmptying(true)}>
+              <DialogButton class="danger" opens={<EmptyTrash />}>
                 Empty the trash
-              </button>
+              </DialogButton>
             )}
             {may(routes.restorePins) && (
-              <button type="button" disabled={(listing?.count ?? 0) === 0} onClick={() => setAsked(listing)}>
+              <DialogButton disabled={(listing?.count ?? 0) === 0} opens={listing && <RestoreAll {...listing} />}>
                 Restore all of these
-              </button>
+              </DialogButton>
             )}
           </div>
         </div>
-        {error !== '' || listing === undefined ? (
-          <NotLoaded what="trash" error={error} />
-        ) : (
-          <Removed listing={listing} onRestore={(cid) => void bringBack({ cids: [cid] }).catch(showError)} />
-        )}
+        {error !== '' || listing === undefined ? <NotLoaded what="trash" error={error} /> : <Removed {...listing} />}
       </div>
-      {asked !== undefined && (
-        <Dialog
-          title={`Restore ${counted(asked.count, 'pin')}?`}
-          action="Restore"
-          onSubmit={() => bringBack(asked.selection)}
-          onClose={() => setAsked(undefined)}
-        >
-          <p>They come back with their options. Expired pins come back without their expiry.</p>
-        </Dialog>
-      )}
-      {isEmptying && (
-        <Dialog title="Empty the trash?" action="Empty" isDangerous onSubmit={empty} onClose={() => setEmptying(false)}>
-          <p>None of the removed pins can be restored afterwards. Their content stops counting for your quota.</p>
-        </Dialog>
-      )}
+      <DialogOutlet />
     </main>
   )
 }
 
-function Removed({ listing, onRestore }: { readonly listing: Listing; readonly onRestore: (cid: string) => void }) {
-  const { rows, count } = listing
+function Removed({ rows, count }: Listing) {
   if (count === 0)
     return <EmptyList what="removed pins" text="A pin that is removed or expires stays here for at least seven days." />
   return (
@@ -151,7 +143,7 @@ function Removed({ listing, onRestore }: { readonly listing: Listing; readonly o
                     <button
                       type="button"
                       aria-label={`Restore ${shortName(name || cid)}`}
-                      onClick={() => onRestore(cid)}
+                      onClick={() => void bringBack({ cids: [cid] }).catch(showError)}
                     >
                       Restore
                     </button>

@@ -3,17 +3,15 @@
 import { useEffect, useState } from 'preact/hooks'
 import { reporting } from './dialog.tsx'
 
+type Read<T> = (signal: AbortSignal) => Promise<T>
+
 /**
  * Calls `read` immediately, and again whenever one of `inputs` changes. Errors are ignored, so the component keeps
  * showing its previous data.
  *
  * @param againMs - if set, `read` is also repeated, with this pause between calls
  */
-export function useRead(
-  read: (signal: AbortSignal) => Promise<unknown>,
-  inputs: readonly unknown[],
-  againMs?: number
-): void {
+export function useRead(read: Read<unknown>, inputs: readonly unknown[], againMs?: number): void {
   useEffect(() => {
     const ending = new AbortController()
     let timer: ReturnType<typeof setTimeout> | undefined
@@ -33,10 +31,16 @@ export function useRead(
  * Like {@link useRead}, but returns the last result, which is undefined at first, and the error message of the last
  * call, which is empty after a success.
  */
-export function useLoaded<T>(read: (signal: AbortSignal) => Promise<T>, inputs: readonly unknown[], againMs?: number) {
+export function useLoaded<T>(read: Read<T>, inputs: readonly unknown[], againMs?: number, isWanted = () => true) {
   const [value, setValue] = useState<T | undefined>(undefined)
   const [error, setError] = useState('')
-  const load = reporting(setError, (signal) => read(signal).then(setValue))
+  const load = reporting(setError, async (signal) => {
+    if (isWanted()) setValue(await read(signal))
+  })
   useRead(load, inputs, againMs)
   return [value, error] as const
 }
+
+/** Like {@link useLoaded}, but asks nothing while the tab is hidden. */
+export const usePolled = <T>(read: Read<T>, inputs: readonly unknown[], againMs: number) =>
+  useLoaded(read, inputs, againMs, () => !document.hidden)

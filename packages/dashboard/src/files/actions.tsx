@@ -4,14 +4,14 @@ import { pause } from '@quorate/base/pause'
 import { routes } from '@quorate/client'
 import { useEffect, useRef } from 'preact/hooks'
 import { type Content, download } from '../content-actions.tsx'
-import { copyText, Dialog, showError, showNotice } from '../dialog.tsx'
+import { closeDialog, copyText, Dialog, DialogButton, showDialog, showError, showNotice } from '../dialog.tsx'
 import { dropFolder, FileChooser } from '../file-input.tsx'
 import { shortName } from '../format.ts'
 import { go } from '../route.ts'
 import { may } from '../session.ts'
 import { DeleteDialog, MoveDialog, NewFolderDialog, RenameDialog } from './dialogs.tsx'
 import { ShareDialog } from './shares.tsx'
-import { closeDialog, dialog, type Item, parentOf } from './tree.ts'
+import { type Item, parentOf } from './tree.ts'
 
 /** What the user can do, by the labels of the buttons. */
 type Actions = Readonly<Record<string, () => unknown>>
@@ -24,16 +24,16 @@ const BETWEEN_DOWNLOADS_MS = 500
 function changesOf(items: readonly Item[]): Actions {
   if (!may(routes.filesWrite) || items[0]!.treePath === '') return {}
   return {
-    ...(items.length === 1 && { Rename: () => (dialog.value = <RenameDialog item={items[0]!} />) }),
-    Move: () => (dialog.value = <MoveDialog verb="Move" items={items} />),
-    Copy: () => (dialog.value = <MoveDialog verb="Copy" items={items} />),
-    Delete: () => (dialog.value = <DeleteDialog items={items} />)
+    ...(items.length === 1 && { Rename: () => showDialog(<RenameDialog item={items[0]!} />) }),
+    Move: () => showDialog(<MoveDialog verb="Move" items={items} />),
+    Copy: () => showDialog(<MoveDialog verb="Copy" items={items} />),
+    Delete: () => showDialog(<DeleteDialog items={items} />)
   }
 }
 
 function actionsOf(item: Item): Actions {
   const { treePath, entry } = item
-  const share = () => (dialog.value = <ShareDialog item={item} />)
+  const share = () => showDialog(<ShareDialog item={item} />)
   const save = () => download(item).catch(showError)
   // The CID of the top folder opens all files, so only the dialog with its warning gives it out.
   if (treePath === '') return { 'Share all files': share, Download: save }
@@ -70,14 +70,13 @@ export function ItemActions({ item, isInRow }: { readonly item: Item; readonly i
             </button>
           )
       )}
-      <button
-        type="button"
+      <DialogButton
         aria-haspopup="dialog"
         aria-label={`Actions for ${name}`}
-        onClick={() => (dialog.value = <Menu title={name} actions={actions} />)}
+        opens={<Menu title={name} actions={actions} />}
       >
         •••
-      </button>
+      </DialogButton>
     </>
   )
 }
@@ -122,9 +121,7 @@ function Adding({ item: { entry, treePath } }: { readonly item: Item }) {
       <FileChooser label="Folder to upload" isFolder folder={folder}>
         Upload folder
       </FileChooser>
-      <button type="button" onClick={() => (dialog.value = <NewFolderDialog parent={folder} />)}>
-        New folder
-      </button>
+      <DialogButton opens={<NewFolderDialog parent={folder} />}>New folder</DialogButton>
     </>
   )
 }

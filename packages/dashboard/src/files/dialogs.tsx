@@ -3,14 +3,14 @@
 import { ApiError } from '@quorate/client'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { client } from '../api.ts'
-import { Dialog, messageOf, reporting, showError, showNotice } from '../dialog.tsx'
+import { Dialog, messageOf, showError, showNotice } from '../dialog.tsx'
 import { isPathName } from '../folder-view.tsx'
 import { counted, formatPeriod, shortName } from '../format.ts'
 import { refresh } from '../live.ts'
 import { Failure, Field } from '../parts.tsx'
 import { go, route } from '../route.ts'
-import { useRead } from '../use-read.ts'
-import { closeDialog, find, type Item, nameOf, pagesOf, parentOf } from './tree.ts'
+import { useLoaded } from '../use-read.ts'
+import { find, type Item, nameOf, pagesOf, parentOf } from './tree.ts'
 
 const exact = { required: true, autocapitalize: 'none', spellcheck: false } as const
 const MAX_NAMED = 5
@@ -68,7 +68,7 @@ async function move(item: Item, to: string, signal: AbortSignal): Promise<void> 
 export function NewFolderDialog({ parent }: { readonly parent: string }) {
   const create = (values: FormData, signal: AbortSignal) => client.files.mkdir(parent + nameIn(values), { signal })
   return (
-    <Dialog title="New folder" action="Create" onSubmit={create} onClose={closeDialog}>
+    <Dialog title="New folder" action="Create" onSubmit={create}>
       <Field label="Name" name="name" {...exact} />
     </Dialog>
   )
@@ -81,7 +81,7 @@ export function RenameDialog({ item }: { readonly item: Item }) {
   const selectStem = ({ currentTarget }: { readonly currentTarget: HTMLInputElement }): void =>
     currentTarget.setSelectionRange(0, currentTarget.value.replace(/(?<=.)\.\w+$/, '').length)
   return (
-    <Dialog title={`Rename ${shortName(item.name)}`} action="Rename" onSubmit={rename} onClose={closeDialog}>
+    <Dialog title={`Rename ${shortName(item.name)}`} action="Rename" onSubmit={rename}>
       <Field label="New name" name="name" defaultValue={item.name} onFocus={selectStem} {...exact} />
     </Dialog>
   )
@@ -100,7 +100,7 @@ export function MoveDialog({ verb, items }: { readonly verb: 'Move' | 'Copy'; re
     showNotice(`${titleOf(done)} ${verb === 'Move' ? 'moved' : 'copied'} to ${shortName(nameOf(folder))}`)
   }
   return (
-    <Dialog title={`${verb} ${titleOf(items)}`} action={`${verb} here`} onSubmit={submit} onClose={closeDialog}>
+    <Dialog title={`${verb} ${titleOf(items)}`} action={`${verb} here`} onSubmit={submit}>
       <FolderChoice key={folder} folder={folder} without={items} onOpen={setFolder} />
       {progress}
     </Dialog>
@@ -115,20 +115,18 @@ interface ChoiceProps {
 
 function FolderChoice({ folder, without, onOpen }: ChoiceProps) {
   const [paths, setPaths] = useState<readonly string[]>([])
-  const [isRead, setRead] = useState(false)
-  const [error, setError] = useState('')
   const heading = useRef<HTMLParagraphElement>(null)
   useEffect(() => heading.current?.focus(), [])
-  const read = async (signal: AbortSignal): Promise<void> => {
+  const read = async (signal: AbortSignal): Promise<boolean> => {
     const moved = new Set(without.map(({ treePath }) => treePath))
     for await (const entries of pagesOf(folder, signal)) {
       const found = entries.filter(({ type, name }) => type === 'directory' && isPathName(name))
       const more = found.map(({ name }) => `${folder}/${name}`).filter((path) => !moved.has(path))
       setPaths((earlier) => [...earlier, ...more.sort((a, b) => a.localeCompare(b))])
     }
-    setRead(true)
+    return true
   }
-  useRead(reporting(setError, read), [])
+  const [isRead, error] = useLoaded(read, [])
   return (
     <>
       <p ref={heading} tabIndex={-1}>
@@ -153,11 +151,10 @@ function FolderChoice({ folder, without, onOpen }: ChoiceProps) {
 }
 
 export function DeleteDialog({ items }: { readonly items: readonly Item[] }) {
-  const [keepMs, setKeepMs] = useState<number | undefined>(undefined)
   const { done, run, progress } = useBatch(items)
   // The dialog promises an undo, so it needs the retention period of this moment.
-  const read = async (signal: AbortSignal) => setKeepMs((await client.files.status({ signal })).keepMs ?? 0)
-  useRead((signal) => read(signal).catch(() => setKeepMs(0)), [])
+  const read = async (signal: AbortSignal) => (await client.files.status({ signal })).keepMs ?? 0
+  const [keepMs] = useLoaded((signal) => read(signal).catch(() => 0), [])
   if (keepMs === undefined) return null
   const undo = (): void =>
     void forEach(done, ({ treePath }) => client.files.restore(treePath)).then(
@@ -180,7 +177,6 @@ export function DeleteDialog({ items }: { readonly items: readonly Item[] }) {
       action={keepMs > 0 ? 'Delete' : 'Delete permanently'}
       isDangerous
       onSubmit={submit}
-      onClose={closeDialog}
     >
       {items.length > 1 && <p class="name">{names.join(', ') + (items.length > MAX_NAMED ? ', …' : '')}</p>}
       {items.some(({ entry }) => entry.type === 'directory') && <p>A folder is deleted with everything in it.</p>}

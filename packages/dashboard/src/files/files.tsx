@@ -2,10 +2,9 @@
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import { ApiError, type ContentListing, type ListOptions, routes, type TreeStatus } from '@quorate/client'
-import { useEffect, useState } from 'preact/hooks'
 import { client } from '../api.ts'
 import { DownloadButton } from '../content-actions.tsx'
-import { reporting } from '../dialog.tsx'
+import { DialogButton, DialogOutlet } from '../dialog.tsx'
 import { FolderView, type Place } from '../folder-view.tsx'
 import { formatDate, shortName } from '../format.ts'
 import { changes } from '../live.ts'
@@ -15,11 +14,11 @@ import { linkTo, route } from '../route.ts'
 import { may } from '../session.ts'
 import { treeUploader } from '../uploads.tsx'
 import { Usage } from '../usage.tsx'
-import { useRead } from '../use-read.ts'
+import { usePolled } from '../use-read.ts'
 import { ItemActions, SelectionActions } from './actions.tsx'
 import { RemovedFiles, RestoreButton } from './removed-files.tsx'
 import { Shares } from './shares.tsx'
-import { closeDialog, dialog, type Item, nameOf } from './tree.ts'
+import { type Item, nameOf } from './tree.ts'
 import { uploadToTree } from './upload.ts'
 
 treeUploader.resolve(uploadToTree)
@@ -64,16 +63,7 @@ async function list(path: string, options: ListOptions): Promise<ContentListing>
 export function Files() {
   const { cid, after, filter } = route.value
   const path = cleaned(route.value.path)
-  const [status, setStatus] = useState<TreeStatus | undefined>(undefined)
-  const [error, setError] = useState('')
-  useRead(
-    reporting(setError, async (signal) => {
-      if (!document.hidden) setStatus(await client.files.status({ signal }))
-    }),
-    [changes.value],
-    ASK_AGAIN_MS
-  )
-  useEffect(() => closeDialog, [])
+  const [status, error] = usePolled((signal) => client.files.status({ signal }), [changes.value], ASK_AGAIN_MS)
   return (
     <main class="folder files">
       <Usage />
@@ -103,7 +93,7 @@ export function Files() {
         />
       )}
       {status !== undefined && cid + path + filter === '' && <TreeCopies status={status} />}
-      {dialog.value}
+      <DialogOutlet />
     </main>
   )
 }
@@ -112,7 +102,7 @@ function TreeCopies({ status }: { readonly status: TreeStatus }) {
   const setCopies = (factors: Factors, signal: AbortSignal) =>
     client.files.setCopies(factors.replicationFactorMin, factors.replicationFactorMax, { signal })
   const change = (
-    <ChangeCopies pin={status} onChange={setCopies} onClose={closeDialog}>
+    <ChangeCopies pin={status} onChange={setCopies}>
       <p class="quiet">This applies to all files.</p>
     </ChangeCopies>
   )
@@ -121,11 +111,7 @@ function TreeCopies({ status }: { readonly status: TreeStatus }) {
       <p class="quiet">
         {status.bytes !== undefined && `${formatBytes(status.bytes)} stored · `}Copies wanted: {copiesWanted(status)}
       </p>
-      {may(routes.filesCopies) && (
-        <button type="button" onClick={() => (dialog.value = change)}>
-          Change copies
-        </button>
-      )}
+      {may(routes.filesCopies) && <DialogButton opens={change}>Change copies</DialogButton>}
     </section>
   )
 }

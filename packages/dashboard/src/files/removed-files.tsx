@@ -3,15 +3,15 @@
 import { type RemovedFile, routes, type TreeStatus } from '@quorate/client'
 import { useState } from 'preact/hooks'
 import { client } from '../api.ts'
-import { Dialog, showNotice } from '../dialog.tsx'
+import { Dialog, DialogButton, showNotice } from '../dialog.tsx'
 import { counted, folded, formatDate, formatPeriod, shortName } from '../format.ts'
 import { changes } from '../live.ts'
 import { newestRemoved } from '../newest-removed.ts'
 import { EmptyList, Field, NotLoaded } from '../parts.tsx'
 import { go, linkTo, route } from '../route.ts'
 import { may } from '../session.ts'
-import { useLoaded, useRead } from '../use-read.ts'
-import { closeDialog, dialog, find, linkToVersion, nameOf } from './tree.ts'
+import { useLoaded } from '../use-read.ts'
+import { find, linkToVersion, nameOf } from './tree.ts'
 
 interface RemovedProps {
   readonly status: TreeStatus | undefined
@@ -28,14 +28,13 @@ export function RemovedFiles({ status, of }: RemovedProps) {
   const [listing, error] = useLoaded(read, [typed, status?.revision, changes.value])
   const purgeButton = (at: string, label: string, isInRow = false) =>
     may(routes.filesPurge) && (
-      <button
-        type="button"
+      <DialogButton
         class="danger"
         aria-label={isInRow ? `${label} ${shortName(at)}` : undefined}
-        onClick={() => (dialog.value = <PurgeDialog path={at} />)}
+        opens={<PurgeDialog path={at} />}
       >
         {label}
-      </button>
+      </DialogButton>
     )
   const { rows = [], count = 0 } = listing ?? {}
   const rule = status?.keepMs
@@ -97,7 +96,7 @@ function PurgeDialog({ path }: { readonly path: string }) {
   const purge = async (_: FormData, signal: AbortSignal): Promise<void> =>
     showNotice(`${counted((await client.files.purge(path, { signal })).purged, 'version')} deleted.`)
   return (
-    <Dialog title="Delete permanently?" action="Delete" isDangerous onSubmit={purge} onClose={closeDialog}>
+    <Dialog title="Delete permanently?" action="Delete" isDangerous onSubmit={purge}>
       <p class="name">
         This deletes <strong>all</strong> deleted and earlier versions{' '}
         {path === '/' ? 'of all files' : `of ${shortName(path)}, and of anything in it`}. They cannot be restored
@@ -111,22 +110,17 @@ type Version = Pick<RemovedFile, 'path' | 'removedAtMs'>
 
 export const RestoreButton = (version: Version) =>
   may(routes.filesRestore) && (
-    <button
-      type="button"
-      aria-label={`Restore ${shortName(version.path)}`}
-      onClick={() => (dialog.value = <RestoreDialog {...version} />)}
-    >
+    <DialogButton aria-label={`Restore ${shortName(version.path)}`} opens={<RestoreDialog {...version} />}>
       Restore
-    </button>
+    </DialogButton>
   )
 
 function RestoreDialog({ path, removedAtMs }: Version) {
-  const [present, setPresent] = useState<{ readonly isTaken: boolean; readonly isKept: boolean } | undefined>(undefined)
-  const read = async (signal: AbortSignal): Promise<void> => {
+  const read = async (signal: AbortSignal) => {
     const [entry, { keepMs }] = await Promise.all([find(path, signal), client.files.status({ signal })])
-    setPresent({ isTaken: entry !== undefined, isKept: Boolean(keepMs) })
+    return { isTaken: entry !== undefined, isKept: Boolean(keepMs) }
   }
-  useRead((signal) => read(signal).catch(() => setPresent({ isTaken: false, isKept: false })), [])
+  const [present] = useLoaded((signal) => read(signal).catch(() => ({ isTaken: false, isKept: false })), [])
   if (present === undefined) return null
   const restore = async (values: FormData, signal: AbortSignal): Promise<void> => {
     const to = String(values.get('to'))
@@ -136,7 +130,7 @@ function RestoreDialog({ path, removedAtMs }: Version) {
     if (route.value.filter !== 'removed') go({ page: 'files', path: to })
   }
   return (
-    <Dialog title={`Restore ${shortName(nameOf(path))}`} action="Restore" onSubmit={restore} onClose={closeDialog}>
+    <Dialog title={`Restore ${shortName(nameOf(path))}`} action="Restore" onSubmit={restore}>
       <Field label="Restore as" name="to" required autocapitalize="none" spellcheck={false} defaultValue={path} />
       {present.isTaken && (
         <p class={present.isKept ? '' : 'failure'}>

@@ -5,14 +5,14 @@ import { createShare, deleteShare, listShares, type Owner, routes, type Share } 
 import { useState } from 'preact/hooks'
 import { client } from '../api.ts'
 import { copyPublicLink, publicLink, whyNoLinks } from '../content-actions.tsx'
-import { copyText, Dialog, showNotice } from '../dialog.tsx'
+import { copyText, Dialog, DialogButton, showNotice } from '../dialog.tsx'
 import { formatDate, shortName } from '../format.ts'
 import { changes } from '../live.ts'
 import { EmptyList, Failure, NotLoaded } from '../parts.tsx'
 import { Size, useSizes } from '../pin-sizes.tsx'
 import { isOperator, may } from '../session.ts'
 import { useLoaded, useRead } from '../use-read.ts'
-import { closeDialog, dialog, type Item, linkToVersion, nameOf } from './tree.ts'
+import { type Item, linkToVersion, nameOf } from './tree.ts'
 
 const DAY_MS = 86_400_000
 /** How long a share lasts, in days. With 0, there is no share, and the link has the CID of the content. */
@@ -48,19 +48,13 @@ export function ShareDialog({ item: { treePath, name, entry } }: { readonly item
   }
   if (whyNoLinks() !== '')
     return (
-      <Dialog title={title} onClose={closeDialog}>
+      <Dialog title={title}>
         <Failure error={whyNoLinks()} />
       </Dialog>
     )
   if (link !== '')
     return (
-      <Dialog
-        title="The link is ready"
-        action="Copy link"
-        isDone
-        onSubmit={() => copyText(link, 'Link')}
-        onClose={closeDialog}
-      >
+      <Dialog title="The link is ready" action="Copy link" isDone onSubmit={() => copyText(link, 'Link')}>
         <p class="secret">
           <code>{link}</code>
         </p>
@@ -71,7 +65,7 @@ export function ShareDialog({ item: { treePath, name, entry } }: { readonly item
     ? `, of which ${formatBytes(Math.max(0, owner.quotaBytes - owner.bytes))} are free`
     : ''
   return (
-    <Dialog title={title} action="Create link" isDangerous={treePath === ''} onSubmit={create} onClose={closeDialog}>
+    <Dialog title={title} action="Create link" isDangerous={treePath === ''} onSubmit={create}>
       {treePath === '' ? (
         <label class="choice failure">
           <input type="checkbox" required />I understand that anybody with this link can read every file in every one of
@@ -117,7 +111,7 @@ function StopDialog({ id, path }: Share) {
     deleteShare(client, id, { signal }).then(() => showNotice('The link is turned off.'))
   const title = `Stop sharing ${shortName(nameOf(path))}?`
   return (
-    <Dialog title={title} action="Stop sharing" isDangerous onSubmit={stop} onClose={closeDialog}>
+    <Dialog title={title} action="Stop sharing" isDangerous onSubmit={stop}>
       <p>The link stops working at once, and the storage of the share is freed.</p>
       <p>
         Your files do not change. If you have changed or deleted this since, the share may be the last copy of the old
@@ -163,13 +157,9 @@ export function Shares() {
                   Copy link
                 </button>
                 {may(routes.unpinIpfs) && (
-                  <button
-                    type="button"
-                    aria-label={`Stop sharing ${name}`}
-                    onClick={() => (dialog.value = <StopDialog {...share} />)}
-                  >
+                  <DialogButton aria-label={`Stop sharing ${name}`} opens={<StopDialog {...share} />}>
                     Stop sharing
-                  </button>
+                  </DialogButton>
                 )}
               </li>
             )

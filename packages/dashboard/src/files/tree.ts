@@ -1,19 +1,12 @@
-/** What the parts of the Files page share: paths in the tree, listings, and the dialog that is open. */
+/** What the parts of the Files page share: paths in the tree, and listings. */
 
-import { signal as signalOf } from '@preact/signals'
 import { ApiError, type ContentEntry, type FileStat, listingLimits } from '@quorate/client'
-import type { ComponentChildren } from 'preact'
 import { client } from '../api.ts'
 import type { Content } from '../content-actions.tsx'
 import { linkTo } from '../route.ts'
 
 /** A file or folder of the current tree. */
 export type Item = Content & { readonly treePath: string }
-
-export const dialog = signalOf<ComponentChildren>(undefined)
-export function closeDialog(): void {
-  dialog.value = undefined
-}
 
 /** The result has no slash at its end, so the top folder is the empty string. */
 export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/'))
