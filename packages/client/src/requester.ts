@@ -278,15 +278,13 @@ function startDeadline(
 /** Waits for `ms` milliseconds. Resolves early if the signal is aborted. */
 export function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
   return new Promise((resolve) => {
-    const onAbort = (): void => {
+    const finish = (): void => {
       clearTimeout(timer)
+      signal?.removeEventListener('abort', finish)
       resolve()
     }
-    const timer = setTimeout(() => {
-      signal?.removeEventListener('abort', onAbort)
-      resolve()
-    }, ms)
-    signal?.addEventListener('abort', onAbort, { once: true })
-    if (signal?.aborted === true) onAbort()
+    const timer = setTimeout(finish, ms)
+    signal?.addEventListener('abort', finish)
+    if (signal?.aborted === true) finish()
   })
 }

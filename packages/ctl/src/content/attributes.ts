@@ -29,7 +29,7 @@ function ifAllowed(change: () => void): void {
 
 export const setMode = (path: Buffer, mode: number): void => ifAllowed(() => chmodSync(path, mode))
 
-export type Attributes = Pick<UnixfsNode, 'mode' | 'mtimeSeconds'>
+export type Attributes = Partial<Pick<UnixfsNode, 'mode' | 'mtimeSeconds'>>
 
 /**
  * Sets the mode and the modification time, where they are given. Do not pass a mode for a symbolic link.

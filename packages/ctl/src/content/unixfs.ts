@@ -2,7 +2,7 @@
  * Checks everything about a block that `walk.ts` relies on, because the block may come from anybody.
  */
 
-import { type PbNode, UnixFsBlock } from '@quorate/backup/blocks'
+import { UnixFsBlock } from '@quorate/backup/blocks'
 import type { CID } from 'multiformats/cid'
 import { errorMessage } from '../io.ts'
 
@@ -12,21 +12,7 @@ export class BadContentError extends Error {
   override readonly name = 'BadContentError'
 }
 
-export interface UnixfsNode {
-  readonly type: 'file' | 'folder' | 'symlink'
-  /** The bytes of the file that this block contains, or the target of a symbolic link. It is a view of the block. */
-  readonly data: Uint8Array
-  /** Undefined if the block has no links. */
-  readonly links?: PbNode | undefined
-  /** For a file, the number of bytes below each link. */
-  readonly partSizes: readonly number[]
-  /** For a file, the number of bytes in this block and below it. */
-  readonly size: number
-  readonly isShard: boolean
-  readonly entryName: UnixFsBlock['entryName']
-  readonly mode?: number | undefined
-  readonly mtimeSeconds?: number | undefined
-}
+export type UnixfsNode = ReturnType<typeof checked>
 
 /** @throws {BadContentError} if the block is not valid UnixFS */
 export function decodeNode(cid: CID, bytes: Uint8Array): UnixfsNode {
@@ -37,7 +23,7 @@ export function decodeNode(cid: CID, bytes: Uint8Array): UnixfsNode {
   }
 }
 
-function checked(block: UnixFsBlock): UnixfsNode {
+function checked(block: UnixFsBlock) {
   const { type, kind, links, data = new Uint8Array(), blockSizes, fanout, mode, mtime } = block
   if (kind === 'metadata') throw new Error('it has no known UnixFS type')
   if (kind === 'shard' && fanout < 2) throw new Error(`a sharded folder cannot have ${fanout} branches`)
@@ -47,13 +33,17 @@ function checked(block: UnixFsBlock): UnixfsNode {
   if (!Number.isSafeInteger(size)) throw new Error(`a file cannot have ${size} bytes`)
   return {
     type: type === 'directory' ? 'folder' : type,
+    /** The bytes of the file that this block contains, or the target of a symbolic link. It is a view of the block. */
     data,
+    /** Undefined if the block has no links. */
     links: links.linkCount > 0 ? links : undefined,
+    /** For a file, the number of bytes below each link. */
     partSizes: blockSizes,
+    /** For a file, the number of bytes in this block and below it. */
     size,
     isShard: kind === 'shard',
-    entryName: (index) => block.entryName(index),
+    entryName: (index: number) => block.entryName(index),
     mode,
     mtimeSeconds: mtime && mtime.seconds + mtime.nanoseconds / 1e9
-  }
+  } as const
 }
