@@ -4,13 +4,13 @@
  */
 
 import { each, errorCode, errorMessage } from '@quorate/base'
-import { accessTokenCodec, BadRequestError, encodeJson, type PeerIdString } from '@quorate/client/api'
+import { accessTokenCodec, BadRequestError, encodeJson } from '@quorate/client/api'
 import type { BackupState, Member, StoredToken } from '@quorate/ports'
 import { clusterClock, isLimited } from '@quorate/rules'
 import * as z from 'zod'
 import { decodeTokenRecord, encodeTokenRecord, tokenLimits } from '../../state/access/access-token.ts'
-import type { PeerParts } from '../feature.ts'
 import { backupMethods } from './calls.ts'
+import type { Peer } from './needs.ts'
 
 const VERSION = 1
 /**
@@ -40,24 +40,20 @@ const savedNodes = z.object({
   )
 })
 
-export interface ExtrasComponents extends Pick<PeerParts, 'services' | 'members' | 'rpc'> {
-  readonly backupState: BackupState
-}
-
 export class Extras {
-  readonly #parts: ExtrasComponents
-  readonly #self: PeerIdString
+  readonly #peer: Peer
+  readonly #state: BackupState
 
-  constructor(components: ExtrasComponents, self: PeerIdString) {
-    this.#parts = components
-    this.#self = self
-    const { rpc, services } = components
+  constructor(peer: Peer, state: BackupState) {
+    this.#peer = peer
+    this.#state = state
+    const { rpc, services } = peer
     rpc.handle(backupMethods.services, async () => this.#ownServices())
     rpc.handle(backupMethods.restoreServices, async (saved) => [...(await services.restore(saved))])
   }
 
   async tokens(signal: AbortSignal): Promise<unknown> {
-    const tokens = (await this.#parts.backupState.tokens({ signal }))
+    const tokens = (await this.#state.tokens({ signal }))
       .toSorted((a, b) => (a.id < b.id ? -1 : 1))
       .map((token) => ({
         ...JSON.parse(encodeJson(accessTokenCodec.encode(token))),
@@ -73,7 +69,7 @@ export class Extras {
     const outcomes = new Map<StoredToken, Awaited<ReturnType<BackupState['restoreToken']>>>()
     const valid = tokens.filter(({ expireAtMs = Number.POSITIVE_INFINITY }) => expireAtMs > clusterClock.now())
     await each(valid, TOKENS_AT_ONCE, async (token) => {
-      outcomes.set(token, await this.#parts.backupState.restoreToken(token, { signal }))
+      outcomes.set(token, await this.#state.restoreToken(token, { signal }))
     })
     for (const token of tokens) {
       const name = `${token.id} ${JSON.stringify(token.name)}`
@@ -94,9 +90,9 @@ export class Extras {
       this.#nodes().map(async ({ id, peername: name }) => {
         try {
           const saved =
-            id === this.#self
+            id === this.#peer.id
               ? this.#ownServices()
-              : await this.#parts.rpc.call(id, backupMethods.services, null, { signal })
+              : await this.#peer.rpc.call(id, backupMethods.services, null, { signal })
           return saved.services.length + saved.checks.length === 0 ? [] : [{ id, name, ...saved }]
         } catch (error) {
           signal.throwIfAborted()
@@ -112,7 +108,7 @@ export class Extras {
    * name is used, provided that the name is unique.
    */
   async restoreServices(value: unknown, signal: AbortSignal): Promise<readonly string[]> {
-    const { rpc, services } = this.#parts
+    const { rpc, services } = this.#peer
     const notes: string[] = []
     for (const { id, name, error, ...saved } of readExtra('services', () => savedNodes.parse(value).nodes)) {
       const named = this.#nodes().filter(({ peername }) => peername === name)
@@ -121,7 +117,7 @@ export class Extras {
       try {
         if (error !== undefined) throw new Error(`it did not answer during the backup: ${error}`)
         if (node === undefined) throw new Error(`${named.length === 0 ? 'no' : 'more than one'} node has this name`)
-        const reasons = await (node.id === this.#self
+        const reasons = await (node.id === this.#peer.id
           ? services.restore(saved)
           : rpc.call(node.id, backupMethods.restoreServices, saved, { signal }))
         notes.push(...reasons.map((reason) => `a definition of ${label} is left out: ${reason}`))
@@ -135,7 +131,7 @@ export class Extras {
 
   #ownServices(): { services: unknown[]; checks: unknown[] } {
     // The round trip through JSON drops properties whose value is undefined.
-    return JSON.parse(JSON.stringify(this.#parts.services.save()))
+    return JSON.parse(JSON.stringify(this.#peer.services.save()))
   }
 
   /**
@@ -143,7 +139,7 @@ export class Extras {
    * definitions of other nodes.
    */
   #nodes(): readonly Member[] {
-    return this.#parts.members.list().filter(({ storing }) => storing === undefined)
+    return this.#peer.members.list().filter(({ storing }) => storing === undefined)
   }
 }
 

@@ -4,8 +4,7 @@
  * server at a time.
  */
 
-import type { BackupState, RefusedUpload } from '@quorate/ports'
-import type { Feature, FeatureParts } from '../feature.ts'
+import type { Feature } from '../feature.ts'
 import { backupCalls, backupMethods } from './calls.ts'
 import { LocalBackupState } from './local-state.ts'
 import type { Peer, Server } from './needs.ts'
@@ -27,7 +26,7 @@ export const backups = {
     const schedule = await openSchedule(peer, server)
     return {
       ...schedule,
-      ...onEveryPeer(peer, state),
+      api: { backup: backupOperations(peer, state) },
       start() {
         answerBackupState(peer.rpc, state)
         schedule.start?.()
@@ -37,11 +36,6 @@ export const backups = {
   onClient(peer, client) {
     if (peer.config.backup !== undefined)
       peer.loggerFor('backup').warn('the section backup has no effect here: only servers make backups')
-    return onEveryPeer(peer, remoteBackupState(client))
+    return { api: { backup: backupOperations(peer, remoteBackupState(client)) } }
   }
 } satisfies Feature<Api, Peer, Server>
-
-function onEveryPeer(peer: Peer, backupState: BackupState): FeatureParts<Api> {
-  const onRefused = (refusal: RefusedUpload): unknown => peer.features.hooks.onRefused(refusal)
-  return { api: { backup: backupOperations({ ...peer, backupState, onRefused }, peer.id) } }
-}

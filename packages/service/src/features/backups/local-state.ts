@@ -6,24 +6,20 @@
 import { createHash } from 'node:crypto'
 import { type AbortOptions, asError, orUndefined, threadTurns } from '@quorate/base'
 import { ApiError, type CidString, checkPin, InvalidPinError, isDenialsLine, type Pin } from '@quorate/client/api'
-import type { BackupState, Pins, PinsetRecords, SavedClaim, StoredToken } from '@quorate/ports'
-import type { Raft } from '@quorate/raft'
+import type { BackupState, PinsetRecords, SavedClaim, StoredToken } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import { inBatches } from '../../client-role/relay.ts'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
-import type { ShardClaims } from '../../pins/shards/shard-claims.ts'
 import { FEATURE_LEVELS } from '../../state/feature-levels.ts'
-import type { OpResult } from '../../state/log/ops.ts'
 import { type ClaimedPin, claimOf, merge, OPERATORS, withoutOwners } from '../../state/pins/claims.ts'
 import { LINEAGE, SHARD_OF, TREE_RETENTION, withoutLineage } from '../../state/pins/marks.ts'
 import { decodePin, encodePin } from '../../state/pins/pin-codec.ts'
 import { checkFactors } from '../../state/pins/replication-factors.ts'
 import { isMarked } from '../../state/pins/stored-claims.ts'
-import type { PinsetState, StateView } from '../../state/pinset-state.ts'
+import type { StateView } from '../../state/pinset-state.ts'
 import { isEmptyVersion } from '../../state/trees/stored-tree.ts'
 import { pinOfTree } from '../../state/trees/tree-writes.ts'
-import type { ServerParts } from '../feature.ts'
 import { restoreSeries, type SavedSeriesComponents, SeriesWriter, saveSeries } from '../names/index.ts'
 import {
   findClaimed,
@@ -35,18 +31,14 @@ import {
   saveOwners
 } from '../owners/index.ts'
 import { restoreDenials, saveDenials } from '../takedown/index.ts'
+import type { Server } from './needs.ts'
 
 const PINS_PER_TURN = 256
 
-export interface LocalBackupStateComponents extends Pick<ServerParts, 'consensus' | 'allocate' | 'mayImport'> {
-  readonly raft: Pick<Raft<OpResult>, 'status'>
-  readonly state: Pick<
-    PinsetState,
-    'view' | 'get' | 'claims' | 'tokens' | 'series' | 'names' | 'owners' | 'denials' | 'trees'
-  >
-  readonly pins: Pick<Pins, 'refresh' | 'plan'>
-  readonly shards: Pick<ShardClaims, 'isWhole' | 'prepare' | 'finish'>
-}
+type LocalBackupStateComponents = Pick<
+  Server,
+  'raft' | 'consensus' | 'state' | 'pins' | 'shards' | 'allocate' | 'mayImport'
+>
 
 export class LocalBackupState implements BackupState {
   readonly #parts: LocalBackupStateComponents & SavedSeriesComponents & SavedOwnersComponents

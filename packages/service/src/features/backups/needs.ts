@@ -15,6 +15,7 @@ export type Peer = Pick<
   | 'tracker'
   | 'connector'
   | 'ipfsNodeOf'
+  | 'denyList'
   | 'services'
   | 'metricTtlMs'
   | 'refreshMetric'

@@ -1,15 +1,16 @@
 /** Implements the API operations through which a backup reads the cluster and a restore writes to it. */
 
 import { threadTurns } from '@quorate/base'
-import { ApiError, type PeerIdString, type Pin } from '@quorate/client/api'
-import type { IpfsConnector } from '@quorate/ipfs'
-import type { BackupApi, BlockReader, ClusterPeer } from '@quorate/ports'
-import { ManyCopies, type ManyCopiesComponents } from '../../pins/copies/many-copies.ts'
+import { ApiError, type Pin } from '@quorate/client/api'
+import type { BackupApi, BackupState, RefusedUpload } from '@quorate/ports'
+import { guardWrites } from '../../api/operations/guard-writes.ts'
+import { ManyCopies } from '../../pins/copies/many-copies.ts'
 import { isExpired } from '../../pins/requests/local-pins.ts'
-import { type ChainComponents, chainOf } from '../../pins/status/shard-chain.ts'
+import { chainOf } from '../../pins/status/shard-chain.ts'
 import { restoreLine } from './absent-blocks.ts'
-import { Extras, type ExtrasComponents } from './extras.ts'
-import { type RestorePinsComponents, restorePins } from './restore-pins.ts'
+import { Extras } from './extras.ts'
+import type { Peer } from './needs.ts'
+import { restorePins } from './restore-pins.ts'
 import { findSaved, lineOf } from './saved-pins.ts'
 
 /**
@@ -18,23 +19,12 @@ import { findSaved, lineOf } from './saved-pins.ts'
  */
 const MAX_RESTORES = 8
 
-export type BackupOperationsComponents = ChainComponents &
-  ExtrasComponents &
-  ManyCopiesComponents &
-  Omit<RestorePinsComponents, 'manyCopies' | 'self' | 'trees'> & {
-    /** The operations of the peer. They exist only after all features have opened. */
-    readonly api: Pick<ClusterPeer, 'trees'>
-    readonly connector: IpfsConnector
-    readonly blocks: BlockReader
-    /** @throws {ApiError} `read-only` if this peer must not change the cluster */
-    readonly refuseIfReadOnly: () => void
-  }
-
-export function backupOperations(components: BackupOperationsComponents, self: PeerIdString): BackupApi {
-  const { backupState, refuseIfReadOnly } = components
-  const manyCopies = new ManyCopies(components)
-  const parts = { ...components, self, manyCopies }
-  const extras = new Extras(components, self)
+export function backupOperations(peer: Peer, backupState: BackupState): BackupApi {
+  const { refuseIfReadOnly } = peer
+  const manyCopies = new ManyCopies(peer)
+  const onRefused = (refusal: RefusedUpload): unknown => peer.features.hooks.onRefused(refusal)
+  const parts = { ...peer, backupState, manyCopies, onRefused }
+  const extras = new Extras(peer, backupState)
   let restoreCount = 0
   return {
     async pinset(signal) {
@@ -67,7 +57,7 @@ export function backupOperations(components: BackupOperationsComponents, self: P
         throw new ApiError('too-many-streams', `this peer is busy with ${MAX_RESTORES} restores. Try again later`)
       restoreCount++
       try {
-        return await restorePins({ ...parts, trees: components.api.trees }, await read(), query, signal)
+        return await restorePins({ ...parts, trees: peer.api.trees }, await read(), query, signal)
       } finally {
         restoreCount--
       }
@@ -76,15 +66,10 @@ export function backupOperations(components: BackupOperationsComponents, self: P
       refuseIfReadOnly()
       return await extras[kind === 'tokens' ? 'restoreTokens' : 'restoreServices'](value, signal)
     },
-    owners: ({ signal }) => backupState.owners({ signal }),
-    async restoreOwners(json, { signal }) {
-      refuseIfReadOnly()
-      return await backupState.restoreOwners(json, { signal })
-    },
-    series: ({ signal }) => backupState.series({ signal }),
+    ...guardWrites(backupState, refuseIfReadOnly, { reads: ['owners', 'series'], writes: ['restoreOwners'] }),
     async restoreSeries(json, isPartial, { signal }) {
       refuseIfReadOnly()
-      return await restoreLine(components, json, isPartial, { signal })
+      return await restoreLine(parts, json, isPartial, { signal })
     }
   }
 }

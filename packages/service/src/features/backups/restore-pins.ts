@@ -14,8 +14,8 @@ import {
   type RestoreQuery
 } from '@quorate/client/api'
 import { type IpfsBlock, type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
-import { cidText, type DenyListSource, matchesCid, packCid, parseCid } from '@quorate/ipfs/dag'
-import type { BackupState, Members, Pins, RefusedUpload, TreesApi } from '@quorate/ports'
+import { cidText, matchesCid, packCid, parseCid } from '@quorate/ipfs/dag'
+import type { BackupState, RefusedUpload, TreesApi } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 import { isCid } from '../../cluster/rpc/schemas.ts'
 import { UploadedDag } from '../../content/upload/uploaded-dag.ts'
@@ -24,6 +24,7 @@ import { holderIds, holdersOf } from '../../pins/holders.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { isOuterLineage, lineageOf, SHARD_OF, TREE_RETENTION, withoutLineage } from '../../state/pins/marks.ts'
 import { erasedMessage } from '../../state/takedown/erase-ops.ts'
+import type { Peer } from './needs.ts'
 import { commitSaved, findSaved, readLine, type SavedPin } from './saved-pins.ts'
 
 const PINS_PER_TURN = 128
@@ -34,17 +35,11 @@ const CONCURRENT_WALKS = 16
 const FEW_PEERS = 4
 const LEFT_OUT_WITH_BYTES = 8
 
-export interface RestorePinsComponents {
+export interface RestorePinsComponents extends Pick<Peer, 'id' | 'pins' | 'members' | 'ipfsNodeOf' | 'denyList'> {
   readonly backupState: BackupState
-  readonly pins: Pick<Pins, 'plan'>
-  readonly members: Members
   readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock'>
   readonly manyCopies: ManyCopies
   readonly trees: Pick<TreesApi, 'restore'>
-  /** Returns the ID of a member's IPFS node, or undefined if it is unknown. */
-  readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
-  readonly self: PeerIdString
-  readonly denyList?: DenyListSource | undefined
   /**
    * Called for each erased block that the request contained. The blocks that it links to may have been stored, and need
    * to be cleaned up.
@@ -196,7 +191,7 @@ function withCopies({ outcome }: RestoredPin, count: CopyCount): RestoredPin {
  * advance.
  */
 async function chooseReceivers(
-  { members, pins, ipfsNodeOf, self }: RestorePinsComponents,
+  { members, pins, ipfsNodeOf, id }: RestorePinsComponents,
   entries: readonly Entry[],
   existing: readonly (Pin | undefined)[],
   signal: AbortSignal
@@ -217,10 +212,10 @@ async function chooseReceivers(
     const holders = new Set(existing.flatMap((pin) => (pin === undefined ? [] : holdersOf(pin, all))))
     if (holders.size <= FEW_PEERS) peers = [...holders]
   }
-  return peers.flatMap((peer) => (peer === self ? undefined : ipfsNodeOf(peer)) ?? [])
+  return peers.flatMap((peer) => (peer === id ? undefined : ipfsNodeOf(peer)) ?? [])
 }
 
-const isErased = ({ denyList }: RestorePinsComponents, cid: CID): boolean => denyList?.get().block(cid) === 'erased'
+const isErased = ({ denyList }: RestorePinsComponents, cid: CID): boolean => denyList.get().block(cid) === 'erased'
 
 /**
  * Returns the root to which a shard belongs. The metadata value is validated, because a backup may contain any text

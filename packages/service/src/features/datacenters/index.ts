@@ -31,15 +31,14 @@ export const datacenters = {
   routes: mirrorRoutes,
   onServer(peer, server) {
     const { cluster } = peer.config
-    const parts = { ...peer, ...server }
-    const mirrors = new Mirrors({ ...parts, logger: peer.loggerFor('mirrors') }, cluster.mirrors)
+    const mirrors = new Mirrors({ ...peer, ...server, logger: peer.loggerFor('mirrors') }, cluster.mirrors)
     const remoteNodes = new RemoteIpfsNodes({
       ...server,
       mayRead: (datacenter) => roleOfDatacenter(cluster.wan, datacenter) !== undefined,
       known: peer.swarm
     })
     return {
-      ...onEveryPeer(peer, createMirrorsApi({ ...parts, mirrors }, peer)),
+      ...onEveryPeer(peer, createMirrorsApi(peer, server, mirrors)),
       workers: [mirrors],
       informers: [remoteNodes.informer(), mirrors.informer()],
       problems: () => mirrorProblems(server.monitor, peer.leader()),

@@ -4,9 +4,9 @@ import type { PeerParts, ServerParts } from '../feature.ts'
 
 export type Peer = Pick<
   PeerParts,
-  'config' | 'id' | 'clusterId' | 'rpc' | 'members' | 'leader' | 'pins' | 'swarm' | 'loggerFor' | 'refuseIfReadOnly'
+  'config' | 'id' | 'clusterId' | 'rpc' | 'members' | 'leader' | 'swarm' | 'loggerFor' | 'refuseIfReadOnly'
 >
 export type Server = Pick<
   ServerParts,
-  'raft' | 'consensus' | 'state' | 'founding' | 'monitor' | 'datacenters' | 'isLeader'
+  'raft' | 'consensus' | 'state' | 'pins' | 'founding' | 'monitor' | 'datacenters' | 'isLeader'
 >

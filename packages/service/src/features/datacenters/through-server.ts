@@ -133,9 +133,6 @@ export async function answerNeighbours(
       answerError(response, error)
     }
   }
-  await http.serve(
-    (_peer, request, response) => void answer(request, response),
-    (peer) => isMember(peer)
-  )
+  await http.serve((_peer, request, response) => void answer(request, response), isMember)
   return () => http.stop()
 }

@@ -3,21 +3,19 @@
 import { errorCode } from '@quorate/base'
 import { ApiError, type CidString } from '@quorate/client/api'
 import { EMPTY_FOLDER, type IpfsBlock, type IpfsConnector, type RemovedEntry, type TreeEdit } from '@quorate/ipfs'
-import type { DenyListSource } from '@quorate/ipfs/dag'
 import { importWriteData, type ThreadEditor } from '@quorate/ipfs/edit'
 import { clusterClock } from '@quorate/rules'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import type { StoredTree } from '../../state/trees/stored-tree.ts'
 import type { Change } from './change.ts'
+import type { Peer } from './needs.ts'
 import { entriesOfPurge, type PurgedEntry, parseRemovedPath } from './purged-files.ts'
 import type { BatchMemory, Built, Draft } from './queue.ts'
 import { forkRemoved, isOfResults, removedRootOf } from './removed-files.ts'
 import { pruneAfter, renewResults, type SaveTimes, saveResult, saveVersion } from './save-versions.ts'
 import { openEditor, readBlock } from './tree-reader.ts'
 
-export interface DraftComponents {
-  readonly connector: IpfsConnector
-  readonly denyList: DenyListSource
+export interface DraftComponents extends Pick<Peer, 'connector' | 'denyList'> {
   /** How long deleted and overwritten files are kept. */
   readonly keepMs: number
   /** Whether the results of syncs are saved. A leader of an earlier release would not let them expire. */

@@ -79,8 +79,7 @@ function onEveryPeer(peer: Peer, ownNames: OwnNames, series: SeriesParts): Featu
     ...peer,
     versions,
     pins: listedPins(peer.pins),
-    blocks: (cids, signal) => peer.blocks.read('names', cids, signal),
-    survey: (call) => peer.status.survey(call)
+    blocks: (cids, signal) => peer.blocks.read('names', cids, signal)
   })
   const ownerParts = { ...peer, series }
   return {

@@ -16,13 +16,13 @@ import type { Measurement, RemovalOptions, TrashEntry } from '@quorate/ports'
 import { clusterClock, ownerIn } from '@quorate/rules'
 import { errorOfOwner, keepsContent, keptContentError } from '../../cluster/consensus/owner-errors.ts'
 import { purgeEntries } from '../../cluster/consensus/purge.ts'
-import type { RaftConsensus, WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
+import type { WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
 import type { Operation, OpResult } from '../../state/log/ops.ts'
 import { type OwnedContent, ownClaim } from '../../state/owners/owned-content.ts'
 import { MAX_ERROR_LENGTH, type NewClaim, type SweptLeftover } from '../../state/owners/owner-ops.ts'
 import { ownerClaimant, successorOf } from '../../state/pins/claims.ts'
-import type { PinsetState } from '../../state/pinset-state.ts'
 import { EMPTY_ROOT } from '../../state/trees/stored-tree.ts'
+import type { Server } from './needs.ts'
 
 /**
  * Maximum number of leftovers in one command. A leftover is content that its owner has stopped claiming but that
@@ -30,12 +30,7 @@ import { EMPTY_ROOT } from '../../state/trees/stored-tree.ts'
  */
 const SWEPT_AT_ONCE = 1024
 
-export interface OwnerLogComponents {
-  readonly consensus: Pick<
-    RaftConsensus,
-    'commit' | 'requireOwners' | 'logUnpins' | 'readBarrier' | 'removal' | 'hasSuperseded'
-  >
-  readonly state: Pick<PinsetState, 'owners' | 'names' | 'trees'>
+export interface OwnerLogComponents extends Pick<Server, 'consensus' | 'state'> {
   /**
    * How long the removal of an owner waits for the members to delete the owner's content.
    *

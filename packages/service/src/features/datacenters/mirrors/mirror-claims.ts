@@ -5,22 +5,14 @@
 
 import { errorCode } from '@quorate/base'
 import type { Pin } from '@quorate/client/api'
-import type { Pins } from '@quorate/ports'
-import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
-import { logReplace, type ReplacingConsensus } from '../../../cluster/consensus/replace-log.ts'
+import { logReplace } from '../../../cluster/consensus/replace-log.ts'
 import { type ClaimedPin, claimOf, mirrorClaimant } from '../../../state/pins/claims.ts'
-import type { PinsetState } from '../../../state/pinset-state.ts'
+import type { Server } from '../needs.ts'
 import type { MirrorComponents } from './mirror.ts'
-
-export interface MirrorClaimsComponents {
-  readonly pins: Pick<Pins, 'pinMany' | 'follow'>
-  readonly state: Pick<PinsetState, 'claims' | 'listClaims'>
-  readonly consensus: Pick<RaftConsensus, 'hasClaims' | 'hasSuperseded' | 'logUnpinUnchanged'> & ReplacingConsensus
-}
 
 export function claimsOfMirror(
   from: string,
-  { pins, state, consensus }: MirrorClaimsComponents
+  { pins, state, consensus }: Pick<Server, 'pins' | 'state' | 'consensus'>
 ): Pick<MirrorComponents, 'ours' | 'unpinUnchanged'> {
   const claimant = mirrorClaimant(from)
   // Below feature level 8 there are no separate claims, and a copy would replace another claimant's pin. The mirror

@@ -11,6 +11,7 @@ import {
   type AbortOptions,
   errorCode,
   errorMessage,
+  fallbackOn,
   type Logger,
   pause,
   pauseOrThrow,
@@ -430,10 +431,7 @@ export class Mirror {
       if (this.#asking.size >= MAX_ASKING) throw new Error('too many at a time')
       this.#asking.add(cid)
       const asked = this.#parts.theirs.allocation(cid, { consistency: 'linearizable', signal })
-      const pin = await asked.then(
-        (found) => found.pin,
-        (error: unknown) => (errorCode(error) === 'pin-not-found' ? undefined : Promise.reject(error))
-      )
+      const pin = await asked.then((found) => found.pin, fallbackOn('pin-not-found'))
       // If an event for this CID arrived in the meantime, the event is newer than this response.
       if (this.#asking.has(cid)) this.#put(cid, pin)
     } catch {

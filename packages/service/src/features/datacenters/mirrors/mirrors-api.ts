@@ -1,24 +1,15 @@
 /** Implements `MirrorsApi` on a server, and answers the corresponding RPC calls of other peers. */
 
-import type { PeerIdString } from '@quorate/client/api'
 import type { MirrorsApi } from '@quorate/ports'
 import { answer } from '../../../client-role/relay.ts'
-import type { FoundingIdRecorder } from '../../../cluster/consensus/founding-id.ts'
-import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
-import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
 import { mirrorMethods } from '../calls.ts'
+import type { Peer, Server } from '../needs.ts'
 import type { Mirrors } from './mirrors.ts'
 
-export interface MirrorsApiComponents {
-  readonly rpc: Pick<PeerRpc, 'call' | 'handle' | 'handleStream'>
-  readonly consensus: Pick<RaftConsensus, 'withLeader'>
-  readonly founding: Pick<FoundingIdRecorder, 'confirmed'>
-  readonly mirrors: Pick<Mirrors, 'decide'>
-}
-
 export function createMirrorsApi(
-  { rpc, consensus, founding, mirrors }: MirrorsApiComponents,
-  { id, clusterId }: { readonly id: PeerIdString; readonly clusterId: string }
+  { id, clusterId, rpc }: Peer,
+  { consensus, founding }: Server,
+  mirrors: Mirrors
 ): MirrorsApi {
   const api: MirrorsApi = {
     async identity(options = {}) {

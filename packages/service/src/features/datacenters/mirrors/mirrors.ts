@@ -6,26 +6,17 @@
 import { type AbortOptions, Activity, type BackgroundWorker, Lock, type Logger, type WorkerStatus } from '@quorate/base'
 import { ApiError, BadRequestError, type MirrorDecision } from '@quorate/client/api'
 import type { MirrorRule } from '@quorate/config'
-import type { Datacenters, Informer, Members, PeerMonitor } from '@quorate/ports'
-import type { Raft } from '@quorate/raft'
-import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
+import type { Informer } from '@quorate/ports'
 import { measured } from '../../../cluster/monitor/informers/measured.ts'
-import type { OpResult } from '../../../state/log/ops.ts'
-import type { PeerRecords } from '../../../state/pinset-state.ts'
+import type { Peer, Server } from '../needs.ts'
 import { Mirror } from './mirror.ts'
-import { claimsOfMirror, type MirrorClaimsComponents } from './mirror-claims.ts'
+import { claimsOfMirror } from './mirror-claims.ts'
 import { MIRRORS_METRIC, type MirrorPosition, type MirrorReport, readMirrors } from './mirrors-metric.ts'
 import { sourceRecordStore } from './source-record.ts'
 
 const METRIC_TTL_MS = 10_000
 
-export interface MirrorsComponents extends MirrorClaimsComponents {
-  readonly state: MirrorClaimsComponents['state'] & { readonly peerRecords: PeerRecords }
-  readonly consensus: MirrorClaimsComponents['consensus'] & Pick<RaftConsensus, 'readBarrier' | 'commit'>
-  readonly datacenters: Pick<Datacenters, 'client'>
-  readonly raft: Pick<Raft<OpResult>, 'on' | 'status'>
-  readonly monitor: Pick<PeerMonitor, 'lastOf'>
-  readonly members: Members
+export interface MirrorsComponents extends Server, Pick<Peer, 'members'> {
   readonly logger: Logger
 }
 

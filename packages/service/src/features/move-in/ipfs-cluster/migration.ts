@@ -10,9 +10,7 @@
 import { type AbortOptions, errorMessage, Lock, type Logger, LoopWorker, pause, type WorkerStatus } from '@quorate/base'
 import { exists } from '@quorate/base/disk'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
-import type { Members } from '@quorate/ports'
 import { nameOfPeer } from '../../../cluster/peer-names.ts'
-import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
 import {
   awaitedPeers,
   labelOf,
@@ -27,6 +25,7 @@ import { pinKey } from '../../../state/pins/pin-writes.ts'
 import { readKey, scan } from '../../../state/store/level-store.ts'
 import { PIN_PREFIX, type StateStore } from '../../../state/store/state-store.ts'
 import { migrationMethods } from '../calls.ts'
+import type { Peer } from '../needs.ts'
 import { inBatches, type UniteTarget, unite } from './unite.ts'
 
 const INTERVAL_MS = 1_000
@@ -39,12 +38,9 @@ const MAX_LOGGED = 100
 /** Maximum number of awaited peers that are listed in a message. */
 const MAX_NAMED = 10
 
-export interface MigrationComponents {
+export interface MigrationComponents extends Pick<Peer, 'rpc' | 'members' | 'leader'> {
   /** The data folder of this peer. */
   readonly folder: string
-  readonly rpc: PeerRpc
-  readonly members: Pick<Members, 'list'>
-  readonly leader: () => PeerIdString | undefined
   /** Access to the replicated pinset. Undefined on a client. */
   readonly pinset:
     | (Pick<UniteTarget, 'get' | 'commit'> & { caughtUp(options: AbortOptions): Promise<void> })

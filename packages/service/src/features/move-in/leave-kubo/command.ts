@@ -10,15 +10,7 @@ import { mkdir, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { errorMessage } from '@quorate/base'
 import { exists, replaceFile } from '@quorate/base/disk'
-import {
-  applySettings,
-  type ConfigSetting,
-  editJson,
-  kuboAddressFile,
-  LEFT_KUBO,
-  leavingKuboFile,
-  requireConfig
-} from '@quorate/config'
+import { applySettings, editJson, kuboAddressFile, LEFT_KUBO, leavingKuboFile, requireConfig } from '@quorate/config'
 import { authorizationOf, IpfsUnavailableError } from '@quorate/ipfs'
 import { KuboReader } from '@quorate/ipfs/kubo-reader'
 import { saveConfig } from '../../../node/data-folder/config-file.ts'
@@ -40,14 +32,9 @@ import { describePlan, makePlan, type Plan, type PlanInit } from './plan.ts'
 const PROGRESS_INTERVAL_MS = 2000
 const PRIVATE = { mode: 0o600 }
 
-export interface LeaveKuboArguments {
+export interface LeaveKuboArguments extends Pick<PlanInit, 'disks' | 'settings' | 'skipNames' | 'skipFiles'> {
   readonly folder: string
   readonly kuboRepo: string | undefined
-  readonly disks: readonly string[]
-  /** The values of `--set` and similar options, for the new configuration. */
-  readonly settings?: readonly ConfigSetting[]
-  readonly skipNames: boolean
-  readonly skipFiles: boolean
   readonly skipSpaceCheck: boolean
   readonly dryRun: boolean
   readonly yes: boolean
@@ -56,7 +43,7 @@ export interface LeaveKuboArguments {
 const oldConfigIn = (folder: string): string => join(folder, 'service.kubo.json')
 
 export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Promise<number> {
-  const { folder, kuboRepo, skipNames, skipFiles, settings = [] } = args
+  const { folder, kuboRepo, settings = [] } = args
   await requireConfig(folder)
   using parts = new DisposableStack()
   const isRunning = parts.use(await lockUnlessRunning(folder)) === undefined
@@ -82,18 +69,7 @@ export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Pro
   setMaxListeners(0, signal)
   const folders = [resolve(kuboRepo ?? (io.env.IPFS_PATH || join(homeFolder(io.env), '.ipfs')))]
   const disks = args.disks.map((disk) => resolve(disk))
-  const init: PlanInit = {
-    config,
-    address,
-    env: io.env,
-    settings,
-    isRunning,
-    folders,
-    disks,
-    skipNames,
-    skipFiles,
-    signal
-  }
+  const init: PlanInit = { ...args, config, address, env: io.env, isRunning, folders, disks, signal }
   const plan = await makePlan(kubo, init).catch((cause: unknown) => {
     if (!(cause instanceof IpfsUnavailableError)) throw cause
     throw new Error(`${errorMessage(cause)}. Kubo must run until this peer has switched`, { cause })

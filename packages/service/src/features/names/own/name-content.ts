@@ -27,13 +27,12 @@ const kept: NameContent = { state: 'kept', reason: '', advice: '' }
 const unknown = (reason: string, advice = ''): NameContent => ({ state: 'unknown', reason, advice })
 const notKept = (reason: string, advice: string): NameContent => ({ state: 'not-kept', reason, advice })
 
-export interface NameContentComponents extends Pick<PeerParts, 'members' | 'connector' | 'denyList'> {
+export interface NameContentComponents extends Pick<PeerParts, 'members' | 'connector' | 'denyList' | 'status'> {
   readonly pins: Pick<PinsetReader, 'get' | 'list'>
   readonly trash: Pick<TrashApi, 'list'>
   readonly versions: Pick<VersionStore, 'list'>
   /** Reads blocks from the members only, never from the public network. */
   readonly blocks: ReadBlocks
-  readonly survey: (call: AbortOptions) => Pick<CopySurvey, 'gapOf'>
 }
 
 /** A name whose root has no recursive pin of its own. */
@@ -92,7 +91,7 @@ export class NameContents {
    */
   async #check(names: readonly ListedName[]): Promise<ReadonlyMap<string, NameContent>> {
     const signal = AbortSignal.timeout(CHECK_MS)
-    const survey = this.#parts.survey({ signal })
+    const survey = this.#parts.status.survey({ signal })
     const contents = new Map<string, NameContent>()
     const unpinned: Unpinned[] = []
     const open = names.filter(({ published }) => published !== undefined)

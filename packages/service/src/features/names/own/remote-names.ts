@@ -38,10 +38,7 @@ export function remoteNames(client: ServerCalls, received: NameReceiver): OwnNam
     ...names,
     async create(label, options = {}) {
       const { keyType, bits } = options
-      const isFree = await names.get(label, options).then(
-        () => false,
-        (error: unknown) => (errorCode(error) === 'name-not-found' ? true : Promise.reject(error))
-      )
+      const isFree = await names.get(label, options).then(() => false, fallbackOn('name-not-found', true))
       let attempts = 0
       const created = await link.ask('create a name', options, async (server, signal) => {
         const call = { ...policy, signal }

@@ -11,11 +11,11 @@ import {
   NotEnoughAllocationsError,
   type PinOptions
 } from '@quorate/client/api'
-import type { DenyListSource } from '@quorate/ipfs/dag'
 import type { ClusterPeer, Follows, VersionStore, VersionsApi } from '@quorate/ports'
 import { ownerIn, withoutOwner } from '@quorate/rules'
 import type { ContentOperations } from '../../../content/operations.ts'
 import { refuseDenied } from '../../../pins/requests/refuse-denied.ts'
+import type { Peer } from '../needs.ts'
 import { checkVersionOptions } from './local-versions.ts'
 
 const FIRST_PAUSE_MS = 50
@@ -28,12 +28,11 @@ const FAILURE_MS = 5000
 /** A holder of lost content is nearly always in the middle of an attempt, so the failed attempts are counted too. */
 const MAX_FAILED_ATTEMPTS = 2
 
-export interface VersionOperationsComponents extends Pick<ClusterPeer, 'copiesOf'> {
+export interface VersionOperationsComponents
+  extends Pick<ClusterPeer, 'copiesOf'>,
+    Pick<Peer, 'denyList' | 'refuseIfReadOnly'> {
   readonly versions: VersionStore
-  readonly denyList?: DenyListSource | undefined
   readonly content: Pick<ContentOperations, 'add'>
-  /** Throws an `ApiError` if this peer must not change the cluster. */
-  readonly refuseIfReadOnly: () => void
   /**
    * Returns the operations of one owner. It is set only for the operators, so that content which they publish to an
    * owner's name is charged to that owner.

@@ -10,22 +10,19 @@ import type { AbortOptions } from '@quorate/base'
 import { BadRequestError, type CidString, type Pin, readPinOptions, versionLimits } from '@quorate/client/api'
 import type { Claimant } from '@quorate/ports'
 import { ownerIn, withoutOwner } from '@quorate/rules'
-import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
 import { claimantOf, readSeries, type Series } from '../../../state/names/series.ts'
 import { listedPin } from '../../../state/owners/owned-content.ts'
 import { type ClaimedPin, claimOf, OPERATORS, ownerClaimant, withoutOwners } from '../../../state/pins/claims.ts'
 import { isManaged, MANAGED_BY } from '../../../state/pins/marks.ts'
-import type { PinsetState } from '../../../state/pinset-state.ts'
 import { followIdOf, refusalOfFollow } from '../follow/local-follows.ts'
+import type { Server } from '../needs.ts'
 import { emptySeries, replaced, type SeriesChange, type SeriesWriter } from './series-writer.ts'
 
 const VERSION = 1
 
 type Version = Series['versions'][number]
 
-export interface SavedSeriesComponents {
-  readonly state: Pick<PinsetState, 'series' | 'names' | 'claims' | 'owners'>
-  readonly consensus: Pick<RaftConsensus, 'hasClaims' | 'logUnpinUnchanged'>
+export interface SavedSeriesComponents extends Pick<Server, 'state' | 'consensus'> {
   readonly writer: SeriesWriter
 }
 

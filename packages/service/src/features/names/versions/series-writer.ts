@@ -12,14 +12,13 @@ import {
   type Pin,
   type PinOptions
 } from '@quorate/client/api'
-import type { ChangeOptions, Pins } from '@quorate/ports'
-import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
+import type { ChangeOptions } from '@quorate/ports'
 import type { ClaimScope } from '../../../state/log/ops.ts'
 import type { Series, SeriesWrite } from '../../../state/names/series.ts'
 import { withCopiesOfRoot } from '../../../state/pins/claims.ts'
 import { MANAGED_BY } from '../../../state/pins/marks.ts'
-import type { PinsetState } from '../../../state/pinset-state.ts'
-import type { OwnerPins, ServerParts } from '../../feature.ts'
+import type { OwnerPins } from '../../feature.ts'
+import type { Server } from '../needs.ts'
 
 const MAX_ATTEMPTS = 50
 const LONGEST_PAUSE_MS = 50
@@ -27,11 +26,7 @@ const LONGEST_PAUSE_MS = 50
 /** A change to a series. For an owner's series, it also carries the measured size of `pin`. */
 export type SeriesChange = Omit<SeriesWrite, 'kind'> & Pick<ClaimScope, 'bytes' | 'sharedBytes' | 'spareBytes'>
 
-export interface SeriesWriterComponents {
-  readonly state: Pick<PinsetState, 'series' | 'names' | 'get' | 'owners'>
-  readonly consensus: Pick<RaftConsensus, 'logSeries' | 'hasClaims' | 'withLeader' | 'readBarrier'>
-  readonly pins: Pick<Pins, 'plan' | 'refresh'>
-  readonly shards: Pick<ServerParts['shards'], 'prepare' | 'finish'>
+export interface SeriesWriterComponents extends Pick<Server, 'state' | 'consensus' | 'pins' | 'shards'> {
   readonly owners?: OwnerPins
 }
 

@@ -4,17 +4,13 @@
  */
 
 import { ApiError } from '@quorate/client/api'
-import type { Raft } from '@quorate/raft'
-import type { RaftConsensus, WriteOptions } from '../../../cluster/consensus/raft-consensus.ts'
+import type { WriteOptions } from '../../../cluster/consensus/raft-consensus.ts'
 import { DENIALS_ARE_OFF, FEATURE_LEVELS, FeatureOffError } from '../../../state/feature-levels.ts'
-import type { OpResult } from '../../../state/log/ops.ts'
 import type { EraseOperation } from '../../../state/takedown/erase-ops.ts'
 import type { DenialOperation } from '../../../state/takedown/stored-denial.ts'
+import type { Server } from '../needs.ts'
 
-export interface DenialLog {
-  readonly raft: Pick<Raft<OpResult>, 'status'>
-  readonly consensus: Pick<RaftConsensus, 'commit'>
-}
+export type DenialLog = Pick<Server, 'raft' | 'consensus'>
 
 /**
  * Checks that the feature level supports denials. A server of an older release would apply these commands differently.

@@ -6,16 +6,14 @@
 import type { AbortOptions } from '@quorate/base'
 import { checkDenial, type Denial, denialsOfLine, linesOfDenials, variantOf } from '@quorate/client/api'
 import { orBadRequest } from '@quorate/rules'
-import type { PinsetState } from '../../../state/pinset-state.ts'
 import { hashOfCid, newDenial, shownDenial } from '../../../state/takedown/stored-denial.ts'
-import { commitDenial, type DenialLog } from './denial-log.ts'
+import type { Server } from '../needs.ts'
+import { commitDenial } from './denial-log.ts'
 
 const WITHOUT_REASON = 'restored from a backup that was made without the reasons'
 const MAX_NAMED = 10
 
-export interface SavedDenialsComponents extends DenialLog {
-  readonly state: Pick<PinsetState, 'denials'>
-}
+type SavedDenialsComponents = Pick<Server, 'raft' | 'consensus' | 'state'>
 
 /**
  * Returns the denials as lines of JSON. The reason, the author and the path are left out, because only admins may see

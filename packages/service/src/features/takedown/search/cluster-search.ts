@@ -14,11 +14,11 @@ import {
   type TreeEntry
 } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
-import type { LocalSearch, Member, Members, Pins, SearchProgress, ServerSearch } from '@quorate/ports'
+import type { LocalSearch, Member, SearchProgress, ServerSearch } from '@quorate/ports'
 import { answer } from '../../../client-role/relay.ts'
-import type { PeerRpc } from '../../../cluster/rpc/peer-rpc.ts'
 import { MAX_ROOTS } from '../../../cluster/rpc/schemas.ts'
 import { MAX_REPORT_ENTRIES, searchCalls, searchMethods } from '../calls.ts'
+import type { Peer } from '../needs.ts'
 import { stepsOf } from '../steps.ts'
 import { FoundClaims, type FoundClaimsComponents, unlistedPins } from './found-claims.ts'
 import { MAX_FOUND, TOO_MANY_FOUND } from './local-search.ts'
@@ -33,12 +33,7 @@ const CONCURRENT_MEMBERS = 64
 const MAX_SEARCHES = 16
 const REPORT_ROOTS = 16
 
-export interface ClusterSearchComponents extends FoundClaimsComponents {
-  readonly id: PeerIdString
-  readonly rpc: Pick<PeerRpc, 'handle' | 'stream' | 'handleStream'>
-  readonly members: Pick<Members, 'list'>
-  readonly pins: Pick<Pins, 'refresh'>
-}
+export type ClusterSearchComponents = FoundClaimsComponents & Pick<Peer, 'id' | 'rpc' | 'members' | 'pins'>
 
 export class ClusterSearch implements ServerSearch {
   readonly #parts: ClusterSearchComponents
