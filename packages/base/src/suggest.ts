@@ -22,7 +22,7 @@ const MAX_SUGGESTIONS = 3
 const MAX_WORD_LENGTH = 64
 
 /** Counts the insertions, deletions, replacements and swaps of adjacent letters that turn `a` into `b`. */
-function editDistance(a: string, b: string): number {
+export function editDistance(a: string, b: string): number {
   const rows = [Array.from({ length: b.length + 1 }, (_, j) => j)]
   for (let i = 1; i <= a.length; i++) {
     const [above, row] = [rows[i - 1]!, [i]]

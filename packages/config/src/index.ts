@@ -71,18 +71,20 @@ export { raftTiming } from './sections/consensus.ts'
 export type { EmbeddedSection } from './sections/ipfs-connector.ts'
 export type { MirrorRule } from './sections/mirror-rules.ts'
 export { DefinitionError, isStatus, readCheck, readService } from './services/read-definition.ts'
-export { checkSchema, metaSchema, serviceSchema } from './services/schema.ts'
 export {
   type Check,
   type CheckDefinition,
   type CheckStatus,
+  checkSchema,
   checkStatuses,
   DEFAULT_WEIGHTS,
   type Definitions,
   MAX_PUBLISHED_TEXT,
+  metaSchema,
   type NodeServices,
   type Probe,
   type Service,
-  type ServiceDefinition
+  type ServiceDefinition,
+  serviceSchema
 } from './services/types.ts'
 export { applySettings, type ConfigSetting, mapIn, readSettings, writeAt } from './settings.ts'

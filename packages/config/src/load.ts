@@ -24,12 +24,17 @@ import {
   type IpfsConnectorSection,
   ignoredPlaces,
   objectAt,
-  rules,
   type SectionName,
   type SectionSpec,
   type ServiceConfig,
   sections
 } from './schema.ts'
+import { dnsRules, httpRules, ipfsproxyRules } from './sections/api.ts'
+import { backupRules } from './sections/backup.ts'
+import { clusterRules } from './sections/cluster.ts'
+import { metricsRules } from './sections/components.ts'
+import { raftRules } from './sections/consensus.ts'
+import { embeddedRules } from './sections/ipfs-connector.ts'
 import { takeRegistrations } from './services/registrations.ts'
 import { applySettings, type ConfigSetting } from './settings.ts'
 
@@ -285,18 +290,18 @@ export function readDocument(
     },
     ...(backup && { backup })
   }
-  checkRules('cluster', rules.cluster(config.cluster), findings)
-  checkRules('raft', rules.raft(raft), findings)
-  if (restapi !== undefined) checkRules('restapi', rules.restapi(restapi), findings)
-  if (pinsvcapi !== undefined) checkRules('pinsvcapi', rules.pinsvcapi(pinsvcapi), findings)
-  if (gateway !== undefined) checkRules('gateway', rules.gateway(gateway), findings)
-  if (consul !== undefined) checkRules('consul', rules.consul(consul), findings)
-  if (ipfsproxy !== undefined) checkRules('ipfsproxy', rules.ipfsproxy(ipfsproxy), findings)
-  if (dns !== undefined) checkRules('dns', rules.dns(dns), findings)
-  if (ipfsConnector.kind === 'embedded') checkRules('embedded', rules.embedded(ipfsConnector), findings)
+  checkRules('cluster', clusterRules(config.cluster), findings)
+  checkRules('raft', raftRules(raft), findings)
+  if (restapi !== undefined) checkRules('restapi', httpRules(restapi), findings)
+  if (pinsvcapi !== undefined) checkRules('pinsvcapi', httpRules(pinsvcapi), findings)
+  if (gateway !== undefined) checkRules('gateway', httpRules(gateway), findings)
+  if (consul !== undefined) checkRules('consul', httpRules(consul), findings)
+  if (ipfsproxy !== undefined) checkRules('ipfsproxy', ipfsproxyRules(ipfsproxy), findings)
+  if (dns !== undefined) checkRules('dns', dnsRules(dns), findings)
+  if (ipfsConnector.kind === 'embedded') checkRules('embedded', embeddedRules(ipfsConnector), findings)
   else problems.push(...sendLimitProblems(json, env))
-  checkRules('metrics', rules.metrics(config.observations.metrics), findings)
-  if (backup !== undefined) checkRules('backup', rules.backup(backup), findings)
+  checkRules('metrics', metricsRules(config.observations.metrics), findings)
+  if (backup !== undefined) checkRules('backup', backupRules(backup), findings)
   if (problems.length > 0) throw new ConfigError(where, problems, findings.warnings)
   warnAboutMeaning(config, findings)
   return config

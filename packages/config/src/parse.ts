@@ -6,6 +6,7 @@
  * often 0.
  */
 
+import { editDistance } from '@quorate/base/suggest'
 import type { z } from 'zod'
 import { lookupLabel } from './addresses/join-lookup.ts'
 import type { ConfigProblem } from './errors.ts'
@@ -139,19 +140,10 @@ export function similarName(name: string, known: Iterable<string>): string | und
 }
 
 /**
- * Whether the Levenshtein distance between two texts is at most `limit`. Very short and very long texts match only if
+ * Whether the edit distance between two texts is at most `limit`. Very short and very long texts match only if
  * they are equal.
  */
 function distanceAtMost(a: string, b: string, limit: number): boolean {
   if (Math.abs(a.length - b.length) > limit || b.length > 64 || Math.min(a.length, b.length) <= limit) return a === b
-  let row = Array.from({ length: b.length + 1 }, (_, column) => column)
-  for (let i = 1; i <= a.length; i++) {
-    const next = [i]
-    for (let j = 1; j <= b.length; j++) {
-      const replaced = row[j - 1]! + (a[i - 1] === b[j - 1] ? 0 : 1)
-      next.push(Math.min(replaced, row[j]! + 1, next[j - 1]! + 1))
-    }
-    row = next
-  }
-  return row[b.length]! <= limit
+  return editDistance(a, b) <= limit
 }

@@ -6,21 +6,11 @@
  * one section for each component, such as `api.restapi`.
  */
 
-import { tcpRule } from './addresses/listen-options.ts'
 import type { Setting } from './consul/consul-keys.ts'
 import { isObject, type JsonObject, type Shape, type Values } from './field.ts'
-import {
-  consulShape,
-  dnsRules,
-  dnsShape,
-  gatewayShape,
-  httpRules,
-  ipfsproxyShape,
-  pinsvcapiShape,
-  restapiShape
-} from './sections/api.ts'
-import { backupRules, backupShape } from './sections/backup.ts'
-import { clusterRules, clusterShape, legacyIdentityKeys } from './sections/cluster.ts'
+import { consulShape, dnsShape, gatewayShape, ipfsproxyShape, pinsvcapiShape, restapiShape } from './sections/api.ts'
+import { backupShape } from './sections/backup.ts'
+import { clusterShape, legacyIdentityKeys } from './sections/cluster.ts'
 import {
   balancedShape,
   diskShape,
@@ -31,8 +21,8 @@ import {
   tagsShape,
   tracingShape
 } from './sections/components.ts'
-import { raftRules, raftShape } from './sections/consensus.ts'
-import { embeddedRules, embeddedShape, ipfshttpShape } from './sections/ipfs-connector.ts'
+import { raftShape } from './sections/consensus.ts'
+import { embeddedShape, ipfshttpShape } from './sections/ipfs-connector.ts'
 import type { Definitions } from './services/types.ts'
 
 /**
@@ -54,14 +44,7 @@ export interface ServiceConfig extends Definitions {
   readonly cluster: Section<'cluster'>
   readonly consensus: { readonly raft: Section<'raft'> }
   /** The APIs of the peer. An API whose section is undefined is not served. */
-  readonly api: {
-    readonly restapi: Section<'restapi'> | undefined
-    readonly pinsvcapi: Section<'pinsvcapi'> | undefined
-    readonly ipfsproxy: Section<'ipfsproxy'> | undefined
-    readonly gateway: Section<'gateway'> | undefined
-    readonly consul: Section<'consul'> | undefined
-    readonly dns: Section<'dns'> | undefined
-  }
+  readonly api: OptionalSections<'restapi' | 'pinsvcapi' | 'ipfsproxy' | 'gateway' | 'consul' | 'dns'>
   readonly ipfsConnector: IpfsConnectorSection
   /** The address of Kubo, if `kubo-variable.ts` has selected Kubo although the file configures the embedded node. */
   readonly replacingKubo?: string
@@ -81,11 +64,7 @@ export interface ServiceConfig extends Definitions {
    * The informers, which report this peer's metrics. An informer that is not configured is undefined. At least one is
    * configured.
    */
-  readonly informer: {
-    readonly disk: Section<'disk'> | undefined
-    readonly tags: Section<'tags'> | undefined
-    readonly pinqueue: Section<'pinqueue'> | undefined
-  }
+  readonly informer: OptionalSections<'disk' | 'tags' | 'pinqueue'>
   readonly observations: { readonly metrics: Section<'metrics'>; readonly tracing: Section<'tracing'> }
   /** Missing if this peer makes no backups. */
   readonly backup?: Section<'backup'>
@@ -227,6 +206,8 @@ export type SectionName = keyof typeof sections
 /** The checked values of the section with this name. */
 export type Section<Name extends SectionName> = Values<(typeof sections)[Name]['shape']>
 
+type OptionalSections<Names extends SectionName> = { readonly [Name in Names]: Section<Name> | undefined }
+
 /**
  * Sections of IPFS Cluster that Quorate ignores without a warning, with the prefixes of their environment variables.
  * `consensus.crdt` is not listed, because `load.ts` rejects it with an error.
@@ -238,30 +219,6 @@ export const ignoredPlaces: readonly { readonly path: readonly string[]; readonl
   { path: ['datastore', 'badger3'], prefix: 'CLUSTER_BADGER3_' },
   { path: ['datastore', 'leveldb'], prefix: 'CLUSTER_LEVELDB_' }
 ]
-
-/**
- * For each section, the function that checks what the individual fields cannot, such as rules that involve several
- * keys.
- */
-export const rules = {
-  cluster: clusterRules,
-  raft: raftRules,
-  backup: backupRules,
-  restapi: httpRules,
-  pinsvcapi: httpRules,
-  gateway: httpRules,
-  consul: httpRules,
-  dns: dnsRules,
-  ipfsproxy: ({ listenMultiaddress }: Section<'ipfsproxy'>) =>
-    tcpRule(
-      'listen_multiaddress',
-      listenMultiaddress.filter((address) => !address.startsWith('/unix/')),
-      '/ip4/127.0.0.1/tcp/9095'
-    ),
-  embedded: embeddedRules,
-  metrics: ({ prometheusEndpoint }: Section<'metrics'>) =>
-    tcpRule('prometheus_endpoint', [prometheusEndpoint], '/ip4/127.0.0.1/tcp/8888')
-} as const
 
 /** Returns the object at a path of the document. Undefined if there is none. */
 export function objectAt(document: JsonObject, path: readonly string[]): JsonObject | undefined {

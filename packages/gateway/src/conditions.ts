@@ -51,10 +51,8 @@ export function conditionalStatus(request: IncomingMessage, etag: string, modifi
       ? modifiedMs > timeOf(headers['if-unmodified-since'])
       : !tags.includes('*') && (etag.startsWith('W/') || !tags.includes(etag))
   if (hasChanged) return 412
-  const isKnown =
-    headers['if-none-match'] === undefined
-      ? modifiedMs <= timeOf(headers['if-modified-since'])
-      : isCached(request, etag)
+  const cached = headers['if-none-match']
+  const isKnown = cached === undefined ? modifiedMs <= timeOf(headers['if-modified-since']) : isCached(cached, etag)
   return isKnown ? 304 : undefined
 }
 
@@ -62,9 +60,7 @@ export function conditionalStatus(request: IncomingMessage, etag: string, modifi
  * Whether `If-None-Match` shows that the caller already has the version with this ETag. Weak and strong ETags are
  * treated alike.
  */
-function isCached({ headers }: IncomingMessage, etag: string): boolean {
-  const known = headers['if-none-match']
-  if (known === undefined) return false
+function isCached(known: string, etag: string): boolean {
   const plain = (tag: string): string => tag.trim().replace(/^W\//, '')
   return known.trim() === '*' || known.split(',').some((tag) => plain(tag) === plain(etag))
 }

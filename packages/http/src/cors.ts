@@ -6,14 +6,9 @@
  * entry with a `*` may read but not write, and may never send credentials. All functions are pure.
  */
 
-export interface CorsPolicy {
-  readonly corsAllowedOrigins: readonly string[]
-  readonly corsAllowedMethods: readonly string[]
-  readonly corsAllowedHeaders: readonly string[]
-  readonly corsExposedHeaders: readonly string[]
-  readonly corsAllowCredentials: boolean
-  readonly corsMaxAgeMs: number
-}
+import type { HttpApiSection } from '@quorate/config'
+
+export type CorsPolicy = Pick<HttpApiSection, Extract<keyof HttpApiSection, `cors${string}`>>
 
 export interface CorsRequest {
   readonly origin: string | undefined

@@ -421,13 +421,14 @@ export class HttpListener implements Startable {
     const cors = {
       origin,
       method,
-      requestMethod: header(raw, 'access-control-request-method'),
-      requestHeaders: header(raw, 'access-control-request-headers')
+      requestMethod: raw.headers['access-control-request-method'],
+      requestHeaders: raw.headers['access-control-request-headers']
     }
     if (method === 'OPTIONS' && cors.requestMethod !== undefined)
       return reply.code(204).headers(preflightHeaders(this.#config, cors)).send()
 
-    const [fetchSite, fetchDest] = [header(raw, 'sec-fetch-site'), header(raw, 'sec-fetch-dest')]
+    const fetchSite = raw.headers['sec-fetch-site']?.toString()
+    const fetchDest = raw.headers['sec-fetch-dest']?.toString()
     const originFault = originRefusal(policy, { method, host, isHttps: client.isHttps, origin, fetchSite, fetchDest })
     if (originFault !== undefined) throw this.#refusal(originFault, raw)
 
@@ -574,11 +575,6 @@ export function checkHook(check: (request: FastifyRequest, reply: FastifyReply) 
 export function pathOf({ url = '/' }: IncomingMessage): string {
   const question = url.indexOf('?')
   return question === -1 ? url : url.slice(0, question)
-}
-
-function header(request: IncomingMessage, name: string): string | undefined {
-  const value = request.headers[name]
-  return Array.isArray(value) ? value.join(', ') : value
 }
 
 /** Converts an error of Fastify (with a code `FST_…`) into an `ApiError`. Other errors are returned unchanged. */

@@ -10,6 +10,7 @@
 import { isIP } from 'node:net'
 import { BoundedMap } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
+import type { HttpApiSection } from '@quorate/config'
 import type { Sender } from './authenticate.ts'
 
 /**
@@ -18,12 +19,7 @@ import type { Sender } from './authenticate.ts'
  */
 const MAX_CLIENTS = 20_000
 
-export interface RateLimitInit {
-  /** Allowed requests per second. 0 means no limit. */
-  readonly rateLimit: number
-  /** Number of requests allowed in a burst. 0 means the same number as `rateLimit`. */
-  readonly rateLimitBurst: number
-}
+export type RateLimitInit = Pick<HttpApiSection, 'rateLimit' | 'rateLimitBurst'>
 
 export class RateLimit {
   readonly #perSecond: number

@@ -3,7 +3,7 @@
  * Identity) and version 2 of the instance metadata service (IMDSv2).
  */
 
-import { endpointUrl, pauseOrThrow } from '@quorate/base'
+import { endpointUrl, orUndefined, pauseOrThrow } from '@quorate/base'
 import { type AwsCredentials, readNamedFile } from './local-credentials.ts'
 import { type AwsContext, type AwsRequest, awsRequest, type Environment } from './request.ts'
 
@@ -106,13 +106,8 @@ function parseAnswer<Key extends string>(
   service: string,
   ...required: Key[]
 ): Record<Key, string> & Environment {
-  let fields: Environment = {}
-  try {
-    const entries = Object.entries(JSON.parse(text) as object)
-    fields = Object.fromEntries(entries.filter(([, value]) => typeof value === 'string'))
-  } catch {
-    // The check of the required fields below reports the failure.
-  }
+  const entries = orUndefined(() => Object.entries(JSON.parse(text) as object)) ?? []
+  const fields: Environment = Object.fromEntries(entries.filter(([, value]) => typeof value === 'string'))
   if (required.some((key) => !fields[key]))
     throw new Error(`the answer of ${service} does not have the expected fields`)
   return fields as Record<Key, string>

@@ -123,7 +123,7 @@ interface Outcome {
   /** The bytes deleted minus the bytes written. */
   readonly bytes: number
   /** The size of the repacking step for which the target had no space. Undefined if every step succeeded. */
-  readonly lackedBytes?: number
+  readonly lackedBytes?: number | undefined
   readonly archivedCount?: number
 }
 
@@ -193,12 +193,7 @@ async function carryOut(
   const marks = [...(await listRetired(target, signal))].flatMap(([path, ofFile]) => (deleted.has(path) ? ofFile : []))
   await each(marks, SMALL_FILES_AT_ONCE, (mark) => target.delete(mark, signal))
   const gone = cars.filter((car) => deleted.has(pathOf(car)))
-  return {
-    cars: gone,
-    bytes: freedBytes(),
-    archivedCount: repacker.archived.size,
-    ...(lackedBytes !== undefined && { lackedBytes })
-  }
+  return { cars: gone, bytes: freedBytes(), archivedCount: repacker.archived.size, lackedBytes }
 }
 
 const sum = (numbers: readonly (number | undefined)[]): number =>

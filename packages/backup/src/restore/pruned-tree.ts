@@ -6,6 +6,7 @@
  * result therefore has the CID that the erasure gave the same tree in the cluster.
  */
 
+import { fallbackOn } from '@quorate/base'
 import { unescapeName } from '@quorate/base/byte-names'
 import { cidToBytes } from '@quorate/client/api'
 import { builtInBytes, loadEditor, type TreeEdit, type TreeLink } from '@quorate/ipfs/blocks'
@@ -134,14 +135,10 @@ class Pruner {
       const link = levels > 0 && entry.link?.cid === EMPTY_FOLDER ? undefined : entry.link
       edits.push(link ? { op: 'put', ...place, ...link, overwrite: 'any' } : { op: 'rm', ...place, force: true })
     }
-    try {
-      const link = await this.edit(cid, edits)
-      // The folder that remains may itself have been erased.
-      return this.erasedIn(link.cid) === undefined ? { cid, link, entries } : { cid: link.cid }
-    } catch (error) {
-      if (error instanceof TreeEditError) return undefined
-      throw error
-    }
+    const link = await this.edit(cid, edits).catch(fallbackOn(TreeEditError))
+    if (link === undefined) return undefined
+    // The folder that remains may itself have been erased.
+    return this.erasedIn(link.cid) === undefined ? { cid, link, entries } : { cid: link.cid }
   }
 
   /**

@@ -1,9 +1,8 @@
 /** The types with which a restore reports its progress and its result. */
 
-export interface PinNote {
-  readonly cid: string
-  readonly name: string
-}
+import type { PinRoot } from '../format/pin-list.ts'
+
+export type PinNote = Pick<PinRoot, 'cid' | 'name'>
 
 export interface FailedPin extends PinNote {
   readonly reason: string

@@ -8,7 +8,7 @@
  */
 
 import { isObject, type JsonObject, type JsonValue } from '../field.ts'
-import { strangeCharacter, withLineFeeds } from './text-file.ts'
+import { type JsonOutline, strangeCharacter, withLineFeeds } from './text-file.ts'
 
 /** Maximum nesting depth of blocks and lists. Consul's deepest settings need fewer than 10 levels. */
 export const MAX_DEPTH = 64
@@ -22,14 +22,8 @@ export class HclError extends Error {
   override readonly name = 'HclError'
 }
 
-export interface ParsedHcl {
+export interface ParsedHcl extends Omit<JsonOutline, 'fault'> {
   readonly document: JsonObject
-  /**
-   * The line number of each key and list item, indexed by its dotted path, such as `ports.http` or `service.0.name`.
-   */
-  readonly lines: ReadonlyMap<string, number>
-  /** The keys that were set more than once, each with the line that overrode the earlier value. */
-  readonly repeated: readonly { readonly key: string; readonly line: number }[]
 }
 
 /**

@@ -6,6 +6,7 @@
 import { accessRoles } from '@quorate/client/api'
 import * as z from 'zod'
 import { parseRange } from '../addresses/address-range.ts'
+import { tcpRule } from '../addresses/listen-options.ts'
 import type { Field, KeyFault, Shape, Values } from '../field.ts'
 import {
   address,
@@ -353,4 +354,9 @@ export function httpRules(api: HttpApiSection): readonly KeyFault[] {
   const [missing, given] =
     api.sslCertFile === undefined ? ['ssl_cert_file', 'ssl_key_file'] : ['ssl_key_file', 'ssl_cert_file']
   return [{ key: missing, reason: `it is missing, while ${given} is given; HTTPS needs both` }]
+}
+
+export function ipfsproxyRules({ listenMultiaddress }: IpfsProxySection): readonly KeyFault[] {
+  const overNetwork = listenMultiaddress.filter((address) => !address.startsWith('/unix/'))
+  return tcpRule('listen_multiaddress', overNetwork, '/ip4/127.0.0.1/tcp/9095')
 }

@@ -4,6 +4,7 @@
  * Quorate work differently.
  */
 
+import { tcpRule } from '../addresses/listen-options.ts'
 import type { Values } from '../field.ts'
 import { address, boolean, choice, duration, fraction, integer, text, textMap, texts } from '../field-types.ts'
 import { clientsShape } from './api.ts'
@@ -90,3 +91,6 @@ export const tracingShape = {
 } as const
 
 export type MetricsSection = Values<typeof metricsShape>
+
+export const metricsRules = ({ prometheusEndpoint }: MetricsSection) =>
+  tcpRule('prometheus_endpoint', [prometheusEndpoint], '/ip4/127.0.0.1/tcp/8888')

@@ -6,6 +6,7 @@
  * everything that their user did not set.
  */
 
+import { orUndefined } from '@quorate/base'
 import { parseDuration } from '@quorate/client/api'
 import { isObject } from '../field.ts'
 
@@ -66,12 +67,10 @@ export class Keys {
    */
   duration(name: string, maxDays = MAX_DAYS): number {
     const value = this.take(name) ?? '0'
-    try {
-      const ms = typeof value === 'number' && value >= 1e6 ? value / 1e6 : parseDuration(value as string)
-      if (ms >= 0 && ms <= maxDays * DAY_MS) return Math.ceil(ms)
-    } catch {
-      // The error below is more helpful than the parser's, because it names the key.
-    }
+    const ms =
+      typeof value === 'number' && value >= 1e6 ? value / 1e6 : orUndefined(() => parseDuration(value as string))
+    if (ms !== undefined && ms >= 0 && ms <= maxDays * DAY_MS) return Math.ceil(ms)
+    // The error below is more helpful than the parser's, because it names the key.
     throw this.#fault(name, value, `a duration of at most ${maxDays} days, such as "10s"`)
   }
 

@@ -1,5 +1,7 @@
 /** The types of services and health checks: how they are defined, and how nodes publish them to the catalog. */
 
+import * as z from 'zod'
+
 export const checkStatuses = ['passing', 'warning', 'critical'] as const
 export type CheckStatus = (typeof checkStatuses)[number]
 
@@ -9,40 +11,52 @@ export type CheckStatus = (typeof checkStatuses)[number]
  */
 export const MAX_PUBLISHED_TEXT = 1024
 
-export interface Check {
+// The schemas validate the services and checks received from other nodes. So that different releases can work
+// together, unknown keys are dropped, and keys that earlier releases do not send are optional.
+
+const text = z.string().max(MAX_PUBLISHED_TEXT)
+const uint16 = z.int().min(0).max(65_535)
+
+export const metaSchema = z.record(z.string(), text)
+
+export const checkSchema = z.object({
   /** Unique among the checks of one node. */
-  readonly id: string
-  readonly name: string
-  readonly status: CheckStatus
-  readonly notes: string
+  id: text,
+  name: text,
+  status: z.enum(checkStatuses),
+  notes: text,
   /** The message from the most recent run of the check. */
-  readonly output: string
+  output: text,
   /**
    * The service that this check monitors. Empty for a check of the node itself, which affects all services on that
    * node.
    */
-  readonly serviceId: string
-}
+  serviceId: text
+})
 
-export interface Service {
+export type Check = Readonly<z.infer<typeof checkSchema>>
+
+export const serviceSchema = z.object({
   /** Unique among the services of one node. */
-  readonly id: string
-  readonly name: string
-  readonly tags: readonly string[]
-  readonly meta: Readonly<Record<string, string>>
+  id: text,
+  name: text,
+  tags: z.array(z.string()),
+  meta: metaSchema,
   /** An IP address or a DNS name. If empty, the service has the address of its node. */
-  readonly address: string
-  readonly port: number
+  address: text,
+  port: uint16,
   /**
    * The weight of the service's DNS `SRV` record while its status is passing or warning. The default is
    * `DEFAULT_WEIGHTS`.
    */
-  readonly weights?: { readonly passing: number; readonly warning: number } | undefined
+  weights: z.object({ passing: uint16, warning: uint16 }).optional(),
   /** Additional addresses of the service, indexed by names such as `lan` and `wan`. */
-  readonly taggedAddresses?: Readonly<Record<string, { readonly address: string; readonly port: number }>> | undefined
+  taggedAddresses: z.record(z.string(), z.object({ address: text, port: uint16 })).optional(),
   /** Reported by Consul's API, but without any effect, because no other node can change the tags of a service. */
-  readonly enableTagOverride?: boolean | undefined
-}
+  enableTagOverride: z.boolean().optional()
+})
+
+export type Service = Readonly<Omit<z.infer<typeof serviceSchema>, 'tags'> & { tags: readonly string[] }>
 
 export const DEFAULT_WEIGHTS = { passing: 1, warning: 1 } as const
 

@@ -13,6 +13,7 @@ import type { NodeServices, Service } from '@quorate/config'
 /** Added to the built-in services, because by default Traefik routes requests to every service that lacks this tag. */
 const TAGS = ['traefik.enable=false']
 
+/** The addresses of a node. `hostname` is set if it announces a DNS name instead of an IP address. */
 export type NodeAddresses = { readonly [Key in 'ip4' | 'ip6' | 'hostname']?: string | undefined }
 
 export const isBuiltIn = ({ id, name }: Service): boolean =>

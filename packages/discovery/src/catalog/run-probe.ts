@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
 import { errorMessage } from '@quorate/base'
-import type { CheckStatus, Probe } from '@quorate/config'
+import type { Check, Probe } from '@quorate/config'
 
 type HttpProbe = Extract<Probe, { type: 'http' }>
 type TcpProbe = Extract<Probe, { type: 'tcp' }>
@@ -13,10 +13,7 @@ type TcpProbe = Extract<Probe, { type: 'tcp' }>
 const MAX_REDIRECTS = 10
 const redirectCodes = new Set([301, 302, 303, 307, 308])
 
-export interface ProbeResult {
-  readonly status: CheckStatus
-  readonly output: string
-}
+export type ProbeResult = Pick<Check, 'status' | 'output'>
 
 /** Runs a probe once. The promise never rejects, because any error is returned as a critical result. */
 export async function runProbe(probe: HttpProbe | TcpProbe, stopping: AbortSignal): Promise<ProbeResult> {

@@ -7,18 +7,15 @@ import { isIP, isIPv4, isIPv6 } from 'node:net'
 import { getOrCreate } from '@quorate/base'
 import type { GroupMember, PeerIdString } from '@quorate/client/api'
 import { type Check, type CheckStatus, checkStatuses, type NodeServices, type Service } from '@quorate/config'
-import { isBuiltIn, isOnlyLocal, listed, withoutLocal } from './built-in.ts'
+import { isBuiltIn, isOnlyLocal, listed, type NodeAddresses, withoutLocal } from './built-in.ts'
+
+/** What the catalog needs to know about a member. */
+type Member = Pick<GroupMember, 'id' | 'name' | 'datacenter' | 'role' | 'status' | 'tags' | 'addresses'>
 
 /** A member as the catalog shows it, with its services and checks, and with at most one IPv4 and one IPv6 address. */
-export interface CatalogNode
-  extends Pick<GroupMember, 'id' | 'name' | 'datacenter' | 'role' | 'status' | 'tags'>,
-    NodeServices {
-  readonly ip4?: string | undefined
-  readonly ip6?: string | undefined
+export interface CatalogNode extends Omit<Member, 'addresses'>, NodeAddresses, NodeServices {
   /** True if the node's preferred address is `ip6`. */
   readonly prefersIp6?: boolean
-  /** The DNS name that the node announces, if it announces a name instead of an IP address. */
-  readonly hostname?: string | undefined
   /** The node's port in the cluster network, or 0 while its address is unknown. */
   readonly port: number
 }
@@ -125,7 +122,7 @@ export const worstStatus = (checks: readonly Check[]): CheckStatus =>
   checkStatuses.findLast((status) => checks.some((check) => check.status === status)) ?? 'passing'
 
 /** Builds the catalog entry of a member from what gossip knows about it and from the services that it has published. */
-export function nodeOf(member: GroupMember, on: NodeServices = { services: [], checks: [] }): CatalogNode {
+export function nodeOf(member: Member, on: NodeServices = { services: [], checks: [] }): CatalogNode {
   const { id, name, datacenter, role, status, tags } = member
   const all = member.addresses.map(hostAndPort)
   const forOthers = all.filter(({ host }) => !isOnlyLocal(host))

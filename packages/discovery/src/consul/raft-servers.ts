@@ -19,17 +19,7 @@ export interface RaftServer {
   readonly votes: boolean
 }
 
-const UNLISTED = {
-  name: '',
-  address: '',
-  addresses: [],
-  status: 'failed',
-  role: 'server',
-  build: '',
-  protocol: '',
-  datacenter: '',
-  tags: {}
-} as const
+const UNLISTED = { name: '', addresses: [], status: 'failed', role: 'server', datacenter: '', tags: {} } as const
 
 /**
  * Lists the voters and learners of a Raft configuration.

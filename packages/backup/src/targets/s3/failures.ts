@@ -12,10 +12,7 @@ import type { ProxyServer } from './proxy.ts'
 import { isRegion } from './settings.ts'
 import { textOf } from './xml.ts'
 
-export interface Failure {
-  readonly code: TargetErrorCode
-  readonly reason: string
-}
+export type Failure = readonly [code: TargetErrorCode, reason: string]
 
 /** S3 rejects a signature whose timestamp differs from its own clock by more than this. */
 const MAX_SKEW_MS = 15 * 60_000
@@ -77,8 +74,6 @@ interface Facts extends Asked {
   readonly says: (pattern: RegExp) => boolean
 }
 
-type Finding = readonly [TargetErrorCode, reason: string]
-
 export function explainAnswer(answer: Answer, asked: Asked): Failure {
   const { status } = answer
   const code = errorCodeOf(answer)
@@ -90,10 +85,10 @@ export function explainAnswer(answer: Answer, asked: Asked): Failure {
   const says = (pattern: RegExp): boolean => pattern.test(words.replace(/\barn:\S+/g, ''))
   const facts = { ...asked, answer, status, code, says }
   const [kind, reason] = unableServer(facts) ?? wrongPlaceOrTime(facts) ?? refusal(facts)
-  return { code: kind, reason: `${reason} (${said})` }
+  return [kind, `${reason} (${said})`]
 }
 
-function unableServer({ answer, status, code, says }: Facts): Finding | undefined {
+function unableServer({ answer, status, code, says }: Facts): Failure | undefined {
   if (code === 'InvalidObjectState') {
     const xml = xmlOf(answer)
     const tier = /^\w{1,32}$/.exec(textOf(xml, 'AccessTier') || textOf(xml, 'StorageClass'))?.[0]
@@ -110,7 +105,7 @@ function unableServer({ answer, status, code, says }: Facts): Finding | undefine
   return undefined
 }
 
-function wrongPlaceOrTime({ answer, status, code, region: usedRegion }: Facts): Finding | undefined {
+function wrongPlaceOrTime({ answer, status, code, region: usedRegion }: Facts): Failure | undefined {
   const region = otherRegion(answer, usedRegion)
   if (region !== undefined) return ['invalid', `the bucket is in the region ${region}, not ${usedRegion}`]
   if (code === 'NoSuchBucket') return ['missing', 'the bucket does not exist. Check its name, or create it']
@@ -122,7 +117,7 @@ function wrongPlaceOrTime({ answer, status, code, region: usedRegion }: Facts): 
   return undefined
 }
 
-function refusal({ answer, method, status, code, origin, says }: Facts): Finding {
+function refusal({ answer, method, status, code, origin, says }: Facts): Failure {
   if (hasExpired(answer) && origin !== undefined)
     return ['denied', `the credentials of ${origin} have expired, and there are no newer ones`]
   if (hasExpired(answer))
@@ -156,11 +151,11 @@ const NETWORK_CAUSES: Readonly<Record<string, string>> = {
  * may quote the credentials.
  */
 function explainProxyStatus(status: number, { name }: ProxyServer): Failure {
-  if (status === 407) return { code: 'denied', reason: `${name} needs another user or password (407)` }
+  if (status === 407) return ['denied', `${name} needs another user or password (407)`]
   const step = 'If the server needs no proxy, add its host to NO_PROXY'
   return status >= 500 || status === 408 || status === 429
-    ? { code: 'unavailable', reason: `the S3 server is unreachable through ${name} (${status}). ${step}` }
-    : { code: 'denied', reason: `the request is refused on its way through ${name} (${status}). ${step}` }
+    ? ['unavailable', `the S3 server is unreachable through ${name} (${status}). ${step}`]
+    : ['denied', `the request is refused on its way through ${name} (${status}). ${step}`]
 }
 
 /** Explains why a request failed without receiving a complete response. */
@@ -179,18 +174,12 @@ export function explainError(error: unknown, url: URL, proxy: ProxyServer | unde
 function explainConnection(error: unknown, host: string): Failure {
   const code = (error as NodeJS.ErrnoException).code ?? ''
   if (code === 'EPROTO' || code === 'ERR_SSL_WRONG_VERSION_NUMBER') {
-    return {
-      code: 'invalid',
-      reason: `${host} does not speak HTTPS. If that is intended, begin its address with http://`
-    }
+    return ['invalid', `${host} does not speak HTTPS. If that is intended, begin its address with http://`]
   }
   if (/CERT|UNABLE_TO_VERIFY/.test(code)) {
     const remedy = 'NODE_EXTRA_CA_CERTS can name the file of a private authority'
-    return { code: 'denied', reason: `the certificate of ${host} is not trusted: ${errorMessage(error)}. ${remedy}` }
+    return ['denied', `the certificate of ${host} is not trusted: ${errorMessage(error)}. ${remedy}`]
   }
-  if (error instanceof RangeError) return { code: 'failed', reason: error.message }
-  return {
-    code: 'unavailable',
-    reason: `${host} is unreachable: ${NETWORK_CAUSES[code] ?? errorMessage(error)}`
-  }
+  if (error instanceof RangeError) return ['failed', error.message]
+  return ['unavailable', `${host} is unreachable: ${NETWORK_CAUSES[code] ?? errorMessage(error)}`]
 }

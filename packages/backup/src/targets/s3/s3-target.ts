@@ -96,7 +96,7 @@ export class S3Target implements Target {
     const doing = `write ${path} to`
     const { headers } = await this.#call({ method: 'PUT', rest: this.#keyOf(path), doing, body }, signal)
     if (headers.etag === undefined)
-      throw this.#error(doing, { code: 'failed', reason: 'the answer has no ETag, so it is not that of an S3 server' })
+      throw this.#error(doing, ['failed', 'the answer has no ETag, so it is not that of an S3 server'])
   }
 
   async get(path: string, signal: AbortSignal, buffer?: Buffer): Promise<Uint8Array | undefined> {
@@ -126,10 +126,7 @@ export class S3Target implements Target {
       position = token === '' ? lastKey && `&marker=${lastKey}&start-after=${lastKey}` : `&continuation-token=${token}`
       // An incomplete listing must be an error, because a prune would otherwise delete files that are still needed.
       if (!xml.includes('</ListBucketResult>') || (!isLast && (position === '' || positions.has(position)))) {
-        throw this.#error(doing, {
-          code: 'failed',
-          reason: 'the answer is not a whole list of an S3 server. Check the endpoint'
-        })
+        throw this.#error(doing, ['failed', 'the answer is not a whole list of an S3 server. Check the endpoint'])
       }
       for (const item of items) {
         const key = textOf(item, 'Key')
@@ -139,10 +136,7 @@ export class S3Target implements Target {
           Date.parse(textOf(item, 'LastModified'))
         ]
         if (!key.startsWith(prefix) || Number.isNaN(bytes + modifiedMs)) {
-          throw this.#error(doing, {
-            code: 'failed',
-            reason: `the list has an invalid entry for ${JSON.stringify(key)}`
-          })
+          throw this.#error(doing, ['failed', `the list has an invalid entry for ${JSON.stringify(key)}`])
         }
         if (path.split('/').every(isListed)) yield { path, bytes, modifiedMs }
       }
@@ -180,7 +174,7 @@ export class S3Target implements Target {
     return `/${(this.#prefix + splitPath(path).join('/')).split('/').map(percentEncode).join('/')}`
   }
 
-  #error(doing: string, { code, reason }: Failure): TargetError {
+  #error(doing: string, [code, reason]: Failure): TargetError {
     return new TargetError(code, `cannot ${doing} ${this.name}: ${reason}`)
   }
 
