@@ -7,16 +7,7 @@ import type { Alert, BandwidthByProtocol, ConnectGraph, NodeCheck, PeerIdString,
  * A value that a peer reports about itself. Other peers use the value until it expires. Each peer computes the expiry
  * with its own clock, from the time at which it received the value.
  */
-export interface Metric {
-  readonly name: string
-  readonly peer: PeerIdString
-  readonly value: string
-  readonly weight: number
-  readonly partitionable: boolean
-  readonly valid: boolean
-  readonly receivedAtMs: number
-  readonly expireAtMs: number
-}
+export type Metric = PeerMetric
 
 /** Measures metrics of this peer. The implementations are in `service/src/cluster/monitor/informers/`. */
 export interface Informer {

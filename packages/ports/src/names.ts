@@ -4,7 +4,16 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import type { CidString, ContentPath, NameContent, NameValue, PeerIdString } from '@quorate/client/api'
+import type {
+  CidString,
+  ContentPath,
+  NameAnnouncement,
+  NameContent,
+  NameValue,
+  NewKey,
+  PeerIdString,
+  RecordTimes
+} from '@quorate/client/api'
 
 export interface ResolveOptions extends AbortOptions {
   /**
@@ -85,16 +94,7 @@ export interface OwnName {
 }
 
 /** The leader's progress in announcing a name's newest record to the IPFS network. */
-export interface Announcement {
-  /**
-   * `private` means that the leader's IPFS node is private, so only members can resolve the name. `unknown` means that
-   * the leader did not respond.
-   */
-  readonly state: 'announced' | 'pending' | 'failing' | 'private' | 'unknown'
-  /** When the record was last announced successfully. */
-  readonly announcedMs?: number | undefined
-  readonly error?: string | undefined
-}
+export type Announcement = NameAnnouncement
 
 export interface ListedName extends OwnName {
   /** The state of the announcement. Undefined if nothing has been published yet. */
@@ -116,18 +116,9 @@ export interface ListNamesOptions extends AbortOptions {
   readonly withContent?: boolean
 }
 
-export interface CreateNameOptions extends AbortOptions {
-  /** @default ed25519 */
-  readonly keyType?: 'ed25519' | 'rsa' | undefined
-  /** The size of an RSA key: 2048, 3072 or 4096. @default 2048 */
-  readonly bits?: number | undefined
-}
+export type CreateNameOptions = NewKey & AbortOptions
 
-export interface PublishOptions extends AbortOptions {
-  /** How long resolvers may cache the record. @default the TTL of the previous record, or one minute */
-  readonly ttlMs?: number | undefined
-  /** How long the record is valid. @default the lifetime of the previous record, or 48 hours */
-  readonly lifetimeMs?: number | undefined
+export interface PublishOptions extends RecordTimes, AbortOptions {
   /**
    * If true, a TTL or lifetime that is inherited from the previous record is capped at `LONGEST_MS` (`name-rules.ts`).
    * It is set for callers that are not admins.

@@ -4,7 +4,6 @@
  */
 
 import type { RunDaemonOptions } from '@quorate/config'
-import type { ClusterPeer } from '@quorate/ports'
 import type { Pool } from '../cluster/members/pool.ts'
 import { MIRRORS_METRIC, mirrorsIn } from '../features/datacenters/index.ts'
 import type { OpenFeatures } from '../features/feature.ts'
@@ -27,10 +26,8 @@ export interface StartRoleComponents extends PeerComponents {
   readonly endpoints: Pick<Endpoints, 'registry' | 'denyList' | 'denyFiles' | 'failedApis' | 'serveRole'>
 }
 
-export interface RunningRole extends AsyncDisposable {
+export interface RunningRole extends AsyncDisposable, Pick<Peer, 'api' | 'metrics'> {
   readonly parts: RoleParts
-  readonly api: ClusterPeer
-  readonly metrics: Peer['metrics']
   readonly ipfs: IpfsNode
   readonly features: OpenFeatures
 }

@@ -9,7 +9,7 @@ import { type ConfigFlag, type ConfigSetting, type Environment, peerIdOf, type R
 import { checkNewSettings } from '../node/data-folder/new-document.ts'
 import { configFolder, folderLayout } from '../node/data-folder/paths.ts'
 import { parseLogLevels } from '../node/telemetry/levels.ts'
-import { last, list, UsageError } from '../node/terminal/values.ts'
+import { last, list, UsageError, valuesOf } from '../node/terminal/values.ts'
 import { clientAddresses, oneAddress, portOf } from './address-options.ts'
 import { configFlags } from './config-flags.ts'
 import type { CommandLine } from './daemon-words.ts'
@@ -148,8 +148,7 @@ function folderOf(given: GivenOptions, config: string | undefined, env: Environm
   return configFolder(given.all('data-dir').at(-1) ?? config, env)
 }
 
-const paths = (value: unknown): string[] =>
-  [value].flat().filter((item): item is string => typeof item === 'string' && item !== '')
+const paths = (value: unknown): string[] => valuesOf(value).filter((path) => path !== '')
 
 function logLevels(given: GivenOptions, env: Environment): string {
   if (given.truth('debug') === true) return 'debug'

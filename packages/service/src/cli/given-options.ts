@@ -3,17 +3,14 @@
  * in configuration files. Used by `daemon-command.ts` and the files that it calls.
  */
 
+import type { ConsulSettings } from '../agent/process/consul-settings.ts'
 import { UsageError } from '../node/terminal/values.ts'
 import type { CommandLine } from './daemon-words.ts'
 
 type Values = Readonly<Record<string, unknown>>
 
 /** The options that configuration files set. Both records are keyed by the option's long name. */
-interface FileOptions {
-  readonly options: Values
-  /** The key and the file that set each option, for messages. */
-  readonly origins: Readonly<Record<string, string>>
-}
+type FileOptions = Pick<ConsulSettings, 'options' | 'origins'>
 
 const textsOf = (value: unknown): string[] =>
   [value].flat().flatMap((item) => (typeof item === 'string' || typeof item === 'number' ? [String(item)] : []))

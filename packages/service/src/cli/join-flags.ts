@@ -9,15 +9,13 @@ import { type ConfigFlag, joinListText } from '@quorate/config'
  * Combines the values of a repeated `--join` or `--retry-join` into the text of one variable. The text is empty if the
  * option has no value.
  */
-export const joinListValue = (value: unknown): string =>
-  joinListText([value].flat().filter((item) => typeof item === 'string'))
+export const joinListValue = (values: string[]): string => joinListText(values)
 
 /**
  * Converts `--auto-join [NAME]`. The values `true` and `false` are not taken as names, because the option also works as
  * a switch.
  */
-export function autoJoinFlags(value: unknown): readonly ConfigFlag[] {
-  const given: unknown = [value].flat().at(-1)
+export function autoJoinFlags(given: unknown): readonly ConfigFlag[] {
   if (given === undefined || given === false || given === 'false') return []
   const name = '--auto-join'
   const isNamed = typeof given === 'string' && given !== '' && given !== 'true'

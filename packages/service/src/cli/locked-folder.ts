@@ -4,12 +4,12 @@ import { requireConfig, type ServiceConfig } from '@quorate/config'
 import { loadCommandConfig } from '../node/terminal/command-config.ts'
 import { type CommandIo, Questions } from '../node/terminal/io.ts'
 
-/** Locks the folder, loads its configuration, and runs the command. @returns the exit code of the command */
-export async function withLockedFolder(
+/** Locks the folder, loads its configuration, and runs the command. @returns the result of the command */
+export async function withLockedFolder<T>(
   folder: string,
   io: CommandIo,
-  command: (config: ServiceConfig, questions: Questions) => Promise<number>
-): Promise<number> {
+  command: (config: ServiceConfig, questions: Questions) => Promise<T>
+): Promise<T> {
   const { lockDataFolder } = await import('../node/data-folder/markers.ts')
   const { refuseNewerStores } = await import('../state/store/stored-versions.ts')
   await requireConfig(folder)

@@ -16,8 +16,9 @@ import type { CommandIo } from '../node/terminal/io.ts'
 import { copies, flagOption, last, list, textOption, UsageError } from '../node/terminal/values.ts'
 import { packageVersion } from '../node/version.ts'
 import { configCommands } from './config-syntax.ts'
-import { agentOptions, daemonOptions, settingOptions, settingsOf } from './daemon-syntax.ts'
+import { agentOptions, daemonOptions, settingsOf } from './daemon-syntax.ts'
 import { type CommandLine, readCommandLine } from './daemon-words.ts'
+import { initOptions } from './init-syntax.ts'
 import { migrateCommands } from './migrate-syntax.ts'
 import { suggest } from './suggestions.ts'
 
@@ -96,9 +97,7 @@ function commands(parser: Argv, context: Context): Argv {
     .command('migrate', 'take over from IPFS Cluster, Kubo or a pinning service. It shows its plan first', (migrate) =>
       migrateCommands(migrate, io, exit)
     )
-    .command('state', 'write the pins of this peer to a file, or replace them', (state) =>
-      stateCommands(state, io, exit)
-    )
+    .command('state', 'write the pins of this peer to a file, or replace them', (state) => stateCommands(state, io))
     .command(
       'admin-token',
       'create an access token with the role admin. Run it as the user of a running server',
@@ -163,38 +162,10 @@ function addInit(cli: Cli, { io, exit }: Context): void {
     (init) =>
       init
         .positional('source-url', { type: 'string', describe: 'fetch the configuration from here at each start' })
-        .option('consensus', { default: 'raft', ...textOption('raft is the only one') })
-        .option('datastore', {
-          choices: ['leveldb', 'pebble', 'badger', 'badger3'],
-          ...textOption('accepted for ipfs-cluster-service; the datastore is LevelDB')
-        })
-        .option(
-          'ipfs',
-          textOption(
-            'embedded, or host:port, URL or multiaddress of the RPC API of a Kubo daemon [default: $CLUSTER_IPFSHTTP_NODEMULTIADDRESS or embedded]'
-          )
-        )
-        .options(settingOptions)
-        .option('custom-secret', {
-          alias: 's',
-          ...flagOption('ask for the secret of the cluster (or use --secret-file)')
-        })
-        .option('peers', textOption('comma list of addresses of the other first peers, each ending in /p2p/<peer ID>'))
-        .option('randomports', flagOption('listen on ports that are free now')),
+        .options(initOptions),
     async (parsed) => {
       const { runInit } = await import('./init-command.ts')
-      const args = {
-        folder: configFolder(last(parsed.config), io.env),
-        sourceUrl: parsed['source-url'],
-        consensus: last(parsed.consensus) ?? 'raft',
-        customSecret: parsed['custom-secret'],
-        peers: list(parsed.peers),
-        settings: await settingsOf(parsed, io),
-        force: parsed.force,
-        randomPorts: parsed.randomports,
-        ipfs: last(parsed.ipfs)
-      }
-      exit(await runInit(args, io))
+      exit(await runInit(parsed, io))
     }
   )
 }
@@ -247,7 +218,7 @@ function addRecover(cli: Cli, { io, exit }: Context): void {
   )
 }
 
-function stateCommands(state: Argv, io: CommandIo, exit: (code: number) => void): Argv {
+function stateCommands(state: Argv, io: CommandIo): Argv {
   const folderOf = (parsed: Readonly<Record<string, unknown>>): string => configFolder(last(parsed.config), io.env)
   return state
     .command(
@@ -260,7 +231,7 @@ function stateCommands(state: Argv, io: CommandIo, exit: (code: number) => void)
         }),
       async (parsed) => {
         const { runStateExport } = await import('./state-command.ts')
-        exit(await runStateExport(folderOf(parsed), last(parsed.file), io, parsed['without-owners'] === true))
+        await runStateExport(folderOf(parsed), last(parsed.file), io, parsed['without-owners'] === true)
       }
     )
     .command(
@@ -296,16 +267,16 @@ function stateCommands(state: Argv, io: CommandIo, exit: (code: number) => void)
           allocations: list(parsed.allocations),
           force: parsed.force === true
         }
-        exit(await runStateImport(args, io))
+        await runStateImport(args, io)
       }
     )
     .command('cleanup', 'forget the pins and the members of the cluster, and keep a backup', {}, async (parsed) => {
       const { runStateCleanup } = await import('./state-command.ts')
-      exit(await runStateCleanup(folderOf(parsed), parsed.force === true, io))
+      await runStateCleanup(folderOf(parsed), parsed.force === true, io)
     })
     .command('version', 'print the version of the format in which pins are stored', {}, async () => {
-      const { stateVersion } = await import('./state-command.ts')
-      io.out(`${await stateVersion()}\n`)
+      const { storeFormats } = await import('../node/data-folder/formats.ts')
+      io.out(`${storeFormats.state.version}\n`)
     })
     .demandCommand(1, 'state needs a command: export, import, cleanup or version')
 }

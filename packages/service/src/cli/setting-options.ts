@@ -9,14 +9,12 @@ import { decodeText } from '@quorate/client/api'
 import { type ConfigSetting, readSettings } from '@quorate/config'
 import { fileFault } from '@quorate/config/errors'
 import { type CommandIo, Questions } from '../node/terminal/io.ts'
-import { UsageError } from '../node/terminal/values.ts'
+import { UsageError, valuesOf } from '../node/terminal/values.ts'
 
 const MAX_FILE_BYTES = 1024 * 1024
 
 /** The APIs that `--close-apis` closes. The gateway stays open, because it only serves content, for public links. */
 const CLOSED_APIS = ['restapi', 'ipfsproxy', 'pinsvcapi', 'consul']
-
-const valuesOf = (value: unknown): string[] => [value].flat().filter((item) => typeof item === 'string')
 
 /**
  * Returns the settings that the options of a command give.

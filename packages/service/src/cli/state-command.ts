@@ -1,5 +1,5 @@
 /**
- * Implements `quorate-service state export`, `import`, `cleanup` and `version`, which work on the pinset of this peer.
+ * Implements `quorate-service state export`, `import` and `cleanup`, which work on the pinset of this peer.
  * The flags and the file format are the same as in `ipfs-cluster-service state`. Called by `main.ts`.
  */
 
@@ -24,20 +24,18 @@ const CHUNK_CHARACTERS = 256 * 1024
  *
  * @param file - the path to write, or undefined for standard output
  * @param withoutOwners - allows an export from a cluster with owners, which leaves out the owners and their pins
- * @returns the exit code
  */
 export async function runStateExport(
   folder: string,
   file: string | undefined,
   io: CommandIo,
   withoutOwners = false
-): Promise<number> {
+): Promise<void> {
   const config = await loadCommandConfig(folder, io)
   using lock = await lockUnlessRunning(folder)
   const write = (pins: AsyncIterable<Pin>): Promise<number> => writePins(treesAsPins(pins, io), file, io)
   const count = await (lock === undefined ? exportRunning : exportStopped)(config, io, write, withoutOwners)
   io.err(`${count} pins written to ${file ?? 'standard output'}\n`)
-  return 0
 }
 
 /** An export cannot represent a tree of files, so its roots become ordinary pins, which keep the content. */
@@ -267,17 +265,16 @@ export interface ImportArguments {
 /**
  * Reads pins from a file and stages them in the data folder. The server commits them at its next start.
  *
- * @returns the exit code, which is always 0, even if the user declined
  * @throws {SyntaxError} if an allocation is not a peer ID, because no peer would then store the pins
  */
-export async function runStateImport(init: ImportArguments, io: CommandIo): Promise<number> {
+export async function runStateImport(init: ImportArguments, io: CommandIo): Promise<void> {
   const { parsePeerId } = await import('@quorate/client/api')
   const allocations = init.allocations.map(parsePeerId)
   const { refuseForeignRaft } = await import('../node/data-folder/raft-folder.ts')
   const { readClientFile } = await import('../node/data-folder/client-file.ts')
   const { stagePins } = await import('../state/import/imported-pins.ts')
   const { readPins } = await import('../state/import/pin-json.ts')
-  return await withLockedFolder(init.folder, io, async (config, questions) => {
+  await withLockedFolder(init.folder, io, async (config, questions) => {
     await refuseForeignRaft(config.consensus.raft.dataFolder)
     if ((await readClientFile(init.folder)) !== undefined) {
       throw new Error(
@@ -288,7 +285,7 @@ export async function runStateImport(init: ImportArguments, io: CommandIo): Prom
     // crash the process.
     await using file = init.file === undefined ? undefined : await open(init.file)
     const what = 'The pins of the cluster will be replaced by those of the file when this peer is started.'
-    if (!init.force && !(await questions.confirm(what))) return 0
+    if (!init.force && !(await questions.confirm(what))) return
     const source = file?.createReadStream({ highWaterMark: 256 * 1024 }) ?? io.stdin
     const pins = readPins(source as AsyncIterable<Uint8Array>, init.file ?? 'standard input')
     const startMs = performance.now()
@@ -305,7 +302,6 @@ export async function runStateImport(init: ImportArguments, io: CommandIo): Prom
     io.err(
       `${count} pins read in ${seconds.toFixed(1)} s. Start the peer to bring them into the cluster; its members stay as they are.\n`
     )
-    return 0
   })
 }
 
@@ -333,16 +329,14 @@ async function* changed(
 
 /**
  * Moves the consensus data of a stopped peer to a backup folder, so that the peer starts with an empty state.
- *
- * @returns the exit code, which is always 0, even if the user declined
  */
-export async function runStateCleanup(folder: string, force: boolean, io: CommandIo): Promise<number> {
+export async function runStateCleanup(folder: string, force: boolean, io: CommandIo): Promise<void> {
   const { backUpData } = await import('../cluster/bootstrap/back-up-data.ts')
   const { removeMembership } = await import('../node/data-folder/group-file.ts')
-  return await withLockedFolder(folder, io, async (config, questions) => {
+  await withLockedFolder(folder, io, async (config, questions) => {
     const what =
       'This peer will forget the pins, the names, the denied content and the members of its cluster. A backup is kept.'
-    if (!force && !(await questions.confirm(what))) return 0
+    if (!force && !(await questions.confirm(what))) return
     const backup = await backUpData(config)
     await rm(folderLayout(folder).imports, { recursive: true, force: true })
     // The membership file is deleted last. If the command is interrupted earlier, the peer can still return to its
@@ -356,11 +350,5 @@ export async function runStateCleanup(folder: string, force: boolean, io: Comman
     const { saveKeysOfBackup } = await import('../cluster/bootstrap/old-names.ts')
     const aboutKeys = backup === undefined ? undefined : await saveKeysOfBackup(backup)
     if (aboutKeys !== undefined) io.err(`${aboutKeys}\n`)
-    return 0
   })
-}
-
-/** Returns the version of the format in which this release stores the pinset. */
-export async function stateVersion(): Promise<number> {
-  return (await import('../node/data-folder/formats.ts')).storeFormats.state.version
 }

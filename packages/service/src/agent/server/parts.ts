@@ -156,8 +156,7 @@ export async function openServerParts(
     openFeature: (feature, peer) => feature.onServer(peer, forFeatures),
     start(peer) {
       tracker = peer.tracker
-      alerts.start()
-      parts.defer(() => alerts.stop())
+      parts.use(alerts.start())
       server.announce()
       const openFeeds = () => features.all.flatMap((feature) => feature.openFeed?.() ?? [])
       server.answerClients({ monitor, peer: peer.api, trash, openFeeds })

@@ -22,7 +22,7 @@ import { Holders, type HoldersComponents, type HoldersInit } from './holders.ts'
 import { listedPins, listedStatus } from './listed-pins.ts'
 import { type PeerOperationsComponents, type PeerOperationsInit, peerOperations } from './peers.ts'
 import { pinOperations } from './pins.ts'
-import { Repositories } from './repositories.ts'
+import { repositoryOperations } from './repositories.ts'
 import { SizeOperations } from './sizes.ts'
 import type { Workers } from './workers.ts'
 
@@ -102,7 +102,6 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     { pins, connector, denyList, copies, sharded, refuseIfReadOnly, advised, onRefused },
     init
   )
-  const repositories = new Repositories({ status, holders })
   const blocks = new ClusterBlocks(components, init.id)
   const api: CorePeer['api'] = {
     id: init.id,
@@ -122,8 +121,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     content: {
       add: content.add.bind(content),
       cat: content.cat.bind(content),
-      repoGc: repositories.repoGc.bind(repositories),
-      repoStat: repositories.repoStat.bind(repositories)
+      ...repositoryOperations({ status, holders })
     },
     blocks,
     copiesOf: (cid, call) => copiesOf({ pins, members, connector, status: api.pins.status }, cid, call),

@@ -7,7 +7,7 @@
  * ranked together with the sizes from trusted members.
  */
 
-import { type AbortOptions, Deadline, each, errorMessage, threadTurns } from '@quorate/base'
+import { type AbortOptions, Deadline, each, errorCode, errorMessage, threadTurns } from '@quorate/base'
 import {
   ApiError,
   type LargestPins,
@@ -248,6 +248,4 @@ function largestFirst(sizes: readonly KnownSize[]): KnownSize[] {
 }
 
 const reasonOf = (error: unknown): string =>
-  (error as { code?: unknown } | undefined)?.code === 'unknown-method'
-    ? 'its release does not measure pins'
-    : errorMessage(error).slice(0, 300)
+  errorCode(error) === 'unknown-method' ? 'its release does not measure pins' : errorMessage(error).slice(0, 300)

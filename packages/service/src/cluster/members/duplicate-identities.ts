@@ -6,17 +6,12 @@
 
 import type { Connection } from '@libp2p/interface'
 import { errorMessage, type Logger } from '@quorate/base'
-import type { ClusterHost } from '../network/host.ts'
-import type { Sessions } from '../network/sessions.ts'
+import type { Network } from '../network/network.ts'
 import { rpcMethods } from '../rpc/methods.ts'
-import type { PeerRpc } from '../rpc/peer-rpc.ts'
 
 const ASK_TIMEOUT_MS = 5_000
 
-export interface DuplicateWatchComponents {
-  readonly libp2p: ClusterHost
-  readonly rpc: PeerRpc
-  readonly sessions: Sessions
+export interface DuplicateWatchComponents extends Pick<Network, 'libp2p' | 'rpc' | 'sessions'> {
   readonly logger: Logger
 }
 

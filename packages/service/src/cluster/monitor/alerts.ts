@@ -138,19 +138,15 @@ export class Alerts {
   #known = new Map<string, Raised>()
   /** The members that this peer has reached at least once. */
   #met: ReadonlySet<PeerIdString> = new Set()
-  #timer: Disposable | undefined
 
   constructor(components: AlertsComponents) {
     this.#parts = components
     this.#clock = components.clock ?? systemClock
   }
 
-  start(): void {
-    this.#timer = everyBeat(CHECK_INTERVAL_MS, () => this.check())
-  }
-
-  stop(): void {
-    this.#timer?.[Symbol.dispose]()
+  /** Checks until the result is disposed. */
+  start(): Disposable {
+    return everyBeat(CHECK_INTERVAL_MS, () => this.check())
   }
 
   /** Updates the alerts. Called by the timer. */

@@ -4,7 +4,7 @@
  */
 
 import type { AbortOptions } from '@quorate/base'
-import type { BandwidthByProtocol, ConnectGraph, PeerIdString } from '@quorate/client/api'
+import type { ConnectGraph, PeerIdString } from '@quorate/client/api'
 import { type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
 import type { ClusterHealth, Members } from '@quorate/ports'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
@@ -18,13 +18,9 @@ const LINKS_TIMEOUT_MS = 3_000
  */
 const IPFS_TIMEOUT_MS = 2_000
 
-export interface HealthComponents {
+export interface HealthComponents extends Omit<ClusterHealth, 'graph'> {
   readonly id: PeerIdString
   readonly members: Members
-  /** Returns the alerts and metrics, which the monitor of a server provides. */
-  readonly report: ClusterHealth['report']
-  readonly checks?: ClusterHealth['checks']
-  readonly bandwidth: () => BandwidthByProtocol
   readonly connected: () => ReadonlySet<PeerIdString>
   readonly connector: Pick<IpfsConnector, 'id' | 'swarmPeers'>
   readonly rpc: PeerRpc

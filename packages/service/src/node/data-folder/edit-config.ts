@@ -5,7 +5,7 @@
 
 import { open, stat } from 'node:fs/promises'
 import { isDeepStrictEqual } from 'node:util'
-import { errorCode, pause } from '@quorate/base'
+import { errorCode, retry } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 import { editJson, type JsonObject, parseJsonFile, readTextFile, requireConfig } from '@quorate/config'
 import { ConfigFolderError, fileFault } from '@quorate/config/errors'
@@ -64,13 +64,9 @@ async function lockConfig(folder: string): Promise<FolderLock> {
   } catch (error) {
     if (errorCode(error) !== 'EEXIST') throw error
   }
-  const timeout = AbortSignal.timeout(LOCK_TIMEOUT_MS)
-  for (;;) {
-    try {
-      return lockFolder(folder, file)
-    } catch (error) {
-      if (errorCode(error) !== 'LOCKED' || timeout.aborted) throw error
-    }
-    await pause(LOCK_INTERVAL_MS, timeout)
-  }
+  return await retry(async () => lockFolder(folder, file), {
+    firstPauseMs: LOCK_INTERVAL_MS,
+    timeoutMs: LOCK_TIMEOUT_MS,
+    isTemporary: (error) => errorCode(error) === 'LOCKED'
+  })
 }

@@ -1,7 +1,7 @@
 /** Loads the configuration and takes the folder lock for commands that work on the data folder of a stopped peer. */
 
+import { fallbackOn } from '@quorate/base'
 import { loadConfig, type ServiceConfig, warningsOf } from '@quorate/config'
-import { ConfigFolderError } from '@quorate/config/errors'
 import type { FolderLock } from '../data-folder/folder-lock.ts'
 import type { CommandIo } from './io.ts'
 
@@ -19,10 +19,5 @@ export async function loadCommandConfig(folder: string, io: CommandIo): Promise<
 /** Locks the data folder. Returns undefined if a daemon is using the folder. */
 export async function lockUnlessRunning(folder: string): Promise<FolderLock | undefined> {
   const { lockDataFolder } = await import('../data-folder/markers.ts')
-  try {
-    return await lockDataFolder(folder)
-  } catch (error) {
-    if (error instanceof ConfigFolderError && error.code === 'LOCKED') return undefined
-    throw error
-  }
+  return await lockDataFolder(folder).catch(fallbackOn('LOCKED'))
 }

@@ -19,11 +19,13 @@ export function last(value: unknown): string | undefined {
   return typeof found === 'string' ? found : undefined
 }
 
+/** Returns all values of an option that may be repeated. */
+export const valuesOf = (value: unknown): string[] => [value].flat().filter((item) => typeof item === 'string')
+
 /** Returns the items of an option whose value is a comma-separated list. The option may be repeated. */
 export function list(value: unknown): readonly string[] {
-  return [value]
-    .flat()
-    .flatMap((piece) => (typeof piece === 'string' ? piece.split(',') : []))
+  return valuesOf(value)
+    .flatMap((piece) => piece.split(','))
     .map((item) => item.trim())
     .filter((item) => item !== '')
 }

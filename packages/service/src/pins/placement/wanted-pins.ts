@@ -32,14 +32,13 @@ export interface WantedPinsComponents {
   readonly keptPins: (signal: AbortSignal) => AsyncIterable<readonly PinRoot[]>
 }
 
-type Lacking = Parameters<Embedder['missingPins']>[0]
-
 const rootOf = ({ cid, mode }: PinRoot): PinRoot => ({ cid, mode })
 
 /** Creates the `missingPins` callback for the embedded IPFS node. */
 export function createWantedPins(components: WantedPinsComponents): Embedder['missingPins'] {
   const { id, holdsPins, pinset, reasonToKeep } = components
-  async function* pages(lacking: Lacking, signal: AbortSignal): AsyncGenerator<readonly PinRoot[]> {
+  return async function* (lacking, signal) {
+    await assertComparable(components, signal)
     const isWanted = async (pin: Pin): Promise<boolean> =>
       (holdsPins && concerns(pin, id)) || (await reasonToKeep(pin.cid, signal)) !== undefined
     const isKept = async ({ cid }: PinRoot): Promise<boolean> => (await reasonToKeep(cid, signal)) !== undefined
@@ -61,10 +60,6 @@ export function createWantedPins(components: WantedPinsComponents): Embedder['mi
     }
     yield* compare(page, isWanted)
     for await (const kept of components.keptPins(signal)) yield* compare(kept, isKept)
-  }
-  return async function* (lacking, signal) {
-    await assertComparable(components, signal)
-    yield* pages(lacking, signal)
   }
 }
 

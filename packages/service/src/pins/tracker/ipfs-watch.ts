@@ -3,20 +3,17 @@
  * `runner.ts`.
  */
 
-import { backoffMs, errorMessage, type Logger } from '@quorate/base'
+import { backoffMs, errorMessage } from '@quorate/base'
 import { type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
-import { pauseOn, type TrackerClock } from '../../node/clock.ts'
+import { pauseOn } from '../../node/clock.ts'
+import type { TrackerParts } from './parts.ts'
 
 /** A node that does not answer a request for its ID within this time is considered hung. */
 const ANSWER_MS = 10_000
 const PROBE_FIRST_MS = 250
 const PROBE_MAX_MS = 10_000
 
-export interface IpfsWatchComponents {
-  readonly connector: IpfsConnector
-  readonly clock: TrackerClock
-  readonly logger: Logger
-}
+export type IpfsWatchComponents = TrackerParts<'connector' | 'clock' | 'logger'>
 
 export class IpfsWatch {
   /** The error message from the failed connection to the IPFS node. Undefined while the node is available. */

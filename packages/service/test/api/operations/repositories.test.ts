@@ -6,7 +6,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { describe, it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { AbortOptions } from '@quorate/base'
-import { Repositories } from '../../../src/api/operations/repositories.ts'
+import { repositoryOperations } from '../../../src/api/operations/repositories.ts'
 
 async function hang({ signal }: AbortOptions): Promise<never> {
   if (!signal!.aborted) await once(signal!, 'abort')
@@ -16,7 +16,7 @@ async function hang({ signal }: AbortOptions): Promise<never> {
 /** Each peer deletes its number of blocks. Then `silent` answers nothing, and `slow` does not end. */
 function repositoriesOf(counts: Record<string, number>) {
   const deleted: Record<string, number> = {}
-  const repositories = new Repositories({
+  const repositories = repositoryOperations({
     status: { holders: () => Object.keys(counts).map((id) => ({ id, peername: id })) },
     holders: {
       async *collectGarbage(peer, call) {
@@ -29,7 +29,7 @@ function repositoriesOf(counts: Record<string, number>) {
   return { repositories, deleted }
 }
 
-describe('Repositories.repoGc', () => {
+describe('repositoryOperations.repoGc', () => {
   it('reports the other peers first, gives up a silent one, and waits for one that works', async (t) => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     syncBuiltinESMExports()
