@@ -14,10 +14,9 @@ import { firstServerCount, serverCountWarning } from '../cluster/bootstrap/serve
 import { isClient, startMode } from '../cluster/bootstrap/start-mode.ts'
 import { autoJoin } from '../cluster/members/auto-join.ts'
 import { type JoinLoop, keepJoined } from '../cluster/members/keep-joined.ts'
+import { describeSelf } from '../cluster/members/peer-directory.ts'
 import { Pool } from '../cluster/members/pool.ts'
-import { withPeerId } from '../cluster/network/address-book.ts'
 import { type Network, openNetwork } from '../cluster/network/network.ts'
-import { RPC_PROTOCOL } from '../cluster/rpc/peer-rpc.ts'
 import { WideAreaLink } from '../features/datacenters/index.ts'
 import { featureCalls } from '../features/index.ts'
 import { PeerstoreFile } from '../node/data-folder/peerstore-file.ts'
@@ -156,15 +155,9 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
 /** Describes the node for the API while it has no role and therefore no IPFS node. */
 function describeNode(network: Network, pool: Pool, version: string): PeerInfo {
   return {
-    id: network.id,
-    addresses: network.libp2p.getMultiaddrs().map((address) => withPeerId(address.toString(), network.id)),
+    ...describeSelf(network.libp2p, { id: network.id, peername: pool.gossip.self.name, version }),
     clusterPeers: [network.id],
     clusterPeersAddresses: [],
-    version,
-    commit: '',
-    rpcProtocolVersion: RPC_PROTOCOL,
-    error: '',
-    ipfs: { id: undefined, addresses: [], error: 'the IPFS node starts when this node has a cluster' },
-    peername: pool.gossip.self.name
+    ipfs: { id: undefined, addresses: [], error: 'the IPFS node starts when this node has a cluster' }
   }
 }

@@ -15,6 +15,7 @@ import {
   decidingCopies,
   detailsOf,
   jsonObject,
+  type RequestState,
   type RequestStatus,
   readMeta,
   requestStatuses,
@@ -46,11 +47,8 @@ export interface ListQuery {
 
 type ListedPin = Pick<Pin, 'cid' | 'type' | 'name' | 'origins' | 'metadata' | 'allocations' | 'timestampMs'>
 
-export interface Listed {
+export interface Listed extends RequestState {
   readonly pin: ListedPin
-  readonly created: string
-  readonly status: RequestStatus
-  readonly details?: string
 }
 
 /**

@@ -27,6 +27,12 @@ import { orBadRequest } from '@quorate/rules'
 export type RequestStatus = 'queued' | 'pinning' | 'pinned' | 'failed'
 export const requestStatuses: readonly RequestStatus[] = ['queued', 'pinning', 'pinned', 'failed']
 
+export interface RequestState {
+  readonly created: string
+  readonly status: RequestStatus
+  readonly details?: string
+}
+
 const MAX_NAME_CHARACTERS = 255
 
 /**
@@ -89,12 +95,7 @@ export const withNanoseconds = (ms: number, digits: string): string =>
 /** Builds the `PinStatus` object of the specification. `created` must be in the format that `createdOf` returns. */
 export function pinStatus(
   pin: Pick<Pin, 'cid' | 'name' | 'origins' | 'metadata'>,
-  {
-    created,
-    status,
-    details = '',
-    warning
-  }: { created: string; status: RequestStatus; details?: string; warning?: string | undefined },
+  { created, status, details = '', warning }: RequestState & { readonly warning?: string | undefined },
   delegates: readonly MultiaddrString[]
 ): object {
   return {

@@ -20,10 +20,8 @@ import {
 } from '../../node/data-folder/group-file.ts'
 import type { JoinAnswer, JoinRequest } from '../consensus/membership.ts'
 import { CLOSED_AT_ONCE, dialFailure } from '../network/address-book.ts'
-import type { ClusterHost } from '../network/host.ts'
 import type { Network } from '../network/network.ts'
 import { rpcMethods } from '../rpc/methods.ts'
-import type { PeerRpc } from '../rpc/peer-rpc.ts'
 import { backUpData, backUpImport } from './back-up-data.ts'
 import type { BootstrapContext, ServerData } from './context.ts'
 import { listOldPins } from './old-pins.ts'
@@ -36,9 +34,7 @@ import { keepContentOfServer } from './rebuilt-cluster.ts'
  */
 export const JOIN_MARGIN_MS = 5_000
 
-export interface JoinComponents {
-  readonly libp2p: ClusterHost
-  readonly rpc: PeerRpc
+export interface JoinComponents extends Pick<Network, 'libp2p' | 'rpc'> {
   readonly logger: Logger
 }
 

@@ -47,8 +47,7 @@ export class PeerDirectory {
     const { libp2p, members, connector } = this.#parts
     using deadline = ipfsDeadline('id', IPFS_TIMEOUT_MS, options.signal)
     return {
-      id: this.#init.id,
-      addresses: libp2p.getMultiaddrs().map((address) => withPeerId(address.toString(), this.#init.id)),
+      ...describeSelf(libp2p, this.#init),
       clusterPeers: members
         .list()
         .filter(({ status }) => status === 'alive')
@@ -57,16 +56,11 @@ export class PeerDirectory {
         .list()
         .filter(({ id }) => id !== this.#init.id)
         .flatMap(({ id, addresses }) => addresses.map((address) => withPeerId(address, id))),
-      version: this.#init.version,
-      commit: '',
-      rpcProtocolVersion: RPC_PROTOCOL,
-      error: '',
       ipfs: await connector.id({ signal: deadline.signal }).catch((error: unknown) => ({
         id: undefined,
         addresses: [],
         error: errorMessage(error)
-      })),
-      peername: this.#init.peername
+      }))
     }
   }
 
@@ -105,3 +99,12 @@ export class PeerDirectory {
     yield* await Promise.all((ids.length === 0 ? [this.#init.id] : ids).map((peer) => this.infoOf(peer, options)))
   }
 }
+
+/** The fields of this peer's `PeerInfo` that are known even before it has a cluster. */
+export const describeSelf = (libp2p: ClusterHost, self: PeerDirectoryInit) => ({
+  ...self,
+  addresses: libp2p.getMultiaddrs().map((address) => withPeerId(address.toString(), self.id)),
+  commit: '',
+  rpcProtocolVersion: RPC_PROTOCOL,
+  error: ''
+})

@@ -5,7 +5,8 @@
  */
 
 import { errorMessage, type Logger, nextBeat, Tasks } from '@quorate/base'
-import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
+import type { MultiaddrString } from '@quorate/client/api'
+import type { Member } from '@quorate/ports'
 import type { PeerRecords } from '../../state/pinset-state.ts'
 import type { RaftConsensus } from '../consensus/raft-consensus.ts'
 import type { AddressBook } from '../network/address-book.ts'
@@ -24,10 +25,7 @@ export interface PeerRecordComponents {
   readonly logger: Logger
 }
 
-export interface PeerRecordInit {
-  readonly id: PeerIdString
-  readonly peername: string
-}
+export type PeerRecordInit = Pick<Member, 'id' | 'peername'>
 
 export class PeerRecordPublisher {
   readonly #parts: PeerRecordComponents
