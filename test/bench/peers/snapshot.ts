@@ -18,6 +18,7 @@ import { cleanUp, type Daemon, defaultPrograms, freePort, initPeers } from '../.
 import { importPins, withoutRepair } from '../../e2e/support/many-pins.ts'
 import { printMachine } from '../support/machine.ts'
 import { quantile } from '../support/statistics.ts'
+import { CHECKPOINT_MS, SHORT_LOG } from '../uploads/held-pins.ts'
 import { settledLeader, statusOf } from './group.ts'
 import { type Ack, Writer } from './writer.ts'
 
@@ -26,11 +27,13 @@ export interface SnapshotBenchOptions {
   readonly pins?: number
   /** Writing at rest, for comparison. @default 15 */
   readonly idleSeconds?: number
+  /** Makes the peers drop their logs first. With few pins, the new peer would otherwise need no snapshot. */
+  readonly dropsLog?: boolean
   /** Folder for CPU profiles of the peers. @default none are taken */
   readonly profileFolder?: string
 }
 
-export const shortSnapshot: SnapshotBenchOptions = { pins: 20_000, idleSeconds: 2 }
+export const shortSnapshot: SnapshotBenchOptions = { pins: 20_000, idleSeconds: 2, dropsLog: true }
 
 /** Clients that write at the leader, one write after the other. */
 const WRITERS = 4
@@ -61,7 +64,8 @@ export async function runSnapshotBench(options: SnapshotBenchOptions = {}): Prom
   const [program, ...words] = defaultPrograms.service
   const profiling = profileFolder === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${resolve(profileFolder)}`]
   const programs = { ...defaultPrograms, service: [program!, `--import=${probe}`, ...profiling, ...words] }
-  const daemons = await initPeers(4, { programs, env: withoutRepair })
+  const env = { ...withoutRepair, ...(options.dropsLog === true && SHORT_LOG) }
+  const daemons = await initPeers(4, { programs, env })
   try {
     await printMachine(daemons[0]!.folder)
     const peers = await Promise.all(daemons.map(async (daemon) => ({ daemon, probePort: await freePort() })))
@@ -72,7 +76,7 @@ export async function runSnapshotBench(options: SnapshotBenchOptions = {}): Prom
     const three = [first, second, third].map(({ daemon }) => daemon)
     const leading = await settledLeader(three, SETTLE_MS)
     const leader = peers.find(({ daemon }) => daemon === leading)!
-    await delay(REST_MS)
+    await delay(options.dropsLog === true ? CHECKPOINT_MS : REST_MS)
     await printMemory(peers.slice(0, 3))
 
     for (const peer of peers.slice(0, 3)) await longestLateness(peer)

@@ -29,9 +29,9 @@ const SAMPLED_PINS = 100
 const REST_MS = 20_000
 const POLL_MS = 250
 /** A new peer gets the pins only from a snapshot (see `fill-cluster.ts`), so the log must not keep its first entries. */
-const SHORT_LOG = { CLUSTER_RAFT_TRAILINGLOGS: '0' }
+export const SHORT_LOG = { CLUSTER_RAFT_TRAILINGLOGS: '0' }
 /** A peer has shortened its log this long after it became ready. */
-const CHECKPOINT_MS = 65_000
+export const CHECKPOINT_MS = 65_000
 
 interface HeldPinsInit {
   readonly short: boolean
