@@ -213,7 +213,7 @@ const table = {
     status: 409,
     retryable: false,
     meaning:
-      'The request would remove a pin that is [protected against removal](http-api.md#protected-pins). A request to erase content also fails with this error if the cluster cannot check whether a protected pin contains that content. Nothing was changed.',
+      'The request would remove a pin that is [protected against removal](api-pins.md#protected-pins). A request to erase content also fails with this error if the cluster cannot check whether a protected pin contains that content. Nothing was changed.',
     message: 'the pin is protected'
   },
   'not-enough-allocations': {
@@ -235,7 +235,7 @@ const table = {
     status: 503,
     retryable: true,
     meaning:
-      'A majority of the servers did not respond in time. A [read that must be up to date](http-api.md#consistency-of-reads) then fails, because the peer cannot confirm that its data is current. A write that fails with this error may or may not have been applied.',
+      'A majority of the servers did not respond in time. A [read that must be up to date](api-pins.md#consistency-of-reads) then fails, because the peer cannot confirm that its data is current. A write that fails with this error may or may not have been applied.',
     message: 'no quorum could be reached',
     pattern: /^no quorum could be reached/
   },

@@ -19,7 +19,7 @@ import { pinRoutes } from './routes/pins.ts'
 import { syncRoutes } from './routes/sync.ts'
 import { tokenRoutes } from './routes/tokens.ts'
 
-/** The routes by name, in the order of the table in `docs/reference/http-api.md`. */
+/** The routes by name, in the order of the tables in `docs/reference/api-*.md`. */
 export const routes = {
   ...nodeRoutes,
   ...peerRoutes,

@@ -1,6 +1,6 @@
 /**
  * The objects of the routes that receive a *difference*: only those blocks of a new version of a folder that its
- * previous version, the *base*, lacks. `docs/reference/http-api.md` describes the protocol.
+ * previous version, the *base*, lacks. `docs/reference/api-sync.md` describes the protocol.
  */
 
 import type { Codec } from './json.ts'

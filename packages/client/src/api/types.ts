@@ -38,7 +38,7 @@ export type TrackerStatusFilter = TrackerStatus | 'error' | 'queued'
 /** The number of copies in each state. States without copies may be missing. */
 export type StatusCounts = Readonly<Partial<Record<TrackerStatus, number>>>
 
-/** How up to date the result of a read must be. `docs/reference/errors.md` explains what happens without a quorum. */
+/** How up to date the result of a read must be. See "Consistency of reads" in `docs/reference/api-pins.md`. */
 export type Consistency = 'default' | 'linearizable' | 'local'
 
 /** Whether the copies on a storing member count towards a pin's minimum number of copies. */

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { describe, it } from 'node:test'
 import { routes } from '@quorate/client/api'
 import { routeNotes as notes } from '@quorate/client/openapi'
-import { routeTable } from './http-api-page.ts'
+import { pages, printedPart } from './http-api-page.ts'
 import { assertPrinted } from './printed-page.ts'
 
 /** For each parameter, a value with a different meaning than the default. */
@@ -64,10 +64,25 @@ const samples: Readonly<Record<string, string>> = {
   'user-allocations': '12D3KooWADahPq7bjc7pecLCkUty32uce3eGfqejLqf3FLJXpUjM'
 }
 
+const readPage = (file: string): Promise<string> =>
+  readFile(new URL(`../../../../docs/reference/${file}`, import.meta.url), 'utf8')
+
 // After a change of the routes: QUORATE_UPDATE_DOCS=1 node --conditions=quorate-source --test <this file>
-describe('docs/reference/http-api.md', () => {
+describe('the reference of the HTTP API', () => {
   it('matches the routes', async () => {
-    await assertPrinted('reference/http-api.md', routeTable())
+    for (const page of pages) await assertPrinted(`reference/${page.file}`, printedPart(page))
+  })
+
+  it('lists each route on exactly one page', () => {
+    for (const { method, path } of Object.values(routes)) {
+      const { length } = pages.filter(({ paths }) => paths.test(path))
+      assert.equal(length, 1, `${method} ${path} is on ${length} pages: change the paths in http-api-page.ts`)
+    }
+  })
+
+  it('has every page in its index', async () => {
+    const index = await readPage('http-api.md')
+    for (const { file } of pages) assert.ok(index.includes(`](${file}) |`), `the index of http-api.md lacks ${file}`)
   })
 
   const requiredInTree = { path: '/a', from: '/a', to: '/a', period: 'default', at: '2025-01-01T00:00:00Z' }
@@ -107,9 +122,9 @@ describe('docs/reference/http-api.md', () => {
   })
 
   it('explains every parameter that it names', async () => {
-    const page = await readFile(new URL('../../../../docs/reference/http-api.md', import.meta.url), 'utf8')
+    const text = (await Promise.all(pages.map(({ file }) => readPage(file)))).join('\n')
     for (const parameter of new Set(Object.values(notes).flatMap(({ parameters }) => parameters))) {
-      assert.match(page, new RegExp(`^\\| \`${parameter}\``, 'm'), `no row explains ${parameter}`)
+      assert.match(text, new RegExp(`^\\| \`${parameter}\``, 'm'), `no row explains ${parameter}`)
     }
   })
 })

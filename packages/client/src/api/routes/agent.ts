@@ -219,6 +219,6 @@ export const agentRoutes = {
     ownerRole: 'read',
     query: eventsQuery,
     answer: eventsOf(clusterEventCodec),
-    meaning: 'Streams [events](#events), such as new pins and changes of the leader.'
+    meaning: 'Streams events, such as new pins and changes of the leader.'
   })
 }

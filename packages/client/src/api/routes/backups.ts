@@ -17,20 +17,20 @@ export const backupRoutes = {
   backupNames: route('POST', '/backup/names/export', {
     role: 'admin',
     answer: objectOf(extraCodec),
-    meaning: 'Exports all IPNS names with their private keys, for a [backup](#backups).'
+    meaning: 'Exports all IPNS names with their private keys, for a backup.'
   }),
   backupRestoreNames: route('POST', '/backup/names/import', {
     role: 'admin',
     body: extraCodec,
     maxBodyBytes: backupLimits.extraBytes,
     answer: objectOf(notesCodec),
-    meaning: 'Restores IPNS names from a [backup](#backups). Names that the cluster already has are skipped.'
+    meaning: 'Restores IPNS names from a backup. Names that the cluster already has are skipped.'
   }),
   backupSeries: route('GET', '/backup/series', {
     role: 'read',
     answer: streamOf(extraCodec),
     meaning:
-      'Exports three kinds of data for a [backup](#backups): the versions of each IPNS name, the pins that follow a name, and the denied CIDs. If the cluster has owners, the role `admin` is required.'
+      'Exports three kinds of data for a backup: the versions of each IPNS name, the pins that follow a name, and the denied CIDs. If the cluster has owners, the role `admin` is required.'
   }),
   backupRestoreSeries: route('POST', '/backup/series', {
     role: 'admin',
@@ -45,7 +45,7 @@ export const backupRoutes = {
     role: 'read',
     answer: streamOf(extraCodec),
     meaning:
-      'Exports the owners, together with their queued and failed pins, for a [backup](#backups). If the cluster has owners, the role `admin` is required.'
+      'Exports the owners, together with their queued and failed pins, for a backup. If the cluster has owners, the role `admin` is required.'
   }),
   backupRestoreOwners: route('POST', '/backup/owners', {
     role: 'admin',
@@ -60,14 +60,14 @@ export const backupRoutes = {
     role: 'read',
     answer: streamOf(pinsetHeadCodec),
     meaning:
-      'Exports a consistent snapshot of the pinset, for a [backup](#backups). If the cluster has owners, the role `admin` is required.'
+      'Exports a consistent snapshot of the pinset, for a backup. If the cluster has owners, the role `admin` is required.'
   }),
   backupBlocks: route('POST', '/backup/blocks', {
     role: 'read',
     body: 'frames',
     answer: bytes,
     meaning:
-      'Returns the blocks whose CIDs are listed in the body, for a [backup](#backups). Each block is read from any member that has it.'
+      'Returns the blocks whose CIDs are listed in the body, for a backup. Each block is read from any member that has it.'
   }),
   backupStored: route('POST', '/backup/stored', {
     role: 'admin',
@@ -82,14 +82,14 @@ export const backupRoutes = {
     body: 'frames',
     answer: streamOf(restoredPinCodec),
     meaning:
-      'Restores pins from a [backup](#backups). The body contains the pins and their blocks. The peer responds when the copies have been made.'
+      'Restores pins from a backup. The body contains the pins and their blocks. The peer responds when the copies have been made.'
   }),
   backupExtra: route('GET', '/backup/extras/:kind', {
     role: 'admin',
     params: extraParams,
     answer: objectOf(extraCodec),
     meaning:
-      'Exports further data for a [backup](#backups). `:kind` is `services` for the services registered on all nodes, or `tokens` for the hashes of the access tokens.'
+      'Exports further data for a backup. `:kind` is `services` for the services registered on all nodes, or `tokens` for the hashes of the access tokens.'
   }),
   backupRestoreExtra: route('POST', '/backup/extras/:kind', {
     role: 'admin',

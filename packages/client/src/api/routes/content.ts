@@ -82,7 +82,7 @@ export const contentRoutes = {
     query: contentQuery,
     answer: bytes,
     meaning:
-      '[Downloads the file](#reading-content) at an `/ipfs/` path. With `format`, it downloads a file or folder as a TAR or CAR archive.'
+      '[Downloads the file](api-content.md#reading-content) at an `/ipfs/` path. With `format`, it downloads a file or folder as a TAR or CAR archive.'
   }),
   contentIpns: route('GET', '/ipns/*', {
     ...forReaders,
@@ -90,26 +90,26 @@ export const contentRoutes = {
     query: contentQuery,
     answer: bytes,
     meaning:
-      '[Downloads the file](#reading-content) at an `/ipns/` path. With `format`, it downloads a file or folder as a TAR or CAR archive.'
+      '[Downloads the file](api-content.md#reading-content) at an `/ipns/` path. With `format`, it downloads a file or folder as a TAR or CAR archive.'
   }),
   listing: route('GET', '/ls', {
     ...forReaders,
     query: listingQuery,
     answer: objectOf(contentListingCodec),
     meaning:
-      'Describes the file or folder at a path. For a folder, it also [lists one page of the entries](#list-a-folder).'
+      'Describes the file or folder at a path. For a folder, it also [lists one page of the entries](api-content.md#list-a-folder).'
   }),
   downloadUrl: route('POST', '/download-urls', {
     ...forReaders,
     body: downloadUrlRequestCodec,
     answer: objectOf(downloadUrlCodec),
     meaning:
-      'Creates a short-lived [download URL](#download-urls), which needs no credentials. The body must have `path`, and may have `format`, `filename`, `entries` and `inline`.'
+      'Creates a short-lived [download URL](api-content.md#download-urls), which needs no credentials. The body must have `path`, and may have `format`, `filename`, `entries` and `inline`.'
   }),
   download: route('GET', '/download/*', {
     role: 'none',
     params: ticketParams,
     answer: bytes,
-    meaning: 'Serves the content of a [download URL](#download-urls). No credentials are needed.'
+    meaning: 'Serves the content of a [download URL](api-content.md#download-urls). No credentials are needed.'
   })
 }

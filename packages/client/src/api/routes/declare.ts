@@ -1,6 +1,6 @@
 /**
  * Helpers for declaring a route. One declaration provides the route's TypeScript type, its entries in the OpenAPI
- * document and in `http-api.md`, and its support in `QuorateClient.call`.
+ * document and in `docs/reference/api-*.md`, and its support in `QuorateClient.call`.
  */
 
 import { addedOutputCodec, addedOutputsCodec } from '../add-codec.ts'
@@ -28,7 +28,7 @@ export const bytes: BytesAnswer = { kind: 'bytes' }
 export const addedEntries: AddAnswer = { kind: 'add', codec: addedOutputCodec, arrayCodec: addedOutputsCodec }
 
 export interface RouteNotes {
-  /** The description of the route in Markdown. Links are relative to `docs/reference/http-api.md`. */
+  /** The description of the route in Markdown. Links are relative to `docs/reference/`. */
   readonly meaning: string
   /** The names of the query parameters. */
   readonly parameters: readonly string[]

@@ -28,14 +28,14 @@ export const denialRoutes = {
     role: 'admin',
     answer: streamOf(denialCodec),
     meaning:
-      'Lists the [denied and erased content](#denying-and-erasing-content), oldest first. Other CIDs of the same content, called variants, have their own entries. In a variant’s entry, `path` is `/ipfs/` followed by the CID that was originally denied.'
+      'Lists the denied and erased content, oldest first. Other CIDs of the same content, called variants, have their own entries. In a variant’s entry, `path` is `/ipfs/` followed by the CID that was originally denied.'
   }),
   denialAdd: route('POST', '/denials', {
     role: 'admin',
     body: denialRequestCodec,
     answer: objectOf(denialCodec),
     meaning:
-      '[Denies a file or folder](#denying-and-erasing-content), so that the cluster stops serving it. The denial covers the given CID and its variants (other CIDs of the same content).'
+      'Denies a file or folder, so that the cluster stops serving it. The denial covers the given CID and its variants (other CIDs of the same content).'
   }),
   denialRemove: route('DELETE', '/denials/:cid', {
     role: 'admin',
@@ -69,6 +69,6 @@ export const denialRoutes = {
     body: erasureRequestCodec,
     answer: streamOf(erasureReportCodec),
     meaning:
-      '[Erases content](#denying-and-erasing-content): denies it, removes every pin that contains it, and deletes its blocks from the peers’ disks. The last line of the response lists the peers that have not finished deleting.'
+      'Erases content: denies it, removes every pin that contains it, and deletes its blocks from the peers’ disks. The last line of the response lists the peers that have not finished deleting.'
   })
 }

@@ -182,26 +182,26 @@ export const fileRoutes = {
     ...reading,
     answer: objectOf(treeStatusCodec),
     meaning:
-      'Describes the [tree](#the-tree), a replicated folder whose files can be changed. The response has its root CID, size and replication factors, and the peers that should store it.'
+      'Describes the tree, a replicated folder whose files can be changed. The response has its root CID, size and replication factors, and the peers that should store it.'
   }),
   filesStat: route('GET', '/files/stat', {
     ...reading,
     query: queryOf<FileQuery>({ path: pathOrRoot }),
     answer: objectOf(fileStatCodec),
-    meaning: 'Describes a file or folder in the [tree](#the-tree).'
+    meaning: 'Describes a file or folder in the tree.'
   }),
   filesList: route('GET', '/files/ls', {
     ...reading,
     query: queryOf<ListingQuery>({ path: pathOrRoot, ...pageParameters }),
     answer: objectOf(contentListingCodec),
-    meaning: 'Lists a folder in the [tree](#the-tree), in the same format as `/ls`.'
+    meaning: 'Lists a folder in the tree, in the same format as `/ls`.'
   }),
   filesRead: route('GET', '/files/read', {
     ...reading,
     query: queryOf<FileQuery & Pick<ContentQuery, 'format'>>({ path, format: formatParameter }),
     answer: bytes,
     meaning:
-      'Downloads a file from the [tree](#the-tree). `format` works as it does for [`/ipfs/` paths](#reading-content).'
+      'Downloads a file from the tree. `format` works as it does for [`/ipfs/` paths](api-content.md#reading-content).'
   }),
   filesWrite: route('POST', '/files/write', {
     ...changing,
@@ -214,8 +214,7 @@ export const fileRoutes = {
       ...creating
     }),
     body: 'multipart',
-    meaning:
-      'Writes to a file in the [tree](#the-tree). The body is either the raw bytes or a multipart form with one file.'
+    meaning: 'Writes to a file in the tree. The body is either the raw bytes or a multipart form with one file.'
   }),
   filesAdd: route('POST', '/files/add', {
     ...changing,
@@ -227,28 +226,28 @@ export const fileRoutes = {
     body: 'multipart',
     answer: addedEntries,
     meaning:
-      'Uploads files like `/add`, and puts them into the [tree](#the-tree). By default, the upload gets no pin of its own. To pin it as well, set `no-pin=false`.'
+      'Uploads files like `/add`, and puts them into the tree. By default, the upload gets no pin of its own. To pin it as well, set `no-pin=false`.'
   }),
   filesMkdir: route('POST', '/files/mkdir', {
     ...changing,
     query: queryOf<FileQuery & MkdirOptions>({ path, ...creating }),
-    meaning: 'Creates a folder in the [tree](#the-tree).'
+    meaning: 'Creates a folder in the tree.'
   }),
   filesCopy: route('POST', '/files/cp', {
     ...changing,
     query: queryOf<FilePairQuery & PlaceFileOptions>({ from, to, ...placing }),
     meaning:
-      'Copies a file or folder within the [tree](#the-tree). If `from` is an `/ipfs/` or `/ipns/` path, that content is fetched and copied into the tree.'
+      'Copies a file or folder within the tree. If `from` is an `/ipfs/` or `/ipns/` path, that content is fetched and copied into the tree.'
   }),
   filesMove: route('POST', '/files/mv', {
     ...changing,
     query: queryOf<FilePairQuery & MoveFileOptions>({ from, to, noClobber: queryFlag('no-clobber'), ifCid }),
-    meaning: 'Moves or renames a file or folder in the [tree](#the-tree).'
+    meaning: 'Moves or renames a file or folder in the tree.'
   }),
   filesRemove: route('POST', '/files/rm', {
     ...changing,
     query: queryOf<FileQuery & RemoveFileOptions>({ path, recursive: queryFlag('recursive'), force, ifCid }),
-    meaning: 'Removes a file or folder from the [tree](#the-tree).'
+    meaning: 'Removes a file or folder from the tree.'
   }),
   filesChmod: route('POST', '/files/chmod', {
     ...changing,
@@ -257,8 +256,7 @@ export const fileRoutes = {
       mode: queryText('mode', 'parameter mode invalid', parseFileMode, (mode) => mode.toString(8)),
       ifCid
     }),
-    meaning:
-      'Sets the Unix permissions of a file or folder in the [tree](#the-tree). `mode` is an octal number, such as `644`.'
+    meaning: 'Sets the Unix permissions of a file or folder in the tree. `mode` is an octal number, such as `644`.'
   }),
   filesTouch: route('POST', '/files/touch', {
     ...changing,
@@ -268,7 +266,7 @@ export const fileRoutes = {
       mtimeNsecs: integer('mtime-nsecs', 0, 999_999_999),
       ifCid
     }),
-    meaning: 'Sets the modification time of a file or folder in the [tree](#the-tree).'
+    meaning: 'Sets the modification time of a file or folder in the tree.'
   }),
   filesCopies: route('POST', '/files/copies', {
     ...changing,
@@ -277,20 +275,20 @@ export const fileRoutes = {
       max: integer('replication-max', -1)
     }),
     meaning:
-      'Sets the replication factors of the [tree](#the-tree), and waits until the minimum number of copies exists. Both parameters are required.'
+      'Sets the replication factors of the tree, and waits until the minimum number of copies exists. Both parameters are required.'
   }),
   filesRepair: route('POST', '/files/repair', {
     ...changing,
     query: queryOf<RepairFilesOptions>({ removeLost: queryFlag('remove-lost') }),
     answer: objectOf(treeRepairCodec),
     meaning:
-      'Makes every peer that stores the [tree](#the-tree) verify its copy and fetch damaged blocks again. With `remove-lost=true`, files that are damaged on all of these peers are deleted.'
+      'Makes every peer that stores the tree verify its copy and fetch damaged blocks again. With `remove-lost=true`, files that are damaged on all of these peers are deleted.'
   }),
   filesLost: route('GET', '/files/lost', {
     role: 'read',
     answer: streamOf(lostTreeCodec),
     meaning:
-      'Lists the [trees](#the-tree) whose current version is lost on all peers that are up, each with the newest version that still exists.'
+      'Lists the trees whose current version is lost on all peers that are up, each with the newest version that still exists.'
   }),
   filesRollback: route('POST', '/files/rollback', {
     role: 'admin',
@@ -300,7 +298,7 @@ export const fileRoutes = {
     }),
     answer: objectOf(treeRollbackCodec),
     meaning:
-      'Takes a lost tree [back to the newest version that still exists](../start/files.md#if-the-current-version-is-lost). `to` must be the root of that version. Without `to`, the response describes the rollback, and nothing is changed.'
+      'Takes a lost tree [back to the newest version that still exists](trees.md#if-the-current-version-is-lost). `to` must be the root of that version. Without `to`, the response describes the rollback, and nothing is changed.'
   }),
   filesKeep: route('POST', '/files/keep', {
     role: 'admin',
@@ -340,7 +338,7 @@ export const fileRoutes = {
       force
     }),
     answer: objectOf(restoredFileCodec),
-    meaning: 'Puts a removed file back into the [tree](#the-tree).'
+    meaning: 'Puts a removed file back into the tree.'
   }),
   filesPurge: route('DELETE', '/files/removed', {
     role: 'admin',
@@ -348,6 +346,6 @@ export const fileRoutes = {
     query: queryOf<FileQuery>({ path }),
     answer: objectOf(purgedFilesCodec),
     meaning:
-      'Permanently deletes the files that were removed from the [tree](#the-tree) at or below a path, so that they can no longer be restored.'
+      'Permanently deletes the files that were removed from the tree at or below a path, so that they can no longer be restored.'
   })
 }

@@ -58,7 +58,7 @@ export const healthRoutes = {
     role: 'read',
     answer: objectOf(clusterIdentityCodec),
     meaning:
-      'Returns the cluster ID and the [founding ID](../decisions/0072-the-founding-id.md), a random ID that distinguishes a rebuilt cluster from the original. The peer responds only after a majority of the servers has confirmed that these IDs are current.'
+      'Returns the cluster ID and the founding ID, a random ID that distinguishes a rebuilt cluster from the original. The peer responds only after a majority of the servers has confirmed that these IDs are current.'
   }),
   // This requires `admin`, as the log does, because the workers' errors may contain paths and addresses.
   workers: route('GET', '/workers', {

@@ -22,7 +22,7 @@ export const ownerRoutes = {
     body: ownerRequestCodec,
     answer: objectOf(ownerCodec),
     meaning:
-      'Creates an [owner](#owners). The body is `{"name": "…", "quota": <bytes>, "max_pins": 0, "max_copies": 0}`. A limit of 0 means unlimited.'
+      'Creates an [owner](http-api.md#owners). The body is `{"name": "…", "quota": <bytes>, "max_pins": 0, "max_copies": 0}`. A limit of 0 means unlimited.'
   }),
   ownerGet: route('GET', '/owners/:name', {
     role: 'admin',
@@ -51,6 +51,6 @@ export const ownerRoutes = {
     ownerRole: 'read',
     answer: objectOf(ownerCodec),
     meaning:
-      'Returns the limits and usage of the [owner](#owners) whose token is sent with the request. An admin selects an owner with the header `X-Quorate-Owner`.'
+      'Returns the limits and usage of the [owner](http-api.md#owners) whose token is sent with the request. An admin selects an owner with the header `X-Quorate-Owner`.'
   })
 }

@@ -46,7 +46,7 @@ export const peerRoutes = {
     params: peerParams,
     answer: streamOf(drainProgressCodec),
     meaning:
-      'Drains a peer: moves all its pins to other peers, and reports progress until no pin is left. Removed pins that are still in the [trash](#trash) are moved too. In each progress report, the field `removed` says how many of these have yet to move.'
+      'Drains a peer: moves all its pins to other peers, and reports progress until no pin is left. Removed pins that are still in the [trash](api-trash.md) are moved too. In each progress report, the field `removed` says how many of these have yet to move.'
   }),
   peerUndrain: route('DELETE', '/peers/:peer/drain', {
     role: 'admin',

@@ -1,6 +1,6 @@
 /**
  * The routes for the pinset and the status of its copies. The routes for sizes, versions and the trash are inserted
- * among them, to match the order of the table in `http-api.md`.
+ * among them.
  */
 
 import { globalRepoGcCodec } from '../add-codec.ts'
@@ -131,7 +131,8 @@ export const pinRoutes = {
     parameters: addParameters,
     body: 'multipart',
     answer: addedEntries,
-    meaning: '[Uploads](#parameters-of-adding) the files and directories of a multipart form, and pins their root CID.'
+    meaning:
+      '[Uploads](api-add.md#parameters-of-adding) the files and directories of a multipart form, and pins their root CID.'
   }),
   allocations: route('GET', '/allocations', {
     role: 'read',
@@ -170,7 +171,7 @@ export const pinRoutes = {
     query: pinSearchQuery,
     parameters: ['name', 'prefix', 'meta-<key>', 'status', 'limit', 'after'],
     answer: objectOf(pinPageCodec),
-    meaning: '[Finds pins](#search) by name, metadata and status.'
+    meaning: '[Finds pins](api-pins.md#search) by name, metadata and status.'
   }),
   ...sizeRoutes,
   status: route('GET', '/pins/:cid', {
@@ -196,7 +197,8 @@ export const pinRoutes = {
     query: pinManyQuery,
     body: 'ndjson',
     answer: streamOf(pinAnswerCodec),
-    meaning: '[Pins many CIDs](#many-pins). The body has one pin per line, and the response has one result per line.'
+    meaning:
+      '[Pins many CIDs](api-pins.md#many-pins). The body has one pin per line, and the response has one result per line.'
   }),
   pinIpfs: pinPath('ipfs', 'Resolves an `/ipfs/` path to a CID, and pins that CID.'),
   pinIpns: pinPath(
@@ -236,13 +238,13 @@ export const pinRoutes = {
     role: 'pin',
     params: cidParams,
     answer: objectOf(pinCodec),
-    meaning: '[Protects a pin](#protected-pins), so that it cannot be removed.'
+    meaning: '[Protects a pin](api-pins.md#protected-pins), so that it cannot be removed.'
   }),
   unprotect: route('DELETE', '/pins/:cid/protection', {
     role: 'admin',
     params: cidParams,
     answer: objectOf(changedPinCodec),
-    meaning: 'Removes the [protection](#protected-pins) from a pin, so that the pin can be removed again.'
+    meaning: 'Removes the [protection](api-pins.md#protected-pins) from a pin, so that the pin can be removed again.'
   }),
   ...versionRoutes,
   ...trashRoutes,

@@ -89,13 +89,13 @@ export const sizeRoutes = {
     query: sizesQuery,
     parameters: ['cids', 'filter'],
     answer: streamOf(sizedPinCodec),
-    meaning: 'Lists the pins with [their sizes](#sizes).'
+    meaning: 'Lists the pins with [their sizes](api-pins.md#sizes).'
   }),
   largestPins: route('GET', '/sizes/largest', {
     role: 'read',
     ownerRole: 'read',
     query: largestQuery,
     answer: objectOf(largestPinsCodec),
-    meaning: 'Returns the [largest pins](#sizes).'
+    meaning: 'Returns the [largest pins](api-pins.md#sizes).'
   })
 }

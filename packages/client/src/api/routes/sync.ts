@@ -45,7 +45,7 @@ export const syncRoutes = {
     body: syncNoteCodec,
     answer: objectOf(syncBaseCodec),
     meaning:
-      'Begins an [incremental upload](#sending-a-difference) to a path in the tree, by returning the path’s current CID. To resume an upload, list the root CIDs of the parts that you have already uploaded with `/sync/part`, as the body `{"parts": [CID, …]}`. The response says which of them are still stored.'
+      'Begins an [incremental upload](api-sync.md#sending-a-difference) to a path in the tree, by returning the path’s current CID. To resume an upload, list the root CIDs of the parts that you have already uploaded with `/sync/part`, as the body `{"parts": [CID, …]}`. The response says which of them are still stored.'
   }),
   syncOpen: route('POST', '/sync/open', {
     ...forReaders,
@@ -53,21 +53,21 @@ export const syncRoutes = {
     body: 'frames',
     answer: bytes,
     meaning:
-      'Returns the requested blocks of the previous version (`base`). During an [incremental upload](#sending-a-difference), the caller uses them to find out what has changed. Only folders and other blocks with links are returned.'
+      'Returns the requested blocks of the previous version (`base`). During an [incremental upload](api-sync.md#sending-a-difference), the caller uses them to find out what has changed. Only folders and other blocks with links are returned.'
   }),
   syncPart: route('POST', '/sync/part', {
     ...forWriters,
     query: queryOf<{ readonly path?: string | undefined }>({ path: unlessAbsent(path) }),
     answer: stored,
     meaning:
-      'Stores one part of a large [incremental upload](#sending-a-difference), ahead of the final `POST /sync`. The peer responds when the part has been replicated. With `path`, an owner’s parts may exceed its quota by the size of that destination.'
+      'Stores one part of a large [incremental upload](api-sync.md#sending-a-difference), ahead of the final `POST /sync`. The peer responds when the part has been replicated. With `path`, an owner’s parts may exceed its quota by the size of that destination.'
   }),
   sync: route('POST', '/sync', {
     ...forWriters,
     query: queryOf({ path, base, check: queryFlag('check') }),
     answer: stored,
     meaning:
-      'Completes an [incremental upload](#sending-a-difference). The peer stores the new blocks, waits for their copies, and replaces the content at `path` in the tree with the new version.'
+      'Completes an [incremental upload](api-sync.md#sending-a-difference). The peer stores the new blocks, waits for their copies, and replaces the content at `path` in the tree with the new version.'
   }),
   syncStatus: route('GET', '/sync/status', {
     ...forReaders,
@@ -75,20 +75,20 @@ export const syncRoutes = {
     query: queryOf<{ readonly request?: string | undefined }>({ request: queryOptional('request', String) }),
     answer: objectOf(syncStatusCodec),
     meaning:
-      'Says whether the peer’s content is public, and whether the peer is at work on a `request` of an [incremental upload](#sending-a-difference).'
+      'Says whether the peer’s content is public, and whether the peer is at work on a `request` of an [incremental upload](api-sync.md#sending-a-difference).'
   }),
   versionPart: route('POST', '/versions/:name/difference/part', {
     ...forNames,
     answer: stored,
     meaning:
-      'Stores one part of a large [incremental upload](#sending-a-difference) for an IPNS name. It works like `/sync/part`.'
+      'Stores one part of a large [incremental upload](api-sync.md#sending-a-difference) for an IPNS name. It works like `/sync/part`.'
   }),
   openVersion: route('POST', '/versions/:name/difference/open', {
     ...forNames,
     query: baseQuery,
     answer: bytes,
     meaning:
-      'Returns the requested blocks of an existing version (`base`) of an IPNS name, for an [incremental upload](#sending-a-difference). It works like `/sync/open`.'
+      'Returns the requested blocks of an existing version (`base`) of an IPNS name, for an [incremental upload](api-sync.md#sending-a-difference). It works like `/sync/open`.'
   }),
   uploadDifference: route('POST', '/versions/:name/difference/upload', {
     ...forNames,
@@ -100,6 +100,6 @@ export const syncRoutes = {
     ],
     answer: stored,
     meaning:
-      'Completes an [incremental upload](#sending-a-difference) for an IPNS name. The body has the blocks that the previous version (`base`) lacks. The peer pins the new root as an unpublished version, which you then publish with `POST /versions/:name/:cid`.'
+      'Completes an [incremental upload](api-sync.md#sending-a-difference) for an IPNS name. The body has the blocks that the previous version (`base`) lacks. The peer pins the new root as an unpublished version, which you then publish with `POST /versions/:name/:cid`.'
   })
 }

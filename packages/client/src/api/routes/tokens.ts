@@ -46,7 +46,7 @@ export const tokenRoutes = {
     body: accessTokenRequestCodec,
     answer: objectOf(createdAccessTokenCodec),
     meaning:
-      'Creates an access token. The body is `{"name": "…", "role": "read", "expire_at": "…"}`. Add `"owner": "…"` to restrict the token to one [owner](#owners). Or add `"names": ["…"]` with the labels of IPNS names, so that the token can only publish and roll back those names.'
+      'Creates an access token. The body is `{"name": "…", "role": "read", "expire_at": "…"}`. Add `"owner": "…"` to restrict the token to one [owner](http-api.md#owners). Or add `"names": ["…"]` with the labels of IPNS names, so that the token can only publish and roll back those names.'
   }),
   tokenRevoke: route('DELETE', '/tokens/:name', {
     role: 'admin',

@@ -11,21 +11,20 @@ export const trashRoutes = {
     ownerRole: 'read',
     query: trashQuery,
     answer: streamOf(removedPinCodec),
-    meaning: 'Lists the removed pins in the [trash](#trash).'
+    meaning: 'Lists the removed pins in the trash.'
   }),
   restorePins: route('POST', '/trash/restore', {
     role: 'pin',
     ownerRole: 'pin',
     query: trashQuery,
     answer: streamOf(trashOutcomeCodec),
-    meaning: 'Restores the selected pins from the [trash](#trash).'
+    meaning: 'Restores the selected pins from the trash.'
   }),
   purgePins: route('DELETE', '/trash', {
     role: 'admin',
     ownerRole: 'pin',
     query: trashQuery,
     answer: streamOf(removedPinCodec),
-    meaning:
-      'Permanently deletes the selected pins from the [trash](#trash). The peers stop keeping content for these pins.'
+    meaning: 'Permanently deletes the selected pins from the trash. The peers stop keeping content for these pins.'
   })
 }

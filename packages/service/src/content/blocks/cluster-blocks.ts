@@ -24,7 +24,7 @@ import { type ReadPolicy, readPolicies } from './read-policies.ts'
 
 /**
  * How long a failing member is retried before its blocks are treated as missing. This is long enough for a restart. See
- * `docs/reference/http-api.md`.
+ * `docs/reference/api-backups.md`.
  */
 const ABSENCE_MS = 30_000
 const RETRY_MS = 250

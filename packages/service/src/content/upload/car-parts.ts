@@ -48,7 +48,7 @@ import type { Copies, CopyPlan } from './copies.ts'
 
 /**
  * How long the blocks of one CAR file are kept while the rest of their DAG is missing. Documented in
- * `docs/reference/http-api.md`.
+ * `docs/reference/api-add.md`.
  */
 const KEEP_PART_MS = 7 * 24 * 3_600_000
 /**

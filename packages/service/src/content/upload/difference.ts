@@ -1,6 +1,6 @@
 /**
  * Checks a *difference*: the blocks that a new version of a folder has in addition to its previous version. Used by the
- * routes of `sync` and `publish`. `docs/reference/http-api.md` describes the frames.
+ * routes of `sync` and `publish`. `docs/reference/api-sync.md` describes the frames.
  *
  * The new DAG is complete if every link of a new block leads to an earlier new block, or to content that the sender is
  * known to have. The sender has the *roots* (its previous version and its parts), and every link of a block that it has

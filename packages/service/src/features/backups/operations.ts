@@ -15,7 +15,7 @@ import { findSaved, lineOf } from './saved-pins.ts'
 
 /**
  * Maximum number of concurrent restore requests, each of which buffers megabytes. Documented in
- * `docs/reference/http-api.md`.
+ * `docs/reference/api-backups.md`.
  */
 const MAX_RESTORES = 8
 

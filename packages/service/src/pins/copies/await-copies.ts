@@ -6,7 +6,7 @@ import type { CopyStatus } from '@quorate/ports'
 
 /**
  * How long `add` keeps waiting once the minimum number of copies seems out of reach, because too many holders are
- * unreachable or failing. Documented in `docs/reference/http-api.md`.
+ * unreachable or failing. Documented in `docs/reference/api-add.md`.
  */
 const ABSENCE_MS = 5000
 /**
