@@ -31,7 +31,8 @@ function sectionText(section: SectionSpec): string {
   }
   const hasTable = rows.some(({ field }) => field.options.inert !== true)
   if (hasTable) lines.push('| Key | Default | Variable | Meaning |', '| --- | --- | --- | --- |')
-  const shared = rows.filter((row) => isAsInRestApi(section, row))
+  const model = section.path[0] === 'ipfs_connector' ? sections.embedded : sections.restapi
+  const shared = section === model ? [] : rows.filter((row) => isAsIn(model, row))
   for (const row of rows) {
     const { key, field } = row
     if (field.options.inert === true || shared.includes(row)) continue
@@ -46,9 +47,10 @@ function sectionText(section: SectionSpec): string {
   }
   if (hasTable) lines.push('')
   if (shared.length > 0) {
+    const name = model.path.join('.')
     const keys = shared.map(({ key }) => `\`${key}\``).join(', ')
     lines.push(
-      `The section \`${section.path.join('.')}\` also has these keys, with the same defaults and meanings as in [api.restapi](#apirestapi): ${keys}. Their environment variables begin with \`${section.prefix}\`.`,
+      `The section \`${section.path.join('.')}\` also has these keys, with the same defaults and meanings as in [${name}](#${name.replaceAll('.', '')}): ${keys}. Their environment variables begin with \`${section.prefix}\`.`,
       ''
     )
   }
@@ -66,10 +68,10 @@ const fallbackText = (field: Field<unknown>): string =>
 
 const meaning = (field: Field<unknown>): string => `${field.meaning}${limits(field)}`
 
-/** Whether another HTTP API has a key with the same default and meaning as the REST API. The page explains it only once. */
-function isAsInRestApi(section: SectionSpec, { key, field }: Row): boolean {
-  if (section.path[0] !== 'api' || section === sections.restapi || field.options.inert === true) return false
-  const same = rowsOf(sections.restapi.shape).find((row) => row.key === key)?.field
+/** Whether the section `model` has this key with the same default and meaning. The page explains it only once. */
+function isAsIn(model: SectionSpec, { key, field }: Row): boolean {
+  if (field.options.inert === true) return false
+  const same = rowsOf(model.shape).find((row) => row.key === key)?.field
   return same !== undefined && fallbackText(same) === fallbackText(field) && meaning(same) === meaning(field)
 }
 

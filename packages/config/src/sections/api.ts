@@ -173,7 +173,7 @@ export const restapiShape = {
   publicUrl: publicUrl(
     'The URL at which browsers reach this API, including any path prefix of a reverse proxy. [Upload URLs](../secure/cluster.md#upload-urls) begin with this URL. If the key is empty, upload URLs begin with the address that the caller used to reach the API. You need not add the host of this URL to `allowed_hosts`.'
   ),
-  ui: boolean(true, 'Whether the API serves the [web page](endpoints.md#the-web-page) at `/ui/`.', { omit: true })
+  ui: boolean(true, 'Whether the API serves the [web page](../start/web-page.md) at `/ui/`.', { omit: true })
 } as const
 export const pinsvcapiShape = httpShape('/ip4/127.0.0.1/tcp/9097')
 

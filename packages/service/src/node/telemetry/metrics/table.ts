@@ -459,7 +459,7 @@ export const metricTable: readonly MetricSpec[] = [
   // Dashboards and alerts that were written for earlier releases may still read this metric.
   gauge(
     'quorate_raft_lease_remaining_seconds',
-    'Deprecated. Always 0, because Quorate no longer uses leader leases.',
+    'Deprecated. Always 0, because Quorate does not use leader leases.',
     () => 0
   )
 ]
