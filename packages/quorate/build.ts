@@ -1,5 +1,5 @@
 /**
- * Builds what the package `quorate` ships: the two programs, with all libraries in a few files, and the web page. `npm pack` runs this first. The
+ * Builds what the package `quorate` ships: the two programs, with all libraries in a few files, the web page and the manual. `npm pack` runs this first. The
  * test runner gives another folder for the result, because the end-to-end tests use the same programs.
  *
  * Only `classic-level` and `@node-rs/crc32` stay dependencies, because they contain native code. Without the bundle, npm would install hundreds of
@@ -10,6 +10,7 @@ import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { buildDashboard } from '@quorate/dashboard'
+import { writeManual } from '@quorate/manual'
 import { build, type Metafile, type Plugin } from 'esbuild'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -98,8 +99,8 @@ const { metafile } = await build({
   platform: 'node',
   target: 'node24',
   conditions: ['quorate-source'],
-  // A peer builds the web page only in a checkout.
-  external: ['classic-level', '@quorate/dashboard'],
+  // A peer builds the web page and the manual only in a checkout.
+  external: ['classic-level', '@quorate/dashboard', '@quorate/manual'],
   // Its main file is UMD, whose `require` calls a bundler cannot follow.
   alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
   plugins: [lazy, lazyWidth, nativeCipher],
@@ -115,7 +116,7 @@ const { metafile } = await build({
   metafile: true,
   logLevel: 'warning'
 })
-const dashboard = await buildDashboard()
+const [dashboard] = await Promise.all([buildDashboard(), writeManual(join(outdir, 'manual'))])
 mkdirSync(join(outdir, 'ui'))
 for (const [name, content] of dashboard.files) writeFileSync(join(outdir, 'ui', name), content)
 writeFileSync(join(own, 'THIRD-PARTY-LICENSES'), licences(metafile, dashboard.metafile))

@@ -20,6 +20,7 @@ import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
+import { manPage } from '@quorate/manual'
 import { checkNode } from './newer-node.ts'
 
 /** By Node's name, with Debian's. */
@@ -112,6 +113,7 @@ function assemble(folder: string, tarball: string, architecture: string, npmOpti
       [...script, `exec "$lib/node/bin/node" "$lib/dist/${program}.js" "$@"\n`].join('\n'),
       0o755
     )
+    write(join(folder, `share/man/man1/${program}.1.gz`), gzipSync(manPage(program, version), { level: 9 }))
   }
   for (const [shell, path] of Object.entries(COMPLETIONS))
     write(join(folder, 'share', path), run(process.execPath, join(lib, 'dist/quorate-ctl.js'), 'completion', shell))
@@ -124,6 +126,7 @@ function buildDebian(assembled: string, architecture: string, out: string): void
   const copy = (from: string, to: string): void => cpSync(from, join(folder, to), { recursive: true })
   for (const part of ['bin', 'lib']) copy(join(assembled, part), `usr/lib/quorate/${part}`)
   for (const path of Object.values(COMPLETIONS)) copy(join(assembled, 'share', path), `usr/share/${path}`)
+  copy(join(assembled, 'share/man'), 'usr/share/man')
   copy(join(assembled, 'share/systemd'), 'usr/lib/systemd/system')
   copy(
     join(root, 'config/debian/first-start.conf'),
@@ -145,6 +148,7 @@ function buildDebian(assembled: string, architecture: string, out: string): void
   const entry = `quorate (${version}) unstable; urgency=medium\n\n  * Release ${version}. NEWS.gz lists the changes.\n\n -- ${maintainer}  ${date}\n`
   write(join(folder, 'usr/share/doc/quorate/changelog.gz'), gzipSync(entry, { level: 9 }))
   write(join(folder, 'usr/share/doc/quorate/NEWS.gz'), gzipSync(readFileSync(join(root, 'CHANGELOG.md')), { level: 9 }))
+  symlinkSync('../../../lib/quorate/lib/dist/manual', join(folder, 'usr/share/doc/quorate/html'))
   const control = {
     Package: 'quorate',
     Version: version,

@@ -16,8 +16,10 @@ import { delimiter, dirname, join, resolve } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { assertAccepted } from '../tools/accepted-size.ts'
+import { findChromium, openBrowser } from './support/browser.ts'
 import { type Finished, freePort, READY, run, until } from './support/daemon.ts'
 import { Section } from './support/manual.ts'
+import { checkManualOnDisk, checkServedManual } from './support/manual-site.ts'
 import { tier } from './support/tier.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -26,6 +28,7 @@ const INSTALL_TIMEOUT_MS = 300_000
 /** Besides the npm of this machine. */
 const NPM_VERSIONS = tier === 'release' ? ['10.9.11', '11.21.3', '12.2.3'] : []
 
+const chromium = findChromium()
 const readme = new Section('README.md')
 
 class Machine {
@@ -184,6 +187,25 @@ describe('the commands of the README', () => {
     const added = (await withTarball.run('quorate-ctl add -Q file')).stdout.trim()
     assert.equal((await withTarball.run(`curl http://127.0.0.1:9094/ipfs/${added}`)).stdout, 'from the tarball\n')
     await withTarball.stop()
+  })
+
+  it('install a manual that a browser can read and search', {
+    skip: !chromium && 'Chromium is not installed'
+  }, async () => {
+    await using browser = await openBrowser(chromium!)
+    const site = pathToFileURL(join(folder, 'tarball-prefix/lib/node_modules/quorate/dist/manual/'))
+    const linkOfDoctor = async (): Promise<string | undefined> =>
+      /to set up a schedule, see (\S+)/.exec((await withTarball.run('quorate-ctl doctor | cat')).stdout)?.[1]
+    const api = `http://127.0.0.1:${withTarball.apiPort}`
+    await withTarball.start('quorate-service daemon')
+    await checkServedManual(browser, api)
+    assert.equal(await linkOfDoctor(), `${api}/ui/manual/operate/scheduled-backups.html`)
+    await withTarball.stop()
+
+    await withTarball.start('env CLUSTER_RESTAPI_UI=false quorate-service daemon')
+    assert.equal(await linkOfDoctor(), `${site}operate/scheduled-backups.html`)
+    await withTarball.stop()
+    await checkManualOnDisk(browser, site)
   })
 
   for (const version of NPM_VERSIONS) {

@@ -28,7 +28,7 @@ const apiPackages = ['http', 'config', 'rules', 'ports', 'ipfs', 'client', 'wire
 
 /** The packages that the sources of each package may import. */
 const packages = {
-  service: ['kubo-api', 'gateway', 'discovery', 'dashboard', 'backup', 'raft', 'gossip', ...apiPackages],
+  service: ['kubo-api', 'gateway', 'discovery', 'dashboard', 'manual', 'backup', 'raft', 'gossip', ...apiPackages],
   'kubo-api': ['gateway', ...apiPackages],
   gateway: apiPackages,
   discovery: ['http', 'config', 'rules', 'ports', 'client', 'base'],
@@ -43,6 +43,7 @@ const packages = {
   ipfs: ['wire', 'base'],
   raft: ['wire', 'base'],
   gossip: ['wire', 'base'],
+  manual: [],
   client: [],
   wire: ['base'],
   base: []

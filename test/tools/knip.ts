@@ -39,6 +39,7 @@ export default {
     },
     'packages/*': { entry: [tests] },
     'packages/dashboard': { entry: ['src/main.tsx'] },
+    'packages/manual': { entry: ['src/site.ts', 'src/browser/{page,search}.ts'] },
     'packages/ipfs': { entry: [tests, 'test/bench/fill.ts', 'src/edit/edit-thread.ts'] },
     'packages/raft': { entry: [tests, 'test/damage/run.ts'] },
     'packages/simulator': {

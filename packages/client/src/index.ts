@@ -18,7 +18,7 @@ export {
 export type { ContentCalls, ListOptions, ReadOptions } from './content-calls.ts'
 export { type ClientOptions, createClient } from './create-client.ts'
 export type { DenialCalls } from './denial-calls.ts'
-export { ClientConfigError } from './endpoint.ts'
+export { ClientConfigError, endpointFromMultiaddr, endpointFromUrl } from './endpoint.ts'
 export type { FileCalls } from './file-calls.ts'
 export type { AddContent, AddSource } from './multipart.ts'
 export type { NameCalls } from './name-calls.ts'

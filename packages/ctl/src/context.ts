@@ -7,6 +7,8 @@ import {
   type Codec,
   createClient,
   encodeJson,
+  endpointFromMultiaddr,
+  endpointFromUrl,
   parseApiAddress,
   parseHumanDuration,
   parseOwnerName,
@@ -19,6 +21,8 @@ import { CtlError, errorMessage, type Io } from './io.ts'
 
 export interface Context {
   readonly client: QuorateClient
+  /** Where a browser reaches the peer. Undefined for several peers, a Unix socket or a libp2p address. */
+  readonly peerUrl?: string | undefined
   /** Returns how many times the API client has had to wait because of the peer's rate limit. */
   readonly rateLimitWaits: () => number
   readonly io: Io
@@ -55,7 +59,7 @@ export async function createContext(
   const tables = wantsTables(args, io, json)
   let waits = 0
   return {
-    client: await connect(args, io, datacenter, actsAsOwner, () => waits++),
+    ...(await connect(args, io, datacenter, actsAsOwner, () => waits++)),
     rateLimitWaits: () => waits,
     io,
     json,
@@ -105,13 +109,19 @@ export const isOnThisMachine = (host: string): boolean =>
     host
   )
 
+function browserUrl(host: string, https: boolean): string | undefined {
+  if (/^\/(?:unix|dnsaddr)\/|\/(?:p2p|ipfs)\//.test(host)) return undefined
+  const { origin, prefix = '' } = host.startsWith('/') ? endpointFromMultiaddr(host, { https }) : endpointFromUrl(host)
+  return origin + prefix
+}
+
 async function connect(
   args: Arguments,
   io: Io,
   datacenter: string,
   actsAsOwner: boolean,
   onRateLimit: () => void
-): Promise<QuorateClient> {
+): Promise<Pick<Context, 'client' | 'peerUrl'>> {
   // A name that cannot be resolved stays in the list, and fails like an unreachable peer when a request gets to it.
   const unresolved = new Map<string, unknown>()
   const lookups = hostsOf(args, io).map((host) =>
@@ -130,20 +140,20 @@ async function connect(
   // Trim the token, because an environment file with Windows line endings leaves a carriage return at the end.
   const token = (args.text('token') || io.env.QUORATE_TOKEN || '').trim()
   const isSecret = basicAuth !== '' || (token !== '' && !hosts.every(isOnThisMachine))
+  // Use HTTPS for a password, or for a token that is sent to another machine, unless the user passes `--force-http`.
+  const https = args.flag('https') || (isSecret && !args.flag('force-http'))
   const owner = args.has('owner') ? args.parsed('owner', parseOwnerName) : undefined
   const link =
     args.has('proxy') || args.has('limit-rate') ? (await import('./link-options.ts')).readLinkOptions(args) : {}
   try {
-    return createClient({
+    const client = createClient({
       ...link,
       ...(actsAsOwner && owner !== undefined && { owner }),
       ...(urls.length > 0 ? { baseUrl: urls } : { multiaddr: hosts }),
       ...(basicAuth === '' ? {} : { basicAuth }),
       ...(token === '' ? {} : { token }),
       ...(args.flag('debug') ? { log: (line: string) => void io.writeErr(`${line}\n`).catch(() => {}) } : {}),
-      // Use HTTPS for a password, or for a token that is sent to another machine, unless the user passes
-      // `--force-http`.
-      https: args.flag('https') || (isSecret && !args.flag('force-http')),
+      https,
       verifyCertificate: !args.flag('no-check-certificate'),
       connectLibp2p: async (address) => {
         if (unresolved.has(address)) throw unresolved.get(address)
@@ -155,6 +165,7 @@ async function connect(
       startWaitMs: START_WAIT_MS,
       ...(datacenter === '' ? {} : { datacenter })
     })
+    return { client, peerUrl: hosts.length === 1 ? browserUrl(hosts[0]!, https) : undefined }
   } catch (error) {
     throw new CtlError(errorMessage(error), {
       doing: 'parsing --host',

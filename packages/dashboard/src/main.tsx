@@ -70,6 +70,9 @@ function App() {
         </nav>
         {!needsToken && <Connection />}
         {!needsToken && <User />}
+        <a href="manual/" target="_blank" rel="noopener">
+          Manual
+        </a>
       </header>
       <Page />
       <Uploads />

@@ -48,4 +48,6 @@ it('the archive runs a peer with its own Node.js and native modules, and the pac
     assert.match(files, license)
   await shell(`dpkg-deb --extract ${basename(new Section('README.md').take('sudo apt install'))} root`)
   await shell(`diff -r root/usr/lib/quorate/lib 'un packed/lib' && root/usr/bin/quorate-ctl --version`)
+  await shell(`diff -r root/usr/share/man 'un packed/share/man' && test -f root/usr/share/doc/quorate/html/index.html`)
+  await shell("zgrep 'state export' root/usr/share/man/man1/quorate-service.1.gz")
 })

@@ -56,7 +56,7 @@ async function addNormalForm(target: Target, key: Key, opened: Opened, signal: A
  */
 const aboutVersions = async (target: Target, signal: AbortSignal): Promise<string> =>
   (await target.hidesDeleted?.(signal)) === true
-    ? '. The bucket keeps versions, so deleted files may still be there. See "Buckets with versions" in the manual'
+    ? '. The bucket keeps versions, so deleted files may still be there. See "Buckets with versions" in the manual, which a peer serves at /ui/manual/operate/backup.html#buckets-with-versions'
     : ''
 
 async function withoutKeyFiles(

@@ -23,6 +23,7 @@ import { unequalSettings, unmirroredTrees } from '../doctor/settings.ts'
 import { sharedHosts } from '../doctor/shared-hosts.ts'
 import { exitCodes, QuietExit } from '../io.ts'
 import { printable } from '../layout.ts'
+import { withManualLinks } from '../manual-links.ts'
 import { judgeHealth } from './peers-health.ts'
 
 const LOW_SPACE = 0.1
@@ -305,7 +306,7 @@ const orphanedCopies = ({ alerts }: Facts): Finding[] =>
       problem(
         'mirrors',
         value,
-        'the copies in this datacenter may be the last ones. See "If the source is rebuilt" in docs/operate/datacenters.md'
+        'the copies in this datacenter may be the last ones. See "If the source is rebuilt" in docs/operate/datacenters.md#if-the-source-is-rebuilt'
       )
     )
 
@@ -337,8 +338,10 @@ export const command: Command = {
       findings = [problem('api', `the peer does not respond: ${error.message}`, advice)]
     }
     const { io, json } = context
-    for (const finding of findings)
+    for (const found of findings) {
+      const finding = { ...found, advice: await withManualLinks(found.advice, context) }
       await io.writeOut(`${json ? JSON.stringify(finding, undefined, 4) : layoutFinding(finding)}\n`)
+    }
     if (findings.some(({ ok }) => !ok)) throw new QuietExit(exitCodes.failed)
   }
 }

@@ -17,6 +17,7 @@ import { likeConsul, printColumns } from '../consul.ts'
 import { MIRROR_A_TREE, TREES_NOT_MIRRORED } from '../doctor/settings.ts'
 import { CtlError, exitCodes, QuietExit } from '../io.ts'
 import { layoutPeer, printable } from '../layout.ts'
+import { withManualLinks } from '../manual-links.ts'
 
 const mirrorRow = ({ from, state, lagMs, copied, removed, refused, error }: MirrorStatus): string[] => [
   from,
@@ -108,7 +109,8 @@ export const commands: readonly CommandEntry[] = [
       const found = await Array.fromAsync(context.client.mirrors({ signal: context.signal }))
       const header = ['From', 'State', 'Lag', 'Copied', 'Removed', 'Refused', 'Error']
       await printColumns(context, mirrorCodec, found, header, mirrorRow)
-      if (found.length > 0) await context.warn(`${TREES_NOT_MIRRORED}. To copy one, ${MIRROR_A_TREE}`)
+      if (found.length > 0)
+        await context.warn(`${TREES_NOT_MIRRORED}. To copy one, ${await withManualLinks(MIRROR_A_TREE, context)}`)
       for (const { from, orphaned, decision } of context.json ? [] : found)
         if (decision !== undefined)
           await context.io.writeOut(`The orphaned copies of ${printable(from)} (${orphaned}) ${FATES[decision]}.\n`)

@@ -1,6 +1,6 @@
 /**
- * Serves the dashboard at `/ui/`. It uses the listener of the REST API, so that the page has the same origin and the
- * same access rules as the API. Registered by `rest-api.ts`.
+ * Serves the dashboard at `/ui/`, and the manual at `/ui/manual/`. It uses the listener of the REST API, so that the
+ * page has the same origin and the same access rules as the API. Registered by `rest-api.ts`.
  */
 
 import type { IncomingMessage } from 'node:http'
@@ -8,7 +8,7 @@ import { RouteNotFoundError, UnauthorizedError } from '@quorate/client/api'
 import type { HttpApiSection, PublicGateway } from '@quorate/config'
 import { allowsAnybody, type LimitRule, mayBeForwarded, senderOf } from '@quorate/http'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { type DashboardFile, dashboardFiles } from './files.ts'
+import { type DashboardFile, filesOf, type Site } from './files.ts'
 
 /**
  * Security headers for the dashboard. They forbid loading anything from other origins, showing the page in a frame, and
@@ -82,24 +82,34 @@ export function dashboardRoutes(
       hasShares: true
     })
   })
-  app.get<{ Params: { '*': string } }>('/ui/*', open, async (request, reply) => {
-    const file = await fileFor(reply, request.params['*'])
-    reply.header('ETag', file.etag)
-    if (request.headers['if-none-match'] === file.etag) return reply.code(304).send()
-    if (!/\bgzip\b/.test(request.headers['accept-encoding'] ?? '')) return reply.send(file.body)
-    return reply.header('Content-Encoding', 'gzip').send(file.gzipped)
-  })
+  app.get<FileRoute>('/ui/*', open, (request, reply) => sendFile(request, reply, 'ui'))
+  app.get('/ui/manual', open, (_request, reply) => reply.code(307).header('Location', 'manual/').send())
+  app.get<FileRoute>('/ui/manual/*', open, (request, reply) => sendFile(request, reply, 'manual'))
+  // `quorate-ctl` asks this before it prints a link. Unlike a page, it does not load the manual into memory.
+  app.get('/ui/has-manual', open, (_request, reply) => reply.code(204).send())
+}
+
+interface FileRoute {
+  Params: { '*': string }
+}
+
+async function sendFile(request: FastifyRequest<FileRoute>, reply: FastifyReply, site: Site): Promise<FastifyReply> {
+  const file = await fileFor(reply, site, request.params['*'] || 'index.html')
+  reply.header('ETag', file.etag)
+  if (request.headers['if-none-match'] === file.etag) return reply.code(304).send()
+  if (!/\bgzip\b/.test(request.headers['accept-encoding'] ?? '')) return reply.send(file.body)
+  return reply.header('Content-Encoding', 'gzip').send(file.gzipped)
 }
 
 /** @param needsToken - whether the page asks for a token, instead of using the credentials of the browser */
 async function sendPage(reply: FastifyReply, needsToken: boolean): Promise<FastifyReply> {
-  const { body } = await fileFor(reply, 'index.html')
+  const { body } = await fileFor(reply, 'ui', 'index.html')
   return reply.send(needsToken ? Buffer.from(body.toString().replace('<html', '<html data-needs-token')) : body)
 }
 
-/** Looks up a file of the dashboard, and sets the response headers for it. */
-async function fileFor(reply: FastifyReply, name: string): Promise<DashboardFile> {
-  const file = (await dashboardFiles()).get(name)
+/** Looks up a file, and sets the response headers for it. */
+async function fileFor(reply: FastifyReply, site: Site, name: string): Promise<DashboardFile> {
+  const file = (await filesOf(site)).get(name)
   if (file === undefined) throw new RouteNotFoundError()
   reply.headers(HEADERS).headers({ 'Content-Type': file.type, 'Cache-Control': 'no-cache', Vary: 'Accept-Encoding' })
   return file
