@@ -405,6 +405,8 @@ export class Caller<Table> {
       case 'credit':
         call.sender?.credit(message.bytes)
         return
+      default:
+        return
     }
   }
 
@@ -451,6 +453,8 @@ export class Answerer {
         return
       case 'credit':
         call.sender.credit(message.bytes)
+        return
+      default:
         return
     }
   }
