@@ -147,7 +147,7 @@ function register(
       const path = pathOf(request.raw)
       if (!METHODS.includes(request.method))
         throw new ApiError('method-not-allowed', `this API does not take ${request.method}`)
-      const location = path === '/ui/' ? undefined : cleanLocation(request.raw)
+      const location = path === '/ui/' || path === '/ui/manual/' ? undefined : cleanLocation(request.raw)
       if (location !== undefined) return reply.code(307).header('Location', location).send()
       stopping.throwIfAborted()
       if (needOf(path) !== 'pinset') return undefined
