@@ -40,6 +40,8 @@ it('a small write takes three round trips at the leader and four at a follower, 
         const [writer, reader] = [daemon, third].map(({ api }) => createClient({ baseUrl: api, ...as }).files)
         const counts: number[] = []
         for (let count = 0; count < 5; count++) {
+          // Directly after another request, a write with a token can take up to one round trip more.
+          await new Promise((resolve) => setTimeout(resolve, 1.5 * ROUND_TRIP_MS))
           const [content, sinceMs] = [randomBytes(10_000), performance.now()]
           await writer!.write('/file', content, { create: true, truncate: true })
           counts.push((performance.now() - sinceMs) / ROUND_TRIP_MS)
