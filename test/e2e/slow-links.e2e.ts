@@ -24,7 +24,7 @@ async function startThree(): Promise<[Daemon, Daemon, Daemon]> {
 const add = async ({ client }: Daemon, content: Buffer): Promise<string> =>
   (await Array.fromAsync(client.add([{ path: 'file', content }]))).at(-1)!.cid!
 
-it('a small write takes three round trips at the leader and four at a follower, apart from checking a token', async (t) => {
+it('a small write takes two round trips at the leader and three at a follower, and more for an owner', async (t) => {
   await simulate(1, async () => {
     const daemons = await startThree()
     const [leader, follower, third] = daemons
@@ -32,9 +32,11 @@ it('a small write takes three round trips at the leader and four at a follower, 
     const { token } = await leader.client.tokenCreate({ role: 'pin', owner: 'blog' })
     await leader.client.files.mkdir('/first')
     for (const daemon of daemons) machineOf(daemon).delayMs = ROUND_TRIP_MS / 4
+    // The peers make early copies only after they have measured the distance.
+    await new Promise((resolve) => setTimeout(resolve, 35_000))
     for (const [daemon, expected] of [
-      [leader, 3],
-      [follower, 4]
+      [leader, 2],
+      [follower, 3]
     ] as const)
       for (const [who, as] of Object.entries({ operator: {}, owner: { token } })) {
         const [writer, reader] = [daemon, third].map(({ api }) => createClient({ baseUrl: api, ...as }).files)
@@ -48,9 +50,9 @@ it('a small write takes three round trips at the leader and four at a follower, 
           assert.deepEqual(Buffer.concat(await Array.fromAsync(reader!.read('/file'))), content)
         }
         t.diagnostic(`the ${who} at ${daemon.name}: ${counts.map((count) => count.toFixed(1)).join(', ')}`)
-        // After the body has arrived, a read barrier confirms that the token is still valid.
-        const ofToken = who === 'operator' ? 0 : daemon === leader ? 1 : 2
-        assert.equal(Math.floor(Math.min(...counts)), expected + ofToken)
+        // An owner's tree gets no early copies, and a read barrier confirms that the token is still valid.
+        const ofOwner = who === 'operator' ? 0 : daemon === leader ? 2 : 3
+        assert.equal(Math.floor(Math.min(...counts)), expected + ofOwner)
       }
   })
 })
