@@ -4,6 +4,7 @@
  *   npm run bench -- [--only=NAME,NAME] [--short] [--runs=N] [--profile=FOLDER] [--tree=FOLDER] [--file=FILE] [--files=N] [--cid-version=0|1]
  *                    [--blocks=N,N] [--kubo-blocks=N,N] [--part-blocks=N] [--packs=N] [--pins=N] [--rules=N]
  *                    [--bytes=N] [--at-once=N] [--copies=N] [--owner] [--idle-minutes=N] [--replace-seconds=N]
+ *   npm run bench -- --write-table [--runs=N]
  *
  * `--short` makes each benchmark as small as possible, to check that it runs. Its figures are meaningless.
  */
@@ -11,12 +12,14 @@
 import { realpathSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { errorMessage } from '@quorate/base'
 import { HOUR_NAME, labNames, runLabBench } from '../lab/bench/run.ts'
 import { buildPrograms } from '../tools/build-programs.ts'
 import { runAwkwardBench, runNeighboursBench } from './awkward/run.ts'
 import { runBackupBench } from './backup.ts'
 import { runClientsBench, shortClients } from './clients/run.ts'
 import { measureNames, runClusterBench } from './cluster/run.ts'
+import { measureMainTable } from './cold/main-table.ts'
 import { coldNames, runColdBench } from './cold/run.ts'
 import { runCopyCpuBench } from './copy-cpu.ts'
 import { runCtlStartBench } from './ctl-start.ts'
@@ -107,12 +110,13 @@ const { values } = parseArgs({
     copies: text,
     'idle-minutes': text,
     'replace-seconds': text,
-    owner: { type: 'boolean' }
+    owner: { type: 'boolean' },
+    'write-table': { type: 'boolean' }
   }
 })
 
 function numberOf(
-  flag: Exclude<keyof typeof values, 'short' | 'owner'>,
+  flag: Exclude<keyof typeof values, 'short' | 'owner' | 'write-table'>,
   form = /^[1-9]\d*$/,
   wanted = 'a whole number, 1 or more'
 ): number | undefined {
@@ -159,6 +163,12 @@ const init = {
   idleMinutes: numberOf('idle-minutes'),
   replaceSeconds: numberOf('replace-seconds'),
   asOwner: values.owner === true
+}
+if (values['write-table']) {
+  const other = Object.keys(values).find((flag) => flag !== 'write-table' && flag !== 'runs')
+  if (other !== undefined) refuse(`--write-table measures fixed rows with fixed inputs, so it does not take --${other}`)
+  await measureMainTable(init).catch((error: unknown) => refuse(`The table was not written: ${errorMessage(error)}`))
+  process.exit()
 }
 const known = [...coldNames, ...Object.keys(benchmarks), ...storeNames, ...labNames, ...measureNames]
 const groups = new Map<string, readonly string[]>([

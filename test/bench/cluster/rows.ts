@@ -18,19 +18,22 @@ export interface Column {
 
 export const verdict = (isMet: boolean): string => (isMet ? 'met' : 'MISSED')
 
+const ratioOf = (our: number, their: number, unit: Unit): number => (unit.endsWith('/s') ? our / their : their / our)
+
+/** How many times as fast Quorate was in each run. Empty if any run has no figure. */
+export const ratiosOf = (ours: readonly number[], theirs: readonly number[], unit: Unit): number[] =>
+  [...ours, ...theirs].every(Number.isFinite) ? theirs.map((their, run) => ratioOf(ours[run]!, their, unit)) : []
+
 /** @param columns - Quorate, and IPFS Cluster if it ran. Each ratio compares a run of the first with the run of the second that followed it. */
 export function printRow(what: string, unit: Unit, columns: readonly Column[], goal?: Goal): void {
   console.log(`  ${what}`)
   for (const { name, values } of columns) printCell(name, textOf(values, unit))
   const [ours = [], theirs = []] = columns.map(({ values }) => values)
-  const ratioOf = (our: number, their: number): number => (unit.endsWith('/s') ? our / their : their / our)
-  const ratios = [...ours, ...theirs].every(Number.isFinite)
-    ? theirs.map((their, run) => ratioOf(ours[run]!, their))
-    : []
+  const ratios = ratiosOf(ours, theirs, unit)
   if (ratios.length > 0) printCell('times as fast', withSpread(ratios, 2))
   if (goal === undefined) return
   if ('value' in goal)
-    printCell('goal', `${textOf([goal.value], unit)}: ${verdict(ratioOf(median(ours), goal.value) >= 1)}`)
+    printCell('goal', `${textOf([goal.value], unit)}: ${verdict(ratioOf(median(ours), goal.value, unit) >= 1)}`)
   else printCell('goal', `${goal.ratio}: ${ratios.length > 0 ? verdict(median(ratios) >= goal.ratio) : 'not compared'}`)
 }
 

@@ -15,7 +15,7 @@ import { pinsBesideReads } from './beside-reads.ts'
 import { copies } from './copies.ts'
 import { farInputs, measureFar } from './far.ts'
 import { innerReadWithoutCopy, readNames, reads, readsWithoutCopy } from './reads.ts'
-import type { Options, Scenario } from './scenario.ts'
+import type { MeasuredRow, Options, Scenario } from './scenario.ts'
 import { wrkReads } from './wrk.ts'
 
 const MEMORY_GOAL_MB = 512
@@ -30,12 +30,14 @@ const ownCluster = {
 
 export const coldNames: readonly string[] = [...readNames, ...Object.keys(ownCluster), ...Object.keys(farInputs)]
 
-interface ColdInit extends Omit<Options, 'scratch'> {
+export interface ColdInit extends Omit<Options, 'scratch'> {
   readonly runs: number | undefined
   readonly profileFolder: string | undefined
 }
 
-export async function runColdBench(names: readonly string[], init: ColdInit): Promise<void> {
+/** Returns the rows that it has printed, except those of long links. */
+export async function runColdBench(names: readonly string[], init: ColdInit): Promise<MeasuredRow[]> {
+  const measured: MeasuredRow[] = []
   const runs = init.runs ?? (init.short ? 1 : 5)
   const chosenReads = readNames.filter((name) => names.includes(name))
   const scenarios = [
@@ -46,7 +48,7 @@ export async function runColdBench(names: readonly string[], init: ColdInit): Pr
   ]
   for (const [name, scenarioOf] of scenarios) {
     console.log(`${name}: a fresh cluster of three peers for each repetition`)
-    await withScratch((scratch) => repeat(scenarioOf({ ...init, scratch }), { ...init, runs }))
+    measured.push(...(await withScratch((scratch) => repeat(scenarioOf({ ...init, scratch }), { ...init, runs }))))
   }
   for (const [name, inputOf] of Object.entries(farInputs)) {
     if (!names.includes(name)) continue
@@ -57,19 +59,23 @@ export async function runColdBench(names: readonly string[], init: ColdInit): Pr
       if (peakMb !== undefined) printPeak(peakMb, init.short)
     })
   }
+  return measured
 }
 
-async function withScratch(use: (scratch: string) => Promise<void>): Promise<void> {
+async function withScratch<T>(use: (scratch: string) => Promise<T>): Promise<T> {
   const scratch = await mkdtemp(join(tmpdir(), 'quorate-bench-'))
   try {
     await printMachine(scratch)
-    await use(scratch)
+    return await use(scratch)
   } finally {
     await rm(scratch, { recursive: true, force: true })
   }
 }
 
-async function repeat(scenario: Scenario, { short, runs, profileFolder }: ColdInit & { runs: number }): Promise<void> {
+async function repeat(
+  scenario: Scenario,
+  { short, runs, profileFolder }: ColdInit & { runs: number }
+): Promise<MeasuredRow[]> {
   const { rows, limit, withKubo, withoutThird = false } = scenario
   /** For each system and each run, the value of each row. */
   const results = new Map<string, (readonly number[])[]>()
@@ -100,14 +106,20 @@ async function repeat(scenario: Scenario, { short, runs, profileFolder }: ColdIn
     }
     if (limit !== undefined) await record(limit.name, limit.measure())
   }
-  if (results.size === 0) return
-  for (const [at, { what, unit, goal }] of rows.entries()) {
+  if (results.size === 0) return []
+  const peakMb = Math.max(...peaksMb)
+  const measured: MeasuredRow[] = []
+  for (const [at, row] of rows.entries()) {
+    const { what, unit, goal } = row
     const columns = [...results].map(([name, all]) => ({ name, values: all.map((values) => values[at]!) }))
     const machine = limit === undefined ? undefined : columns.pop()
     printRow(what, unit, columns, goal === undefined || short ? undefined : { ratio: goal })
     if (machine !== undefined) printCell(`limit: ${machine.name}`, textOf(machine.values, unit))
+    const [ours = [], theirs = []] = columns.map(({ values }) => values)
+    measured.push({ ...row, ours, theirs, limit: machine?.values ?? [], peakMb })
   }
-  printPeak(Math.max(...peaksMb), short)
+  printPeak(peakMb, short)
+  return measured
 }
 
 export function printPeak(peakMb: number, short: boolean): void {

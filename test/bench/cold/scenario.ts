@@ -27,6 +27,14 @@ export interface Row {
   readonly goal?: number
 }
 
+/** A row with the value of each run for Quorate, for IPFS Cluster, and for the limit of the machine. */
+export interface MeasuredRow extends Row {
+  readonly ours: readonly number[]
+  readonly theirs: readonly number[]
+  readonly limit: readonly number[]
+  readonly peakMb: number
+}
+
 /** Rows that are measured on one fresh cluster. Each measurement gives a value for each row. */
 export interface Scenario {
   readonly rows: readonly Row[]
