@@ -68,7 +68,7 @@ export function printMainTable(measured: readonly MeasuredRow[], { release, riva
   )
   const method = `Each figure is the median of ${rows[0]!.ours.length} runs, each on three peers that have just started.`
   return {
-    page: `The table compares Quorate ${release} with ${rival}. ${method} The machine had ${machine.join('; ')}.\n\n${full}`,
+    page: `The table compares Quorate ${release} against ${rival}. ${method} The machine had ${machine.join('; ')}.\n\n${full}`,
     readme: `[Measured](docs/benchmarks.md) with release ${release}, on three peers that have just started:\n\n${short}`
   }
 }
