@@ -12,7 +12,8 @@ const RUNS = {
   'hostile-readers': ['test/attacks/readers.e2e.ts', FULL],
   'event-readers': ['test/attacks/events.e2e.ts', FULL],
   'owner-load': ['test/e2e/owners/load.e2e.ts', FULL],
-  'tree-garbage': ['test/e2e/owners/trees.e2e.ts', FULL]
+  'tree-garbage': ['test/e2e/owners/trees.e2e.ts', FULL],
+  'long-history': ['test/e2e/sync-history.e2e.ts', FULL]
 } as const
 
 export const scaleNames = Object.keys(RUNS)

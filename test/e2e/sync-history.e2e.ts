@@ -9,6 +9,7 @@ import { it } from 'node:test'
 import { Random } from '../nemesis/random.ts'
 import { simulate, suspendAll } from '../platform/simulate.ts'
 import { bootstrapCluster, type Daemon, run, until } from './support/daemon.ts'
+import { isFullSize } from './support/tier.ts'
 
 const [HOUR_MS, DAY_MS] = [3_600_000, 86_400_000]
 
@@ -45,10 +46,9 @@ function mirrorAt({ client, programs, api }: Daemon) {
   }
 }
 
-/** The syncs need minutes of processor time, of which a busy machine gives them only a share. */
-const timeout = 840_000
+const SYNCS = isFullSize ? 300 : 120
 
-it('keeps 30 days of 300 syncs in 40 days, and stores about as much as has changed', { timeout }, async (t) => {
+it(`keeps 30 days of ${SYNCS} syncs in 40 days, and stores about as much as has changed`, async (t) => {
   await simulate(1, async () => {
     const peers = await bootstrapCluster(2)
     const { set, sync, ctl, pass, read, versionsOf, files, contents } = mirrorAt(peers[1]!)
@@ -59,8 +59,8 @@ it('keeps 30 days of 300 syncs in 40 days, and stores about as much as has chang
     for (const path of paths) set(path, fresh())
     const syncs = [await sync()]
     const replaced: { path: string; text: string; atMs: number }[] = []
-    while (syncs.length < 300) {
-      await pass((40 * DAY_MS) / 299)
+    while (syncs.length < SYNCS) {
+      await pass((40 * DAY_MS) / (SYNCS - 1))
       for (const path of new Set(Array.from({ length: 1 + random.below(3) }, () => random.pick(paths)))) {
         const text = contents.get(path)
         if (text !== undefined) replaced.push({ path, text, atMs: Date.now() })

@@ -3,11 +3,10 @@
  * its own modules and its own `process`, so singletons stay apart. The compiled code is shared.
  */
 
-import { existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { createRequire, isBuiltin } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { runInThisContext } from 'node:vm'
 import { build, type Plugin } from 'esbuild'
 import { buildPrograms } from '../tools/build-programs.ts'
 import { replaceLevel } from './level.ts'
@@ -48,9 +47,9 @@ const fromProcess: Plugin = {
   }
 }
 
-/** Writes a program as a single file, unless that was done for this build. */
+/** Writes a program as a single module, unless that was done for this build. Node caches the compiled code of modules. */
 async function bundle(dist: string, entry: string): Promise<string> {
-  const [source, file] = [join(dist, `${entry}.js`), join(dist, '../simulated', `${entry}.js`)]
+  const [source, file] = [join(dist, `${entry}.js`), join(dist, '../simulated', `${entry}.cjs`)]
   if (existsSync(file) && statSync(file).mtimeMs > statSync(source).mtimeMs) return file
   const { outputFiles } = await build({
     ...{ entryPoints: [source], bundle: true, format: 'esm', target: 'node24', write: false, logLevel: 'error' },
@@ -59,10 +58,10 @@ async function bundle(dist: string, entry: string): Promise<string> {
   })
   const code = outputFiles![0]!.text.replace(/^#!.*/, '')
   mkdirSync(join(dist, '../simulated'), { recursive: true })
-  // Several test files may do this at the same time.
+  // Several test files may do this at the same time. The parentheses make V8 compile the function with its module.
   writeFileSync(
     `${file}.${process.pid}`,
-    `'use strict';(async ({ process, console, BroadcastChannel }, importMeta) => {${code}\n})`
+    `'use strict';module.exports = (async function ({ process, console, BroadcastChannel }, importMeta) {${code}\n})`
   )
   renameSync(`${file}.${process.pid}`, file)
   return file
@@ -89,15 +88,13 @@ async function load(dist: string): Promise<Programs> {
   replaceLevel(fromDist('classic-level/binding'))
   const files = new Map<string, string>()
   for (const entry of ENTRIES) if (existsSync(join(dist, `${entry}.js`))) files.set(entry, await bundle(dist, entry))
-  const compiled = new Map<string, Loose>()
   return {
     require: fromDist,
     find(name) {
       const entry = ENTRIES.find((it) => new RegExp(`[/-]${it.replace('quorate-', '')}\\.m?js$`).test(name))
       if (entry === undefined) return undefined
-      const filename = files.get(entry)!
-      if (!compiled.has(entry)) compiled.set(entry, runInThisContext(readFileSync(filename, 'utf8'), { filename }))
-      return (scope) => compiled.get(entry)(scope, { url: pathToFileURL(join(dist, `${entry}.js`)).href })
+      const program = fromDist(files.get(entry)!)
+      return (scope) => program(scope, { url: pathToFileURL(join(dist, `${entry}.js`)).href })
     }
   }
 }

@@ -121,13 +121,11 @@ if (command.lists) {
   Object.assign(process.env, WITHOUT_AWS)
   // Most of the time of a small test file or a short command goes into compiling what it imports.
   process.env.NODE_COMPILE_CACHE = COMPILE_CACHE
-  if (allJobs.some(({ file }) => file.endsWith('.e2e.ts'))) buildPrograms()
   const script = command.tier === 'quick' ? 'check:quick' : 'check'
   const checked = command.checks
     ? runStaticChecks(root, script).then((result) => results.push(print(result)))
     : undefined
-  // The full checks use both processors, which would disturb the timeouts of the first end-to-end tests.
-  if (script === 'check') await checked
+  if (allJobs.some(({ file }) => file.endsWith('.e2e.ts'))) buildPrograms()
   await runJobs(shareProcesses(root, allJobs))
   await checked
   const { text, hasPassed } = sumUp({ results, repeated, strictness, durationMs: performance.now() })
