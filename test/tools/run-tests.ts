@@ -126,6 +126,8 @@ if (command.lists) {
     ? runStaticChecks(root, script).then((result) => results.push(print(result)))
     : undefined
   if (allJobs.some(({ file }) => file.endsWith('.e2e.ts'))) buildPrograms()
+  // The full checks use both processors. Even at a low priority, they slow down the end-to-end tests beside them.
+  if (script === 'check') await checked
   await runJobs(shareProcesses(root, allJobs))
   await checked
   const { text, hasPassed } = sumUp({ results, repeated, strictness, durationMs: performance.now() })

@@ -2,7 +2,6 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { constants, setPriority } from 'node:os'
 import { text } from 'node:stream/consumers'
 import type { FileResult } from './run-file.ts'
 
@@ -10,8 +9,6 @@ export async function runStaticChecks(root: string, script: 'check' | 'check:qui
   const startMs = performance.now()
   // npm is a script on Windows, which needs a shell.
   const child = spawn(`npm run --silent ${script}`, { cwd: root, shell: true, stdio: ['ignore', 'pipe', 'pipe'] })
-  // The full checks use both processors, which would disturb the timeouts of the end-to-end tests beside them.
-  if (script === 'check') setPriority(child.pid!, constants.priority.PRIORITY_LOW)
   const [stdout, stderr] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
   const message = `they ended with ${child.exitCode ?? child.signalCode}`
   return {
