@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
+import { createClient } from '@quorate/client'
 import { absentCid, allocationsOf } from '../e2e/support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, until } from '../e2e/support/daemon.ts'
 import { leaderOf, statusOf } from '../e2e/support/leader.ts'
@@ -121,8 +122,10 @@ it('100 uploads of 5 MB at a time do not cut the leader off from its followers, 
       yield own
     }
   }
+  // The uploads share the peer and all end late, so a deadline for each would judge the speed of the machine.
+  const client = createClient({ baseUrl: leader.api })
   const upload = async (number: number): Promise<void> => {
-    for await (const _output of leader.client.add([{ path: 'file', content: contentOf(number) }]));
+    for await (const _output of client.add([{ path: 'file', content: contentOf(number) }]));
   }
   const { term } = await standingOf(leader)
   await Promise.all(Array.from({ length: 100 }, (_, at) => upload(at)))
