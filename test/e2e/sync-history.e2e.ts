@@ -144,6 +144,28 @@ it('limits the versions of each file, and reads only what a sync has stored', as
   })
 })
 
+it('lists hundreds of files that one sync has replaced, except those that are back', async () => {
+  await simulate(4, async () => {
+    const [peer] = await bootstrapCluster(1, { env: { CLUSTER_KEEPREMOVED: '720h' } })
+    const { set, sync, files } = mirrorAt(peer!)
+    // More than one batch of look-ups, with a file that is back in each.
+    const names = Array.from({ length: 210 }, (_, at) => String(1000 + at))
+    const back = ['1003', '1207']
+    for (const version of ['old', 'new']) {
+      for (const name of names) set(name, `${version} ${name}`)
+      await sync()
+    }
+    for (const name of back) set(name, `old ${name}`)
+    await sync()
+    const listed = await Array.fromAsync(files.removed(), ({ path }) => path)
+    // Of the files that are back, only the version in between is listed.
+    assert.deepEqual(
+      listed.filter((path) => path !== '/m').sort(),
+      names.map((name) => `/m/${name}`)
+    )
+  })
+})
+
 it('lets only an admin set the period of a tree, keeps it in backups, and reports unequal settings', async () => {
   await simulate(3, async () => {
     const [first, second] = (await bootstrapCluster(2)) as [Daemon, Daemon]
