@@ -97,7 +97,16 @@ const add = async (client: QuorateClient, noPin: boolean): Promise<string> =>
 /** Each returns milliseconds. A new pin is removed and purged afterwards, so that the number of claims stays. */
 const MEASURES: Readonly<Record<string, (client: QuorateClient, daemon: Daemon) => Promise<number>>> = {
   'the first page': (client) =>
-    timed(async () => assert.equal((await client.searchPins({ limit: CLAIMS_OF_OWNER })).pins.length, CLAIMS_OF_OWNER)),
+    timed(async () => {
+      // A server that was held up during its scan ends the page early. The time then includes asking for the rest.
+      let after: string | undefined
+      for (let limit = CLAIMS_OF_OWNER; limit > 0; ) {
+        const { pins, next } = await client.searchPins({ limit, after })
+        limit -= pins.length
+        assert.ok(limit === 0 || next !== undefined, `the owner lacks ${limit} pins`)
+        after = next
+      }
+    }),
 
   async 'a pin by CID'(client, daemon) {
     const cid = await add(daemon.client, true)
