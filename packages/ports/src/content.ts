@@ -130,8 +130,8 @@ export interface OwnedContent {
    */
   resolve(path: string, call?: AbortOptions): Promise<CidString>
   /**
-   * Waits for a limited time for the copies of the owner's pin. Resolves if at least one holder has a copy, or if the
-   * owner has no such pin.
+   * Waits for a limited time for the copies of the owner's pin. Resolves if at least one holder has a copy, if the
+   * owner has no such pin, or if the cluster stops keeping the content.
    */
   awaitCopy(cid: CidString, call?: AbortOptions): Promise<void>
 }

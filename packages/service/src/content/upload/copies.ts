@@ -5,7 +5,7 @@
  * A *shortfall* is the report that tells the caller which copies are missing, and why.
  */
 
-import { type AbortOptions, type Logger, slicesOf } from '@quorate/base'
+import { type AbortOptions, Backoff, type Logger, slicesOf } from '@quorate/base'
 import {
   type AddOptions,
   type CidString,
@@ -30,6 +30,8 @@ import { Offers } from './offers.ts'
 
 const MAX_CAUSES = 5
 const CONCURRENT_REPAIRS = 16
+/** The first and the longest pause before `waitWhileKept` looks whether a pin still exists. */
+const LOOK_MS = { first: 20, longest: 1000 } as const
 /** Maximum number of concurrent reads of the pinset and the trash. On a client, each read is a call to a server. */
 const LOOKUPS_AT_ONCE = 32
 
@@ -182,6 +184,23 @@ export class Copies {
       logger.warn({ cid, copies, wanted: count, causes }, 'added content has fewer copies than it should')
     if (copies >= count && causes.length === 0) return undefined
     return { copies, wanted: Math.max(count, holders.length), causes, ...(copies < count && { minimum: count }) }
+  }
+
+  /**
+   * Like `wait`, but also returns once the CID is neither pinned nor in the trash. No holder will copy it then, and
+   * `wait` cannot tell that from a holder that has not learned of the pin yet.
+   */
+  async waitWhileKept(pin: Pin, call: AbortOptions): Promise<void> {
+    const ended = new AbortController()
+    const signal = AbortSignal.any(call.signal === undefined ? [ended.signal] : [ended.signal, call.signal])
+    const untilRemoved = async (): Promise<void> => {
+      for (const backoff = new Backoff(LOOK_MS.first, LOOK_MS.longest); await backoff.wait(signal); ) {
+        const found = await this.#components.lookUp(pin.cid, { signal })
+        if (found.pin === undefined && found.kept === undefined) return
+      }
+      signal.throwIfAborted()
+    }
+    await Promise.race([this.wait(pin, { signal }), untilRemoved()]).finally(() => ended.abort())
   }
 
   async #waitForShards(

@@ -13,6 +13,14 @@ const turns = async (count: number): Promise<void> => {
   for (let i = 0; i < count; i++) await new Promise((resolve) => setImmediate(resolve))
 }
 
+async function pass(context: TestContext, ms: number): Promise<void> {
+  for (let at = 0; at < ms; at += 250) {
+    await turns(5)
+    context.mock.timers.tick(250)
+  }
+  await turns(5)
+}
+
 /** Waits for two copies on three peers. `pass` advances the time. */
 function start(context: TestContext, statuses: Record<string, TrackerStatus | 'away'>, signal?: AbortSignal) {
   context.mock.timers.enable({ apis: ['setTimeout'] })
@@ -36,14 +44,7 @@ function start(context: TestContext, statuses: Record<string, TrackerStatus | 'a
   }).then((count) => {
     copies = count
   })
-  const pass = async (ms: number) => {
-    for (let at = 0; at < ms; at += 250) {
-      await turns(5)
-      context.mock.timers.tick(250)
-    }
-    await turns(5)
-  }
-  return { done, pass, blocks, blockers, causes, copies: () => copies }
+  return { done, pass: (ms: number) => pass(context, ms), blocks, blockers, causes, copies: () => copies }
 }
 
 describe('waiting for copies', () => {
@@ -78,6 +79,34 @@ describe('waiting for copies', () => {
     const [enough, tooFew] = await Promise.all(waiting)
     assert.deepEqual([enough?.copies, enough?.minimum], [1, undefined])
     assert.deepEqual([tooFew?.copies, tooFew?.minimum], [1, 2])
+  })
+
+  it('lasts for a fetched pin while it is pinned or in the trash, and ends when it is gone', async (context) => {
+    context.mock.timers.enable({ apis: ['setTimeout'] })
+    const pin = testPin(1, { allocations: ['b'], replicationFactorMin: 1, replicationFactorMax: 1 })
+    let found: object = { pin }
+    let questions = 0
+    const call = async () => {
+      questions++
+      return { status: 'unpinned', error: '' }
+    }
+    const list = () => ['a', 'b'].map((id) => ({ id, holdsPins: true }))
+    const parts = { members: { list }, rpc: { call }, lookUp: async () => found, logger: silent }
+    let hasEnded = false
+    const waiting = new Copies(parts as unknown as CopiesComponents, 'a').waitWhileKept(pin, {}).then(() => {
+      hasEnded = true
+    })
+    for (found of [{ pin }, { kept: {} }]) {
+      await pass(context, 2000)
+      assert.equal(hasEnded, false)
+    }
+    found = {}
+    await pass(context, 1250)
+    assert.equal(hasEnded, true)
+    await waiting
+    const asked = questions
+    await pass(context, 2000)
+    assert.equal(questions, asked)
   })
 
   it('ends when enough peers have pinned the content', async (context) => {

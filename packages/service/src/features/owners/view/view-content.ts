@@ -113,7 +113,7 @@ export function ownerContent(
 
       async awaitCopy(cid, call = {}) {
         const had = await peer.ownerClaims.get(owner, cid, call)
-        if (had?.state === 'pinned') await parts.copies.wait(withHolders(had.pin), call)
+        if (had?.state === 'pinned') await parts.copies.waitWhileKept(withHolders(had.pin), call)
       },
 
       async measure(root, claim, { origins = [], stallMs, progress = { bytes: 0 }, replaces, base, ...call } = {}) {
