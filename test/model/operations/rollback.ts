@@ -35,7 +35,8 @@ export const rollbackOperations: Operations = {
       if (!(await faultOperations.stop!.run(world, args))) return false
       await treeOperations['tree-write']!.run(world, { path: '/lost', at: '1', ...(owner && { 'tree-of': owner }) })
       const lost = tree.root === older.root ? [] : tree.root.item.blocks.slice(0, 1)
-      for (const peer of cluster.running)
+      // The version is not lost while the storing member has it, although that copy does not count.
+      for (const peer of cluster.members.filter(({ isRunning }) => isRunning))
         for (const block of lost) {
           await world.eventually(async () => {
             // Other pins may wait for content that no peer has.
@@ -44,7 +45,7 @@ export const rollbackOperations: Operations = {
               demand(!/^(?:pinning|pin_queued)$/.test(status), 'stuck', `${peer.daemon.name} is still pinning`)
             }
           })
-          await harm(world, peer, [block])
+          if (peer !== cluster.storing) await harm(world, peer, [block])
           await peer.damage(block)
         }
       await behind.start()
@@ -56,7 +57,11 @@ export const rollbackOperations: Operations = {
 
       await world.eventually(async () => {
         const found = (await Array.fromAsync(cluster.client().files.lost())).find((it) => it.owner === (owner ?? ''))
-        demand(found?.older.root === older.root!.item.cid, 'lost', `the version before the lost one is not named`)
+        demand(
+          found?.older.root === older.root!.item.cid,
+          'lost',
+          `${JSON.stringify(found)} does not name ${older.root!.item.cid}, the version before the lost one`
+        )
       })
       await world.request(false, () => cluster.client().files.rollback({ owner, to: older.root!.item.cid }))
       tree.contents.delete('/lost')

@@ -82,6 +82,10 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster peers=2 storing keep-removed; add-together blackout; tree-write; tree-write-together at=2 blackout; tree-restore',
   'keeps the early copies of distant holders through collections and a power failure':
     'cluster peers=3 keep-removed far; tree-write blackout; tree-write at=2 under-gc=0; tree-write-together blackout',
+  'rolls a tree back when the storing member has lost its copy too':
+    'cluster peers=3 storing; tree-write; tree-rollback peer=2',
+  'takes an upload after a full store has got room again':
+    'cluster storing disks=2 keep-removed quick-repin; tree-write path=/p at=1 item=ab offset=262140 full=1 under-gc=10; tree-rm path=/p at=1 full=1 under-gc=long; add-slowly item=a at=1 copies=1',
   'never depends on a storing member':
     'cluster peers=2 storing; add item=a copies=1-2; tree-write; drain peer=1; restart-storing lose=ipfs',
   'keeps pins and the trash while the clock of a lone server jumps':
