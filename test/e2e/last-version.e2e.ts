@@ -48,7 +48,7 @@ describe('a tree whose current version is lost', () => {
     const erased = randomBytes(1000)
     for (const tree of [admin, aliceAt(lost)]) {
       await tree.files.setCopies(1, 3)
-      for (const name of ['kept', 'purged', 'removed']) await tree.files.write(`/docs/${name}`, name, replace)
+      for (const name of ['kept', 'moved', 'purged', 'removed']) await tree.files.write(`/docs/${name}`, name, replace)
       await tree.files.write('/docs/erased', erased, replace)
       await tree.files.rm('/docs/removed')
     }
@@ -60,9 +60,11 @@ describe('a tree whose current version is lost', () => {
     await other.start([], { CLUSTER_EMBEDDED_STORAGEMAX: '1kB' }).ready()
     for (const tree of [admin, aliceAt(lost)]) {
       await until('a write succeeds', () => tree.files.write('/docs/new', 'latest', replace))
-      await tree.files.mv('/docs/purged', '/moved')
-      await tree.files.rm('/moved')
-      await tree.files.purge('/moved')
+      await tree.files.mv('/docs/moved', '/moved')
+      for (const path of ['/moved', '/docs/purged']) {
+        await tree.files.rm(path)
+        await tree.files.purge(path)
+      }
     }
     await lost.ctl('erase', rawCid(erased), '--reason', 'test', '--yes')
     await lost.stop('SIGKILL')
@@ -92,8 +94,11 @@ describe('a tree whose current version is lost', () => {
     await assert.rejects(other.client.files.rollback({ to: rawCid(erased) }), { code: 'file-changed' })
     assert.match((await other.ctl('files', 'rollback')).stderr, /nothing was changed.*--yes/)
     for (const [tree, ...flags] of [[other.client], [aliceAt(other), '--owner', 'alice']] as const) {
-      const { stderr } = await succeed(other, 'files', 'rollback', '--yes', ...flags)
-      assert.match(stderr, /it is erased: \/docs\/erased\n.*it is purged: \/docs\/purged\n/)
+      // The file was moved before it was purged, and it could be a copy of the purged one.
+      const undecided = await other.ctl('files', 'rollback', '--yes', ...flags)
+      assert.match(undecided.stdout + undecided.stderr, /whether these were purged: "\/docs\/moved".*--doubtful keep/)
+      const { stderr } = await succeed(other, 'files', 'rollback', '--yes', '--doubtful', 'drop', ...flags)
+      assert.match(stderr, /it is erased: \/docs\/erased\n.*it is purged: \/docs\/purged\n.*purged: \/docs\/moved\n/)
       assert.deepEqual(await namesIn(tree, '/docs'), ['kept'])
       await tree.files.restore('/docs/removed')
       assert.deepEqual([await read(tree, '/docs/kept'), await read(tree, '/docs/removed')].map(String), [

@@ -138,7 +138,7 @@ it('limits the versions of each file, and reads only what a sync has stored', as
 
     assert.match(await ctl('files', 'keep', '0'), /History: +none/)
     set('busy', undefined)
-    assert.match((await attempt('sync', '-q', source, '/m')).stderr, /keeps no history/)
+    assert.match((await attempt('sync', '-q', source, '/m')).stderr, /keeps no history.*unless a version from before/)
     assert.deepEqual(await versionsOf('/m/busy'), ['39'])
     assert.match(await ctl('files', 'keep', 'default'), /History: +30d/)
   })

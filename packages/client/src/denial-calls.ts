@@ -56,9 +56,15 @@ export class DenialCalls {
    * Denies a file or folder, so that all peers refuse it under its CID and under its variants.
    *
    * @param content - a CID, or a path or URL that resolves to one, such as `/ipfs/<cid>/a`
+   * @param options - `path` is a `treeLabelOf`, which is recorded in the denial if `content` is a CID
    */
-  async add(content: string, reason: string, { hashTimeoutMs, ...options }: HashOptions = {}): Promise<Denial> {
-    return await this.#send.object(routes.denialAdd, {}, {}, options, { ...targetOf(content), reason, hashTimeoutMs })
+  async add(
+    content: string,
+    reason: string,
+    { hashTimeoutMs, path, ...options }: HashOptions & { readonly path?: string | undefined } = {}
+  ): Promise<Denial> {
+    const body = { ...(path !== undefined && { path }), ...targetOf(content), reason, hashTimeoutMs }
+    return await this.#send.object(routes.denialAdd, {}, {}, options, body)
   }
 
   /**

@@ -5,6 +5,7 @@ import type { AddedOutput } from './api/add-codec.ts'
 import type { AddOptions } from './api/add-options.ts'
 import { type ContentListing, type FileStat, listingLimits } from './api/content-codec.ts'
 import type {
+  FileVersion,
   LostTree,
   PurgedFiles,
   RemovedFile,
@@ -172,6 +173,11 @@ export class FileCalls {
   /** Lists the deleted and overwritten files at or below a path that can still be restored. */
   removed(path = '/', options: AbortOptions = {}): AsyncGenerator<RemovedFile> {
     return this.#send.stream(routes.filesRemoved, {}, { path }, options)
+  }
+
+  /** Lists each CID that the tree or its past has at a path, for example to erase all versions of a file. */
+  versions(path: string, options: AbortOptions = {}): AsyncGenerator<FileVersion> {
+    return this.#send.stream(routes.filesVersions, {}, { path }, options)
   }
 
   async restore(path: string, options: AbortOptions & RestoreFileOptions = {}): Promise<RestoredFile> {

@@ -75,7 +75,10 @@ export async function deleteShare(client: QuorateClient, id: string, options: Ab
 const hasCode = (error: unknown, code: ApiError['code']): boolean => error instanceof ApiError && error.code === code
 
 /** Yields the shares of the caller, in no particular order. */
-export async function* listShares(client: QuorateClient, options: AbortOptions = {}): AsyncGenerator<Share> {
+export async function* listShares(
+  client: Pick<QuorateClient, 'searchPins'>,
+  options: AbortOptions = {}
+): AsyncGenerator<Share> {
   let after: string | undefined
   do {
     const { pins, next } = await client.searchPins({ metadata: { [MARK]: '' }, limit: 1000, after }, options)

@@ -8,9 +8,11 @@ import type {
   AddedOutput,
   AddOptions,
   CidString,
+  FileVersion,
   LostTree,
   PeerIdString,
   PinOptions,
+  PurgedFiles,
   RestoredPin,
   SyncedVersion,
   TreeRollback
@@ -42,6 +44,8 @@ export interface RemovedFile {
   /** When it was removed. Together with `path`, this identifies the version. */
   readonly removedAtMs: number
   readonly untilMs: number
+  /** Set for a folder whose removed files are not all listed. */
+  readonly isCutOff?: boolean
 }
 
 export interface RestoreFileOptions {
@@ -155,10 +159,15 @@ export interface FilesApi {
   syncedAt(path: string, atMs: number, call?: AbortOptions): Promise<SyncedVersion>
   /** Lists the removed files at or below `path`. */
   removed(path: string, call?: AbortOptions): AsyncIterable<RemovedFile>
+  /**
+   * Lists each CID that the tree or its past has at `path`, and the removed versions below it, without empty files and
+   * folders. Outer paths come first, and of one path the newest version.
+   */
+  versions(path: string, call?: AbortOptions): Promise<readonly FileVersion[]>
   /** Moves a removed file back into the tree, and creates missing parent folders. */
   restore(path: string, options: RestoreFileOptions, call?: AbortOptions): Promise<RemovedFile>
-  /** Permanently deletes the removed files at or below `path`. @returns the number of deleted versions */
-  purge(path: string, call?: AbortOptions): Promise<number>
+  /** Permanently deletes the removed files at or below `path`, and finds where their content stays. */
+  purge(path: string, call?: AbortOptions): Promise<Omit<PurgedFiles, keyof TreeVersion>>
 }
 
 /** The roots of one tree. */
@@ -182,6 +191,8 @@ export interface SavedTree {
 export interface RollbackOptions extends AbortOptions {
   /** The root of the older version, as a confirmation. Without it, nothing is changed. */
   readonly to?: CidString | undefined
+  /** What to do with the files that may have been purged. If there are any, the rollback is refused without it. */
+  readonly doubtful?: 'keep' | 'drop' | undefined
 }
 
 /** Access to the trees of the operators and of all owners, for `erase`, backups and rollbacks. Owners cannot use it. */

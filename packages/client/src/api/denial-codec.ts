@@ -59,13 +59,18 @@ export function parseHashTimeout(text: string, parse = parseDuration): number {
   return ms
 }
 
+/** Returns the `path` with which a denial records that its CID is a version of a path in a tree. */
+export const treeLabelOf = (owner: string, path: string): string => `tree:${owner}${path}`
+
+export const isTreeLabel = (path: string): boolean => /^tree:[^/]*\//.test(path)
+
 const target = {
   cid: s.optional(s.cid),
-  path: s.optional(s.parsed(parseContentAddress)),
+  path: s.optional(s.parsed((text) => (isTreeLabel(text) ? text : parseContentAddress(text)))),
   hashTimeoutMs: s.named('hash_timeout', s.optional(s.parsed(parseHashTimeout, formatDuration)))
 }
 
-/** The codec for a request to deny content. The request has either `cid` or `path`. */
+/** The codec for a request to deny content. The request has `cid`, `path`, or `cid` with a `treeLabelOf`. */
 export const denialRequestCodec: Codec<{
   readonly cid?: string
   readonly path?: string

@@ -49,11 +49,24 @@ const removedFile = {
   /** Together with `path`, this identifies the version. */
   removedAtMs: s.named('removed_at', s.time),
   /** The file can be restored at least until this time. */
-  untilMs: s.named('until', s.time)
+  untilMs: s.named('until', s.time),
+  /** Set for a folder whose removed files are not all listed. Ask for the folders in it. */
+  isCutOff: s.named('cut_off', s.optional(s.boolean))
 }
 /** A file or folder that was deleted or overwritten, and that can still be restored. */
 export interface RemovedFile extends s.Shape<typeof removedFile> {}
 export const removedFileCodec: Codec<RemovedFile> = s.object('removed file', removedFile)
+
+const fileVersion = {
+  path: s.text,
+  cid: s.cid,
+  /** When the tree last had this version, and until when it keeps it. Both are absent for the current version. */
+  removedAtMs: s.named('removed_at', s.optional(s.givenTime)),
+  untilMs: s.named('until', s.optional(s.givenTime))
+}
+/** A version of a file or folder that a tree or its past has. */
+export interface FileVersion extends s.Shape<typeof fileVersion> {}
+export const fileVersionCodec: Codec<FileVersion> = s.object('version', fileVersion)
 
 const syncedVersion = {
   /** The destination of the sync. */
@@ -71,10 +84,25 @@ const restoredFile = { ...treeVersion, restored: removedFileCodec }
 export interface RestoredFile extends s.Shape<typeof restoredFile> {}
 export const restoredFileCodec: Codec<RestoredFile> = s.object('restored file', restoredFile)
 
+const contentPlace = {
+  /** Among the files of the tree, among its removed files and saved syncs, or in a share. */
+  where: s.oneOf(['tree', 'past', 'share']),
+  /** The path that the content has or had in the tree. */
+  path: s.text,
+  /** The ID of the share. */
+  share: s.optional(s.cid)
+}
+/** A file or folder with the same CID as a purged one. */
+export interface ContentPlace extends s.Shape<typeof contentPlace> {}
+
 const purgedFiles = {
   ...treeVersion,
   /** The number of versions that were deleted. */
-  purged: s.integer
+  purged: s.integer,
+  /** Where the purged content stays. Absent before release 0.22.0. */
+  elsewhere: s.optional(s.list(s.object<typeof contentPlace>('place', contentPlace))),
+  /** Set if the content may stay in further places, because the search has reached a limit. */
+  isCutOff: s.named('cut_off', s.optional(s.boolean))
 }
 export interface PurgedFiles extends s.Shape<typeof purgedFiles> {}
 export const purgedFilesCodec: Codec<PurgedFiles> = s.object('purged files', purgedFiles)
@@ -105,7 +133,14 @@ const treeRollback = {
   /** False if the request only described the rollback. If true, `root` and `revision` describe the new version. */
   isDone: s.named('done', s.boolean),
   /** The files and folders of the older version that do not come back. */
-  leftOut: s.list(s.object('left-out file', { path: s.text, reason: s.oneOf(['purged', 'erased', 'damaged']) }))
+  leftOut: s.list(s.object('left-out file', { path: s.text, reason: s.oneOf(['purged', 'erased', 'damaged']) })),
+  /**
+   * The files and folders that may have been purged. With `isRemoved`, they are among the version's removed files.
+   * Absent before release 0.22.0.
+   */
+  doubtful: s.optional(s.list(s.object('doubtful file', { path: s.text, isRemoved: s.named('removed', s.boolean) }))),
+  /** Whether files may have been purged that neither list names. They come back. */
+  isUnrecorded: s.named('unrecorded', s.optional(s.boolean))
 }
 export interface TreeRollback extends s.Shape<typeof treeRollback> {}
 export const treeRollbackCodec: Codec<TreeRollback> = s.object('rollback', treeRollback)

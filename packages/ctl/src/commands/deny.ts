@@ -1,32 +1,12 @@
 /** The `deny` commands, which manage the list of denied content. `ipfs-cluster-ctl` has no equivalent. */
 
-import {
-  type Denial,
-  denialCodec,
-  parseCid,
-  parseContentAddress,
-  parseHashTimeout,
-  parseHumanDuration
-} from '@quorate/client'
-import { type Arguments, parseOption } from '../arguments.ts'
+import { ApiError, type Denial, denialCodec, parseHashTimeout, parseHumanDuration } from '@quorate/client'
+import type { Arguments } from '../arguments.ts'
 import type { CommandEntry } from '../command.ts'
 import type { Context } from '../context.ts'
-import { CtlError, errorMessage } from '../io.ts'
+import { CtlError, errorMessage, exitCodes } from '../io.ts'
 import { layoutSecond, printable } from '../layout.ts'
-
-const operands = { usage: '<CID|path|URL>', min: 1, max: 1 }
-
-/**
- * Parses an operand that is a CID, a content path or a URL.
- *
- * @returns a CID, or a path that begins with a slash
- */
-export const contentOf = (text = ''): string =>
-  /[/.:]/.test(text) ? parseOption('path', text, parseContentAddress) : parseOption('CID', text, parseCid)
-
-/** Resolves a CID, path or URL to the CID that denying it would block. */
-export const cidOf = ({ client, signal }: Context, text?: string): Promise<string> =>
-  client.denials.resolve(contentOf(text), { signal })
+import { contentOf, noVersions, targetOperand as operands, readTreeTarget } from './takedown-targets.ts'
 
 export const hashTimeoutOption = (fallback: string) =>
   ({
@@ -63,6 +43,9 @@ function layoutDenial({ cid, path, reason, by, deniedAtMs, erased, variants }: D
   )
 }
 
+const layoutAllowed = ({ cid, erased, variants }: Denial): string =>
+  lineOf(cid, `allowed again${erased ? '. It was erased, and has to be added again' : ''}`, sameContent(variants))
+
 /**
  * Warns about members whose release is too old to refuse denied content. If that check fails, only a warning is
  * printed, because the denial has already been recorded.
@@ -80,7 +63,8 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'deny add',
     describe: 'Make all peers refuse a file or folder. This removes nothing',
-    examples: ['deny add --reason notice-17 $CID'],
+    examples: ['deny add --reason notice-17 $CID', 'deny add --reason leaked /data/.env'],
+    readsOwner: true,
     operands,
     options: {
       reason: { type: 'string', describe: 'Why, such as the number of the notice. Only admins see it' },
@@ -88,15 +72,18 @@ export const commands: readonly CommandEntry[] = [
     },
     run: async (args, context) => {
       const { client, signal, print } = context
-      const content = contentOf(args.operands[0])
+      const target = readTreeTarget(args, context)
+      const given = target === undefined ? [contentOf(args.operands[0])] : []
+      const options = { signal, hashTimeoutMs: hashTimeoutOf(args), path: target?.label }
       if (args.text('reason').trim() === '') throw new CtlError('"deny add" needs --reason')
-      const denial = await client.denials.add(content, args.text('reason'), {
-        signal,
-        hashTimeoutMs: hashTimeoutOf(args)
-      })
-      await print(denialCodec, denial, layoutDenial)
-      const why = denial.variants === undefined ? OLD_PEER : denial.variantsError
-      if (why !== undefined) await context.warn(uncovered(why))
+      const contents = (await target?.versions())?.map(({ cid }) => cid) ?? given
+      if (contents.length === 0) throw noVersions(target!.path)
+      for (const content of contents) {
+        const denial = await client.denials.add(content, args.text('reason'), options)
+        await print(denialCodec, denial, layoutDenial)
+        const why = denial.variants === undefined ? OLD_PEER : denial.variantsError
+        if (why !== undefined) await context.warn(uncovered(why))
+      }
       await warnOfOldMembers(context)
     }
   },
@@ -111,11 +98,20 @@ export const commands: readonly CommandEntry[] = [
     describe: 'Allow denied content again',
     examples: ['deny rm $CID'],
     operands,
-    run: async (args, { client, signal, print }) => {
-      const removed = await client.denials.remove(contentOf(args.operands[0]), { signal })
-      await print(denialCodec, removed, ({ cid, erased, variants }) =>
-        lineOf(cid, `allowed again${erased ? '. It was erased, and has to be added again' : ''}`, sameContent(variants))
-      )
+    readsOwner: true,
+    run: async (args, context) => {
+      const { client, signal, print } = context
+      const target = readTreeTarget(args, context)
+      const contents = (await target?.denied()) ?? [contentOf(args.operands[0])]
+      if (contents.length === 0)
+        throw new CtlError(`nothing was denied by the path ${printable(target!.path)}`, { exitCode: exitCodes.refused })
+      for (const [at, content] of contents.entries()) {
+        const removed = await client.denials.remove(content, { signal }).catch((error: unknown) => {
+          // It was a variant of an earlier one.
+          if (at === 0 || !(error instanceof ApiError && error.code === 'denial-not-found')) throw error
+        })
+        if (removed !== undefined) await print(denialCodec, removed, layoutAllowed)
+      }
     }
   }
 ]

@@ -11,19 +11,28 @@ import { CtlError, exitCodes, QuietExit } from '../io.ts'
 import { printable } from '../layout.ts'
 import { splitMetadata } from '../pin-flags.ts'
 import { printPins } from '../views.ts'
-import { cidOf, hashTimeoutOf, hashTimeoutOption } from './deny.ts'
+import { hashTimeoutOf, hashTimeoutOption } from './deny.ts'
 import { findVariants, showSearch } from './pin-contains.ts'
 import { parseStatuses } from './status.ts'
+import { contentOf, noVersions, treePathOf, versionsAt } from './takedown-targets.ts'
 
 async function searchContaining(args: Arguments, context: Context, hashTimeoutMs?: number): Promise<void> {
   const other = ['prefix', 'metadata', 'status'].find((name) => args.text(name) !== '')
   const given = args.integer('limit') !== 0 ? '--limit' : other ? `--${other}` : args.operands[0] && 'a name'
   if (given) throw new CtlError(`--contains cannot be combined with ${given}`)
-  const cid = await cidOf(context, args.text('contains'))
-  const { cids, error } = args.flag('variants') ? await findVariants(context, cid, hashTimeoutMs) : { cids: [] }
-  if (error !== undefined) await context.warn(printable(`the variants of ${cid} could not be computed: ${error}`))
-  let isComplete = error === undefined
-  for (const one of [cid, ...cids]) if ((await showSearch(context, one)).unasked.length > 0) isComplete = false
+  const path = treePathOf(args.text('contains'))
+  const versions =
+    path === undefined
+      ? [{ cid: await context.client.denials.resolve(contentOf(args.text('contains')), { signal: context.signal }) }]
+      : await versionsAt(context, path)
+  if (versions.length === 0) throw noVersions(path!)
+  let isComplete = true
+  for (const { cid } of versions) {
+    const { cids, error } = args.flag('variants') ? await findVariants(context, cid, hashTimeoutMs) : { cids: [] }
+    if (error !== undefined) await context.warn(printable(`the variants of ${cid} could not be computed: ${error}`))
+    isComplete &&= error === undefined
+    for (const one of [cid, ...cids]) if ((await showSearch(context, one)).unasked.length > 0) isComplete = false
+  }
   if (!isComplete) throw new QuietExit(exitCodes.failed)
 }
 

@@ -7,7 +7,7 @@ import { type PinClaim, type PinClaims, pinClaimsCodec } from '@quorate/client'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { layoutSecond, printable } from '../layout.ts'
-import { cidOf } from './deny.ts'
+import { contentOf, layoutVersion, noVersions, targetOperand, treePathOf, versionsAt } from './takedown-targets.ts'
 
 export function describeClaimant({ holder, id }: PinClaim): string {
   const texts = new Map([
@@ -76,11 +76,28 @@ export async function replacedBy({ client, signal }: Context, { cid, claims }: P
   return replaced
 }
 
+/** Prints each version of a path with the claim of its tree, and with the claims on its own CID. */
+async function explainPath(context: Context, path: string): Promise<void> {
+  const { client, signal } = context
+  const versions = await versionsAt(context, path)
+  if (versions.length === 0) throw noVersions(path)
+  const { root } = await client.files.status({ signal })
+  const ofTree = (await client.claims(root, { signal })).claims.filter(({ holder }) => holder === 'tree')
+  for (const version of versions) {
+    const own = await client.claims(version.cid, { signal })
+    const all = { ...own, claims: [...ofTree, ...own.claims] }
+    const layout = (): string => (all.claims.length === 0 ? '' : `\n${layoutClaims(all)}`)
+    await context.print(pinClaimsCodec, all, () => layoutVersion(version) + layout())
+  }
+}
+
 export const command: Command = {
-  examples: ['pin why $CID'],
-  operands: { usage: '<CID|path|URL>', min: 1, max: 1 },
+  examples: ['pin why $CID', 'pin why /data/.env'],
+  operands: targetOperand,
   run: async (args, context) => {
-    const cid = await cidOf(context, args.operands[0])
+    const path = treePathOf(args.operands[0])
+    if (path !== undefined) return await explainPath(context, path)
+    const cid = await context.client.denials.resolve(contentOf(args.operands[0]), { signal: context.signal })
     const claims = await context.client.claims(cid, { signal: context.signal })
     const replaced = context.json ? [] : await replacedBy(context, claims)
     const more = replaced.map((old) => `It has replaced ${old.cid}, whose content is still kept.`)

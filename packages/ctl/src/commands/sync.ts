@@ -74,10 +74,7 @@ export const command: Command = {
       await context.warn(
         `permissions and times are not stored, although files such as ${listPaths([scan.unusualMode])} are executable or private. Add -a to store them`
       )
-    if (deleted > 0 && report.keepMs === 0)
-      await context.warn(
-        'the tree keeps no history, so deleted files cannot be restored. An admin changes that with: quorate-ctl files keep 30d'
-      )
+    if (deleted > 0 && report.keepMs === 0) await warnOfNoHistory(context, path)
     const unreadable = await warnOfSkipped(context, report)
     checkMaxDelete(deleted, maxDelete)
     if (problems.length > 0) {
@@ -88,6 +85,20 @@ export const command: Command = {
     const message = `${counted(unreadable, 'path')} could not be read, so ${printable(path)} keeps what it had there`
     throw new CtlError(message, { exitCode: exitCodes.incomplete })
   }
+}
+
+/** Versions that were saved under an earlier retention period may still have the deleted files. */
+async function warnOfNoHistory({ client, signal, warn }: Context, path: string): Promise<void> {
+  const rows = client.files.removed(path, { signal })
+  const first = await rows.next().catch(() => undefined)
+  await rows.return(undefined)
+  const unless =
+    first?.done === true
+      ? ''
+      : `, unless a version from before has them (see quorate-ctl files removed ${printable(path)})`
+  await warn(
+    `the tree keeps no history, so deleted files cannot be restored${unless}. An admin changes that with: quorate-ctl files keep 30d`
+  )
 }
 
 /** Returns the number of unreadable paths. Only the superuser can read `lost+found`, so it does not count. */

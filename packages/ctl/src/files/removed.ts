@@ -1,14 +1,27 @@
 /** The `files` commands that list, restore and purge deleted and overwritten files. */
 
-import { formatTime, purgedFilesCodec, type RemovedFile, removedFileCodec, restoredFileCodec } from '@quorate/client'
+import {
+  type ContentPlace,
+  formatTime,
+  purgedFilesCodec,
+  type RemovedFile,
+  removedFileCodec,
+  restoredFileCodec
+} from '@quorate/client'
 import { counted, printable } from '../layout.ts'
 import { parseMoment } from '../moments.ts'
+import { listPaths } from '../skipped-files.ts'
 import { listView, relative } from '../views.ts'
 import { type FilesCommand, onePath, pathOrRoot, readPath } from './operands.ts'
 
 /** The time of the removal is printed exactly, because `files restore --removed-at` selects a version by it. */
 const layoutRemoved = ({ path, cid, removedAtMs, untilMs }: RemovedFile): string =>
   printable(`${path} | ${cid} | Removed: ${formatTime(removedAtMs)} | Kept until: ${formatTime(untilMs)}`)
+
+function layoutPlace({ where, path, share }: ContentPlace): string {
+  const places = { tree: 'the tree', past: 'the removed files', share: `the share ${share}` }
+  return printable(`${places[where]}, at ${path}`)
+}
 
 const printRemoved = listView(removedFileCodec, layoutRemoved, {
   columns: [
@@ -27,7 +40,18 @@ export const removedCommands: readonly FilesCommand[] = [
     operands: pathOrRoot,
     run: async ({ operands }, context) => {
       const { client, io, signal } = context
-      const count = await printRemoved(context, client.files.removed(readPath(operands[0]), { signal }))
+      const cutOff = new Set<string>()
+      async function* rows(): AsyncGenerator<RemovedFile> {
+        for await (const row of client.files.removed(readPath(operands[0]), { signal })) {
+          if (row.isCutOff) cutOff.add(row.path)
+          yield row
+        }
+      }
+      const count = await printRemoved(context, rows())
+      if (cutOff.size > 0)
+        await context.warn(
+          `the list is cut off: it lacks removed files in ${listPaths([...cutOff])}. Ask for their subfolders to see more`
+        )
       if (count === 0 && io.stderrIsTty)
         await io.writeErr('no removed files. They are kept only if the tree has a retention period. See "files keep"\n')
     }
@@ -76,6 +100,10 @@ export const removedCommands: readonly FilesCommand[] = [
         await warn(
           `${printable(path)} is still in the tree. To delete that version too, remove the file, and purge again`
         )
+      const { elsewhere = [], isCutOff } = result
+      if (elsewhere.length > 0) await warn(['the same content stays in:', ...elsewhere.map(layoutPlace)].join('\n    '))
+      if (isCutOff)
+        await warn('the search for the same content was cut off, so that content may stay in further places')
       await print(purgedFilesCodec, result, ({ purged }) => `${counted(purged, 'removed file')} purged`)
     }
   }

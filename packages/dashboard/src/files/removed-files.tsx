@@ -75,6 +75,7 @@ export function RemovedFiles({ status, of }: RemovedProps) {
                 <a href={linkToVersion(file)}>{shortName(file.path)}</a>
                 <p class="quiet">
                   As it was until {formatDate(file.removedAtMs)} · Kept until {formatDate(file.untilMs)}
+                  {file.isCutOff && ' · Not all of its deleted files are listed. Search for a /path in it'}
                 </p>
               </div>
               <RestoreButton {...file} />
@@ -92,9 +93,17 @@ export function RemovedFiles({ status, of }: RemovedProps) {
   )
 }
 
+const NAMED_PLACES = 3
+const AREAS = { tree: 'current files', past: 'deleted files', share: 'a share' } as const
+
 function PurgeDialog({ path }: { readonly path: string }) {
-  const purge = async (_: FormData, signal: AbortSignal): Promise<void> =>
-    showNotice(`${counted((await client.files.purge(path, { signal })).purged, 'version')} deleted.`)
+  const purge = async (_: FormData, signal: AbortSignal): Promise<void> => {
+    const { purged, elsewhere = [], isCutOff } = await client.files.purge(path, { signal })
+    const places = elsewhere.slice(0, NAMED_PLACES).map(({ where, path }) => `${shortName(path)} (${AREAS[where]})`)
+    const more = isCutOff || elsewhere.length > NAMED_PLACES ? ' The same content may be in further places.' : ''
+    const rest = places.length === 0 ? '' : ` The same content is still at ${places.join(', ')}.`
+    showNotice(`${counted(purged, 'version')} deleted.${rest}${more}`, rest !== '')
+  }
   return (
     <Dialog title="Delete permanently?" action="Delete" isDangerous onSubmit={purge}>
       <p class="name">

@@ -5,6 +5,7 @@ import { contentListingCodec, fileStatCodec } from '../content-codec.ts'
 import { formatDuration, parseHumanDuration } from '../durations.ts'
 import { BadRequestError } from '../errors.ts'
 import {
+  fileVersionCodec,
   lostTreeCodec,
   parseTreePath,
   purgedFilesCodec,
@@ -107,6 +108,8 @@ export interface RollbackFilesOptions {
   readonly owner?: string | undefined
   /** The root of the older version, as a confirmation. Without it, the rollback is only described. */
   readonly to?: string | undefined
+  /** What to do with the files that may have been purged. If there are any, the rollback is refused without it. */
+  readonly doubtful?: 'keep' | 'drop' | undefined
 }
 
 export interface FileQuery {
@@ -294,7 +297,8 @@ export const fileRoutes = {
     role: 'admin',
     query: queryOf<RollbackFilesOptions>({
       owner: queryOptional('owner', parseOwnerName),
-      to: queryOptional('to', parseCid)
+      to: queryOptional('to', parseCid),
+      doubtful: queryOptional('doubtful', (text) => wordOf(['keep', 'drop'] as const, text))
     }),
     answer: objectOf(treeRollbackCodec),
     meaning:
@@ -329,6 +333,13 @@ export const fileRoutes = {
     meaning:
       'Lists the tree’s [removed files](../start/files.md#recover-a-removed-file) that can still be restored. Only files at or below `path` are listed.'
   }),
+  filesVersions: route('GET', '/files/versions', {
+    ...reading,
+    query: queryOf<FileQuery>({ path }),
+    answer: streamOf(fileVersionCodec),
+    meaning:
+      'Lists each CID that the tree or its past has at a path, and for a folder also the removed versions below it. Empty files and folders are left out.'
+  }),
   filesRestore: route('POST', '/files/restore', {
     ...changing,
     query: queryOf<FileQuery & RestoreFileOptions>({
@@ -346,6 +357,6 @@ export const fileRoutes = {
     query: queryOf<FileQuery>({ path }),
     answer: objectOf(purgedFilesCodec),
     meaning:
-      'Permanently deletes the files that were removed from the tree at or below a path, so that they can no longer be restored.'
+      'Permanently deletes the files that were removed from the tree at or below a path, so that they can no longer be restored. The response names the places where the same content stays.'
   })
 }

@@ -49,8 +49,17 @@ export const MAX_LOST_FILES = 4000
 const blocks = z.array(cid).max(MAX_LOST_FILES).readonly()
 
 const purged = encoded.refine(({ length }) => length >= 6 && length <= MAX_PURGED_BYTES).optional()
-const leftOut = z.object({ root: cid, outer: cid.optional(), timestampMs: count, purged })
-/** An older version of a tree, and the list of the tree's purged files. */
+const leftOut = z.object({
+  root: cid,
+  outer: cid.optional(),
+  timestampMs: count,
+  purged,
+  decides: z.boolean().optional()
+})
+/**
+ * An older version of a tree, and the list of the tree's purged files. Releases up to 0.21.1 do not send `decides`,
+ * and would leave out every doubtful file. Their answer has no `isUnrecorded`.
+ */
 export type LeftOutRequest = z.infer<typeof leftOut>
 
 /** The reads of `TreeLink`. */
@@ -78,7 +87,7 @@ export const treeMethods = {
   lacking: unary('Trees.lacking', 'member', { blocks }, { blocks }),
   /** Every peer answers these two in `rollback.ts`. */
   versions: stream('Trees.versions', 'member', nothing, { lineage: z.string().max(64), cid, timestampMs: count }),
-  leftOut: unary('Trees.leftOut', 'member', leftOut, { files: z.string() }),
+  leftOut: unary('Trees.leftOut', 'member', leftOut, { files: z.string(), isUnrecorded: z.boolean().optional() }),
   /**
    * The last row has the verdict. The rows before it are heartbeats, because a change may wait for a new holder for a
    * long time. A server that is not the leader refuses a request that `isForwarded`, and forwards any other.

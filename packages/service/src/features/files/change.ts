@@ -14,6 +14,7 @@ import { cid, count, peerId } from '../../cluster/rpc/schemas.ts'
 import type { TreeRoots } from '../../state/trees/stored-tree.ts'
 import { switchLimits } from '../../state/trees/tree-ops.ts'
 import { PURGE_ADVICE } from '../owners/index.ts'
+import type { PurgedEntry } from './purged-files.ts'
 
 /** Maximum length of the JSON text of one change. */
 export const MAX_CHANGE_LENGTH = 1_000_000
@@ -34,6 +35,11 @@ export interface Change {
   readonly edits?: readonly TreeEdit[] | undefined
   /** Edits of the folder of removed files (`removed-files.ts`). They are applied before `edits`. */
   readonly removed?: readonly TreeEdit[] | undefined
+  /**
+   * What a purge adds to the list of purged files. Releases up to 0.21.1 neither send nor read it: their leader writes
+   * entries that only raise doubts, and so does a newer leader for their purges.
+   */
+  readonly purged?: readonly PurgedEntry[] | undefined
   /** New replication factors. 0 selects the default. */
   readonly copies?: TreeCopies | undefined
   /** The CIDs whose temporary claims end when the change commits. */
@@ -105,11 +111,13 @@ const edits = z.array(
     })
   ])
 )
+const sixBytes = count.max(2 ** 48 - 1)
 const change = z.object({
   small: z.object({ ...write, base64: z.string().max(4 * Math.ceil(SMALL_WRITE_BYTES / 3)) }).optional(),
   from: z.object({ root: cid, outer: cid.optional(), replaces: cid }).optional(),
   edits: edits.optional(),
   removed: edits.optional(),
+  purged: z.array(z.tuple([sixBytes, sixBytes, sixBytes])).optional(),
   copies: z.object({ replicationFactorMin: z.int(), replicationFactorMax: z.int() }).optional(),
   releases: z.array(cid).max(switchLimits.releases).optional(),
   placed: z.array(peerId).optional(),

@@ -8,11 +8,12 @@ import { clusterClock } from '@quorate/rules'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import type { StoredTree } from '../../state/trees/stored-tree.ts'
 import type { Change } from './change.ts'
+import { pack } from './folders.ts'
 import type { Peer } from './needs.ts'
-import { entriesOfPurge, type PurgedEntry, parseRemovedPath } from './purged-files.ts'
+import { keys, marksOf, type PurgedEntry, versionMarks } from './purged-files.ts'
 import type { BatchMemory, Built, Draft } from './queue.ts'
-import { forkRemoved, isOfResults, removedRootOf } from './removed-files.ts'
-import { pruneAfter, renewResults, type SaveTimes, saveResult, saveVersion } from './save-versions.ts'
+import { forkRemoved, isOfResults, parsePlace, removedRootOf } from './removed-files.ts'
+import { dropResults, pruneAfter, renewResults, type SaveTimes, saveResult, saveVersion } from './save-versions.ts'
 import { openEditor, readBlock } from './tree-reader.ts'
 
 export interface DraftComponents extends Pick<Peer, 'connector' | 'denyList'> {
@@ -21,9 +22,6 @@ export interface DraftComponents extends Pick<Peer, 'connector' | 'denyList'> {
   /** Whether the results of syncs are saved. A leader of an earlier release would not let them expire. */
   readonly savesResults?: boolean
 }
-
-/** How long a purge waits for a block that it only needs for the list of purged files. */
-const PURGE_READ_MS = 2000
 
 export async function openDraft(
   parts: DraftComponents,
@@ -51,6 +49,7 @@ export async function openDraft(
   )
   let removed = forkRemoved(files, EMPTY_FOLDER)
   let storedRemoved: Promise<CidString> | undefined
+  const hasPast = current?.outer !== undefined
   let freedBytes = 0
   const purged: PurgedEntry[] = []
   const rootOf = async (editor: ThreadEditor): Promise<CidString> => (await editor.linkAt('/'))!.cid
@@ -72,19 +71,6 @@ export async function openDraft(
     if (roots !== undefined || storedRoot !== replaces)
       throw new ApiError('file-changed', 'nothing was rolled back, because the tree was changed meanwhile')
     return { files: root, removed: await removedRootOf(files, outer) }
-  }
-
-  /** Adds the versions that a purge has deleted to the list of purged files. */
-  async function notePurged(gone: readonly RemovedEntry[]): Promise<void> {
-    const versions = []
-    for (const { path: place, cid } of gone) {
-      const version = parseRemovedPath(place)
-      // Whatever a result of a sync has and the tree lacks is also among the removed files.
-      const live = isOfResults(version.untilMs) ? { cid } : await files.linkAt(version.inner).catch(() => undefined)
-      if (Number.isSafeInteger(version.removedAtMs)) versions.push({ ...version, cid, live: live?.cid })
-    }
-    const read = (cid: CidString) => readBlock(connector, cid, signal, PURGE_READ_MS)
-    for (const entry of await entriesOfPurge(read, versions, signal)) purged.push(entry)
   }
 
   function reopen(at: NonNullable<typeof roots>): void {
@@ -115,6 +101,9 @@ export async function openDraft(
     const replaced = await files.apply(edits).finally(() => {
       mayReadDenied = true
     })
+    // A past that is damaged or too large to list must not prevent a change. `files removed` lists what then stays.
+    if (keepMs === 0 && !isRewrite && hasPast && replaced.length > 0)
+      await dropResults(removed, replaced).catch(() => signal.throwIfAborted())
     if (keepMs === 0 || isRewrite) return [...gone, ...replaced]
     const stored = parts.savesResults && synced && (await files.linkAt(synced))
     if (stored) await saveResult(removed, { ...stored, path: synced }, replaced[0]?.cid, await timesOf(batch))
@@ -164,11 +153,11 @@ export async function openDraft(
       if (roots === undefined || hasLost) reopen(before)
       try {
         const gone = await edit(change, batch)
-        if (isPurge(change)) await notePurged(gone)
         const isUntouched = before.removed === EMPTY_FOLDER && keepMs === 0 && !change.removed?.length
         roots = { files: await rootOf(files), removed: isUntouched ? EMPTY_FOLDER : await rootOf(removed) }
         const bytes = gone.reduce((sum, { dagBytes }) => sum + dagBytes, 0)
         freedBytes = Math.min(freedBytes + Math.min(bytes, change.maxFreedBytes ?? bytes), Number.MAX_SAFE_INTEGER)
+        if (isPurge(change)) for (const entry of change.purged ?? gone.flatMap(unsureEntries)) purged.push(entry)
       } catch (error) {
         // Each editor undoes its own list of edits, but the other editor may have applied a list already.
         reopen(roots ?? before)
@@ -200,6 +189,16 @@ export async function openDraft(
 
 const isPurge = ({ edits = [], removed = [], isRewrite }: Change): boolean =>
   isRewrite !== true && edits.length === 0 && removed.length > 0
+
+/** Returns the entries for a place that a peer of an earlier release has purged. */
+function unsureEntries({ path, cid }: RemovedEntry): PurgedEntry[] {
+  const place = parsePlace(path)
+  if (!Number.isSafeInteger(place.removedAtMs)) return []
+  return [
+    [keys.version(place), versionMarks.unsure, place.removedAtMs],
+    [keys.removal(place.inner), marksOf(pack(cid)).unsure, place.removedAtMs]
+  ]
+}
 
 /**
  * Takes the removals of lost roots out of a change. `repair` removes a lost root like any other entry, but an editor

@@ -4,8 +4,9 @@
  * - `tree-files.ts` has the operations, and `upload.ts` or `small-writes.ts` brings their content to the holders.
  * - `local-trees.ts` and `remote-trees.ts` take each change to the leader.
  * - `queue.ts` commits the changes there. `draft.ts` applies their edits, and `holders.ts` chooses the holders.
- * - `save-versions.ts` keeps deleted and overwritten files, `history.ts` finds them, and `upkeep.ts` lets them expire.
- * - `rollback.ts` takes a lost tree back to an older version, without the files that `purged-files.ts` lists.
+ * - `save-versions.ts` keeps deleted and overwritten files, and `upkeep.ts` lets them expire.
+ * - `history.ts` finds the versions of a path, `removed-list.ts` lists them, and `purge.ts` deletes them.
+ * - `rollback.ts` takes a lost tree back to an older version, without the files that `left-out.ts` lists.
  */
 
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
@@ -117,8 +118,10 @@ function onEveryPeer(peer: Peer, link: TreeLink, answer: () => void): FeaturePar
       trees: {
         list: async (call = {}) => (await link.list(call)).map((tree) => ({ ...tree, outerRoot: tree.outerRoot })),
         lost: ({ signal = new AbortController().signal } = {}) => rollbacks.lost(signal),
-        rollBack: (tree, { to, signal = new AbortController().signal }) =>
-          rollbacks.rollBack(tree, { to, signal }, (change) => new TreeFiles(parts, tree).send(change, { signal })),
+        rollBack: (tree, { signal = new AbortController().signal, ...options }) =>
+          rollbacks.rollBack(tree, { ...options, signal }, (change) =>
+            new TreeFiles(parts, tree).send(change, { signal })
+          ),
         isPublic: ipfsConnector.kind !== 'embedded' || ipfsConnector.network === 'public',
         async setRetention(tree, keepMs, call) {
           peer.refuseIfReadOnly()

@@ -13,6 +13,7 @@ export type Peer = Pick<
   | 'pins'
   | 'tracker'
   | 'copies'
+  | 'blocks'
   | 'connector'
   | 'refusing'
   | 'ipfsNodeOf'

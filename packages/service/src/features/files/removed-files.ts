@@ -9,12 +9,10 @@
 
 import { escapeName, unescapeName } from '@quorate/base/byte-names'
 import type { CidString } from '@quorate/client/api'
-import { EMPTY_FOLDER, type IpfsConnector } from '@quorate/ipfs'
-import { entriesOf, parseCid } from '@quorate/ipfs/dag'
-import { splitPath, type ThreadEditor, TreeEditor } from '@quorate/ipfs/edit'
+import { EMPTY_FOLDER } from '@quorate/ipfs'
+import { splitPath, type ThreadEditor } from '@quorate/ipfs/edit'
 import type { RemovedFile } from '@quorate/ports'
-import type { CID } from 'multiformats/cid'
-import { readBlock } from './tree-reader.ts'
+import { type Folders, isWithin, type Packed, pack, textOf } from './folders.ts'
 
 /** Escaping can triple the 4,096 bytes of a path. */
 export const MAX_PATH_BYTES = 13_000
@@ -29,70 +27,94 @@ export const cleanPath = (path: string): string => `/${splitPath(path).join('/')
 export const versionsOf = ({ untilMs, path }: Pick<RemovedFile, 'untilMs' | 'path'>): string =>
   `/${untilMs}/${escapeName(path)}`
 
-export const placeOf = (file: RemovedFile): string => `${versionsOf(file)}/${file.removedAtMs}`
+export const placeOf = (file: Omit<RemovedFile, 'cid'>): string => `${versionsOf(file)}/${file.removedAtMs}`
+
+/** Returns the place of a path that lies within a saved version. */
+export const placeIn = (saved: Omit<RemovedFile, 'cid'>, path: string): string =>
+  placeOf(saved) + (path === saved.path ? '' : path.slice(saved.path === '/' ? 0 : saved.path.length))
+
+/** Reads a place. It may lead into a version, and `inner` is then the path of the entry in that version. */
+export function parsePlace(place: string): Omit<RemovedFile, 'cid'> & { readonly inner: string } {
+  const [, bucket, escaped = '', time, ...rest] = place.split('/')
+  const path = unescapeName(escaped)
+  const inner = [path, ...rest].join('/').replace(/^\/\//, '/')
+  return { path, inner, removedAtMs: Number(time), untilMs: Number(bucket) }
+}
 
 /** Returns an editor of the folder of removed files that shares its new blocks with `editor`. */
 export const forkRemoved = (editor: ThreadEditor, root: CidString): ThreadEditor =>
   editor.fork(root, { maxPathBytes: MAX_PATH_BYTES })
 
-export const removedRootOf = async (
-  editor: ThreadEditor | TreeEditor,
-  outer: CidString | undefined
-): Promise<CidString> => (outer && (await editor.fork(outer).linkAt('/removed'))?.cid) ?? EMPTY_FOLDER
+export const removedRootOf = async (editor: ThreadEditor, outer: CidString | undefined): Promise<CidString> =>
+  (outer && (await editor.fork(outer).linkAt('/removed'))?.cid) ?? EMPTY_FOLDER
 
-/** Reads the removed files of one version of a tree. */
+/** A removed version, or the result of a sync. For a result, `removedAtMs` is when the sync has stored it. */
+export interface Saved extends RemovedFile {
+  readonly packed: Packed
+  readonly isResult: boolean
+  /**
+   * The last time at which the tree is known to have had this content. A sync saves the old version and its result with
+   * the same time, so a result gets one millisecond more. A path and this time then identify one content.
+   */
+  readonly timeMs: number
+}
+
+export const newestFirst = (a: Saved, b: Saved): number => b.timeMs - a.timeMs
+
+/** Reads the removed files and the results of one version of a tree. All paths must be clean. */
 export class RemovedFiles {
-  readonly #connector: IpfsConnector
+  readonly #folders: Folders
   readonly #outer: CidString | undefined
-  readonly #signal: AbortSignal
 
-  constructor(connector: IpfsConnector, outer: CidString | undefined, signal: AbortSignal) {
-    this.#connector = connector
+  constructor(folders: Folders, outer: CidString | undefined) {
+    this.#folders = folders
     this.#outer = outer
-    this.#signal = signal
   }
 
-  /** It needs no thread, because it reads only folders that the cluster has built. */
-  #editor(root: CidString = EMPTY_FOLDER): TreeEditor {
-    const read = (cid: CidString): Promise<Uint8Array> => readBlock(this.#connector, cid, this.#signal)
-    return new TreeEditor(root, { read, signal: this.#signal, maxPathBytes: MAX_PATH_BYTES })
+  /** Returns the buckets: first those of results, and within each kind the one that expires first. */
+  async buckets(): Promise<{ readonly untilMs: number; readonly cid: Packed }[]> {
+    const root = this.#outer && (await this.#folders.at(pack(this.#outer), ['removed']))
+    if (root === undefined) return []
+    const all = await Array.fromAsync(this.#folders.entries(root), ({ name, cid }) => ({ untilMs: Number(name), cid }))
+    return all.sort((a, b) => Number(isOfResults(b.untilMs)) - Number(isOfResults(a.untilMs)) || a.untilMs - b.untilMs)
   }
 
-  async *#entries(folder: CidString): AsyncGenerator<{ readonly name: string; readonly cid: CidString }> {
-    if (folder === EMPTY_FOLDER) return
-    const [connector, signal] = [this.#connector, this.#signal]
-    const blocks = { read: (cid: CID) => readBlock(connector, cid.toString(), signal) }
-    for await (const { name, cid } of entriesOf(parseCid(folder), blocks, signal)) yield { name, cid: cid.toString() }
-  }
-
-  /** Returns the buckets, starting with the one that expires first. */
-  async buckets(): Promise<{ readonly untilMs: number; readonly cid: CidString }[]> {
-    const root = await removedRootOf(this.#editor(), this.#outer)
-    const all = await Array.fromAsync(this.#entries(root), ({ name, cid }) => ({ untilMs: Number(name), cid }))
-    return all.sort((a, b) => a.untilMs - b.untilMs)
-  }
-
-  #versions(folder: CidString, at: Pick<RemovedFile, 'path' | 'untilMs'>): Promise<RemovedFile[]> {
-    return Array.fromAsync(this.#entries(folder), ({ name, cid }) => ({ ...at, cid, removedAtMs: Number(name) }))
-  }
-
-  /** Yields the versions at or below a clean path. Each array has the versions of one path in one bucket. */
-  async *below(top: string): AsyncGenerator<readonly RemovedFile[]> {
+  /** Yields what is saved for a path, below it, and for the folders above it, in the order of the buckets. */
+  async *around(top: string): AsyncGenerator<Saved> {
     for (const { untilMs, cid: bucket } of await this.buckets())
-      for await (const { name, cid } of this.#entries(bucket)) {
+      for await (const { name, cid } of this.#folders.entries(bucket)) {
         const path = unescapeName(name)
-        if (top === '/' || path === top || path.startsWith(`${top}/`))
-          yield await this.#versions(cid, { path, untilMs })
+        if (isWithin(path, top) || isWithin(top, path)) yield* this.#versions(cid, path, untilMs)
       }
   }
 
-  /** Returns the versions of exactly this clean path, newest first. */
-  async of(path: string): Promise<RemovedFile[]> {
-    const found: RemovedFile[] = []
-    for (const { untilMs, cid } of await this.buckets()) {
-      const folder = await this.#editor(cid).linkAt(`/${escapeName(path)}`)
-      if (folder !== undefined) found.push(...(await this.#versions(folder.cid, { path, untilMs })))
+  /** Returns what is saved for a path and for the folders above it, newest first. It lists no bucket. */
+  async above(path: string): Promise<Saved[]> {
+    const names = splitPath(path)
+    const paths = [path, ...names.map((_name, at) => `/${names.slice(0, -at - 1).join('/')}`)]
+    const escaped = paths.map(escapeName)
+    const found: Saved[] = []
+    for (const { untilMs, cid } of await this.buckets())
+      for (const [at, name] of escaped.entries()) {
+        const folder = await this.#folders.at(cid, [name])
+        if (folder !== undefined) for await (const one of this.#versions(folder, paths[at]!, untilMs)) found.push(one)
+      }
+    return found.sort((a, b) => newestFirst(a, b) || b.path.length - a.path.length)
+  }
+
+  async *#versions(folder: Packed, path: string, untilMs: number): AsyncGenerator<Saved> {
+    const isResult = isOfResults(untilMs)
+    for await (const { name, cid: packed } of this.#folders.entries(folder)) {
+      const removedAtMs = Number(name)
+      yield {
+        path,
+        cid: textOf(packed),
+        removedAtMs,
+        untilMs,
+        packed,
+        isResult,
+        timeMs: removedAtMs + Number(isResult)
+      }
     }
-    return found.sort((a, b) => b.removedAtMs - a.removedAtMs)
   }
 }

@@ -12,9 +12,10 @@ import { clusterClock } from '@quorate/rules'
 import type { PeerParts } from '../feature.ts'
 import type { Change } from './change.ts'
 import { awaitMinimum } from './copies.ts'
+import { textOf } from './folders.ts'
 import type { TreeLink } from './link.ts'
 import { placeOf, RemovedFiles } from './removed-files.ts'
-import { openEditor } from './tree-reader.ts'
+import { openEditor, readFolders } from './tree-reader.ts'
 
 /** How long the saved content is claimed while the holders fetch it, in case the restore is interrupted. */
 const CLAIM_MS = 24 * 60 * 60_000
@@ -41,7 +42,7 @@ export async function restoreTree(
   if (root === undefined) throw new Error(`${cid} is not the outer root of a tree, because it has no folder "files"`)
   const present = await link.read(tree, true, { signal })
   const files = await filesToAdd(editor.fork(present.root), present.root, root, signal)
-  const removedIn = (outer: CidString | undefined) => new RemovedFiles(connector, outer, signal)
+  const removedIn = (outer: CidString | undefined) => new RemovedFiles(readFolders(connector, signal), outer)
   const removed = isOuter ? await removedToAdd(removedIn(present.outerRoot), removedIn(cid)) : []
   const notes: string[] = []
   const name = tree === '' ? 'the tree of files' : `the tree of the owner ${tree}`
@@ -119,13 +120,12 @@ async function removedToAdd(present: RemovedFiles, saved: RemovedFiles): Promise
   for (const { untilMs, cid } of await saved.buckets()) {
     if (clusterClock.hasPassed(untilMs) || known.get(untilMs) === cid) continue
     if (known.has(untilMs)) shared.add(untilMs)
-    else edits.push({ op: 'put', path: `/${untilMs}`, cid })
+    else edits.push({ op: 'put', path: `/${untilMs}`, cid: textOf(cid) })
   }
   if (shared.size === 0) return edits
   const lacking = new Map<string, CidString>()
-  for await (const versions of saved.below('/'))
-    for (const file of versions) if (shared.has(file.untilMs)) lacking.set(placeOf(file), file.cid)
-  for await (const versions of present.below('/')) for (const file of versions) lacking.delete(placeOf(file))
+  for await (const file of saved.around('/')) if (shared.has(file.untilMs)) lacking.set(placeOf(file), file.cid)
+  for await (const file of present.around('/')) lacking.delete(placeOf(file))
   for (const [path, cid] of lacking) edits.push({ op: 'put', path, cid, parents: true })
   return edits
 }

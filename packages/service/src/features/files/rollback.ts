@@ -4,28 +4,28 @@
  * not asked for theirs, because they could name any content.
  */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, errorMessage } from '@quorate/base'
 import { ApiError, BadRequestError, type CidString, type LostTree, type TreeRollback } from '@quorate/client/api'
-import type { TreeEdit } from '@quorate/ipfs'
-import { localBlock, parseCid } from '@quorate/ipfs/dag'
+import { codeOf } from '@quorate/http'
 import type { RollbackOptions } from '@quorate/ports'
-import type { CID } from 'multiformats/cid'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { awaitedStatus } from '../../pins/copies/ask.ts'
 import { holderIds, holdersOf } from '../../pins/holders.ts'
 import type { LastVersion } from '../../pins/tracker/operation-store.ts'
 import { lineageFor } from '../../state/pins/marks.ts'
 import type { PeerParts } from '../feature.ts'
-import { type LeftOutRequest, MAX_LOST_FILES, type TreeRecord, treeMethods } from './calls.ts'
+import { type TreeRecord, treeMethods } from './calls.ts'
 import type { Change, Changed } from './change.ts'
+import { cutAt, cutInSteps } from './cut-in-steps.ts'
+import { type LeftOut, leftOutHere } from './left-out.ts'
 import type { TreeLink } from './link.ts'
-import { findLost, type LostFile, listIncomplete, SEARCH_MS } from './lost-files.ts'
-import { decodePurgedFiles, isPurgedBy, parseRemovedPath, purgedIn } from './purged-files.ts'
-import { placeOf, RemovedFiles } from './removed-files.ts'
+import { findLost, type LostFile, SEARCH_MS } from './lost-files.ts'
+import { parsePlace } from './removed-files.ts'
 import { openEditor } from './tree-reader.ts'
 
 /** How long a peer may take to list its versions. `doctor` waits only a little longer. */
 const LIST_MS = 3000
+const NAMED_FILES = 5
 
 export interface RollbackComponents
   extends Pick<PeerParts, 'id' | 'rpc' | 'members' | 'pins' | 'tracker' | 'connector' | 'denyList'> {
@@ -35,12 +35,7 @@ export interface RollbackComponents
 /** The last complete version of a lineage on one peer. */
 type KeptVersion = LastVersion & { readonly peer: string }
 
-/** A path that a rollback leaves out. With `isRemoved`, it is a path in the folder of removed files. */
-interface LeftOut {
-  readonly path: string
-  readonly isRemoved: boolean
-  readonly reason: TreeRollback['leftOut'][number]['reason']
-}
+type Doubts = NonNullable<TreeRollback['doubtful']>
 
 interface Loss extends LostTree {
   readonly kept: KeptVersion
@@ -52,8 +47,25 @@ const nameOfTree = (tree: string): string => (tree === '' ? 'the tree of files' 
 
 const rollbackCommand = (tree: string): string => `quorate-ctl files rollback${tree === '' ? '' : ` --owner ${tree}`}`
 
-/** Whether `path` is `folder`, or is inside it. */
-const isWithin = (path: string, folder: string): boolean => folder === '/' || `${path}/`.startsWith(`${folder}/`)
+/** Names the doubtful files, each once. */
+function doubtsAmong(files: readonly LeftOut[]): Doubts {
+  const doubts = files.flatMap(({ path, isRemoved, reason }) =>
+    reason === 'doubtful' ? { path: (isRemoved ? parsePlace(path).inner || '/' : path).toWellFormed(), isRemoved } : []
+  )
+  return [...new Map(doubts.map((doubt) => [`${doubt.isRemoved}${doubt.path}`, doubt])).values()]
+}
+
+function undecided(doubtful: Doubts): Error {
+  const named = doubtful.slice(0, NAMED_FILES).map(({ path }) => JSON.stringify(path))
+  const more = doubtful.length > NAMED_FILES ? ` and ${doubtful.length - NAMED_FILES} more` : ''
+  const doubt =
+    doubtful.length === 0
+      ? 'some purged files were not recorded, and may come back'
+      : `it is unknown whether these were purged: ${named.join(', ')}${more}`
+  return new BadRequestError(
+    `nothing was rolled back, because ${doubt}. Decide with --doubtful keep or --doubtful drop (doubtful in the API)`
+  )
+}
 
 export class Rollbacks {
   readonly #parts: RollbackComponents
@@ -66,9 +78,12 @@ export class Rollbacks {
   answer(): void {
     const { rpc, tracker } = this.#parts
     rpc.handleStream(treeMethods.versions, (_, { signal }) => tracker.versions.complete({ signal }))
-    rpc.handle(treeMethods.leftOut, async (request, { signal }) => ({
-      files: JSON.stringify(await this.#leftOutHere(request, signal))
-    }))
+    rpc.handle(treeMethods.leftOut, async (request, { signal }) => {
+      const { files, isUnrecorded } = await leftOutHere(this.#parts, request, signal)
+      if (request.decides !== true && (isUnrecorded || files.some(({ reason }) => reason === 'doubtful')))
+        throw new BadRequestError('it is unknown whether some files were purged. Roll back at a peer that is upgraded')
+      return { files: JSON.stringify(files), isUnrecorded }
+    })
   }
 
   /** Implements `TreesApi.lost`. */
@@ -111,10 +126,10 @@ export class Rollbacks {
   /** Implements `TreesApi.rollBack`. */
   async rollBack(
     tree: string,
-    { to, signal }: RollbackOptions & Required<AbortOptions>,
+    { to, doubtful: decision, signal }: RollbackOptions & Required<AbortOptions>,
     send: (change: Change) => Promise<Changed>
   ): Promise<TreeRollback> {
-    const { id, rpc, link } = this.#parts
+    const { link } = this.#parts
     const record = await link.read(tree, true, { signal })
     const purged = await link.purged(tree, { signal })
     const loss = await this.#lossOf(record, await this.#versions(signal), signal)
@@ -128,28 +143,61 @@ export class Rollbacks {
         'file-changed',
         `the newest version of ${nameOfTree(tree)} that exists is ${kept.cid}, not ${to}`
       )
-    const instead = `To save its files yourself, keep it with \`pin add ${kept.cid}\`, and run \`files repair --remove-lost\``
-    if (decodePurgedFiles(purged).forgottenMs > kept.timestampMs)
-      throw new BadRequestError(`too many files were purged since ${kept.cid} to leave them all out. ${instead}`)
-    const request = { root: kept.cid, outer, timestampMs: kept.timestampMs, purged }
-    const files: LeftOut[] =
-      kept.peer === id
-        ? await this.#leftOutHere(request, signal)
-        : JSON.parse((await rpc.call(kept.peer, treeMethods.leftOut, request, { signal, timeoutMs: SEARCH_MS })).files)
-    const isWhole = (isRemoved: boolean) => files.some((file) => file.path === '/' && file.isRemoved === isRemoved)
-    if (isWhole(false)) throw new BadRequestError(`all of ${kept.cid} was purged, erased or damaged`)
-    const leftOut = files
-      .filter(({ isRemoved }) => !isRemoved)
-      .map(({ path, reason }) => ({ path: path.toWellFormed(), reason }))
+    const { files, isUnrecorded } = await this.#judge(kept, outer, purged, signal)
+    const doubtful = doubtsAmong(files)
+    const gone = files.filter(({ reason }) => reason !== 'doubtful' || decision === 'drop')
+    const isWhole = (isRemoved: boolean) => gone.some((file) => file.path === '/' && file.isRemoved === isRemoved)
+    if (isWhole(false)) throw new BadRequestError(`all of ${kept.cid} is purged, erased, damaged or doubtful`)
+    const leftOut = files.flatMap(({ path, isRemoved, reason }) =>
+      isRemoved || reason === 'doubtful' ? [] : { path: path.toWellFormed(), reason }
+    )
     const { root, revision } = record
-    const plan = { owner: tree, root, revision, older, silent: loss.silent, leftOut }
+    const plan = { owner: tree, root, revision, older, silent: loss.silent, leftOut, doubtful, isUnrecorded }
     if (to === undefined) return { ...plan, isDone: false }
-    const editsOf = (isRemoved: boolean): TreeEdit[] =>
-      files.filter((file) => file.isRemoved === isRemoved).map(({ path }) => ({ op: 'rm', path, force: true }))
+    if (decision === undefined && (isUnrecorded || doubtful.length > 0)) throw undecided(doubtful)
+
     const from = { root: kept.cid, outer: isWhole(true) ? undefined : outer, replaces: root }
-    const removed = from.outer === undefined ? [] : editsOf(true)
-    const done = await send({ from, edits: editsOf(false), removed, placed: [kept.peer], isRewrite: true })
-    return { ...plan, root: done.root, revision: done.revision, isDone: true }
+    const edits = gone.filter(({ isRemoved }) => !isRemoved).map(({ path }) => cutAt(path))
+    const ofPast = gone.filter(({ isRemoved }) => isRemoved && from.outer !== undefined)
+    // No version with a missing block gets its copies. The other places may be too many for one change.
+    const { missing = [], later = [] } = Object.groupBy(ofPast, ({ reason }) =>
+      reason === 'erased' || reason === 'damaged' ? 'missing' : 'later'
+    )
+    let first: Change | undefined = { from, edits, placed: [kept.peer] }
+    let done: Changed | undefined
+    const step = async (removed: Change['removed'] = []): Promise<void> => {
+      const all = [...(first === undefined ? [] : missing.map(({ path }) => cutAt(path))), ...removed]
+      done = await send({ ...first, removed: all, isRewrite: true })
+      first = undefined
+    }
+    await cutInSteps(
+      later.map(({ path }) => path),
+      step
+    ).catch((cause: unknown) => {
+      if (done === undefined) throw cause
+      const problem = `the tree was rolled back, but its removed files still include purged ones: ${errorMessage(cause)}`
+      throw new ApiError(codeOf(cause), `${problem}. Purge them again`, { cause })
+    })
+    if (done === undefined) await step()
+    return { ...plan, root: done!.root, revision: done!.revision, isDone: true }
+  }
+
+  /** Asks the peer that has a version what a rollback to it must leave out. */
+  async #judge(
+    { peer, cid: root, timestampMs }: KeptVersion,
+    outer: CidString | undefined,
+    purged: Uint8Array | undefined,
+    signal: AbortSignal
+  ): ReturnType<typeof leftOutHere> {
+    const { id, rpc } = this.#parts
+    const request = { root, outer, timestampMs, purged, decides: true }
+    if (peer === id) return await leftOutHere(this.#parts, request, signal)
+    const { files, isUnrecorded } = await rpc.call(peer, treeMethods.leftOut, request, { signal, timeoutMs: SEARCH_MS })
+    if (isUnrecorded === undefined && purged !== undefined)
+      throw new BadRequestError(
+        `${nameOfPeer(peer)} has the version ${root}, but its release may take other files for purged ones. Upgrade it first`
+      )
+    return { files: JSON.parse(files), isUnrecorded: isUnrecorded ?? false }
   }
 
   /** Returns the versions that the full members keep, by lineage and newest first. */
@@ -203,50 +251,5 @@ export class Rollbacks {
     const silent = asked.filter(({ copy, holdsPins }) => copy === undefined && holdsPins).map((member) => member.id)
     const older = { root: kept.cid, timestampMs: kept.timestampMs, peer: kept.peer }
     return { owner: tree, root, older, silent, kept, outer: outer === kept.cid ? undefined : outer }
-  }
-
-  /** Lists what must not come back from this peer's version, and what cannot. */
-  async #leftOutHere(
-    { root, outer, timestampMs, ...request }: LeftOutRequest,
-    signal: AbortSignal
-  ): Promise<LeftOut[]> {
-    const { connector, denyList } = this.#parts
-    const purged = decodePurgedFiles(request.purged)
-    const read = async (cid: CidString): Promise<Uint8Array> =>
-      (await localBlock(connector, cid, { signal })) ?? Promise.reject(new Error(`block ${cid} is not on this peer`))
-    const isErased = (cid: CID): boolean => denyList.get().block(cid) === 'erased'
-    const incomplete = async (top: CidString | undefined): Promise<LeftOut[]> => {
-      const lost = await listIncomplete(connector, { root, outer: top }, { signal, isErased })
-      if (lost.length >= MAX_LOST_FILES) throw new Error(`${root} has more than ${MAX_LOST_FILES} damaged files`)
-      return lost
-        .filter(({ isRemoved }) => isRemoved === (top !== undefined))
-        .map(({ path, isRemoved, block }) => ({
-          path,
-          isRemoved,
-          reason: isErased(parseCid(block)) ? 'erased' : 'damaged'
-        }))
-    }
-    const files = await incomplete(undefined)
-    for (const path of await purgedIn(read, { root, timestampMs }, purged, signal))
-      files.push({ path, isRemoved: false, reason: 'purged' })
-    const ofRemoved = outer === undefined ? [] : await incomplete(outer)
-    // The removed files can be listed only if the folders above their versions are whole.
-    if (ofRemoved.some(({ path }) => Number.isNaN(parseRemovedPath(path).removedAtMs)))
-      files.push({ path: '/', isRemoved: true, reason: 'damaged' })
-    else {
-      files.push(...ofRemoved)
-      const isPurged = isPurgedBy(purged)
-      for await (const versions of new RemovedFiles(connector, outer, signal).below('/'))
-        for (const file of versions.filter(isPurged))
-          files.push({ path: placeOf(file), isRemoved: true, reason: 'purged' })
-    }
-    // In this order, the paths inside a folder follow it directly.
-    const keyOf = ({ path, isRemoved }: LeftOut): string => `${isRemoved}${path.replaceAll('/', '\0')}`
-    const outermost: LeftOut[] = []
-    for (const file of files.sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))) {
-      const last = outermost.at(-1)
-      if (last?.isRemoved !== file.isRemoved || !isWithin(file.path, last.path)) outermost.push(file)
-    }
-    return outermost
   }
 }

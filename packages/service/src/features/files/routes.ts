@@ -162,9 +162,9 @@ export function fileRoutes(
   }))
 
   server.stream(routes.filesLost, ({ signal }) => parts.peer.trees.lost({ signal }))
-  server.object(routes.filesRollback, async ({ query: { owner = '', to }, signal }) => {
+  server.object(routes.filesRollback, async ({ query: { owner = '', ...options }, signal }) => {
     if (owner !== '') await parts.peer.owners.get(owner, { signal })
-    return await parts.peer.trees.rollBack(owner, { to, signal })
+    return await parts.peer.trees.rollBack(owner, { ...options, signal })
   })
 
   server.object(routes.filesKeep, async ({ query: { owner = '', period }, signal }) => {
@@ -175,6 +175,9 @@ export function fileRoutes(
     filesOf(call).syncedAt(call.query.path, call.query.atMs, { signal: call.signal })
   )
   server.stream(routes.filesRemoved, (call) => filesOf(call).removed(call.query.path, { signal: call.signal }))
+  server.stream(routes.filesVersions, async function* (call) {
+    yield* await filesOf(call).versions(call.query.path, { signal: call.signal })
+  })
   server.object(routes.filesRestore, async (call) => {
     const { path, force, ...options } = call.query
     const restored = await filesOf(call).restore(path, { ...options, overwrite: force }, { signal: call.signal })
@@ -182,7 +185,7 @@ export function fileRoutes(
   })
   server.object(routes.filesPurge, async (call) => {
     const purged = await filesOf(call).purge(call.query.path, { signal: call.signal })
-    return { ...(await versionAfter(call)), purged }
+    return { ...(await versionAfter(call)), ...purged }
   })
 
   /** Reads the version after a change. If that fails, the error must not suggest that the change has failed. */

@@ -4,15 +4,13 @@ import { unescapeName } from '@quorate/base/byte-names'
 import type { CidString } from '@quorate/client/api'
 import { EMPTY_FOLDER, type RemovedEntry, type TreeEdit } from '@quorate/ipfs'
 import { splitPath, type ThreadEditor } from '@quorate/ipfs/edit'
+import { isWithin } from './folders.ts'
+import { historyLimits } from './history-limits.ts'
 import { isOfResults, MAX_PATH_BYTES, RESULTS_MARK, versionsOf } from './removed-files.ts'
 
 /** A file is kept for the retention period, and for at most this fraction of that period longer. */
 const BUCKETS = 8
 const MIN_BUCKET_MS = 1000
-/** In each bucket, a file keeps its first version and this many of its newest versions. */
-const NEWEST_VERSIONS = 15
-/** The version of a folder stays if more files than this would have to be judged. */
-const MAX_JUDGED_FILES = 64
 
 export interface SaveTimes {
   readonly nowMs: number
@@ -48,8 +46,8 @@ export async function saveVersion(
   const all = await timesIn(removed, folder)
   all.push(Math.max(Math.floor(times.nowMs), (all.at(-1) ?? 0) + 1))
   await removed.apply([{ op: 'put', path: `${folder}/${all.at(-1)}`, cid, dagBytes, parents: true }])
-  if (all.length < NEWEST_VERSIONS + 2) return []
-  const recent = all.slice(-NEWEST_VERSIONS - 2)
+  if (all.length < historyLimits.newestVersions + 2) return []
+  const recent = all.slice(-historyLimits.newestVersions - 2)
   const places = recent.map((time) => `${folder}/${time}`)
   if (!(await isSurplus(removed, places).catch(() => false))) return []
   const dropped = await removed.apply([{ op: 'rm', path: places[1]!, force: true }])
@@ -69,7 +67,7 @@ async function isSurplus(removed: ThreadEditor, places: readonly string[]): Prom
   const pair = [(await cidAt(places[1]!))!, (await cidAt(places[2]!))!] as const
   if (pair[0] === pair[1]) return true
   const { entries, isComplete } = await removed.replaced(pair)
-  if (!isComplete || entries.length === 0 || entries.length > MAX_JUDGED_FILES) return false
+  if (!isComplete || entries.length === 0 || entries.length > historyLimits.judgedFiles) return false
   for (const { path, isOverwritten } of entries) {
     if (!isOverwritten || path === '') return isOverwritten
     let before: CidString | undefined
@@ -87,11 +85,12 @@ interface Result extends RemovedEntry {
   readonly atMs: number
 }
 
-async function latestResult(removed: ThreadEditor, path: string): Promise<Result | undefined> {
+/** Finds the newest result of a path. @param isResult - with false, it finds the newest removed version */
+async function latestOf(removed: ThreadEditor, path: string, isResult = true): Promise<Result | undefined> {
   let latest: Pick<Result, 'place' | 'atMs'> | undefined
-  for (const untilMs of (await timesIn(removed, '/')).filter(isOfResults)) {
+  for (const untilMs of await timesIn(removed, '/')) {
     const folder = versionsOf({ untilMs, path })
-    const atMs = (await timesIn(removed, folder)).at(-1) ?? 0
+    const atMs = isOfResults(untilMs) === isResult ? ((await timesIn(removed, folder)).at(-1) ?? 0) : 0
     if (atMs > (latest?.atMs ?? 0)) latest = { place: `${folder}/${atMs}`, atMs }
   }
   return latest && { ...latest, ...(await removed.linkAt(latest.place))!, path }
@@ -116,7 +115,7 @@ export async function saveResult(
   replaced: CidString | undefined,
   times: SaveTimes
 ): Promise<void> {
-  const latest = await latestResult(removed, stored.path)
+  const latest = await latestOf(removed, stored.path)
   if (latest?.cid === stored.cid) return
   if (latest !== undefined && latest.cid === replaced) await putResult(removed, latest, times)
   await putResult(removed, { ...stored, atMs: Math.max(Math.floor(times.nowMs), (latest?.atMs ?? 0) + 1) }, times)
@@ -131,8 +130,23 @@ export async function renewResults(
 ): Promise<void> {
   for (const path of (await removed.namesAt(bucket)).map(unescapeName)) {
     if (removed.isFull) return
-    const [latest, live] = [await latestResult(removed, path), await files.linkAt(path).catch(() => undefined)]
+    const [latest, live] = [await latestOf(removed, path), await files.linkAt(path).catch(() => undefined)]
     if (latest?.place.startsWith(`${bucket}/`) && latest.cid === live?.cid) await putResult(removed, latest, times)
+  }
+}
+
+/**
+ * Drops the results that a tree without a retention period has had until it replaced these entries. They would keep the
+ * entries. A result that another sync has replaced earlier stays for the retention period of that time.
+ */
+export async function dropResults(removed: ThreadEditor, replaced: readonly RemovedEntry[]): Promise<void> {
+  const folders = new Set<string>()
+  for (const untilMs of (await timesIn(removed, '/')).filter(isOfResults))
+    for (const folder of (await removed.namesAt(`/${untilMs}`)).map(unescapeName))
+      if (replaced.some(({ path }) => isWithin(path, folder) || isWithin(folder, path))) folders.add(folder)
+  for (const folder of folders) {
+    const [result, version] = [await latestOf(removed, folder), await latestOf(removed, folder, false)]
+    if (result !== undefined && result.atMs >= (version?.atMs ?? 0)) await drop(removed, result.place)
   }
 }
 

@@ -2,7 +2,14 @@
 
 import { randomUUID } from 'node:crypto'
 import { type AbortOptions, errorCode, FairSlots } from '@quorate/base'
-import { type AddedOutput, type AddOptions, BadRequestError, type CidString } from '@quorate/client/api'
+import { listShares } from '@quorate/client'
+import {
+  type AddedOutput,
+  type AddOptions,
+  BadRequestError,
+  type CidString,
+  defaultPinSearch
+} from '@quorate/client/api'
 import type { AddEntry, TreeEdit, WriteOptions } from '@quorate/ipfs'
 import { DeniedBlockError, inlineBytes, isLeafCodec, NodeSet, parseCid, walkDag } from '@quorate/ipfs/dag'
 import { importWriteData, splitPath, type ThreadEditor } from '@quorate/ipfs/edit'
@@ -24,7 +31,9 @@ import { resolvePath } from '../../pins/requests/resolve-path.ts'
 import type { TreeRoots } from '../../state/trees/stored-tree.ts'
 import { broughtBy, type Change, type Changed, type ChangeRequest, encodeChange, resultOf } from './change.ts'
 import { MissingCopiesError } from './copies.ts'
+import { Folders } from './folders.ts'
 import { History } from './history.ts'
+import { memoryFor } from './history-limits.ts'
 import type { TreeLink } from './link.ts'
 import {
   describeLoss,
@@ -35,22 +44,22 @@ import {
   unlessLost
 } from './lost-files.ts'
 import type { Peer } from './needs.ts'
+import { purge } from './purge.ts'
 import { cleanPath, placeOf } from './removed-files.ts'
+import { RemovedList } from './removed-list.ts'
 import { Rollbacks } from './rollback.ts'
 import { MAX_SENT_BYTES, peekWrite } from './small-writes.ts'
-import { inTurn, openEditor, readBlock } from './tree-reader.ts'
+import { inTurn, openEditor, readBlock, readUnstored } from './tree-reader.ts'
 import { SMALL, Upload } from './upload.ts'
 
-/** The edits of one step of a purge take about this many bytes. */
-const PURGE_BYTES = 100_000
-/** One step rewrites at most this many saved folders, to stay within the budget of a change. */
-const PURGED_FOLDERS = 16
 /** How long the operators' copy waits for a block of its source, which may have to be found on the public network. */
 const SOURCE_MS = 60_000
 /** A look-up that has waited longer reads the root again, because the blocks of a replaced version may be deleted. */
 const FRESH_MS = 20
 /** A request keeps the list of a folder's versions in memory, so each owner gets only a few at a time. */
 const histories = new FairSlots(Number.POSITIVE_INFINITY, 4)
+/** A purge compares folders for as long as it runs, so only a few owners purge at a time. */
+const purges = new FairSlots(4, 1)
 
 export interface TreeFilesComponents extends Peer {
   readonly link: TreeLink
@@ -362,7 +371,12 @@ export class TreeFiles implements FilesApi {
 
   async *removed(path: string, call: AbortOptions = {}): AsyncGenerator<RemovedFile> {
     using history = await this.#history(call)
-    yield* history.list(cleanPath(path))
+    yield* new RemovedList(history, this.#tree, cleanPath(path), signalOf(call))
+  }
+
+  async versions(path: string, call: AbortOptions = {}): ReturnType<History['versions']> {
+    using history = await this.#history(call)
+    return await history.versions(cleanPath(path))
   }
 
   async syncedAt(path: string, atMs: number, call: AbortOptions = {}): ReturnType<History['syncedAt']> {
@@ -373,11 +387,11 @@ export class TreeFiles implements FilesApi {
   async restore(path: string, options: RestoreFileOptions, call: AbortOptions = {}): Promise<RemovedFile> {
     const { removedAtMs, to = path, overwrite } = options
     using history = await this.#history(call)
-    const { version, cid, isSynced } = await history.choose(cleanPath(path), removedAtMs)
+    const { saved: version, cid, isSynced } = await history.choose(cleanPath(path), removedAtMs)
     const saved = { path: placeOf(version), ifCid: version.cid }
     // A saved folder stays if it has the history of other files. Putting it in its own place checks that it exists.
     const taken: TreeEdit =
-      version.rest === '' && !isSynced
+      version.path === cleanPath(path) && !isSynced
         ? { op: 'rm', ...saved, force: true }
         : { op: 'put', ...saved, cid: version.cid, overwrite: 'any' }
     const put: TreeEdit = {
@@ -388,24 +402,23 @@ export class TreeFiles implements FilesApi {
       overwrite: overwrite ? 'any' : undefined
     }
     await this.send({ removed: [taken], edits: [put] }, call)
-    return { ...version, path: cleanPath(path), cid }
+    return { path: cleanPath(path), cid, removedAtMs: version.timeMs, untilMs: Math.floor(version.untilMs) }
   }
 
-  /** It purges in steps, and names each version, so that files which are removed meanwhile are kept. */
-  async purge(path: string, call: AbortOptions = {}): Promise<number> {
-    this.#parts.refuseIfReadOnly()
-    let [count, bytes] = [0, 0]
-    const removed: TreeEdit[] = []
-    using history = await this.#history(call)
-    for await (const { place, isInner, isCounted } of history.placesOf(cleanPath(path))) {
-      removed.push({ op: 'rm', path: place, force: true })
-      count += Number(isCounted)
-      bytes += place.length + (isInner ? PURGE_BYTES / PURGED_FOLDERS : 40)
-      if (bytes < PURGE_BYTES) continue
-      await this.send({ removed: removed.splice(0) }, call)
-      bytes = 0
+  async purge(path: string, call: AbortOptions = {}): ReturnType<FilesApi['purge']> {
+    const [parts, tree, top] = [this.#parts, this.#tree, cleanPath(path)]
+    parts.refuseIfReadOnly()
+    using turn = new DisposableStack()
+    if (tree !== '') turn.defer(await purges.acquire(tree))
+    const [record, memoryBytes] = [await parts.link.read(tree, true, call), memoryFor(tree)]
+    const open = (signal: AbortSignal, isBrief: boolean): History => {
+      const folders = isBrief ? new Folders((cid) => readUnstored(parts, cid, signal), signal, memoryBytes) : undefined
+      return new History(parts, record, signal, folders)
     }
-    if (removed.length > 0) await this.send({ removed }, call)
-    return count
+    const shares = (signal: AbortSignal) => {
+      const { pins } = tree === '' ? parts.api : parts.api.ofOwner(tree)
+      return listShares({ searchPins: (search) => pins.searchPins({ ...defaultPinSearch, ...search }, { signal }) })
+    }
+    return await purge({ open, shares, send: (change) => this.send(change, call), memoryBytes }, top, signalOf(call))
   }
 }

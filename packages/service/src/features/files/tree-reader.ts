@@ -6,6 +6,8 @@ import type { IpfsConnector } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
 import { editInThread, type ThreadEditor } from '@quorate/ipfs/edit'
 import { clusterClock, LOST_TREE_ADVICE } from '@quorate/rules'
+import type { PeerParts } from '../feature.ts'
+import { Folders } from './folders.ts'
 
 /** Some member has every block of a tree, so a read that takes this long means that its holders are down. */
 const READ_MS = 15_000
@@ -16,6 +18,9 @@ const lookUps = new FairSlots(3, 1)
 /** Runs a look-up when it is its owner's turn. The operators' look-ups do not wait. */
 export const inTurn = <T>(owner: string, lookUp: () => Promise<T>): Promise<T> =>
   owner === '' ? lookUp() : lookUps.run(owner, lookUp)
+
+export const readFolders = (connector: IpfsConnector, signal: AbortSignal, memoryBytes?: number): Folders =>
+  new Folders((cid) => readBlock(connector, cid, signal), signal, memoryBytes)
 
 export async function readBlock(
   connector: IpfsConnector,
@@ -33,6 +38,19 @@ export async function readBlock(
     deadline.signal.throwIfAborted()
     throw error
   })
+}
+
+/** Reads a block from this peer or from another member, without storing it here. */
+export async function readUnstored(
+  { connector, blocks }: Pick<PeerParts, 'connector' | 'blocks'>,
+  cid: CidString,
+  signal: AbortSignal
+): Promise<Uint8Array> {
+  const stored = await connector.embedded?.readStored(parseCid(cid), { signal })
+  if (stored !== undefined) return stored
+  for await (const { bytes } of blocks.read('walk', [parseCid(cid)], signal))
+    if (bytes !== undefined) return Uint8Array.from(bytes)
+  throw new ApiError('ipfs-timeout', `no peer has sent the block ${cid}. ${LOST_TREE_ADVICE}`)
 }
 
 /**

@@ -10,6 +10,7 @@ import type { StoredTree, StoredTrees } from '../../state/trees/stored-tree.ts'
 import type { Change } from './change.ts'
 import type { TreeQueue } from './queue.ts'
 import { RemovedFiles } from './removed-files.ts'
+import { readFolders } from './tree-reader.ts'
 
 const INTERVAL_MS = 1000
 /** After a failure, the removed files of that tree are left alone for this long. */
@@ -50,7 +51,7 @@ export class Upkeep extends LoopWorker {
     const { connector, commonTime, send } = this.#parts
     try {
       const nowMs = await commonTime({ signal })
-      const buckets = await new RemovedFiles(connector, current?.outer, signal).buckets()
+      const buckets = await new RemovedFiles(readFolders(connector, signal), current?.outer).buckets()
       const removed = buckets.flatMap(({ untilMs }): TreeEdit[] =>
         untilMs <= nowMs ? [{ op: 'rm', path: `/${untilMs}`, force: true }] : []
       )

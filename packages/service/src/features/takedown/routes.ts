@@ -1,6 +1,6 @@
 /** The REST routes for denying and erasing content. */
 
-import { BadRequestError, checkDenial, routes } from '@quorate/client/api'
+import { BadRequestError, checkDenial, isTreeLabel, routes } from '@quorate/client/api'
 import { confirmAdmitted, type RouteServer } from '@quorate/http'
 import type { ClusterPeer } from '@quorate/ports'
 
@@ -9,7 +9,7 @@ export function denialRoutes(server: RouteServer, { peer }: { readonly peer: Clu
   server.object(
     routes.denialAdd,
     async ({ body: { cid: given, path = '', reason, hashTimeoutMs }, by, sender, signal }) => {
-      if ((given === undefined) === (path === ''))
+      if ((given === undefined) === (path === '' || isTreeLabel(path)))
         throw new BadRequestError('the body must have either "cid" or "path"')
       checkDenial({ cid: given ?? '', path, reason })
       const cid = given ?? (await peer.denials.find(path, 'add', { signal }))
@@ -34,7 +34,8 @@ export function denialRoutes(server: RouteServer, { peer }: { readonly peer: Clu
   })
   server.pages(routes.erase, async function* ({ body, by, sender, signal }) {
     const { cid: given, path = '', reason = '', ...options } = body
-    if (given === undefined && path === '') throw new BadRequestError('the body must have "cid" or "path"')
+    if (given === undefined && (path === '' || isTreeLabel(path)))
+      throw new BadRequestError('the body must have "cid" or "path"')
     const cid = given ?? (await peer.denials.find(path, 'add', { signal }))
     const confirm = () => confirmAdmitted(sender, signal)
     for await (const report of peer.takedown.erase({ cid, path, reason, by }, { ...options, signal, confirm }))

@@ -21,7 +21,7 @@ import { RemovedFiles } from '../../../src/features/files/removed-files.ts'
 import { restoreTree } from '../../../src/features/files/restore-tree.ts'
 import { Rollbacks } from '../../../src/features/files/rollback.ts'
 import { TreeFiles, type TreeFilesComponents } from '../../../src/features/files/tree-files.ts'
-import { openEditor } from '../../../src/features/files/tree-reader.ts'
+import { openEditor, readFolders } from '../../../src/features/files/tree-reader.ts'
 import { TreeSpace } from '../../../src/features/files/tree-space.ts'
 import { type StoredTree, treeIn } from '../../../src/state/trees/stored-tree.ts'
 
@@ -157,7 +157,9 @@ it('names a damaged file, and keeps only its intact neighbours when its folder i
   assert.deepEqual(await findLost(holder.parts, { current: version, version, holders: ['self', 'other'] }, signal), [])
 
   assert.equal(await holder.send({ edits: [{ op: 'rm', path: '/folder', recursive: true }] }), 'ok')
-  const [saved] = await new RemovedFiles(holder.connector, holder.tree.current?.outer, signal).of('/folder')
+  const [saved] = await new RemovedFiles(readFolders(holder.connector, signal), holder.tree.current?.outer).above(
+    '/folder'
+  )
   assert.deepEqual(await openEditor(holder.connector, saved!.cid, signal).namesAt('/'), ['good'])
 })
 

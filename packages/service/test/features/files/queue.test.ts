@@ -14,7 +14,7 @@ import { openDraft } from '../../../src/features/files/draft.ts'
 import { Admission } from '../../../src/features/files/link.ts'
 import { TreeQueue } from '../../../src/features/files/queue.ts'
 import { RemovedFiles } from '../../../src/features/files/removed-files.ts'
-import { openEditor } from '../../../src/features/files/tree-reader.ts'
+import { openEditor, readFolders } from '../../../src/features/files/tree-reader.ts'
 import { TreeSpace } from '../../../src/features/files/tree-space.ts'
 import { Upkeep } from '../../../src/features/files/upkeep.ts'
 import { type StoredTree, treeIn, withEdits } from '../../../src/state/trees/stored-tree.ts'
@@ -315,18 +315,19 @@ describe('removed files', () => {
   /** Inline CIDs need no block. */
   const file = (number: number): string => CID.decode(Uint8Array.of(1, 0x55, 0, 1, number)).toString()
   const put = (path: string, number: number): TreeEdit => ({ op: 'put', path, cid: file(number), overwrite: 'file' })
-  const removedIn = (cluster: Cluster) => new RemovedFiles(cluster.connector, cluster.tree.current?.outer, never)
+  const removedIn = (cluster: Cluster) =>
+    new RemovedFiles(readFolders(cluster.connector, never), cluster.tree.current?.outer)
 
   it('keeps the first and the 15 newest versions of a path, whatever its bytes', async (context) => {
     const cluster = new Cluster(context)
     cluster.keepMs = 8e12
     const path = `/%2F\udcff${'é'.repeat(2000)}`
     await Promise.all(Array.from({ length: 21 }, (_, at) => cluster.send({ edits: [put(path, at)] })))
-    const versions = await removedIn(cluster).of(path)
+    const versions = await removedIn(cluster).above(path)
     const numbers = versions.map(({ cid }) => parseCid(cid).multihash.digest[0])
     assert.deepEqual(numbers, [19, 18, 17, 16, 15, 14, 13, 12, 11, 10, 9, 8, 7, 6, 5, 0])
     assert.deepEqual(
-      [...new Set((await Array.fromAsync(removedIn(cluster).below('/'))).flat().map((one) => one.path))],
+      [...new Set((await Array.fromAsync(removedIn(cluster).around('/'))).map((one) => one.path))],
       [path]
     )
 
@@ -337,7 +338,7 @@ describe('removed files', () => {
     ]
     assert.deepEqual(await outcomes(sent), ['not-found', 'ok'])
     await cluster.send({ edits: [put(path, 99)], isRewrite: true })
-    assert.deepEqual(await removedIn(cluster).of(path), versions)
+    assert.deepEqual(await removedIn(cluster).above(path), versions)
   })
 
   it("are deleted when the servers' common time has passed their expiry", async (context) => {

@@ -123,6 +123,11 @@ export class BlockList {
     }
   }
 
+  /** Whether the erased block or a listed one has a hash (`hashOfCid`) that passes a test. */
+  hasAny(test: (hash: string) => boolean): boolean {
+    return this.multihashes().some((page) => page.some((bytes) => test(Buffer.from(bytes).toString('hex'))))
+  }
+
   /** Yields the multihashes of the erased block and of all listed blocks, in pages. */
   *multihashes(): Generator<readonly Uint8Array[]> {
     yield [parseCid(this.cid).multihash.bytes]

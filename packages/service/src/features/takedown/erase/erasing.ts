@@ -65,9 +65,10 @@ const RETRY_LONGEST_MS = 5 * 60_000
 const WAIT_MS = 30_000
 /**
  * How long a wipe waits for this peer to fetch the current versions of trees. An older version may need blocks below
- * the erased one, which would then stay on disk.
+ * the erased one. The erasure then stays outstanding here, and is repeated when that version is gone.
  */
 const CATCH_UP_MS = 5000
+const BEHIND_POLL_MS = 500
 const ANSWER_MS = 1000
 const POLL_MS = 25
 /**
@@ -82,6 +83,7 @@ const REFUSAL_PAUSE_MS = 2000
  */
 const MAX_REFUSALS = 64
 const ALLOWED = 'it was allowed again meanwhile'
+const BEHIND = 'its older version of a tree still has parts of the content. It erases them when it has caught up'
 const KUBO = 'its IPFS node is Kubo, which keeps the blocks until "ipfs repo gc", and may leave traces of them'
 
 /** Thrown if the IPFS node does not support wiping blocks. The attempt is not retried. */
@@ -111,6 +113,8 @@ interface Failure {
   readonly count: number
   /** When to retry, on the clock of `performance.now()`. */
   retryAtMs: number
+  /** The older versions of trees that have kept blocks. The retry is due as soon as this peer has given them up. */
+  awaited?: readonly CidString[]
 }
 
 export class Erasing extends LoopWorker {
@@ -231,7 +235,7 @@ export class Erasing extends LoopWorker {
         for (const notes of [this.#failures, this.#reported])
           for (const hash of notes.keys()) if (!erased.has(hash)) notes.delete(hash)
         const open = [...erased].filter(([hash, { erasedIndex }]) => this.#completed.get(hash) !== erasedIndex)
-        const waitMsOf = (hash: string): number => (this.#failures.get(hash)?.retryAtMs ?? 0) - performance.now()
+        const waitMsOf = (hash: string): number => this.#waitMsOf(this.#failures.get(hash))
         const due = open.filter(([hash]) => waitMsOf(hash) <= 0).map(([, block]) => block)
         if (due.length > 0) await this.#attempt(due, signal)
         else {
@@ -242,6 +246,13 @@ export class Erasing extends LoopWorker {
     } finally {
       unwatch()
     }
+  }
+
+  /** Returns the time until an erasure is due, or must be looked at again. */
+  #waitMsOf(failure: Failure | undefined): number {
+    const waitMs = (failure?.retryAtMs ?? 0) - performance.now()
+    if (failure?.awaited === undefined) return waitMs
+    return failure.awaited.some((cid) => this.#parts.tracker.versions.has(cid)) ? Math.min(waitMs, BEHIND_POLL_MS) : 0
   }
 
   #retryErasedPins(): void {
@@ -287,12 +298,17 @@ export class Erasing extends LoopWorker {
       affected = [...lists.keys()]
       if (lists.size === 0) return
       // Wait again, because more claims may have been removed while the lists were prepared.
-      await this.#awaitTracker(signal, performance.now() + CATCH_UP_MS)
-      const kept = await this.#wipe([...lists.values()], signal)
+      const older = await this.#awaitTracker(signal, performance.now() + CATCH_UP_MS)
+      const { vias: kept, isComplete } = await this.#wipe([...lists.values()], signal)
+      const keepers = new Set(kept.values())
+      const awaited = older.filter((root) => !isComplete || keepers.has(root))
       const completed = new Map(this.#completed.entries().filter(([hash]) => this.#erasedBlocks().has(hash)))
       const ended: DeniedBlock[] = []
-      for (const [block, { cid, erasedIndex }] of lists) {
-        if (await this.#has(parseCid(cid), signal))
+      for (const [block, list] of lists) {
+        const { cid, erasedIndex } = list
+        if (awaited.length > 0 && (!isComplete || list.hasAny((hash) => awaited.includes(kept.get(hash)!))))
+          this.#fail(block, BEHIND, awaited)
+        else if (await this.#has(parseCid(cid), signal))
           this.#fail(block, `${kept.get(hashOfCid(cid)) ?? 'another pin'} still needs it`)
         else {
           completed.set(hashOfCid(cid), erasedIndex)
@@ -327,7 +343,7 @@ export class Erasing extends LoopWorker {
     }
   }
 
-  #fail({ cid, erasedIndex }: DeniedBlock, error: unknown): void {
+  #fail({ cid, erasedIndex }: DeniedBlock, error: unknown, awaited?: readonly CidString[]): void {
     const hash = hashOfCid(cid)
     const why = errorMessage(error).slice(0, MAX_WHY_LENGTH)
     const before = this.#failures.get(hash)
@@ -335,7 +351,7 @@ export class Erasing extends LoopWorker {
     const retryAtMs =
       performance.now() +
       (error instanceof CannotWipeError ? Infinity : backoffMs(RETRY_FIRST_MS, RETRY_LONGEST_MS, count))
-    this.#failures.set(hash, { index: erasedIndex, why, count: count + 1, retryAtMs })
+    this.#failures.set(hash, { index: erasedIndex, why, count: count + 1, retryAtMs, ...(awaited && { awaited }) })
     if (error instanceof CannotWipeError) return
     this.activity.noteError(`cannot erase ${cid}: ${why}`)
     if (before?.why !== why) this.#parts.logger.warn({ cid, reason: why }, 'cannot erase content, will try again')
@@ -405,28 +421,39 @@ export class Erasing extends LoopWorker {
    * versions of trees.
    *
    * @param untilMs - until then, it also waits for those versions to be replaced, on the clock of `performance.now()`
+   * @returns the last versions that were replaced in the cluster before this call, but not on this peer
    */
-  async #awaitTracker(signal: AbortSignal, untilMs = 0): Promise<void> {
+  async #awaitTracker(signal: AbortSignal, untilMs = 0): Promise<CidString[]> {
     const { connector, pins, tracker, lookUp } = this.#parts
     const call = { signal }
     await pins.allFollowed(call)
     await tracker.releaseKept()
-    const isLeft = async (cid: CidString): Promise<boolean> => {
-      if (tracker.versions.has(cid) && performance.now() >= untilMs) return false
+    const isEnded = async (cid: CidString): Promise<boolean> => {
       const { pin, kept } = await lookUp(cid, call)
-      return pin === undefined && kept === undefined && (await connector.pinLsCid(cid, call)) !== undefined
+      return pin === undefined && kept === undefined
     }
+    const isLeft = async (cid: CidString): Promise<boolean> => {
+      const isVersion = tracker.versions.has(cid)
+      if (isVersion && performance.now() >= untilMs) return false
+      return (await isEnded(cid)) && (await connector.pinLsCid(cid, call)) !== undefined
+    }
+    const older = new Set<CidString>()
+    for (const { cid } of tracker.versions.list()) if (await isEnded(cid)) older.add(cid)
     for await (const page of tracker.keptPins(signal))
-      for (const { cid } of page) await this.#until(async () => !(await isLeft(cid)), `${cid} is not unpinned`, call)
+      for (const { cid } of page) {
+        await this.#until(async () => !(await isLeft(cid)), `${cid} is not unpinned`, call)
+        if (tracker.versions.has(cid) && (await isEnded(cid))) older.add(cid)
+      }
+    return [...older]
   }
 
   /**
    * Wipes the blocks of the lists, except those that a pin still needs.
    *
-   * @returns a map from blocks that were kept (keyed by `hashOfCid`) to a pin that needs the block. It may not list
-   *   every kept block
+   * @returns a map from blocks that were kept (keyed by `hashOfCid`) to a pin that needs the block, and whether that map
+   *   has every kept block
    */
-  async #wipe(lists: readonly BlockList[], signal: AbortSignal): Promise<ReadonlyMap<string, CidString | undefined>> {
+  async #wipe(lists: readonly BlockList[], signal: AbortSignal) {
     const { embedded } = this.#parts.connector
     if (embedded?.wipe === undefined) throw new CannotWipeError(KUBO)
     async function* blocks(): AsyncGenerator<readonly Uint8Array[]> {
@@ -434,13 +461,15 @@ export class Erasing extends LoopWorker {
     }
     const isComplete = lists.every((list) => list.isComplete)
     let vias = new Map<string, CidString | undefined>()
+    let keptCount = 0
     const wipe = async (): Promise<boolean> => {
-      const { busy, kept } = await embedded.wipe!(blocks(), { isComplete, signal })
+      const { busy, kept, pinned } = await embedded.wipe!(blocks(), { isComplete, signal })
       vias = new Map(kept.map(({ cid, via }) => [hashOfCid(cid), via]))
+      keptCount = pinned
       return busy === 0
     }
     await this.#until(wipe, 'an upload, a read or a running pin has some of its blocks', { signal })
-    return vias
+    return { vias, isComplete: vias.size >= keptCount }
   }
 
   async #until(isReached: () => Promise<boolean>, blocker: string, { signal }: Required<AbortOptions>): Promise<void> {

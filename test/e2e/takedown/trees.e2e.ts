@@ -1,0 +1,105 @@
+/** Takedowns in trees of files, on simulated clusters: by a path with all its versions, and with a holder that lags. */
+
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import * as fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import { machineOf, simulate } from '../../platform/simulate.ts'
+import { rawCid } from '../support/content.ts'
+import { bootstrapCluster, type Daemon, run, until } from '../support/daemon.ts'
+import { succeed } from '../support/sharded.ts'
+
+const replace = { create: true, truncate: true, parents: true, rawLeaves: true }
+
+const has = async (peer: Daemon, bytes: Uint8Array): Promise<boolean> => {
+  const packs = join(peer.folder, 'ipfs', 'packs')
+  return fs.readdirSync(packs).some((name) => fs.readFileSync(join(packs, name)).includes(Buffer.from(bytes)))
+}
+
+it('keeps a holder outstanding until it has given up an older version with parts of the file', async () => {
+  await simulate(1, async () => {
+    const peers = await bootstrapCluster(3)
+    const [first, second, behind] = peers as [Daemon, Daemon, Daemon]
+    const { files } = first.client
+    const [lines, unrelated] = [randomBytes(10_000), randomBytes(1000)]
+    await until('trees are on', () => files.write('/log', lines, replace))
+    await files.write('/unrelated', unrelated, replace)
+    const { root } = await files.status()
+    await until('all have it', async () => (await behind.client.status(root)).peerMap[behind.id]!.status === 'pinned')
+    await behind.stop('SIGKILL')
+    await until('the file grows', () => files.write('/log', 'the last line', { offset: lines.length }))
+    await files.write('/video', randomBytes(4_000_000), replace)
+    for (const peer of [first, second]) machineOf(peer).bytesPerMs = 20
+    await behind.start().ready()
+
+    const erase = async (path: string) => (await succeed(first, 'erase', '--yes', '--reason', 'test', path)).stdout
+    assert.match(await erase('/unrelated'), /Erased on 3 of 3 peers/)
+    assert.match(await erase('/log'), /Erased on 2 of 3 peers.*\nOutstanding: peer3: its older version of a tree/)
+    await behind.stop('SIGKILL')
+    await behind.start().ready()
+    assert.match(await erase('/log'), /Erased on 2 of 3 peers/)
+    assert.deepEqual([await has(behind, lines), await has(behind, unrelated)], [true, false])
+
+    for (const peer of [first, second]) machineOf(peer).bytesPerMs = Infinity
+    await until('the holder has erased it by itself', async () => !(await has(behind, lines)))
+    assert.match(await erase('/log'), /Erased on 3 of 3 peers/)
+  })
+})
+
+it('denies and erases all versions of a secret that was synced, by its path', async () => {
+  await simulate(2, async () => {
+    const [peer] = (await bootstrapCluster(1, { env: { CLUSTER_KEEPREMOVED: '720h' } })) as [Daemon]
+    const source = join(tmpdir(), 'source')
+    const env = { XDG_CACHE_HOME: join(tmpdir(), 'cache') }
+    const attempt = (...words: string[]) => run(peer.programs.ctl, ['--host', peer.api, ...words], { env })
+    const ctl = async (...words: string[]) => (await succeed({ ctl: attempt } as Daemon, ...words)).stdout
+    await until('owners are on', () => ctl('owner', 'create', 'ann'))
+    fs.mkdirSync(source)
+    const keys = ['', randomBytes(20).toString('hex'), randomBytes(20).toString('hex')]
+    for (const [name, text] of [['empty', ''], ['notes', 'notes'], ...keys.map((key) => ['.env', key])]) {
+      fs.writeFileSync(join(source, name!), text!)
+      await ctl('sync', source, '/data')
+    }
+    const ofAnn = randomBytes(20)
+    await peer.ctl('--owner', 'ann', 'files', 'mkdir', '/data')
+    fs.writeFileSync(join(tmpdir(), 'key'), ofAnn)
+    await ctl('--owner', 'ann', 'files', 'write', '--create', '--raw-leaves', '/data/.env', join(tmpdir(), 'key'))
+
+    const why = await ctl('pin', 'why', '/data//.env')
+    assert.match(why, /is the current version of \/data\/.env\n.*\n +> the tree of files.*\n\w+ was \/data\/.env until/)
+    assert.match(
+      await ctl('--owner', 'ann', 'pin', 'why', '/data/.env'),
+      new RegExp(`^${rawCid(ofAnn)} is the current`)
+    )
+    assert.match(await ctl('pin', 'search', '--contains', '/data/.env'), /older version/)
+    assert.equal(
+      (await ctl('deny', 'add', '--reason', 'leak', '/data/.env')).match(/Path: tree:\/data\/.env/g)?.length,
+      2
+    )
+    assert.match((await attempt('cat', '/data/.env')).stderr, /denied/)
+    assert.equal((await ctl('deny', 'rm', '/data/.env')).match(/allowed again/g)?.length, 2)
+    assert.equal(await ctl('cat', '/data/.env'), keys[2])
+
+    for (const [words, refusal] of [
+      [['/'], /is the whole tree/],
+      [['/data/..'], /is the whole tree/],
+      [['/data/typo'], /neither the tree nor its removed files have any content at \/data\/typo/],
+      [['/data/empty'], /any content at/],
+      [['--owner', 'ann', rawCid(ofAnn)], /--owner needs a path/]
+    ] as const)
+      assert.match((await attempt('erase', '--yes', '--reason', 'leak', ...words)).stderr, refusal)
+
+    // The file is no longer in the tree, but the saved syncs have it.
+    fs.rmSync(join(source, '.env'))
+    await ctl('sync', source, '/data')
+    for (let count = 0; count < 2; count++)
+      assert.match(await ctl('erase', '--yes', '--reason', 'leak', '/data/.env'), /are denied.*Erased on 1 of 1/s)
+    const left = () => Promise.all([keys[1]!, keys[2]!, ofAnn].map((key) => has(peer, Buffer.from(key))))
+    assert.deepEqual(await left(), [false, false, true])
+    assert.equal(await ctl('ls', '/data').then((text) => text.trim().split('\n').length), 2)
+    await ctl('erase', '--yes', '--reason', 'leak', '--owner', 'ann', '/data/.env')
+    assert.deepEqual(await left(), [false, false, false])
+  })
+})

@@ -1,0 +1,132 @@
+/** Compares the product with the reference on fixed seeds, and states the cases that users have met. */
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { Comparison, compare } from './comparison.ts'
+import { textOf } from './nodes.ts'
+import { drawSteps } from './steps.ts'
+
+const SEED = Number(process.env.QUORATE_SEED ?? 1)
+const KEEP = 'keep 28800000'
+
+it('does what the reference does in 150 sequences', async () => {
+  const kinds = new Set<string>()
+  for (let seed = SEED; seed < SEED + 150; seed++) {
+    const { steps, failure } = await compare(drawSteps(seed))
+    assert.equal(failure?.message, undefined, `npm run test:history -- --seed ${seed} --minutes 0`)
+    for (const step of steps) kinds.add(step.split(' ')[0]!)
+  }
+  assert.equal(kinds.size, 16, `only these steps have applied: ${[...kinds]}`)
+})
+
+/** Runs a script beside the reference, and returns what a user would see afterwards. */
+async function after(script: string) {
+  const comparison = new Comparison()
+  const steps = `${KEEP}; ${script}`.split('; ')
+  assert.deepEqual(await compare(steps, comparison), { steps })
+  const { product, plan, purged } = comparison
+  const saved = product.past().map(({ path, node }) => `${path} ${textOf(node)}`)
+  const rows = await Array.fromAsync(product.files.removed('/'), ({ path }) => path)
+  const [leftOut, doubtful] = [plan?.leftOut, plan?.doubtful].map((list) => list?.map(({ path }) => path))
+  return {
+    tree: textOf(product.nodeOf(product.current.root)),
+    saved: saved.sort(),
+    rows: rows.sort(),
+    leftOut,
+    doubtful,
+    purged
+  }
+}
+
+describe('a rollback', () => {
+  const cases: Record<string, [script: string, leftOut: string[], doubtful: string[]]> = {
+    'keeps the originals of a purged copy': ['sync /p /a=x /b=y; stop; cp /p /c; rm /c; purge /c; mkdir /m', [], []],
+    'leaves out a purged file, but not its copy': ['write /a x; write /b x; stop; rm /a; purge /a', ['/a'], []],
+    'leaves out a purged folder': ['sync /d /a=x /s/b=y; write /e z; stop; rm /d; purge /d', ['/d'], []],
+    'leaves out only what a sync has deleted': [
+      'sync /d /a=x /s/b=y /s/c=z; stop; sync /d /s/c=-; purge /d',
+      ['/d/s/c'],
+      []
+    ],
+    'keeps what was moved out of a purged folder': [
+      'write /d/a x; write /d/b y; stop; mv /d/b /b; rm /d; purge /d',
+      ['/d/a'],
+      []
+    ],
+    'keeps a file that was written after the purged one': ['write /a x; write /a y; stop; purge /a; mkdir /m', [], []],
+    'keeps other empty files': ['write /a ; stop; write /b ; rm /b; purge /b; mkdir /m', [], []],
+    'asks about a file that may have been moved': [
+      'write /a x; write /k y; stop; mv /a /b; rm /b; purge /b',
+      [],
+      ['/a']
+    ],
+    'asks about an earlier form of a purged file': [
+      'write /a x; write /k y; stop; append /a; rm /a; purge /a',
+      [],
+      ['/a']
+    ],
+    'asks about the last copy of what a sync has renamed': [
+      'write /d/a x; stop; sync /d /a=- /b=x; purge /d',
+      [],
+      ['/d/a']
+    ]
+  }
+  for (const [name, [script, leftOut, doubtful]] of Object.entries(cases))
+    it(name, async () => {
+      const found = await after(`${script}; rollback keep`)
+      assert.deepEqual([found.leftOut, found.doubtful], [leftOut, doubtful])
+    })
+
+  it('drops the doubtful files if the admin says so', async () => {
+    const script = 'write /a x; write /k y; stop; mv /a /b; rm /b; purge /b'
+    assert.equal((await after(`${script}; rollback keep`)).tree, '{a: "x", k: "y"}')
+    assert.equal((await after(`${script}; rollback drop`)).tree, '{k: "y"}')
+  })
+
+  it('does not bring back a removed file that was restored, removed again and purged', async () => {
+    const script = 'write /k y; write /a x; rm /a; stop; restore /a newest; rm /a; mkdir /m; purge /a; rollback keep'
+    const { saved, doubtful } = await after(script)
+    assert.deepEqual([saved, doubtful], [[], []])
+  })
+
+  it('keeps the other files of a saved folder from which one was purged', async () => {
+    const { saved } = await after('sync /d /a=x /b=y; sync /d /a=- /b=z; stop; purge /d/a; mkdir /m; rollback keep')
+    assert.deepEqual(saved, ['/d {b: "y"}', '/d {b: "y"}', '/d {b: "z"}'])
+  })
+})
+
+describe('a purge', () => {
+  it('leaves the unchanged files of a folder in the saved syncs', async () => {
+    const { saved, purged } = await after('sync /data /docs/a=x /docs/b=y; sync /data /docs/a=z; purge /data/docs')
+    assert.deepEqual(saved, ['/data {docs: {a: "z", b: "y"}}', '/data {docs: {b: "y"}}', '/data {docs: {b: "y"}}'])
+    assert.equal(purged?.purged, 1)
+  })
+
+  it('names the earlier path of a moved file, where it is listed and can be purged', async () => {
+    const script = 'sync /b /.env=x /a=y; mv /b /archive; rm /archive/.env; purge /archive/.env'
+    const first = await after(script)
+    assert.deepEqual([first.purged?.elsewhere, first.rows], [[{ where: 'past', path: '/b/.env' }], ['/b']])
+    const second = await after(`${script}; purge /b/.env`)
+    assert.deepEqual([second.purged, second.saved], [{ purged: 1, elsewhere: [] }, ['/b {a: "y"}']])
+  })
+
+  it('names copies in the tree and in shares', async () => {
+    const { purged } = await after('write /d/a x; share /d; cp /d/a /b; rm /d/a; purge /d/a')
+    assert.deepEqual(
+      purged?.elsewhere?.map(({ where, path }) => `${where} ${path}`),
+      ['tree /b', 'share /d/a']
+    )
+  })
+})
+
+describe('without a retention period', () => {
+  it('no result of a sync keeps a deleted file', async () => {
+    for (const step of ['sync /d /a=-', 'rm /d/a', 'write /d/a z', 'rm /d'])
+      assert.deepEqual((await after(`sync /d /a=x /b=y; keep 0; ${step}`)).saved, [], step)
+  })
+
+  it('what was saved before stays, and its deleted files are listed', async () => {
+    const { saved, rows } = await after('sync /d /a=x /b=y; sync /d /b=z; keep 0; sync /d /a=-; sync /d /b=w')
+    assert.deepEqual([saved, rows], [Array(2).fill('/d {a: "x", b: "y"}'), ['/d', '/d/a', '/d/b']])
+  })
+})
