@@ -11,6 +11,7 @@ const KINDS: Readonly<Record<string, (seed: number) => string>> = {
   driver: (seed) => `npm run test:simulation -- --full --seed=${seed} --seeds=20`,
   service: (seed) => `QUORATE_SEED=${seed} QUORATE_SEEDS=20 npm test -- group-commit.scaled starts.scaled kills.sim`,
   model: (seed) => `npm run test:model -- --seed ${seed} --minutes 0 --shrink-minutes 0`,
+  history: (seed) => `npm run test:history -- --seed ${seed} --minutes 0.25`,
   kubo: (seed) => `QUORATE_SEED=${seed} npm test -- kubo/commands kubo/files kubo-sites`,
   properties: (seed) => `QUORATE_SEED=${seed} npm test -- $(git grep -l "from 'fast-check'" -- '*.test.ts')`
 }

@@ -6,7 +6,7 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
-import { machineOf, simulate } from '../../platform/simulate.ts'
+import { simulate } from '../../platform/simulate.ts'
 import { rawCid } from '../support/content.ts'
 import { bootstrapCluster, type Daemon, run, until } from '../support/daemon.ts'
 import { succeed } from '../support/sharded.ts'
@@ -21,7 +21,7 @@ const has = async (peer: Daemon, bytes: Uint8Array): Promise<boolean> => {
 it('keeps a holder outstanding until it has given up an older version with parts of the file', async () => {
   await simulate(1, async () => {
     const peers = await bootstrapCluster(3)
-    const [first, second, behind] = peers as [Daemon, Daemon, Daemon]
+    const [first, , behind] = peers as [Daemon, Daemon, Daemon]
     const { files } = first.client
     const [lines, unrelated] = [randomBytes(10_000), randomBytes(1000)]
     await until('trees are on', () => files.write('/log', lines, replace))
@@ -30,19 +30,20 @@ it('keeps a holder outstanding until it has given up an older version with parts
     await until('all have it', async () => (await behind.client.status(root)).peerMap[behind.id]!.status === 'pinned')
     await behind.stop('SIGKILL')
     await until('the file grows', () => files.write('/log', 'the last line', { offset: lines.length }))
-    await files.write('/video', randomBytes(4_000_000), replace)
-    for (const peer of [first, second]) machineOf(peer).bytesPerMs = 20
-    await behind.start().ready()
+    await files.write('/video', randomBytes(1_500_000), replace)
+    // It has no room for the video, so it lags for as long as the tree has that.
+    const small = { CLUSTER_EMBEDDED_STORAGEMAX: '1MB' }
+    await behind.start([], small).ready()
 
     const erase = async (path: string) => (await succeed(first, 'erase', '--yes', '--reason', 'test', path)).stdout
     assert.match(await erase('/unrelated'), /Erased on 3 of 3 peers/)
     assert.match(await erase('/log'), /Erased on 2 of 3 peers.*\nOutstanding: peer3: its older version of a tree/)
     await behind.stop('SIGKILL')
-    await behind.start().ready()
+    await behind.start([], small).ready()
     assert.match(await erase('/log'), /Erased on 2 of 3 peers/)
     assert.deepEqual([await has(behind, lines), await has(behind, unrelated)], [true, false])
 
-    for (const peer of [first, second]) machineOf(peer).bytesPerMs = Infinity
+    await files.rm('/video')
     await until('the holder has erased it by itself', async () => !(await has(behind, lines)))
     assert.match(await erase('/log'), /Erased on 3 of 3 peers/)
   })
