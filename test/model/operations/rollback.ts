@@ -63,7 +63,9 @@ export const rollbackOperations: Operations = {
           `${JSON.stringify(found)} does not name ${older.root!.item.cid}, the version before the lost one`
         )
       })
-      await world.request(false, () => cluster.client().files.rollback({ owner, to: older.root!.item.cid }))
+      // Nothing was purged since that version, but an earlier purge can raise doubts about its removed files.
+      const options = { owner, to: older.root!.item.cid, doubtful: 'keep' } as const
+      await world.request(false, () => cluster.client().files.rollback(options))
       tree.contents.delete('/lost')
       await followTree(world, tree)
       return true

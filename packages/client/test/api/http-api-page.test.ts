@@ -95,6 +95,7 @@ describe('the reference of the HTTP API', () => {
     mode: '600',
     offset: '1',
     overwrite: 'any',
+    doubtful: 'keep',
     'if-cid': 'none',
     'removed-at': '2026-01-01T00:00:00Z'
   }

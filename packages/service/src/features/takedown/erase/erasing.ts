@@ -450,8 +450,8 @@ export class Erasing extends LoopWorker {
   /**
    * Wipes the blocks of the lists, except those that a pin still needs.
    *
-   * @returns a map from blocks that were kept (keyed by `hashOfCid`) to a pin that needs the block, and whether that map
-   *   has every kept block
+   * @returns a map from blocks that were kept (keyed by `hashOfCid`) to a pin that needs the block, and whether that
+   *   map has every kept block
    */
   async #wipe(lists: readonly BlockList[], signal: AbortSignal) {
     const { embedded } = this.#parts.connector
