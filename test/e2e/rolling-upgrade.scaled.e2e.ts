@@ -32,7 +32,8 @@ const RELEASES: readonly Release[] = Array.from(
   ([, commit, level = 0]) => ({ commit: commit!, level: Number(level) })
 )
 const [LEVEL_OF_NAMES, LEVEL_OF_OWNERS, LEVEL_OF_TREES] = [7, 9, 11]
-/** It is tested with each change, and the others before each release. */
+/** These two are tested with each change, and the others before each release. */
+const LATEST = RELEASES[0]!
 const LAST_WITHOUT_OWNERS = RELEASES.find(({ level }) => level < LEVEL_OF_OWNERS)!
 /** Its peers cannot connect to later ones. */
 const FIRST = RELEASES.at(-1)!
@@ -233,15 +234,12 @@ async function upgrade(t: TestContext, releases: readonly Release[]): Promise<vo
   await checkOwners(second, old, folder)
 }
 
-/** The latest release has a cluster to itself, because most users upgrade from it. */
 function* clusters(): Generator<Release[]> {
-  const others = RELEASES.filter((release) => release !== LAST_WITHOUT_OWNERS)
-  for (const same of Map.groupBy(others, ({ level, commit }, at) =>
-    at === 0 || level === 0 ? commit : level
-  ).values())
+  const others = RELEASES.filter((release) => release !== LATEST && release !== LAST_WITHOUT_OWNERS)
+  for (const same of Map.groupBy(others, ({ level, commit }) => (level === 0 ? commit : level)).values())
     while (same.length > 0) yield same.splice(0, 3)
 }
 
-for (const releases of tier === 'release' ? clusters() : [[LAST_WITHOUT_OWNERS]])
+for (const releases of tier === 'release' ? clusters() : [[LATEST], [LAST_WITHOUT_OWNERS]])
   it(`loses no acknowledged file while the peers of ${releases.map(({ commit }) => commit).join(', ')} are upgraded`, (t) =>
     upgrade(t, releases))

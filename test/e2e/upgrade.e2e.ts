@@ -11,6 +11,7 @@ import { openLevelStore } from '../../packages/service/src/state/store/level-sto
 import { inlineCid, readContent, untilStatus, whileFrozen } from './support/content.ts'
 import { type Daemon, run } from './support/daemon.ts'
 import { contentOf, hashesOf, makeLeader, unpack } from './support/released-folders.ts'
+import { checkTrees } from './support/released-trees.ts'
 
 const command = (peer: Daemon, ...args: string[]) => run(peer.programs.service, ['--config', peer.folder, ...args])
 
@@ -23,17 +24,19 @@ async function assertHolds(peer: Daemon, cids: readonly string[]): Promise<void>
 }
 
 describe('the folder of a release', () => {
-  for (const archive of ['format-1-one-peer', 'format-2-one-peer', 'format-3-one-peer']) {
+  for (const archive of [1, 2, 3, 4, 5, 6].map((format) => `format-${format}-one-peer`)) {
     it(`opens whole: ${archive}`, async (t) => {
-      const { peers, cids, ipfsId } = await unpack(t, archive)
+      const { peers, cids, ipfsId, trees } = await unpack(t, archive)
       const peer = peers[0]!
-      const exported = await command(peer, 'state', 'export')
+      const exported = await command(peer, 'state', 'export', ...(trees ? ['--without-owners'] : []))
       for (const cid of cids) assert.ok(exported.stdout.includes(cid), exported.stderr)
       await peer.start().ready()
       for (const cid of cids) await untilStatus(peers, cid, 'pinned')
       assert.equal((await peer.client.id()).ipfs.id, ipfsId)
       assert.equal((await peer.ctl('ipfs', 'gc')).code, 0)
       await assertHolds(peer, cids)
+      assert.equal(trees !== undefined, archive >= 'format-5')
+      if (trees !== undefined) await checkTrees(peer, trees)
       assert.equal(await peer.stop(), 0)
       for (const old of ['blocks', 'pins', 'incomplete']) assert.ok(!existsSync(join(peer.folder, 'ipfs', old)), old)
       const marker = decodeCheckedJson(await readFile(join(peer.folder, 'ipfs/formats.json')))

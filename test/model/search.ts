@@ -13,6 +13,9 @@ import { shrink } from './shrink.ts'
 import { withFaults } from './simulated/faults.ts'
 import { SimulatedRunner } from './simulated/runner.ts'
 
+/** An undecided sequence finds no bug after the step at which it ends. */
+const MAX_UNDECIDED = 0.02
+
 const { values } = parseArgs({
   options: {
     minutes: { type: 'string', default: '10' },
@@ -101,4 +104,10 @@ try {
   printCounts('seconds', new Map(seconds.sort(([, one], [, other]) => other - one)))
   printCounts('operations', operations)
   printCounts('sequences', verdicts)
+  const total = verdicts.values().reduce((sum, times) => sum + times, 0)
+  // In a shorter search, a single undecided sequence would exceed the share.
+  if (total * MAX_UNDECIDED >= 1 && (verdicts.get('undecided') ?? 0) > total * MAX_UNDECIDED) {
+    console.log(`More than ${100 * MAX_UNDECIDED} % of the sequences are undecided`)
+    process.exitCode = 1
+  }
 }

@@ -181,12 +181,9 @@ export class World {
         if (error instanceof Violation) throw new Violation(error.kind, error.message, true)
         if (this.mayLackRoom && error instanceof ApiError && NO_ROOM.includes(error.code))
           throw new Violation('no-room', String(error), true)
-        // A peer notices only after a moment that its disk has room again.
-        if (this.hadFault && error instanceof ApiError && error.code === 'disk-full')
-          throw new Violation('refused', String(error))
         if (!(error instanceof ApiError && REFUSALS.includes(error.code))) {
-          const isExcused = !this.cluster.isWhole || (error instanceof ApiError && error.retryable)
-          throw isExcused ? new Undecided(String(error)) : new Violation('error', String(error), true)
+          // Only a peer that is down excuses an error, even one that invites a retry.
+          throw this.cluster.isWhole ? new Violation('error', String(error), true) : new Undecided(String(error))
         }
         // An upload without any copy has the code of a refusal, but its pin stays. Its copies may still arrive.
         if (!this.cluster.isWhole && error.message.includes('It stays pinned')) throw new Undecided(String(error))

@@ -13,6 +13,8 @@ export type Metric = PeerMetric
 export interface Informer {
   readonly name: string
   readonly ttlMs: number
+  /** Returns when to measure again, if that should be sooner than after half of `ttlMs`. */
+  intervalMs?(): number | undefined
   measure(options?: AbortOptions): Promise<readonly Omit<Metric, 'peer' | 'receivedAtMs' | 'expireAtMs'>[]>
 }
 

@@ -9,6 +9,7 @@ import type { TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { cleanUp, Daemon, freePort, until } from './daemon.ts'
 import { leaderOf } from './leader.ts'
+import type { TreeManifest } from './released-trees.ts'
 
 export const FILE_COUNT = 4
 
@@ -18,6 +19,7 @@ export interface Manifest {
   readonly ipfsId: string
   /** Of the files, by their number. */
   readonly cids: readonly string[]
+  readonly trees?: TreeManifest
 }
 
 export const archiveOf = (name: string): string => fileURLToPath(new URL(`../folders/${name}.tar.gz`, import.meta.url))

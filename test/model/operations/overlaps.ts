@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
-import { type AddSource, ApiError } from '@quorate/client'
+import type { AddSource } from '@quorate/client'
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
 import { inlineCid } from '../../e2e/support/content.ts'
 import { until } from '../../e2e/support/daemon.ts'
@@ -121,9 +121,7 @@ export const overlapOperations: Operations = {
         (source, at): AddSource => (at > 0 ? source : { ...source, content: slowly(source.content as Uint8Array) })
       )
       const shard = args.shard && { shard: true, shardSizeBytes: 2 ** 20 }
-      const add = (files: readonly AddSource[]) =>
-        collect(cluster.client(args.at).add(files, { ...encoding, ...options, ...shard }))
-      const adding = add(slow)
+      const adding = collect(cluster.client(args.at).add(slow, { ...encoding, ...options, ...shard }))
       await Promise.race([paused.promise, adding.catch(() => undefined)])
       try {
         const hasBegun = async () => (await Promise.all(blocks.map((block) => peer.read(block.cid)))).some(Boolean)
@@ -133,14 +131,7 @@ export const overlapOperations: Operations = {
         resumed.resolve()
       }
       const mayRefuse = entry.mayBePinned || (args.shard !== undefined && entry.isOwned) || world.hadFault
-      // A peer whose disk has just got room again may still refuse. Only a new upload can succeed then.
-      let wasFull = false
-      const noteFull = (error: unknown): never => {
-        wasFull = error instanceof ApiError && error.code === 'disk-full'
-        throw error
-      }
-      const send = () => (wasFull ? add(sources) : adding.catch(noteFull))
-      const added = await world.request(mayRefuse, () => watchUpload(world, entry, send))
+      const added = await world.request(mayRefuse, () => watchUpload(world, entry, () => adding))
       if (added === undefined) {
         world.mayHaveLeftovers ||= args.shard !== undefined
         return true

@@ -70,8 +70,8 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   }
 }
 
-/** A peer reads the free space of its disks at this interval, and refuses content until then. */
-const SPACE_CHECK_MS = 2000
+/** A peer reads the free space of its disks every two seconds, and a full one reports it every second. */
+const SPACE_CHECK_MS = 3100
 
 /** The steps that get faults. The others stop or replace peers themselves, or depend on their own timing. */
 const TARGETS =

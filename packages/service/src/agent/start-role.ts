@@ -45,7 +45,8 @@ export async function startRole(
   await using parts = new AsyncDisposableStack()
   // The IPFS node takes longest to start, so it is started first. The other parts are created in the meantime.
   const ipfsNode = parts.use(await startIpfs(node.disks?.in(config) ?? config, logger('ipfs')))
-  parts.use(node.disks?.follow(ipfsNode.connector))
+  let metrics: Peer['metrics'] | undefined
+  parts.use(node.disks?.follow(ipfsNode.connector, () => metrics?.report(config.informer.disk?.metricType ?? '')))
   const features = unopenedFeatures()
   const names = parts.use(createNames(config, ipfsNode.connector, (id) => features.hooks.ownRecord(id)))
   const refusing = resolvingNames(refusingConnector(ipfsNode.connector, endpoints.denyList), names)
@@ -95,6 +96,7 @@ export async function startRole(
   parts.defer(endpoints.denyList.watch(giveDenyList))
   if (!denials.isKnown()) parts.defer(denials.watch(giveDenyList))
   parts.use(await peer.start())
+  metrics = peer.metrics
   await role.start(peer)
   const running = parts.move()
   return {

@@ -8,7 +8,7 @@ import type { DiskInit, IpfsConnector } from '@quorate/ipfs'
 
 export class ReloadedDisks {
   #disks: readonly DiskInit[] | undefined
-  #connector: IpfsConnector | undefined
+  #running: { readonly connector: IpfsConnector; readonly report: () => Promise<void> | undefined } | undefined
 
   /** Returns the given configuration with its disks replaced by the most recently reloaded list. */
   in(config: ServiceConfig): ServiceConfig {
@@ -19,16 +19,21 @@ export class ReloadedDisks {
 
   /** Remembers the list, and applies it if the IPFS node is running. @throws if the IPFS node refuses the list */
   async set(disks: readonly DiskInit[]): Promise<void> {
-    await this.#connector?.embedded?.setDisks?.(disks)
+    await this.#running?.connector.embedded?.setDisks?.(disks)
     this.#disks = disks
+    await this.#running?.report()
   }
 
-  /** Applies later changes of the list to the given IPFS node, until the returned object is disposed. */
-  follow(connector: IpfsConnector): Disposable {
-    this.#connector = connector
+  /**
+   * Applies later changes of the list to the given IPFS node, until the returned object is disposed.
+   *
+   * @param report - tells the servers how much room this peer has, so that the next upload can count on it
+   */
+  follow(connector: IpfsConnector, report: () => Promise<void> | undefined): Disposable {
+    this.#running = { connector, report }
     return {
       [Symbol.dispose]: () => {
-        this.#connector = undefined
+        this.#running = undefined
       }
     }
   }

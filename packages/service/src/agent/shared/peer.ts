@@ -28,7 +28,7 @@ export interface Peer extends Holder {
   readonly events: ClusterEvents
   /** Starts background workers, and lists them for `quorate-ctl workers`. */
   readonly workers: Workers
-  readonly metrics: Pick<MetricsExchange, 'introduce'>
+  readonly metrics: Pick<MetricsExchange, 'introduce' | 'report'>
   /**
    * Starts the pin tracker, the metrics exchange and the features.
    *

@@ -92,6 +92,16 @@ export class MetricsExchange implements Startable {
     this.#waiting.get(informer)?.wake()
   }
 
+  /** Like `refresh`, but waits briefly until the servers have the result. A failed measurement is repeated as usual. */
+  async report(name: string, signal: AbortSignal = this.#tasks.signal): Promise<void> {
+    const informer = this.#components.informers.find((one) => one.name === name)
+    if (informer === undefined) return
+    const sent = new Wakeup()
+    const sending = this.#measure(informer, signal).then((metrics) => this.#pushToAll(metrics))
+    void sending.catch(() => this.refresh(name)).then(() => sent.wake())
+    await sent.wait(PUSH_TIMEOUT_MS, signal)
+  }
+
   /**
    * Sends all current metrics to the connected servers, and waits briefly until they have them. Until then they
    * allocate nothing to this peer. A server also asks for the others' metrics, with an empty push, because they may
@@ -111,6 +121,17 @@ export class MetricsExchange implements Startable {
     this.#hasOwnMetrics ||= this.#current().every((metric) => this.#components.put(this.#id, metric))
   }
 
+  async #measure(informer: Informer, signal: AbortSignal): Promise<PushedMetric[]> {
+    using deadline = new Deadline(informer.ttlMs, signal)
+    const measured = await informer.measure({ signal: deadline.signal })
+    const metrics = measured.map((metric) => ({ ...metric, ttlMs: informer.ttlMs }))
+    for (const metric of metrics) {
+      this.#latest.set(metric.name, { metric, expireAtMs: performance.now() + metric.ttlMs })
+      if (!this.#components.put(this.#id, metric)) this.#hasOwnMetrics = false
+    }
+    return metrics
+  }
+
   async #measureLoop(informer: Informer, signal: AbortSignal): Promise<void> {
     const wakeup = new Wakeup()
     this.#waiting.set(informer.name, wakeup)
@@ -119,13 +140,7 @@ export class MetricsExchange implements Startable {
     while (!signal.aborted) {
       let failed = false
       try {
-        using deadline = new Deadline(informer.ttlMs, signal)
-        const measured = await informer.measure({ signal: deadline.signal })
-        const metrics = measured.map((metric) => ({ ...metric, ttlMs: informer.ttlMs }))
-        for (const metric of metrics) {
-          this.#latest.set(metric.name, { metric, expireAtMs: performance.now() + metric.ttlMs })
-          if (!this.#components.put(this.#id, metric)) this.#hasOwnMetrics = false
-        }
+        const metrics = await this.#measure(informer, signal)
         if (isUrgent || informer.ttlMs < 10 * GATHER_MS) void this.#pushToAll(metrics)
         else for (const { name } of metrics) this.#gather(name)
       } catch (error) {
@@ -136,7 +151,7 @@ export class MetricsExchange implements Startable {
             'cannot measure a metric'
           )
       }
-      const intervalMs = informer.ttlMs / (failed ? 4 : 2)
+      const intervalMs = Math.min(informer.ttlMs / (failed ? 4 : 2), informer.intervalMs?.() ?? Infinity)
       const isWoken = await wakeup.wait(untilBeat(intervalMs, intervalMs), signal, { ref: false })
       isUrgent = isWoken || failed
     }

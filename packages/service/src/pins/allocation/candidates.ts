@@ -161,8 +161,10 @@ export class Candidates {
     const connected = this.#parts.connected()
     const atMs = this.#now()
     const known = this.#collected
-    if (known?.members === members && known.connected === connected && atMs - known.atMs < COLLECT_INTERVAL_MS)
-      return known
+    const isRecent =
+      known?.members === members && known.connected === connected && atMs - known.atMs < COLLECT_INTERVAL_MS
+    // A request is not refused for a disk that has just reported room.
+    if (isRecent && known.candidates.every(({ peer, isFull }) => !isFull || this.#isFull(peer))) return known
     if (known?.members !== members) {
       const remaining = new Set(members)
       for (const peer of this.#accounts.keys()) if (!remaining.has(peer)) this.#accounts.delete(peer)

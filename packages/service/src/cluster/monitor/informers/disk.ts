@@ -10,6 +10,7 @@
 import type { StatusCounts } from '@quorate/client/api'
 import type { Section } from '@quorate/config'
 import type { IpfsConnector } from '@quorate/ipfs'
+import { MAX_BLOCK_BYTES } from '@quorate/ipfs/dag'
 import type { Informer } from '@quorate/ports'
 import { measured } from './measured.ts'
 
@@ -18,6 +19,8 @@ import { measured } from './measured.ts'
  * spreads new pins evenly over empty disks.
  */
 const FIRST_COPY_BYTES = 1_000_000
+/** A peer that has reported a full disk gets no content, so it must notice soon that it has room again. */
+const FULL_INTERVAL_MS = 1000
 
 /**
  * Creates the disk informer. Its values and weights are in bytes, and allocation prefers a peer with more free or less
@@ -29,17 +32,21 @@ const FIRST_COPY_BYTES = 1_000_000
  * @param count - returns the number of copies on this peer in each state
  */
 export function createDiskInformer(
-  connector: Pick<IpfsConnector, 'repoStat'>,
+  connector: Pick<IpfsConnector, 'repoStat' | 'embedded'>,
   count: () => StatusCounts,
   init: Section<'disk'>
 ): Informer {
   const name = init.metricType
+  let isFull = false
   return {
     name,
     ttlMs: init.metricTtlMs,
+    // Kubo may have to walk its repository to answer.
+    intervalMs: () => (isFull && connector.embedded !== undefined ? FULL_INTERVAL_MS : undefined),
     async measure(options) {
       const { repoSizeBytes, storageMaxBytes } = await connector.repoStat(options)
       const free = Math.max(0, storageMaxBytes - repoSizeBytes)
+      isFull = free < MAX_BLOCK_BYTES
       const { pinned = 0, cluster_error: unconfirmed = 0, pinning = 0, pin_queued: queued = 0 } = count()
       const held = pinned + unconfirmed
       const copyBytes = held === 0 ? FIRST_COPY_BYTES : Math.ceil(repoSizeBytes / held)
