@@ -6,9 +6,10 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { it } from 'node:test'
+import { createClient, createShare } from '@quorate/client'
 import { Random } from '../nemesis/random.ts'
 import { simulate, suspendAll } from '../platform/simulate.ts'
-import { bootstrapCluster, type Daemon, run, until } from './support/daemon.ts'
+import { bootstrapCluster, Daemon, run, secret, until } from './support/daemon.ts'
 import { isFullSize } from './support/tier.ts'
 
 const [HOUR_MS, DAY_MS] = [3_600_000, 86_400_000]
@@ -162,6 +163,34 @@ it('lists hundreds of files that one sync has replaced, except those that are ba
     assert.deepEqual(
       listed.filter((path) => path !== '/m').sort(),
       names.map((name) => `/m/${name}`)
+    )
+  })
+})
+
+it('tells an owner where purged content stays, at a client that stores nothing', async () => {
+  await simulate(5, async () => {
+    const env = { CLUSTER_SECRET: secret(), CLUSTER_KEEPREMOVED: '720h' }
+    const [server] = (await bootstrapCluster(1, { env })) as [Daemon]
+    const client = await Daemon.init({
+      name: 'client',
+      env: { ...env, CLUSTER_ROLE: 'client', CLUSTER_PINCONTENT: 'false' }
+    })
+    await client.start(['--bootstrap', server.address]).ready()
+    await until('owners are on', () => server.client.ownerCreate('ann', {}))
+    const ann = createClient({ baseUrl: server.api, owner: 'ann' })
+    await ann.files.write('/d/a', 'secret', { create: true, parents: true })
+    await ann.files.cp('/d/a', '/copy')
+    const { cid } = await ann.files.stat('/d')
+    const { id } = await createShare(ann, { cid, path: '/d/' })
+    await createShare(server.client, { cid, path: '/of the operators/' })
+    await ann.files.rm('/d/a')
+    const { stdout, stderr } = await client.ctl('--owner', 'ann', 'files', 'purge', '/d/a')
+    assert.deepEqual(
+      [stdout, stderr],
+      [
+        '1 removed file purged\n',
+        `warning: the same content stays in:\n    the tree, at /copy\n    the share ${id}, at /d/a\n`
+      ]
     )
   })
 })

@@ -89,6 +89,14 @@ describe('a rollback', () => {
     assert.deepEqual([saved, doubtful], [[], []])
   })
 
+  it('takes a purged file out of a result that the lost version had dropped', async () => {
+    const { saved } = await after('sync /a/a /f=x; sync /a /a/g=y; keep 0; stop; rm /a/a; purge /a; rollback keep')
+    assert.deepEqual(
+      saved.filter((entry) => entry.startsWith('/a ')),
+      ['/a {a: {g: "y"}}']
+    )
+  })
+
   it('keeps the other files of a saved folder from which one was purged', async () => {
     const { saved } = await after('sync /d /a=x /b=y; sync /d /a=- /b=z; stop; purge /d/a; mkdir /m; rollback keep')
     assert.deepEqual(saved, ['/d {b: "y"}', '/d {b: "y"}', '/d {b: "z"}'])

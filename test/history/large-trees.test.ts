@@ -116,6 +116,16 @@ it('records a large purged folder as a whole, and asks if it has changed before'
   }
 })
 
+it('keeps the originals of a large purged copy, without a question', async (t) => {
+  const { product, put, edit, stop, rollBack } = open(t)
+  await edit(...range(2100).map((at) => put(`/photos/${at}`)))
+  stop()
+  await edit({ op: 'cp', from: '/photos', path: '/copy' })
+  await edit({ op: 'rm', path: '/copy', recursive: true })
+  assert.deepEqual((await product.files.purge('/copy')).elsewhere, [{ where: 'tree', path: '/photos' }])
+  assert.deepEqual(await rollBack(), { leftOut: [], doubtful: [], isUnrecorded: false })
+})
+
 it('only asks about what releases up to 0.21.1 have recorded', async (t) => {
   const { product, put, edit, stop, rollBack } = open(t)
   await edit(put('/photos/a', 'photo'), put('/mail/a'), put('/other'), put('/gone'))

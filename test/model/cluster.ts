@@ -11,7 +11,7 @@ import { Peer, QUICK_SETTINGS } from './peer.ts'
 import type { Args } from './script.ts'
 
 /**
- * The machines of the step `cluster`. Seeds take these layouts in turn, so that a quarter of an hour covers all of them. Without options, it is one server.
+ * The machines of the step `cluster`. Seeds take these layouts in turn, and four of five have several peers. Without options, it is one server.
  *
  * - `client`: one of the peers is a client.
  * - `fixed`: the servers have a fixed list of peers.
@@ -20,16 +20,12 @@ import type { Args } from './script.ts'
  * - `mirror`: a second datacenter mirrors this one.
  */
 export const LAYOUTS: readonly string[] = [
-  ['mirror', 'peers=3 clock=fast keep-removed', 'fixed mirror', 'peers=2 client clock=fast keep-removed'],
-  ['mirror', 'peers=3 clock=fast keep-removed', 'peers=2 fixed mirror', 'peers=2'],
-  ['mirror', 'peers=3 clock=fast keep-removed', 'fixed mirror', 'peers=3 client fixed'],
-  ['mirror', 'peers=3 clock=fast keep-removed', 'peers=2 client mirror', 'peers=3 clock=slow keep-removed'],
-  ['mirror', 'peers=3 clock=fast keep-removed', 'peers=3', 'peers=2 client clock=slow keep-removed'],
-  ['peers=3', 'peers=2 storing', 'peers=3 keep-removed', 'storing']
-]
-  .flat()
-  // A sequence on one server costs a third of the processor time, and shows most faults of claims, the trash and the gate.
-  .flatMap((layout) => ['', layout])
+  ['peers=3', 'peers=2', '', 'peers=3 clock=fast keep-removed', 'peers=2 client mirror'],
+  ['peers=3 keep-removed', 'peers=2 client', 'mirror', 'peers=3 client fixed', 'peers=2 storing'],
+  ['peers=3', 'peers=2 client clock=fast keep-removed', '', 'peers=3 clock=slow keep-removed', 'peers=2 fixed mirror'],
+  ['peers=3 keep-removed', 'peers=2', 'fixed mirror', 'peers=2 client clock=slow keep-removed', 'peers=3 storing'],
+  ['peers=3', 'peers=2 keep-removed', 'storing', 'peers=3 clock=fast keep-removed', 'peers=2 mirror']
+].flat()
 
 /** The other options of the step `cluster`, with the values to draw from. */
 export const SETTINGS: Readonly<Record<string, readonly (string | undefined)[]>> = {

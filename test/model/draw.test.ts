@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { draw } from './draw.ts'
-import { COVERED, GROUPS } from './fixed-seeds.ts'
 import { OPERATIONS } from './operations/index.ts'
 import { formatScript, parseScript, type Script } from './script.ts'
 import { shrink } from './shrink.ts'
+import { Pairs } from './simulated/pairs.ts'
 
-const scripts = Array.from({ length: 1500 }, (_, seed) => draw(seed))
+const scripts = Array.from({ length: 3000 }, (_, seed) => draw(seed))
 
 it('draws every operation with each of its options', () => {
   const steps = scripts.flat()
@@ -23,12 +23,20 @@ it('draws every operation with each of its options', () => {
   }
 })
 
-it('draws each layout, each route of a replacement and each overlap from the fixed seeds', () => {
-  const drawn = GROUPS.flat().map((seed) => formatScript(draw(seed)))
-  assert.deepEqual(
-    COVERED.filter((pattern) => !drawn.some((script) => pattern.test(script))),
-    []
-  )
+it('gives four of five sequences several peers, and often takes trees through their rare steps there', () => {
+  const several = scripts.map(formatScript).filter((script) => /^[^;]* peers=/.test(script))
+  const shareOf = (pattern: RegExp): number => several.filter((script) => pattern.test(script)).length / scripts.length
+  assert.ok(shareOf(/./) >= 0.8)
+  for (const pattern of [/; sync .*; sync .*; tree-history [^;]*purge/, /; tree-rollback/, /; share [^;]*copies=2/])
+    assert.ok(shareOf(pattern) > 0.04, `${shareOf(pattern)} of the sequences match ${pattern}`)
+})
+
+it('names the pairs of operation and fault that no sequence has had', () => {
+  const pairs = new Pairs()
+  pairs.add(parseScript('cluster; share amid=slow-link under-gc=0; add blackout'))
+  const missing = pairs.missing()
+  assert.ok(missing.includes('share: slow-disk, blackout'))
+  assert.match(missing.find((line) => line.startsWith('add:'))!, /^(?!.*blackout).* kill/)
 })
 
 it('draws the same script from the same seed, and reads it back from its text', () => {

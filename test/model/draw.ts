@@ -12,6 +12,8 @@ import { type Args, parseScript, type Script, type Step } from './script.ts'
 
 /** So many seeds in a row have the same setup, and can share a cluster. */
 export const SEEDS_PER_SETUP = 3
+/** The shares of the sequences that change trees, and that have requests which travel as a group. */
+const [TREE_RATE, TOGETHER_RATE] = [0.5, 0.14]
 /** About half of the steps do not apply, and are skipped. */
 const STEPS = 45
 /** The mean number of steps that take seconds, at most. */
@@ -23,15 +25,18 @@ const SAME_ITEM_RATE = 0.4
  * Each seed is this much further through the list of features than the one before, once for each of its features. Irrational steps spread any run of seeds
  * evenly over the list, whereas independent draws often leave a feature out for minutes.
  */
-const STRIDES = [(Math.sqrt(5) - 1) / 2, Math.SQRT2 - 1, Math.sqrt(3) - 1, Math.sqrt(7) - 2, Math.sqrt(11) - 3]
+const STRIDES = [(Math.sqrt(5) - 1) / 2, Math.SQRT2 - 1, Math.sqrt(3) - 1]
 
 export function draw(seed: number, setup = drawSetup(seed)): Script {
   const random = new Random(Math.imul(seed, 0x85eb_ca6b))
-  const features = Object.values(FEATURES).flatMap((each) => Array<Feature>(each.weight?.(setup) ?? 1).fill(each))
-  const strides = STRIDES.slice(0, random.pick([2, 3, 4, 4, 5]))
+  const weighted = (all: readonly Feature[]): Feature[] =>
+    all.flatMap((each) => Array<Feature>(each.weight?.(setup) ?? 1).fill(each))
+  const features = weighted(Object.values(FEATURES))
+  const hasTrees = random.next() < TREE_RATE
+  const strides = STRIDES.slice(0, random.pick(hasTrees ? [0, 1, 1] : [2, 2, 3]))
   const chosen = [BASICS, ...new Set(strides.map((it) => features[Math.floor(features.length * ((seed * it) % 1))]!))]
-  if (seed % SEEDS_PER_SETUP === SEEDS_PER_SETUP - 1) chosen.push(TREES, random.pick(TREE_FEATURES))
-  if (seed % 7 === 6) chosen.push(TOGETHER)
+  if (hasTrees) chosen.push(TREES, random.pick(weighted(TREE_FEATURES)))
+  if (random.next() < TOGETHER_RATE) chosen.push(TOGETHER)
   const hasVersions = chosen.some((feature) => feature.hasVersions)
   const lists =
     chosen.find(({ items }) => items)?.items ?? (hasVersions ? [['a'], ['a', 'ab'], ['a', 'folder']] : undefined)
@@ -61,7 +66,7 @@ export function draw(seed: number, setup = drawSetup(seed)): Script {
     const name = random.pick(names)
     const { args = {}, options = {}, isSlow } = OPERATIONS[name]!
     if (isSlow && random.next() > SLOW_STEPS / slowSteps) continue
-    const used = Object.entries(options).filter(([key]) => random.next() < (rates.get(key) ?? 0.02))
+    const used = Object.entries(options).filter(([key]) => random.next() < (rates.get(key) ?? 0.04))
     const values = [...Object.entries(args), ...used].map(([key, of]) => [key, random.pick(choicesOf(name, key, of))])
     steps.push({ name, args: Object.fromEntries(values) })
   }

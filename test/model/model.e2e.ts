@@ -1,12 +1,11 @@
-/** The seeded part of the model test. `search.ts` runs it with fresh seeds. */
+/** The fixed part of the model test. `search.ts` runs it with fresh seeds. */
 
 import assert from 'node:assert/strict'
 import { after, it } from 'node:test'
-import { draw } from './draw.ts'
-import { GROUPS } from './fixed-seeds.ts'
+import { REAL_SEQUENCES } from './fixed-sequences.ts'
 import { stopItems } from './items.ts'
-import { isFailure, Runner } from './runner.ts'
-import { formatScript, parseScript } from './script.ts'
+import { Runner } from './runner.ts'
+import { parseScript } from './script.ts'
 
 const PATIENCE_MS = 60_000
 
@@ -38,16 +37,12 @@ for (const script of SCRIPTS)
     assert.equal(verdict, 'passed', `${message}\n${logs}`)
   })
 
-for (const seeds of GROUPS)
-  it(`keeps what the manual promises in the sequences of the seeds ${seeds.join(', ')}`, async (context) => {
-    let undecided = 0
-    for (const seed of seeds) {
-      const result = await runner.run(draw(seed))
-      const { verdict, message, script, logs } = result
-      const replay = `npm run test:model -- --script '${formatScript(script)}'`
-      assert.ok(!isFailure(result), `seed ${seed}: ${verdict}: ${message}\nReplay and shrink it: ${replay}\n${logs}`)
-      context.diagnostic(`seed ${seed}: ${verdict} after ${formatScript(script)}. ${message}`)
-      if (verdict === 'undecided') undecided++
-    }
-    assert.ok(undecided <= seeds.length / 2, `${undecided} sequences were undecided`)
+for (const [at, script] of REAL_SEQUENCES.entries())
+  it(`keeps what the manual promises in the drawn sequence ${at + 1}: ${script.split(';')[0]}`, async () => {
+    const { verdict, message, logs } = await runner.run(parseScript(script))
+    assert.equal(
+      verdict,
+      'passed',
+      `${message}\nReplay and shrink it: npm run test:model -- --script '${script}'\n${logs}`
+    )
   })

@@ -11,6 +11,7 @@ import { formatScript, parseScript } from './script.ts'
 import { type AnyRunner, runSeeds } from './seeds.ts'
 import { shrink } from './shrink.ts'
 import { withFaults } from './simulated/faults.ts'
+import { Pairs } from './simulated/pairs.ts'
 import { SimulatedRunner } from './simulated/runner.ts'
 
 /** An undecided sequence finds no bug after the step at which it ends. */
@@ -53,12 +54,14 @@ const stopping = new AbortController()
 const close = async (): Promise<unknown> => await Promise.all([...runners.map((runner) => runner.close()), stopItems()])
 const setup = values.cluster === undefined ? undefined : parseScript(`cluster ${values.cluster}`)[0]!.args
 const verdicts = new Map<string, number>()
+const pairs = new Pairs()
 const operations = new Map<string, number>()
 const count = (counts: Map<string, number>, key: string): unknown => counts.set(key, (counts.get(key) ?? 0) + 1)
 
 async function report(title: string, result: Result, runner: AnyRunner): Promise<void> {
   count(verdicts, result.verdict)
   for (const { name } of result.script.slice(1)) count(operations, name)
+  if (result.verdict === 'passed') pairs.add(result.script)
   say(`${title}: ${result.verdict} after ${result.script.length - 1} steps. ${result.message}`)
   if (!isFailure(result)) return
   if (!values['keep-going']) stopping.abort()
@@ -103,6 +106,8 @@ try {
     .filter(([, time]) => time > 0)
   printCounts('seconds', new Map(seconds.sort(([, one], [, other]) => other - one)))
   printCounts('operations', operations)
+  if (adapt !== undefined && values.script === undefined)
+    console.log(['Never combined in a sequence that has passed:', ...pairs.missing()].join('\n  '))
   printCounts('sequences', verdicts)
   const total = verdicts.values().reduce((sum, times) => sum + times, 0)
   // In a shorter search, a single undecided sequence would exceed the share.

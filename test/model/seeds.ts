@@ -25,7 +25,7 @@ export interface SeedRun {
 }
 
 /** It has no common factor with the number of seeds after which the layouts repeat, so that a search meets them all. */
-const VARIED_STRIDE = 5
+const VARIED_STRIDE = 7
 
 export async function runSeeds(run: SeedRun): Promise<void> {
   const { runners, firstSeed, setup, adapt = (script) => script, endMs, signal, onResult } = run

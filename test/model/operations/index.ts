@@ -56,19 +56,28 @@ export interface Feature {
 /** Every sequence has `add`, and most of these. */
 export const BASICS: Feature = { operations: ['add', 'rm', 'gc'], options: ['copies', 'if-new'] }
 
-/** Every third sequence also has this, and one of `TREE_FEATURES`. */
+/** Every second sequence also has this, and one of `TREE_FEATURES`. */
 export const TREES: Feature = {
   operations: ['tree-write', 'tree-write', 'tree-cp', 'tree-mv', 'tree-rm', 'sync'],
   options: ['offset', 'keep']
 }
 
-/** Every seventh sequence also has this. */
+/** About every seventh sequence also has this. */
 export const TOGETHER: Feature = { operations: ['add-together', 'add-together', 'rm-small', 'tree-write-together'] }
 
 export const TREE_FEATURES: readonly Feature[] = [
   { operations: ['snapshot', 'share', 'snapshot-rm', 'tree-unpin'], options: ['item'] },
+  {
+    operations: ['tree-copies', 'share', 'share', 'snapshot-rm'],
+    options: ['item'],
+    weight: ({ peers }) => (peers ? 2 : 0)
+  },
   { operations: ['tree-rm', 'tree-keep', 'tree-restore', 'tree-restore', 'tree-purge'], options: ['item'] },
-  { operations: ['sync', 'sync', 'tree-history', 'tree-history', 'tree-restore'], options: ['purge'] },
+  {
+    operations: ['sync', 'sync', 'tree-history', 'tree-history', 'tree-restore'],
+    options: ['purge'],
+    weight: (setup) => (setup['keep-removed'] ? 3 : 0)
+  },
   { operations: ['backup', 'tree-rm', 'restore-backup'], options: ['item'] },
   { operations: ['add', 'erase', 'erase', 'snapshot'], options: ['item'] },
   { operations: ['tree-copies', 'tree-damage', 'tree-rollback'], options: ['checksum'] },
@@ -77,7 +86,7 @@ export const TREE_FEATURES: readonly Feature[] = [
   { operations: ['owner-set', 'tree-restore', 'tree-purge', 'tree-copies'], options: ['tree-of', 'quota', 'item'] }
 ]
 
-/** Each sequence combines two to five of these. Those that can delete content have more weight, and so have those that need an expensive layout. */
+/** Each sequence combines two or three of these, or at most one with trees. Those that can delete content have more weight, and so have those that need an expensive layout. */
 export const FEATURES: Readonly<Record<string, Feature>> = {
   shards: { options: ['shard'], weight: ({ peers }) => (peers ? 4 : 8) },
   shardPins: { operations: ['touch-shard'], options: ['shard', 'rm', 'direct'] },

@@ -298,18 +298,20 @@ export const treeOperations: Operations = {
   /** Shares the current root. The share is a pin of the same blocks under a CID of its own, which `snapshot-rm` ends. */
   share: {
     usesClaims: true,
-    args: { at: PEER },
+    args: { at: PEER, copies: ['1', '2', '2', '3', '2-3'] },
     options: UNDER_GC,
-    async run(world, { at }) {
+    async run(world, { at, copies: range = '1' }) {
       const tree = world.trees.get(undefined)
       const root = tree?.root
       if (!root || !world.cluster.isWhole || !canChange(world, tree) || world.takedown) return false
       const { cid, blocks } = root.item
-      const copies = { replicationFactorMin: 1, replicationFactorMax: 1 }
+      const [min = 1, max = min] = range.split('-').map(Number)
+      if (min > world.cluster.takers.length) return false
+      const copies = { replicationFactorMin: min, replicationFactorMax: max }
       const send = () => createShare(world.cluster.client(at), { cid, path: '/' }, copies)
       const share = await world.request(false, send)
       const entry = world.entryOfTree(share!.id, blocks, new Map())
-      entry.claim('operator', ONE_COPY)
+      entry.claim('operator', { ...ONE_COPY, copies: min })
       entry.store(ALL)
       return true
     }

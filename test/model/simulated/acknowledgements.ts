@@ -51,11 +51,15 @@ export async function claimsOf(
   { name, args }: Step
 ): Promise<((it: Acknowledgement) => void) | undefined> {
   if (world.harmed.size > 0) return undefined
-  if (/^(?:sync|tree-(?:write|write-together|cp|mv|rm|restore|purge))$/.test(name)) {
-    const before = world.trees.get(args['tree-of'])?.roots ?? []
+  if (name === 'share')
+    return (given) => checkCopies(world.tree(undefined).root!, Number.parseInt(args.copies ?? '1', 10), given)
+  if (/^(?:sync|tree-(?:write|write-together|cp|mv|rm|restore|purge|history|keep|copies))$/.test(name)) {
+    const tree = world.trees.get(args['tree-of'])
+    const isRaised = name === 'tree-copies' && Number.parseInt(args.copies ?? '1', 10) > minimumOf(world, tree?.copies)
+    const before = isRaised ? [] : (tree?.roots ?? [])
     return (given) => {
-      const tree = world.tree(args['tree-of'])
-      for (const root of tree.roots) if (!before.includes(root)) checkCopies(root, minimumOf(world, tree.copies), given)
+      const { roots, copies } = world.tree(args['tree-of'])
+      for (const root of roots) if (!before.includes(root)) checkCopies(root, minimumOf(world, copies), given)
     }
   }
   if (!['add', 'add-slowly', 'add-together', 'owner-add', 'publish'].includes(name)) return undefined

@@ -81,22 +81,31 @@ const REPEATABLE = ['add', 'add-together', 'add-no-pin', 'pin', 'gc', 'purge', '
 /** The steps whose request is refused if it has succeeded before. */
 const REFUSED_IF_DONE = ['rm', 'tree-cp', 'tree-mv', 'tree-rm']
 
+/** Returns the faults that a step can get. A share that is sent twice is two shares, so it is only slowed down. */
+export const faultsFor = (name: string): string[] =>
+  TARGETS.test(name)
+    ? [...Object.keys(FAULTS), 'blackout']
+    : name === 'share'
+      ? ['slow-link', 'slow-disk', 'blackout']
+      : []
+
 /** Gives some steps of a drawn script a fault, and makes `seed` the seed of its simulation. */
 export function withFaults([setup, ...steps]: Script, seed: number): Script {
   const random = new Random(Math.imul(seed, 0xc2b2_ae35))
   // As with the features, each sequence has only a few kinds, so that each of them comes several times.
-  const kinds = random.shuffled(Object.keys(FAULTS)).slice(0, random.below(4))
+  const kinds = random.shuffled(Object.keys(FAULTS)).slice(0, 1 + random.below(3))
   const faultOf = ({ name, args }: Step): Args => {
-    if (!TARGETS.test(name) || args['under-gc'] !== undefined || args.expire === 'soon' || args.full) return {}
+    if (faultsFor(name).length === 0 || args['under-gc'] !== undefined || args.expire === 'soon' || args.full) return {}
     // A lone server has no other clock that could outvote its own.
     if (name === 'gc' && random.next() < 0.1) return { amid: 'clock-jump', for: '3000' }
     if (random.next() < 0.06) return { blackout: 'yes' }
-    if (kinds.length === 0 || random.next() > 0.2) return {}
+    const own = name === 'share' ? ['slow-link', 'slow-disk'] : kinds
+    if (random.next() > (name === 'share' ? 0.6 : 0.2)) return {}
     const [after, length] = [random.logUniform(1, 40), random.logUniform(50, 5000)].map((ms) => ms.toFixed())
-    return { amid: random.pick(kinds), victim: String(1 + random.below(3)), after, for: length }
+    return { amid: random.pick(own), victim: String(1 + random.below(3)), after, for: length }
   }
   return [
-    { name: 'cluster', args: { ...setup!.args, ...(seed % 12 === 2 && { far: 'yes' }), seed: String(seed) } },
+    { name: 'cluster', args: { ...setup!.args, ...(random.next() < 0.15 && { far: 'yes' }), seed: String(seed) } },
     ...steps.map((step) => ({ ...step, args: { ...step.args, ...faultOf(step) } }))
   ]
 }

@@ -2,23 +2,18 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { draw } from '../draw.ts'
+import { SIMULATED_SEQUENCES } from '../fixed-sequences.ts'
 import { isFailure } from '../runner.ts'
 import { formatScript, parseScript } from '../script.ts'
-import { withFaults } from './faults.ts'
 import { SimulatedRunner } from './runner.ts'
 
 const runner = new SimulatedRunner(60_000)
 
-for (const [seed, cluster] of [
-  [179, 'cluster disks=2'],
-  [379, 'cluster peers=2 client'],
-  [647, 'cluster peers=3 keep-removed']
-] as const)
-  it(`repeats the sequence of seed ${seed} exactly`, async () => {
-    const script = withFaults(draw(seed, parseScript(cluster)[0]!.args), seed).slice(0, 10)
+for (const text of SIMULATED_SEQUENCES)
+  it(`repeats a sequence exactly: ${text.split(';')[0]}`, async () => {
+    const script = parseScript(text)
     const [first, second] = [await runner.run(script), await runner.run(script)]
-    assert.match(formatScript(first.script), / (?:amid|blackout)/, 'choose a seed that draws a fault')
+    assert.match(formatScript(first.script), / (?:amid|blackout)/, 'no step with a fault has applied')
     assert.ok(!isFailure(first), `${first.verdict}: ${first.message}\n${first.logs}`)
     assert.equal(second.trace, first.trace)
   })
@@ -72,6 +67,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster keep-removed; owner-add item=a; owner-unpin item=a; owner-pin item=a direct; backup; owner-rm purge-trash',
   'keeps a share when the tree changes and another share of it ends':
     'cluster peers=2; tree-write item=a; share blackout; share at=2; tree-rm; snapshot-rm; gc; restart lose=index; backup',
+  'answers a share only when it has its copies, although the tree has fewer':
+    'cluster peers=3; tree-copies copies=1; tree-write item=a; share copies=3 amid=slow-link victim=2 after=1 for=5000',
   'erases content that only a share keeps':
     'cluster; add item=a; tree-cp item=a; share; tree-rm; rm item=a; gc; erase item=a',
   'unpins the shards of a version that its name no longer keeps':

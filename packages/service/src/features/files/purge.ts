@@ -135,6 +135,7 @@ class Survey {
   readonly #seen = new Set<string>()
   readonly #entries: PurgedEntry[] = []
   readonly #removals: Removal[] = []
+  readonly #unlisted: Removal[] = []
   #roomBytes: number
   #recordable = historyLimits.recordedFiles
   /** Whether the entries tell of everything that is purged. */
@@ -178,7 +179,11 @@ class Survey {
       const isLast = files !== undefined && this.search.hasSearchedTree
       return [keys.removal(path), isCopy ? marks.copy : isLast ? marks.last : marks.unsure, timeMs]
     })
-    const all = [...this.#entries, ...removals].sort((a, b) => b[2] - a[2])
+    // No file was lost with a folder whose content the tree still has.
+    const unlisted = this.#unlisted
+      .filter(({ files }) => files?.every((file) => this.search.isInTree(file)) !== true)
+      .map(({ cid, timeMs }): PurgedEntry => [keys.unlisted, marksOf(cid).cut, timeMs])
+    const all = [...this.#entries, ...removals, ...unlisted].sort((a, b) => b[2] - a[2])
     if (this.#isRecorded && all.length <= historyLimits.purgedEntries) return all
     return [[keys.unlisted, 0, this.#nowMs], ...all.slice(0, historyLimits.purgedEntries - 1)]
   }
@@ -192,12 +197,16 @@ class Survey {
     if (isFolder || !isVersion) this.#noteCut(item)
     const files = await this.#filesOf(item)
     const isListed = files !== undefined && (!isFolder || files.length <= this.#recordable)
-    if (!isListed) this.#entries.push([keys.unlisted, marksOf(cid).cut, saved.isResult ? this.#nowMs : timeMs])
-    else if (isFolder) this.#recordable -= files.length
-    if (saved.isResult) {
-      for (const file of isListed && isFolder ? files : []) this.#noteCut(file)
-    } else if (isListed) for (const file of files) this.#removals.push({ ...file, timeMs, files: [file.cid] })
-    else this.#removals.push({ ...item, timeMs, files: files?.map((file) => file.cid) })
+    if (!isListed) {
+      const whole = { ...item, timeMs: saved.isResult ? this.#nowMs : timeMs, files: files?.map((file) => file.cid) }
+      this.#unlisted.push(whole)
+      if (!saved.isResult) this.#removals.push(whole)
+      return
+    }
+    if (isFolder) this.#recordable -= files.length
+    for (const file of files)
+      if (!saved.isResult) this.#removals.push({ ...file, timeMs, files: [file.cid] })
+      else if (isFolder) this.#noteCut(file)
   }
 
   #noteCut({ path, cid }: Item): void {

@@ -143,8 +143,10 @@ class Judge {
     if (first?.path === path && first.clean !== undefined) return first.clean
     if (isRepeat && ++this.#repeats > historyLimits.repeatedEntries) throw OVERFLOW
     const marks = marksOf(cid)
-    const removals = this.#withKey(keys.removal(path), timeMs)
-    const exact = removals.filter(([, mark]) => mark === marks.last || mark === marks.copy || mark === marks.unsure)
+    // The result of a sync is a millisecond later than the version that it has replaced, and shares files with it.
+    const exact = this.#withKey(keys.removal(path), isLive ? timeMs : timeMs - 1).filter(
+      ([, mark]) => mark === marks.last || mark === marks.copy || mark === marks.unsure
+    )
     const isCut = this.#withKey(keys.cut(path), timeMs).some(([, mark]) => mark === marks.cut)
     if (isLive && (isCut || exact.length > 0))
       for (const entry of this.#withKey(keys.unlisted, timeMs)) if (entry[1] === marks.cut) this.#explained.add(entry)
@@ -153,7 +155,7 @@ class Judge {
     if ((isCut && !isLive) || exact.some(([, mark]) => mark === marks.last || (mark === marks.copy && mayDropCopy)))
       return this.#found(path, 'purged')
 
-    const isSuspect = removals.length > 0 || this.#mayHaveMoved(cid, marks, timeMs)
+    const isSuspect = this.#withKey(keys.removal(path), timeMs).length > 0 || this.#mayHaveMoved(cid, marks, timeMs)
     const inner = await this.#visitEntries(path, cid, timeMs, isLive, isRepeat || (first?.path ?? path) !== path)
     const certain = inner.findings.filter(({ reason }) => reason === 'purged')
     if (isCut && !inner.isOpen && certain.length === inner.findings.length) return this.#found(path, 'purged')
