@@ -120,6 +120,7 @@ export const cases: Readonly<Record<string, Case>> = {
   filesRemoved: ({ label }) => ['/files/removed', `/files/removed?path=/${label}`],
   filesRestore: ({ label }) => [`/files/restore?path=/${label}/removed`],
   filesSynced: ({ label }) => [`/files/synced?path=/${label}&at=2100-01-01T00:00:00Z`],
+  filesVersions: ({ label }) => [`/files/versions?path=/${label}`],
   filesPurge: () => ['/files/removed?path=/'],
   syncBase: ({ label, cid }) => [json(`/sync/base?path=/${label}`, { parts: [cid] })],
   syncOpen: ({ label, cid }) => [
