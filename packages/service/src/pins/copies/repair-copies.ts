@@ -35,7 +35,7 @@ export interface RepairInit {
 /**
  * Makes one peer verify its copy, and waits for any repair.
  *
- * @returns why the peer has no intact copy, or undefined if it has one or cannot verify it
+ * @returns why the peer has no intact copy, or undefined if it has one or is a storing member that takes too long
  */
 export async function repairCopy(init: RepairInit, call: AbortOptions): Promise<string | undefined> {
   const { calls, peer, isStoring, question, awaitCopy } = init

@@ -6,7 +6,7 @@
  * removed content that the trash retains.
  */
 
-import { type AbortOptions, each, errorMessage } from '@quorate/base'
+import { type AbortOptions, each } from '@quorate/base'
 import type { PeerIdString, Pin } from '@quorate/client/api'
 import type { PinsetReader } from '@quorate/ports'
 import { confirmMovedCopy, type UnconfirmedCopy } from '../copies/checked-copy.ts'
@@ -50,12 +50,7 @@ export async function confirmAllCopies(
 ): Promise<void> {
   const { members, pins, statusAt, lookUp } = components
   const checkAt: HandOverComponents['checkAt'] = async (peer, request, call) => {
-    // If a peer runs an older release that cannot verify copies, a drain accepts its status instead. That is not enough
-    // here, so every error is treated as a failed check.
-    const answer = await components.checkAt(peer, request, call).catch((error: unknown) => {
-      call.signal?.throwIfAborted()
-      return { state: 'failed', detail: errorMessage(error) } as const
-    })
+    const answer = await components.checkAt(peer, request, call)
     if (answer.state === 'intact') witnesses.add(peer)
     return answer
   }

@@ -187,8 +187,7 @@ export class HandOver {
     for (const taker of new Set([...holders, ...inOrderFor(cid, this.#staying())])) {
       let answer = await askCheck(this.#parts, taker, question, options)
       while (answer.state === 'checking') answer = await askCheck(this.#parts, taker, question, options)
-      const isKept = answer.state === 'intact' || (answer.state === 'old' && holders.includes(taker))
-      if (isKept && this.#staying().includes(taker)) return true
+      if (answer.state === 'intact' && this.#staying().includes(taker)) return true
       reason = answer.detail
     }
     const { pin, kept } = await lookUp(cid, options)

@@ -11,8 +11,8 @@ import { staticMembers } from '../../cluster/members/static-members.ts'
 import { testPin } from '../../state/fixtures.ts'
 import { FakeLogger } from '../tracker/fakes.ts'
 
-/** `fresh`: it has just fetched the pin. `old`: it does not know the call. `starting`: it refuses every call. */
-type Holder = CheckAnswer['state'] | 'fresh' | 'old' | 'starting'
+/** `fresh`: it has just fetched the pin. `refusing`: it refuses to check its copy. */
+type Holder = CheckAnswer['state'] | 'fresh' | 'refusing'
 
 /** Peer `a` drops its copy, and `store` only stores. */
 function cluster(holders: Readonly<Record<string, Holder>>) {
@@ -26,13 +26,13 @@ function cluster(holders: Readonly<Record<string, Holder>>) {
   const calls: CopyCalls = {
     async checkAt(peer, { reason }) {
       const state = holders[peer] ?? 'intact'
-      if (state === 'old' || state === 'starting') throw refusal
+      if (state === 'refusing') throw refusal
       if (state === 'fresh') return { state: 'intact', detail: '' }
       if (reason === 'peek') return { state: 'unread', detail: '' }
       readers.push(peer)
       return { state, detail: '' }
     },
-    statusAt: async (peer) => (holders[peer] === 'starting' ? Promise.reject(refusal) : { status: 'pinned' })
+    statusAt: async () => ({ status: 'pinned' })
   }
   return { ...calls, id: 'a', members, readers }
 }
@@ -61,16 +61,9 @@ describe('a moved copy', () => {
     for (const b of ['fetching', 'failed'] as const) assert.equal((await drop({ b, store: 'fresh' })).goes, false)
   })
 
-  it('goes on the status of an older release, unless another holder is on its way to a checked copy', async () => {
-    assert.equal((await drop({ b: 'old' })).goes, true)
-    for (const state of ['checking', 'fetching'] as const) {
-      assert.equal((await drop({ b: 'old', c: state })).goes, false)
-      assert.equal((await drop({ b: state, c: 'old' })).goes, false)
-    }
-  })
-
-  it('does not take a peer that starts for one of an older release', async () => {
-    assert.equal((await drop({ b: 'starting' })).goes, false)
+  it('stays if the holder refuses the check, even though it reports the status pinned', async () => {
+    assert.equal((await drop({ b: 'refusing' })).goes, false)
+    assert.equal((await drop({ b: 'refusing', c: 'intact' })).goes, true)
   })
 
   it('needs a check too if every peer holds the pin, and this client holds none any more', async () => {
@@ -115,7 +108,7 @@ describe('the last step of a drain', () => {
   })
 
   it('gives kept content only to a full member that confirms it', async () => {
-    assert.deepEqual(await finish({ b: 'old', c: 'failed', store: 'intact' }, undefined), [false])
-    assert.deepEqual(await finish({ b: 'old', c: 'failed', d: 'intact' }, undefined), [true])
+    assert.deepEqual(await finish({ b: 'refusing', c: 'failed', store: 'intact' }, undefined), [false])
+    assert.deepEqual(await finish({ b: 'refusing', c: 'failed', d: 'intact' }, undefined), [true])
   })
 })
