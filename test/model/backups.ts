@@ -25,6 +25,8 @@ export interface Backup {
   readonly generation: number
   readonly isComplete: boolean
   readonly isEmpty: boolean
+  /** Whether the cluster may have had leftovers, which a restore then pins again. */
+  readonly mayHaveLeftovers: boolean
   readonly pins: ReadonlyMap<Entry, SavedPin>
   readonly owners: ReadonlyMap<string, SavedOwner>
   /** Those that had files or removed files. */

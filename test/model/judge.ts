@@ -11,7 +11,7 @@ import { ALL, type Entry, NOTHING } from './model.ts'
 import { checkOwners, checkOwnersStatus, removeOwners } from './owners.ts'
 import type { Peer } from './peer.ts'
 import { checkSuperseded, settleReplacements } from './replacements.ts'
-import { ABANDONED_UPLOAD_MS, endTakedown } from './takedown.ts'
+import { endTakedown } from './takedown.ts'
 import { checkTrees, emptyTrees } from './trees.ts'
 import { demand, Violation, type World } from './world.ts'
 
@@ -57,7 +57,21 @@ export async function judge(world: World): Promise<void> {
   // Each peer has read all its blocks.
   world.harmed.clear()
   await judgeMirror(world)
+  await endExcuses(world)
 }
+
+/** Call it when the cluster has kept all its promises. An excuse stays only if its cause is still in the pinset. */
+async function endExcuses(world: World): Promise<void> {
+  const pins = await world.eventually(() => world.cluster.pins())
+  const unknown = pins.filter(({ cid }) => !world.entries.some(({ item }) => item.cid === cid))
+  world.mayHaveLeftovers &&= unknown.length > 0
+  if (!world.hadFault || unknown.some(isOfUpload)) return
+  world.hadFault = false
+  world.recoveredAtMs = performance.now()
+}
+
+/** A peer that is killed during a write to a tree leaves the claim of that upload until it expires. */
+const isOfUpload = ({ name }: { readonly name: string }): boolean => name === 'upload'
 
 /** Whether owed content seems to have no pin, or no unharmed copy or holder. It is then judged at once, because a further `add` could hide the loss. */
 export async function looksLost(world: World): Promise<boolean> {
@@ -167,8 +181,7 @@ function checkSurplus({ entries, mayHaveLeftovers, hadFault }: World, pinset: Pi
   const hasShardedRoot = pinset.some(({ type }) => type === 'meta-pin')
   for (const { cid, type, name } of pinset) {
     const entry = entries.find(({ item }) => item.cid === cid)
-    // A peer that is killed during a write to a tree leaves the claim of that upload until it expires.
-    const isInterrupted = hadFault && name === 'upload'
+    const isInterrupted = hadFault && isOfUpload({ name })
     const isAllowed = entry
       ? entry.mayBePinned || entry.isOwned
       : mayHaveLeftovers || isInterrupted || (type === 'shard-pin' && hasShardedRoot)
@@ -188,34 +201,35 @@ export async function judgeRemoval(world: World): Promise<void> {
     await world.request(true, () => client.unpin(cid))
   }
   for (const label of world.names.keys()) await world.request(false, () => client.names.remove(label))
-  await world.eventually(
-    async () => {
-      const pins = await cluster.pins()
-      cluster.isUsedUp ||= world.mayHaveLeftovers && pins.length > 0
-      if (world.mayHaveLeftovers && pins.length > 0) return
-      demand(
-        pins.length === 0,
-        'surplus',
-        `after all removals, these stay: ${pins.map(({ type, name }) => `${type} "${name}"`)}`
-      )
-      await collect(client.purgePins({ all: true }))
-      for (const { daemon } of world.withUnknownBlocks) await daemon.ctl('ipfs', 'gc', '--local', '--collect-unknown')
-      if (cluster.mayKeepGarbage) return
-      const errors = Object.values((await client.repoGc()).peerMap).map(({ error }) => error)
-      const copiesOf = await readCopies(world, world.blocks)
-      const keepers = new Set(world.blocks.flatMap((block) => copiesOf(block).map(({ daemon }) => daemon.name)))
-      for (const { cid } of cluster.storing ? sampleOf(world.blocks) : [])
-        if (await cluster.storing!.read(cid)) keepers.add('the storing member')
-      if (keepers.size === 0) return
-      const kept = world.entries.flatMap(({ item: { name, blocks } }) => {
-        const { length } = blocks.filter((block) => copiesOf(block).length > 0)
-        return length > 0 ? `${length} of ${blocks.length} blocks of ${name}` : []
-      })
-      const { copies } = await client.statusCount()
-      const message = `after all removals, ${[...keepers]} keep ${kept.join(', ')}. ${errors.join(' ')} ${JSON.stringify(copies)}`
-      throw new Violation('garbage', message)
-    },
-    world.hadFault ? ABANDONED_UPLOAD_MS : 0
-  )
+  await world.eventually(async () => {
+    const pins = await readPinset(world)
+    const surplus = pins.filter(({ type }) => !world.mayHaveLeftovers || type === 'pin' || type === 'meta-pin')
+    demand(
+      surplus.length === 0,
+      'surplus',
+      `after all removals, these stay: ${surplus.map(({ type, name }) => `${type} "${name}"`)}`
+    )
+    cluster.isUsedUp ||= pins.length > 0
+    // A leftover excuses only its own blocks. If the list of a shard is lost, nobody knows which those are.
+    if (pins.some(({ type, blocks }) => type === 'shard-pin' && blocks.length === 0)) return
+    const excused = new Set(pins.flatMap(({ blocks }) => blocks.map(({ key }) => key)))
+    const garbage = world.blocks.filter(({ key }) => !excused.has(key))
+    await collect(client.purgePins({ all: true }))
+    for (const { daemon } of world.withUnknownBlocks) await daemon.ctl('ipfs', 'gc', '--local', '--collect-unknown')
+    if (cluster.mayKeepGarbage) return
+    const errors = Object.values((await client.repoGc()).peerMap).map(({ error }) => error)
+    const copiesOf = await readCopies(world, world.blocks)
+    const keepers = new Set(garbage.flatMap((block) => copiesOf(block).map(({ daemon }) => daemon.name)))
+    for (const { cid } of cluster.storing ? sampleOf(garbage) : [])
+      if (await cluster.storing!.read(cid)) keepers.add('the storing member')
+    if (keepers.size === 0) return
+    const kept = world.entries.flatMap(({ item: { name, blocks } }) => {
+      const { length } = blocks.filter((block) => !excused.has(block.key) && copiesOf(block).length > 0)
+      return length > 0 ? `${length} of ${blocks.length} blocks of ${name}` : []
+    })
+    const { copies } = await client.statusCount()
+    const message = `after all removals, ${[...keepers]} keep ${kept.join(', ')}. ${errors.join(' ')} ${JSON.stringify(copies)}`
+    throw new Violation('garbage', message)
+  }, world.abandonedForMs)
   await emptyMirror(world)
 }

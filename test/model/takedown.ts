@@ -11,9 +11,6 @@ import type { Tree } from './tree.ts'
 import { followTree } from './trees.ts'
 import { demand, type World } from './world.ts'
 
-/** The peers protect the blocks of an upload for this long after they have lost its sender. */
-export const ABANDONED_UPLOAD_MS = 120_000
-
 export interface Takedown {
   readonly entry: Entry
   /** For an erasure: the blocks that no pack may have afterwards, the entries whose claims end, and the trees that lose files. */
@@ -48,18 +45,15 @@ export async function endTakedown(world: World): Promise<void> {
   const { entry, erased } = takedown
   if (erased !== undefined) {
     await cluster.mend()
-    await world.eventually(
-      async () => {
-        await checkWiped(erased.blocks, cluster.peers)
-        const left = (await cluster.pins()).find(({ cid }) => erased.entries.some(({ item }) => item.cid === cid))
-        demand(left === undefined, 'not-erased', `${left?.cid} is still pinned`)
-        for (const { daemon } of cluster.peers) {
-          const { state } = (await collect(daemon.client.workers())).find(({ name }) => name === 'erasing') ?? {}
-          demand(state === 'idle', 'not-erased', `the worker of ${daemon.name} is ${state}`)
-        }
-      },
-      world.hadFault ? ABANDONED_UPLOAD_MS : 0
-    )
+    await world.eventually(async () => {
+      await checkWiped(erased.blocks, cluster.peers)
+      const left = (await cluster.pins()).find(({ cid }) => erased.entries.some(({ item }) => item.cid === cid))
+      demand(left === undefined, 'not-erased', `${left?.cid} is still pinned`)
+      for (const { daemon } of cluster.peers) {
+        const { state } = (await collect(daemon.client.workers())).find(({ name }) => name === 'erasing') ?? {}
+        demand(state === 'idle', 'not-erased', `the worker of ${daemon.name} is ${state}`)
+      }
+    }, world.abandonedForMs)
     for (const tree of erased.trees) await followTree(world, tree, world.hadFault)
     // No search finds an entry whose content is collected.
     const cids = erased.entries.map(({ item }) => item.cid)

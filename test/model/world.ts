@@ -29,6 +29,8 @@ export class Undecided extends Error {}
 
 /** The errors after which nothing has changed. */
 export const REFUSALS = ['bad-request', 'invalid-pin', 'pin-protected', 'pin-not-found', 'not-enough-allocations']
+/** The peers protect the blocks of an upload for this long after they have lost its sender. */
+const ABANDONED_UPLOAD_MS = 120_000
 const NO_ROOM = ['disk-full', 'not-enough-allocations']
 
 export class World {
@@ -60,10 +62,15 @@ export class World {
   expiredUntilMs = 0
   /** The latest short expiry that was sent. */
   soonMs = Infinity
-  /** Pins that the manual allows without a claim: shards of failed uploads, CAR parts, and shards that an operator has pinned. */
+  /**
+   * Pins that the manual allows without a claim: shards of failed uploads, CAR parts, and shards that an operator has
+   * pinned. `judge` resets it when it finds no such pin.
+   */
   mayHaveLeftovers = false
-  /** Whether a peer has been stopped, or has lost something. */
+  /** Whether a peer has been stopped, or has lost something. `judge` resets it when the cluster has recovered. */
   hadFault = false
+  /** When `judge` last reset `hadFault`, as a value of `performance.now()`. */
+  recoveredAtMs = -Infinity
   /** Whether a node has lost its index or blocks. */
   hadLoss = false
   /** A rebuild takes long, so a sequence has only one. */
@@ -95,6 +102,13 @@ export class World {
 
   get blocks(): Block[] {
     return this.entries.flatMap(({ item }) => item.blocks)
+  }
+
+  /** For how much longer a peer may keep the blocks of an upload that a fault has interrupted. */
+  get abandonedForMs(): number {
+    return this.hadFault
+      ? ABANDONED_UPLOAD_MS
+      : Math.max(0, this.recoveredAtMs + ABANDONED_UPLOAD_MS - performance.now())
   }
 
   /** Whether the cluster owes the content of all its pins. */

@@ -91,6 +91,7 @@ async function backUp(world: World, args: Args): Promise<boolean> {
     generation: cluster.generation,
     isComplete: made.complete,
     isEmpty: made.pin_count === 0,
+    mayHaveLeftovers: world.mayHaveLeftovers,
     isHarmed: false,
     pins,
     owners: saveOwners(world),

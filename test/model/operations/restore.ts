@@ -97,11 +97,11 @@ async function restore(world: World, chosen: Backup | undefined, args: Args): Pr
     throw new Undecided('a pin of the backup has just expired')
   const mayLack = !backup.isComplete || backup.isHarmed
   // A shard or a part of an upload may be left from content that the model does not know.
-  if (code === INCOMPLETE && !mayLack && world.mayHaveLeftovers) throw new Undecided(said)
+  if (code === INCOMPLETE && !mayLack && backup.mayHaveLeftovers) throw new Undecided(said)
   const isTrue = code === DAMAGED ? world.isTargetHarmed : code === (report.failed.length > 0 ? INCOMPLETE : 0)
   demand(isTrue, 'backup-code', said)
   demand(mayLack || report.failed.length === 0, 'not-restored', said)
-  world.mayHaveLeftovers ||= report.failed.length > 0
+  world.mayHaveLeftovers ||= backup.mayHaveLeftovers || report.failed.length > 0
 
   const pins = await world.cluster.pins()
   // If the root was pinned already, the operators keep their claims on the restored shards for up to an hour after it.
