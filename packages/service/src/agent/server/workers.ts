@@ -64,13 +64,14 @@ export function createSweepers({ config, logger }: OpenNode, server: Server): Ba
 
 /** Creates the worker that releases a replaced pin once its successor has its copies. */
 export function createReplacements(
-  { state, consensus, pins, members, isLeader }: Server,
+  { state, consensus, shards, pins, members, isLeader }: Server,
   { api, calls: { pinnedAt } }: Peer,
   logger: Logger
 ): BackgroundWorker {
   return new Replacements({
     state,
     consensus,
+    shards,
     follow: (listener) => pins.follow(listener),
     isLeader,
     async hasCopies(cid, owner, call) {

@@ -24,6 +24,7 @@ import { isListed } from '../../state/owners/owned-content.ts'
 import { isOfOperators, ownerOf, successorOf } from '../../state/pins/claims.ts'
 import { keepsAllOf } from '../../state/pins/removed-pin.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
+import type { ShardClaims } from '../shards/shard-claims.ts'
 
 /**
  * The pause between two rounds starts at `FIRST_PAUSE_MS` and doubles up to `LONGEST_PAUSE_MS`. Each new replacement
@@ -46,6 +47,7 @@ const CANCELLED_MS = 24 * 3_600_000
 export interface ReplacementsComponents {
   readonly state: Pick<PinsetState, 'supersededPages' | 'claims' | 'names'>
   readonly consensus: Pick<RaftConsensus, 'logUnpinUnchanged'>
+  readonly shards: Pick<ShardClaims, 'prepare' | 'finish'>
   readonly follow: (listener: PinsetListener) => () => void
   readonly isLeader: () => boolean
   /**
@@ -180,13 +182,17 @@ export class Replacements extends LoopWorker {
   }
 
   async #end({ claimant, pin, outcome }: Claim & Progress, call: AbortOptions): Promise<boolean> {
-    const { state, consensus, logger } = this.#parts
+    const { state, consensus, shards, logger } = this.#parts
     const owner = ownerOf(claimant)
     const isPinnedAgain = (await this.#claimsOf(pin.cid, owner)).listed.some((claim) => keepsAllOf(claim.pin, pin))
     // The name was published after the replacement, because a replacement does not supersede a pin that has a name.
     if (!isPinnedAgain && nameFor(state.names(), pin.cid, owner) !== undefined) return false
     const leastKeptMs = outcome === 'gone' && !isPinnedAgain ? CANCELLED_MS : 0
-    if (!(await consensus.logUnpinUnchanged(pin, { ...call, claimant, by: 'replacement', leastKeptMs }))) return false
+    const removal = { ...call, by: 'replacement', leastKeptMs }
+    // The content may have been added again in shards since it was replaced.
+    const former = pin.type === 'meta-pin' ? await shards.prepare(pin, removal) : undefined
+    if (!(await consensus.logUnpinUnchanged(pin, { ...removal, claimant }))) return false
+    if (former !== undefined) await shards.finish(pin.cid, former, removal)
     const fields = { cid: pin.cid, successor: successorOf({ claimant }), owner }
     if (outcome === 'complete') logger.debug(fields, 'released a replaced pin, because its successor has its copies')
     else

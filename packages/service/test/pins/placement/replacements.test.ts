@@ -20,7 +20,7 @@ const [A, B, C] = [1, 2, 3].map(testCid) as [string, string, string]
 /** A server whose trash keeps content for 72 hours. Only the CIDs in `complete` have their copies. */
 async function open(t: TestContext, level?: number) {
   const server = await openServer(t, level)
-  const { state, consensus, pins, changes, backups } = server
+  const { state, consensus, shards, pins, changes, backups } = server
   const complete = new Set<string>()
   const waiting = async () => (await Array.fromAsync(pins.replacements())).flat().map(({ cid }) => cid)
   return {
@@ -33,7 +33,15 @@ async function open(t: TestContext, level?: number) {
     async release(): Promise<void> {
       const hasCopies = async (cid: string) => complete.has(cid)
       const follow = changes.follow.bind(changes)
-      const worker = new Replacements({ state, consensus, follow, hasCopies, isLeader: () => true, logger: silent })
+      const worker = new Replacements({
+        state,
+        consensus,
+        shards,
+        follow,
+        hasCopies,
+        isLeader: () => true,
+        logger: silent
+      })
       worker.start()
       await until(() => worker.status().detail !== '')
       await worker.stop()
@@ -67,11 +75,18 @@ describe('a replaced pin of the operators', () => {
   })
 
   it('is released only by the leader', async (t) => {
-    const { pin, replace, waiting, state, consensus } = await open(t)
+    const { pin, replace, waiting, state, consensus, shards } = await open(t)
     await pin(A)
     await replace(A, B)
     const isLeader = t.mock.fn(() => false)
-    const parts = { state, consensus, follow: () => () => undefined, hasCopies: async () => true, logger: silent }
+    const parts = {
+      state,
+      consensus,
+      shards,
+      follow: () => () => undefined,
+      hasCopies: async () => true,
+      logger: silent
+    }
     const worker = new Replacements({ ...parts, isLeader })
     worker.start()
     await until(() => isLeader.mock.callCount() > 0)
