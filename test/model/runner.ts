@@ -137,8 +137,9 @@ async function perform(world: World, step: Step, platform: Platform): Promise<bo
   if (!DURING_TAKEDOWN.includes(name)) await endTakedown(world)
   if (!usesClaims) return await run()
   const { cluster } = world
-  // A step does not begin shortly before an expiry.
-  while (await untilExpired(world, Date.now() + 500 + 2 * cluster.stepMs));
+  // A step does not begin shortly before an expiry. Faults and a lack of room can make it take many seconds.
+  const mayTakeLong = name === 'erase' || (args.amid ?? args.blackout ?? args.full) !== undefined
+  while (await untilExpired(world, mayTakeLong ? undefined : Date.now() + 500 + 2 * cluster.stepMs));
   const startMs = Date.now()
   const nextMs = Math.min(...world.entries.map(({ expiresAtMs }) => expiresAtMs))
   const [result] = await Promise.allSettled([run()])

@@ -166,8 +166,13 @@ export async function checkTrees(world: World): Promise<void> {
 /** Empties all trees permanently, and leaves the operators' tree with its default copies. */
 export async function emptyTrees(world: World): Promise<void> {
   for (const tree of world.trees.values()) {
-    if (!isOwed(tree)) throw new Undecided(`a fault has destroyed a part of ${tree.name}, so it cannot be emptied`)
     const { files } = clientFor(world, tree)
+    if (!isOwed(tree))
+      await world
+        .eventually(() => files.repair({ removeLost: true }))
+        .catch((error: unknown) => {
+          throw new Undecided(`a fault has destroyed a part of ${tree.name}, and it cannot be repaired: ${error}`)
+        })
     if (tree.copies === undefined) continue
     const needsReset = tree.owner === undefined ? tree.copies !== Infinity : !canChange(world, tree)
     const copies = tree.owner === undefined ? -1 : 1

@@ -197,7 +197,10 @@ export async function amidFaults(world: World, step: Step, run: () => Promise<bo
   const check = await claimsOf(world, step)
   const ended = beginFault(world, step)
   let last: Acknowledgement | undefined
+  // A replacement sends its request without `deliver`.
+  let mayBeSent = name === 'replace'
   world.deliver = async (send) => {
+    mayBeSent = true
     last = undefined
     const answer = await (ended === undefined ? send() : despiteFault(world, step, ended, send))
     if (check !== undefined) last = acknowledgement(world, answer)
@@ -221,6 +224,6 @@ export async function amidFaults(world: World, step: Step, run: () => Promise<bo
   const { reason } = outcome
   if (ended === undefined || (reason instanceof Violation && !['error', 'refused'].includes(reason.kind))) throw reason
   // The fault has hit a read that prepares the request, or the request cannot be sent twice.
-  if (!REPEATABLE.includes(name)) throw new Undecided(`${name} has failed amid the fault: ${reason}`)
+  if (mayBeSent && !REPEATABLE.includes(name)) throw new Undecided(`${name} has failed amid the fault: ${reason}`)
   return await run()
 }
