@@ -33,7 +33,7 @@ export const keys = {
     hashOf(`removed ${removedAtMs} ${path}`),
   /** A file that was removed from this path at the entry's time. The mark is `last`, `copy` or `unsure`. */
   removal: (path: string): number => hashOf(`path ${path}`),
-  /** A file or folder that was cut out of the past at this path. The mark is `cut`, and the time that of the purge. */
+  /** A file or folder that was cut out of the past at this path. It has the mark `cut` and the time of the purge. */
   cut: (path: string): number => hashOf(`cut ${path}`),
   /** A folder whose files have no entries, with the mark `cut`. With the mark 0, anything may have been purged. */
   unlisted: hashOf('unlisted')
