@@ -210,7 +210,7 @@ export async function judgeRemoval(world: World): Promise<void> {
       `after all removals, these stay: ${surplus.map(({ type, name }) => `${type} "${name}"`)}`
     )
     cluster.isUsedUp ||= pins.length > 0
-    // A leftover excuses only its own blocks. If the list of a shard is lost, nobody knows which those are.
+    // A leftover excuses only its own blocks. If a shard's list is lost, the model cannot tell its blocks.
     if (pins.some(({ type, blocks }) => type === 'shard-pin' && blocks.length === 0)) return
     const excused = new Set(pins.flatMap(({ blocks }) => blocks.map(({ key }) => key)))
     const garbage = world.blocks.filter(({ key }) => !excused.has(key))

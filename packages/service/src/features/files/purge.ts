@@ -160,8 +160,8 @@ class Survey {
         const mark = versionMarks[saved.isResult ? 'result' : 'version']
         if (isWithin(saved.path, top)) this.#entries.push([keys.version(saved), mark, saved.timeMs])
       }
-      // The newest entry with a file tells how the file has left the tree. If that is a result, nobody has removed the
-      // file: it was moved, or changed in place.
+      // The newest saved entry that contains a file shows how the file left the tree. If that entry is the result of a
+      // sync, the file was not removed, but moved or changed in place.
       for (const saved of all.sort(newestFirst))
         for await (const item of this.#differences.of(saved, top, history.root, this.#isNew))
           await this.#take(saved, item)

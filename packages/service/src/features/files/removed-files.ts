@@ -71,7 +71,7 @@ export class RemovedFiles {
     this.#outer = outer
   }
 
-  /** Returns the buckets: first those of results, and within each kind the one that expires first. */
+  /** Returns the buckets in the order of their expiry, except that all buckets of sync results come first. */
   async buckets(): Promise<{ readonly untilMs: number; readonly cid: Packed }[]> {
     const root = this.#outer && (await this.#folders.at(pack(this.#outer), ['removed']))
     if (root === undefined) return []
