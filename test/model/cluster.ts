@@ -252,6 +252,10 @@ export class Cluster {
     return [...this.#all, ...(this.mirror ? [this.mirror.peer] : [])]
   }
 
+  get failedCheck(): string | undefined {
+    return this.#machines.map(({ daemon }) => daemon.failedCheck).find(Boolean)
+  }
+
   get logs(): string {
     return this.#machines.map(({ daemon }) => `--- ${daemon.name} ${daemon.id}\n${daemon.log}`).join('\n')
   }

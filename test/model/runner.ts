@@ -19,7 +19,7 @@ import { removeFolder } from './peer.ts'
 import { settleReplacements } from './replacements.ts'
 import { formatStep, type Script, type Step } from './script.ts'
 import { DURING_TAKEDOWN, endTakedown } from './takedown.ts'
-import { Undecided, Violation, World } from './world.ts'
+import { demandNow, Undecided, Violation, World } from './world.ts'
 
 export interface Result {
   /** `passed`, `undecided`, or the kind of the violation. */
@@ -85,6 +85,7 @@ export class Runner {
         if (!(await timed(step.name, () => perform(world, step, this.#platform)))) script.pop()
         else {
           this.#trace(formatStep(step))
+          demandChecks(cluster)
           await timed('(replacements)', () => settleReplacements(world))
           if (await timed('(losses)', () => looksLost(world))) await judge(world)
           await timed('(mirror)', () => followSource(world))
@@ -94,10 +95,12 @@ export class Runner {
       await timed('(health)', async () => this.#platform.afterwards?.(world))
       await timed('(removal)', () => judgeRemoval(world))
       await timed('(backups)', () => judgeBackups(world))
+      demandChecks(cluster)
       cluster.isUsedUp ||= cluster.mayKeepGarbage || cluster.missingPeers < 0
       return { verdict: 'passed', message: '', script, logs: '' }
-    } catch (error) {
+    } catch (thrown) {
       cluster.isUsedUp = true
+      const error = cluster.failedCheck === undefined ? thrown : new Violation('invariant', cluster.failedCheck)
       const other = error instanceof Undecided ? 'undecided' : error instanceof SetupError ? 'no-cluster' : 'error'
       const verdict = error instanceof Violation ? error.kind : other
       const message = error instanceof Error ? error.message : String(error)
@@ -125,6 +128,8 @@ export class Runner {
     return cluster
   }
 }
+
+const demandChecks = ({ failedCheck }: Cluster): void => demandNow(!failedCheck, 'invariant', failedCheck ?? '')
 
 async function perform(world: World, step: Step, platform: Platform): Promise<boolean> {
   const { name, args } = step

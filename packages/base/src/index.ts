@@ -18,6 +18,7 @@ export * from './forward-to.ts'
 export { freeBytes, mappedBuffer, noteShortLived } from './free-bytes.ts'
 export { limitGarbage, limitGarbageInSteps } from './garbage-limit.ts'
 export { returnMemoryWhenIdle } from './idle-memory.ts'
+export { InvariantWatch, invariant } from './invariants.ts'
 export { Lock } from './lock.ts'
 export {
   isContainerBridge,

@@ -150,6 +150,14 @@ export interface DaemonInit {
   readonly host?: string
 }
 
+/** The log lines of failed internal checks. They fail the whole run, even if no test looks at their daemon. */
+const failedChecks: string[] = []
+process.on('exit', () => {
+  if (failedChecks.length === 0) return
+  console.error(`An internal check of a daemon has failed:\n${failedChecks.join('\n')}`)
+  process.exitCode = 1
+})
+
 /** One peer: its folder, its identity, and its process when it runs. */
 export class Daemon {
   readonly name: string
@@ -161,6 +169,8 @@ export class Daemon {
   readonly host: string
   /** All that the process of the last start wrote. */
   log = ''
+  /** The first log line of a failed internal check, of any start. */
+  failedCheck: string | undefined
   private child: ChildProcess | undefined
 
   private constructor(init: DaemonInit, folder: string, id: string, swarmPort: number, apiPort: number) {
@@ -260,6 +270,9 @@ export class Daemon {
     })
     const keep = (text: string): void => {
       this.log += text
+      if (this.failedCheck !== undefined || !/\binvariant"?[=:]/.test(text)) return
+      this.failedCheck = `${this.name}: ${text}`
+      failedChecks.push(this.failedCheck)
     }
     child.stdout.setEncoding('utf8').on('data', keep)
     child.stderr.setEncoding('utf8').on('data', keep)

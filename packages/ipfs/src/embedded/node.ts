@@ -11,7 +11,7 @@
 
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { errorMessage, type Logger, SendLimit, type WorkerStatus } from '@quorate/base'
+import { errorMessage, InvariantWatch, type Logger, SendLimit, type WorkerStatus } from '@quorate/base'
 import { ballastFolderFor, FEW_MAPPED_TABLES, isDamage, keepReserve } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import { DenyList } from '../deny/deny-list.ts'
@@ -104,6 +104,7 @@ export class EmbeddedNode {
   readonly #sealer: PackSealer
   readonly #rebuild = new IndexRebuild()
   readonly #stopped = new AbortController()
+  #invariants: InvariantWatch | undefined
   #reserve: AsyncDisposable | undefined
   #network: Network | undefined
   #isIndexUnusable = false
@@ -228,6 +229,7 @@ export class EmbeddedNode {
   async start(): Promise<void> {
     const { folder, reserveFolder } = this.#init
     mkdirSync(folder, { recursive: true })
+    this.#invariants = new InvariantWatch(this.#logger)
     if (reserveFolder !== undefined)
       this.#reserve = keepReserve(folder, this.#logger, this.#stopped.signal, ballastFolderFor(folder, reserveFolder))
     try {
@@ -301,6 +303,7 @@ export class EmbeddedNode {
 
   /** Returns the status of each kind of background work. */
   workers(): WorkerStatus[] {
+    const progress = { done: this.#invariants?.failureCount ?? 0, unit: 'internal checks failed' }
     return [
       this.#scrubber.status(),
       this.collector.status(),
@@ -308,7 +311,8 @@ export class EmbeddedNode {
       this.#sealer.status(),
       this.sizes.worker.status(),
       this.routing.status(),
-      ...this.disks.statuses().map(diskRow)
+      ...this.disks.statuses().map(diskRow),
+      ...(progress.done > 0 ? [{ name: 'checks', state: 'failing', detail: 'see the log', progress } as const] : [])
     ]
   }
 
@@ -327,6 +331,7 @@ export class EmbeddedNode {
     await this.blocks.close()
     await this.#database.close()
     await this.#reserve?.[Symbol.asyncDispose]()
+    this.#invariants?.[Symbol.dispose]()
   }
 
   /**

@@ -9,10 +9,10 @@
  * that is not possible or in doubt, the whole DAG is walked.
  */
 
-import { Deadline, limitGarbageInSteps } from '@quorate/base'
+import { Deadline, invariant, limitGarbageInSteps } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type { IpfsPinOptions, PinCheck, PinProgress } from '../connector.ts'
-import { assertHashKnown, parseCid } from '../dag/cids.ts'
+import { assertHashKnown, builtInBytes, parseCid } from '../dag/cids.ts'
 import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { assertCodecKnown, isLeafCodec } from '../dag/links.ts'
 import type { NodeSet } from '../dag/multihash-set.ts'
@@ -193,6 +193,10 @@ export class Pinner {
       )
       const { bytes, added } = await fetcher.fetchAll(pin, fetch, signal, report, move, isSmall)
       signal.throwIfAborted()
+      const isRootHere = blocks.has(cid) || builtInBytes(cid) !== undefined
+      const isExplained = blocks.losses !== losses || blocks.mark !== since
+      invariant(isRootHere || isExplained, () => `${cid} was about to be pinned without its root block`)
+      const checkSynced = blocks.syncCheck('their copy is acknowledged')
       const write = (changes: readonly Change[]): Promise<void> => {
         // The blocks of a cancelled version are announced too, because the next version will skip them.
         this.#parts.onFetched(pin, added)
@@ -202,6 +206,7 @@ export class Pinner {
         return isWritten ? pins.put(cid, pin.mode, since, bytes, changes) : blocks.commit(changes, since)
       }
       await (move === undefined ? write([]) : move.finish(write))
+      checkSynced()
     })
     if (!isWritten && !options.isOnlyCopy) return
     // When the store loses a block, it checks all stored pins for completeness. A pin that is still being fetched is

@@ -89,7 +89,9 @@ export class Uploads implements BlockSink {
       // A write from the reserve is repeated if another program takes the space first, so its failure has lost nothing.
       if (whenFull === 'reserve' && since !== blocks.mark && reserved.every((cid) => blocks.has(cid)))
         since = blocks.mark
+      const checkSynced = blocks.syncCheck('their upload is acknowledged')
       await Promise.all([blocks.commit([], since), pusher.finish(copyTo.count, signal)])
+      checkSynced()
       signal.throwIfAborted()
     } catch (error) {
       await Promise.all(running)

@@ -24,6 +24,7 @@
  */
 
 import { dirname, join } from 'node:path'
+import { invariant } from '@quorate/base'
 import { isDiskFull, repairLog, syncFolder } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
 import { CID } from 'multiformats/cid'
@@ -45,6 +46,7 @@ import { PackTables, tableChange } from './pack-tables.ts'
 import { PackWriter } from './pack-writer.ts'
 import { SegmentPool } from './segment-pool.ts'
 import { type SweptBlocks, sweep } from './sweep.ts'
+import { WipeList } from './wipe-list.ts'
 
 /** When a pack reaches this size, further blocks are written to a new pack. */
 const MAX_PACK_BYTES = 64 * 1024 * 1024
@@ -179,6 +181,9 @@ export class BlockStore {
   /** The number of groups that could not be written, and the error of the last one. */
   #failures = 0
   #lastFailure: unknown
+  /** The number of blocks that were added since the start, and of those whose write has ended. */
+  #addedCount = 0
+  #settledCount = 0
 
   constructor(init: BlockStoreInit) {
     this.index = new BlockIndex(init.database)
@@ -356,6 +361,16 @@ export class BlockStore {
   }
 
   /**
+   * Returns a check that throws while any block that the store has now still waits for its sync. Run it just before an
+   * action that relies on those blocks being durable.
+   */
+  syncCheck(action: string): () => void {
+    const count = this.#addedCount
+    const problem = (): string => `${count - this.#settledCount} blocks are not synced before ${action}`
+    return () => invariant(this.#settledCount >= count, problem)
+  }
+
+  /**
    * Deletes all blocks that the permit allows, yields their multihashes, and then frees their space. Each block is
    * checked against the permit and deleted in one synchronous step. Blocks that are stored during the sweep are kept.
    * Only one sweep may run at a time.
@@ -364,6 +379,7 @@ export class BlockStore {
    *   bytes is also rewritten.
    */
   sweep(permit: DeletionPermit, signal: AbortSignal, list?: SweptBlocks): AsyncGenerator<Uint8Array> {
+    let checkCopies: (() => void) | undefined
     const store: SweptStore = {
       permit,
       index: this.index,
@@ -374,12 +390,19 @@ export class BlockStore {
       commit: (since) => this.commit([], since),
       room: () => this.room(),
       placeOnDisk: (key) => (this.#unwritten(key) === undefined ? this.#find(key) : undefined),
-      rewrite: (key, bytes) => this.#add(key, bytes),
+      rewrite: (key, bytes) => {
+        this.#add(key, bytes)
+        // No check may block an erasure.
+        if (!(list instanceof WipeList)) checkCopies = this.syncCheck('their old pack is deleted')
+      },
       forget: (key, place) => this.forget(key, place),
       delete: (key) => this.#delete(key, permit),
       beginPack: () => this.#beginPack(),
       isKept: (pack) => this.#kept.has(pack),
-      removePack: (pack) => this.#remove(pack, permit),
+      removePack: (pack) => {
+        checkCopies?.()
+        this.#remove(pack, permit)
+      },
       adoptGrowth: (pack) => this.#adoptGrowth(pack, this.packs.sizeOnDisk(pack))
     }
     return sweep(store, signal, list)
@@ -571,6 +594,7 @@ export class BlockStore {
     this.leaves.noteNew(key, bytes, cid)
     this.#unreadable.delete(key)
     this.#next.blocks.add(key, bytes)
+    this.#addedCount++
     this.#gather()
   }
 
@@ -606,6 +630,7 @@ export class BlockStore {
       const group = this.#next
       this.#next = new Group(this.#pool, (this.#newest?.bytes ?? 0) + group.bytes)
       this.#writing = group
+      const addedCount = this.#addedCount
       // If an earlier group could not be written, its blocks are lost. Reject each commit whose caller began its work
       // before that failure, because the caller may rely on those blocks.
       for (const { since, reject } of group.commits) {
@@ -626,6 +651,7 @@ export class BlockStore {
         this.#lastFailure = error
         for (const { reject } of group.commits) reject(writeError(error))
       }
+      this.#settledCount = addedCount
       group.blocks.clear()
       const room = this.#room
       this.#room = []

@@ -21,7 +21,7 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { Activity, Semaphore, type WorkerStatus } from '@quorate/base'
+import { Activity, invariant, Semaphore, type WorkerStatus } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type { BlockRemoval, Discard, WipeResult } from '../../connector.ts'
 import { blockKey, multihashKey, parseCid, rawCidOf } from '../../dag/cids.ts'
@@ -85,6 +85,8 @@ export interface GarbageComponents {
  */
 interface Deletion<T> {
   readonly collectsUnknown: boolean
+  /** True for an erasure, which no check may block. */
+  readonly isWipe?: true
   readonly delete: (permit: DeletionPermit) => AsyncIterable<T> | Iterable<T>
   /** Roots that are not pinned, but whose content must be kept. Missing blocks of this content are not fetched. */
   readonly spared?: () => readonly StoredPin[]
@@ -294,6 +296,7 @@ export class Garbage {
       }
       const deletion: Deletion<Uint8Array> = {
         collectsUnknown: false,
+        isWipe: true,
         delete: (permit) => blocks.sweep(permit, signal, list),
         // The result of the wipe says which blocks were kept because a pin needs them. A pin that is still being
         // fetched is not counted as such a pin, because the fetch may fail, and the block would then be unneeded.
@@ -321,7 +324,7 @@ export class Garbage {
   }
 
   async *#pass<T>(range: Range, salt: string, deletion: Deletion<T>, signal: AbortSignal): AsyncGenerator<T> {
-    const { gate } = this.#components
+    const { gate, isErased } = this.#components
     const { folder, freeBytes, markBytes = MARK_BYTES } = this.#init
     await using scratch = new Scratch(folder, freeBytes)
     const marks = new Marks(new SpillingSet(scratch, markBytes), salt, range)
@@ -335,9 +338,11 @@ export class Garbage {
       }
       const marker = this.#marker({ add, assertComplete: () => marks.assertComplete() }, scratch, salt, signal)
       const survey: Survey = {
-        mark(pin, stage) {
+        async mark(pin, stage) {
           marking = [pin, stage]
-          return marker.mark(pin, stage).catch((cause: unknown) => withAdvice(cause, pin))
+          await marker.mark(pin, stage).catch((cause: unknown) => withAdvice(cause, pin))
+          const isKept = deletion.isWipe === true || !marks.isUnmarked(blockKey(pin.cid)) || isErased(pin.cid)
+          invariant(isKept, () => `a collection was about to delete the root of the pin ${pin.cid}`)
         },
         running: () => [...(deletion.spared?.() ?? []), ...reliedOn, ...this.#pinning.values()],
         isUnmarked: (multihash) => marks.isUnmarked(multihashKey(multihash)),

@@ -3,13 +3,14 @@
  * callers and other members.
  */
 
-import { errorMessage } from '@quorate/base'
+import { errorMessage, InvariantWatch } from '@quorate/base'
 import { noteCluster } from '@quorate/ipfs'
 import type { ClusterEvents, ClusterPeer } from '@quorate/ports'
 import { ActivityHistory } from '../../api/events/activity-history.ts'
 import { EventHub } from '../../api/events/event-hub.ts'
 import { Workers } from '../../api/operations/workers.ts'
 import type { MetricsExchange } from '../../cluster/monitor/exchange.ts'
+import { createFailedChecksInformer } from '../../cluster/monitor/informers/failed-checks.ts'
 import { knowNames } from '../../cluster/peer-names.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { Feature, FeatureParts, OpenFeatures, PeerParts } from '../../features/feature.ts'
@@ -17,6 +18,7 @@ import { features as allFeatures } from '../../features/index.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import { heldPins } from '../../pins/tracker/held-pins.ts'
 import type { PeerComponents, RoleComponents } from './components.ts'
+import { metricTtlMs } from './components.ts'
 import { createCore } from './core.ts'
 import { createExchange } from './exchange.ts'
 import { createHolder, type Holder } from './holder.ts'
@@ -83,7 +85,12 @@ export async function createPeer(
   features.all.push(...opened)
   Object.assign(features.hooks, ...opened.map(({ hooks }) => hooks))
   Object.assign(api, ...opened.map((parts) => parts.api))
-  const informers = [...(sources.informers ?? []), ...opened.flatMap((parts) => parts.informers ?? [])]
+  const invariants = stack.use(new InvariantWatch(logger('cluster')))
+  const informers = [
+    createFailedChecksInformer(() => invariants.failureCount, connector, metricTtlMs(config)),
+    ...(sources.informers ?? []),
+    ...opened.flatMap((parts) => parts.informers ?? [])
+  ]
   const metrics = createExchange(node, ipfs, { ...sources, informers }, tracker)
   exchange = metrics
   // Following from index 0 first replays the recent changes that are still in memory.

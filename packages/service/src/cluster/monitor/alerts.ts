@@ -3,7 +3,7 @@
  *
  * - A peer or an IPFS node is down, or the cluster has no leader.
  * - A disk is almost full or has failed, or garbage collection fails.
- * - Pins fail or have too few copies.
+ * - Pins fail or have too few copies, or an internal check has failed.
  * - A feature reports a problem, such as a failed backup, an unusable denylist file, or orphaned copies in a mirror.
  *
  * Each alert is logged when it is raised and when it is cleared. Every server computes all alerts from the metrics of
@@ -15,6 +15,7 @@ import type { Alert, PeerIdString } from '@quorate/client/api'
 import type { Members, PeerMonitor } from '@quorate/ports'
 import { systemClock, type TrackerClock } from '../../node/clock.ts'
 import { COLLECTION_METRIC } from './informers/collection.ts'
+import { FAILED_CHECKS_METRIC } from './informers/failed-checks.ts'
 import { FAILED_DISKS_METRIC } from './informers/failed-disks.ts'
 import { LOST_WRITES_METRIC } from './informers/lost-writes.ts'
 
@@ -42,6 +43,7 @@ export interface Problem {
     | 'pin_errors'
     | 'missing_copies'
     | 'lost_writes'
+    | 'failed_checks'
     | 'unusable_denylists'
     | 'leader'
     | 'recovered'
@@ -119,6 +121,8 @@ function* reportedProblems(
   const which = missing === 1 ? '1 pin has fewer copies than it' : `${missing} pins have fewer copies than they`
   if (missing > 0) yield ['missing_copies', `${which} should`]
   if ((value(LOST_WRITES_METRIC) ?? 0) > 0) yield [LOST_WRITES_METRIC, LOST_WRITES]
+  if ((value(FAILED_CHECKS_METRIC) ?? 0) > 0)
+    yield [FAILED_CHECKS_METRIC, 'it has refused an action, because an internal check has failed']
 }
 
 interface Raised {

@@ -16,6 +16,7 @@ const NUMBERS: ReadonlySet<string> = new Set([
   'pinqueue',
   'pin_errors',
   'failed_disks',
+  'failed_checks',
   'unusable_denylists'
 ])
 const MAX_TAG_LENGTH = 256

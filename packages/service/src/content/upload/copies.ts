@@ -5,7 +5,7 @@
  * A *shortfall* is the report that tells the caller which copies are missing, and why.
  */
 
-import { type AbortOptions, Backoff, type Logger, slicesOf } from '@quorate/base'
+import { type AbortOptions, Backoff, invariant, type Logger, slicesOf } from '@quorate/base'
 import {
   type AddOptions,
   type CidString,
@@ -161,6 +161,11 @@ export class Copies {
       for (const [peer, cause] of damaged) missing.set(peer, () => cause)
       copies = Math.max(0, copies - damaged.size)
     }
+    const confirmedCount = new Set(holders).size - missing.size
+    invariant(
+      copies <= confirmedCount,
+      () => `${copies} copies of ${cid} were counted, and ${confirmedCount} confirmed`
+    )
     // Once the minimum is reached, the remaining copies are usually still being made. In that case, report only the
     // holders that are down.
     const causes =

@@ -6,7 +6,7 @@
  * A change gets its verdict only from a state that a read barrier has confirmed, or from a switch that has committed.
  */
 
-import { type AbortOptions, BoundedMap, errorMessage, Semaphore, Tasks, untilAborted } from '@quorate/base'
+import { type AbortOptions, BoundedMap, errorMessage, invariant, Semaphore, Tasks, untilAborted } from '@quorate/base'
 import { ApiError, type CidString, type PeerIdString } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 
@@ -382,8 +382,11 @@ export class TreeQueue {
   async #awaitCopies(current: TreeRoots | undefined, version: StoredVersion): Promise<void> {
     const { awaitCopies } = this.#parts
     const { placement, newBlocks } = version
+    const lacking = new Set(rootsOf(version))
     const wait = async (signal: AbortSignal): Promise<void> => {
-      const waits = await Promise.allSettled(rootsOf(version).map((cid) => awaitCopies(cid, placement, { signal })))
+      const waits = await Promise.allSettled(
+        rootsOf(version).map((cid) => awaitCopies(cid, placement, { signal }).then(() => lacking.delete(cid)))
+      )
       for (const one of waits) if (one.status === 'rejected') throw one.reason
     }
     const find = async (signal: AbortSignal): Promise<readonly LostFile[]> => {
@@ -391,6 +394,7 @@ export class TreeQueue {
       return (current && (await this.#parts.holders.findLost?.({ current, version, holders }, newBlocks, signal))) ?? []
     }
     await unlessLost(wait, find, version.signal)
+    invariant(lacking.size === 0, () => `a tree was about to switch to ${[...lacking]} without its copies`)
   }
 
   /** Builds the next version and stores its blocks. Returns undefined if no change has altered the tree. */

@@ -8,7 +8,7 @@
  * version of a tree of files is kept until this peer has a newer one (decision 0085).
  */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, invariant } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, StoringCopies } from '@quorate/client/api'
 import type { KeptLookUp, Retention } from '@quorate/ports'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
@@ -65,7 +65,7 @@ export async function reasonToKeep(
   signal: AbortSignal,
   removed?: Pin
 ): Promise<string | Retention | undefined> {
-  const { id, holdsPins, lookUp, caughtUp, versions } = components
+  const { id, holdsPins, lookUp, caughtUp } = components
   const limited = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)])
   try {
     // Wait for the pinset to catch up. After this peer has rejoined the cluster or lost its state, its pinset is
@@ -75,6 +75,30 @@ export async function reasonToKeep(
     return 'this copy is kept until a leader confirms that it is not needed'
   }
   const { pin, kept } = await lookUp(cid, { signal })
+  const reason = await reasonIn(components, { cid, pin, kept, removed }, limited, signal)
+  const isAllocated = pin !== undefined && pin.type !== 'meta-pin' && holdsPins && concerns(pin, id)
+  invariant(
+    reason !== undefined || (!isAllocated && kept === undefined),
+    () => `this peer was about to drop its copy of ${cid}, which is ${isAllocated ? 'allocated to it' : 'retained'}`
+  )
+  return reason
+}
+
+/** What a confirmed pinset says about a CID, and the pin that this peer's copy belonged to. */
+interface Standing {
+  readonly cid: CidString
+  readonly pin: Pin | undefined
+  readonly kept: Retention | undefined
+  readonly removed: Pin | undefined
+}
+
+async function reasonIn(
+  components: CopiesConfirmedComponents,
+  { cid, pin, kept, removed }: Standing,
+  limited: AbortSignal,
+  signal: AbortSignal
+): Promise<string | Retention | undefined> {
+  const { id, holdsPins, lookUp, versions } = components
   const lineages = await versions.lineagesOf(cid, removed, { signal })
   for (const lineage of lineages) {
     const reason = await askAboutLatest(

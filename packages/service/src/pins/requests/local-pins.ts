@@ -39,6 +39,7 @@ import type { ChangeFeed } from '../../state/pins/change-feed.ts'
 import {
   type ClaimedPin,
   claimOf,
+  isSuperseded,
   OPERATORS,
   onlyOwnersHave,
   rootClaimant,
@@ -294,6 +295,14 @@ export class LocalPins implements Pins {
    * @param source - the pin whose options the request copies, which it names in the option `pinUpdate`
    */
   #prepare(request: PinsetRequest, all: ClaimedPin | undefined, source: Pin | undefined): Pin {
+    const pin = this.#requested(request, all, source)
+    // Sharded content that is only kept for a replacement stays sharded. A plain pin would release the shards before it
+    // has its own copies.
+    const staysSharded = pin.type === 'pin' && all?.pin.type === 'meta-pin' && all.claims.every(isSuperseded)
+    return staysSharded ? { ...pin, type: 'meta-pin', reference: all.pin.reference, allocations: [] } : pin
+  }
+
+  #requested(request: PinsetRequest, all: ClaimedPin | undefined, source: Pin | undefined): Pin {
     const { cid, options, stated } = request
     // Ignore the claims of owners. Their options neither conflict with the operators' options nor serve as defaults for
     // them.
