@@ -80,7 +80,7 @@ describe('a client that says what it likes', () => {
 
   it('gets no answers after it was removed, and does not return by itself', async () => {
     const { name } = rpcMethods.cluster.follow
-    const following = client.call(server, RPC_PROTOCOL, name, writePayload({}), 60_000)
+    const following = client.call(server, RPC_PROTOCOL, name, writePayload({ takesTokenChanges: true }), 60_000)
     const ended = assert.rejects(following, { code: 'forbidden' })
     const { code, stderr } = await server.ctl('peers', 'rm', client.id)
     assert.equal(code, 0, stderr)

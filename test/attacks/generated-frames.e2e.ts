@@ -68,7 +68,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
       holdsPins: true,
       returns: false
     },
-    'Cluster.follow': { after: 1 },
+    'Cluster.follow': { after: 1, takesTokenChanges: true },
     'Pins.changes': { after: 1 },
     'Pins.get': { cid, after: 1 },
     'Pins.list': { after: 1, own: true },

@@ -167,10 +167,10 @@ describe('a member that only stores, and says what it likes', () => {
   it('gets no tokens, and no address of the wide-area pool', async () => {
     const rpc = createRpc({ libp2p: liar.libp2p, protocol: RPC_PROTOCOL, authorize: () => false })
     for (const method of [cluster.follow, rpcMethods.pins.changes]) {
-      const frames = rpc.stream(server.address, method.name, writePayload({ knowsStoring: true }), {})
+      const frames = rpc.stream(server.address, method.name, writePayload({ takesTokenChanges: true }), {})
       const [row] = readPayload(method, 'response', (await frames.next()).value as Uint8Array, server.id)
       await frames.return()
-      assert.deepEqual(row?.tokens, [])
+      assert.deepEqual(row?.tokenChanges, { isFirst: true, added: [], removed: [], isLast: true })
       assert.deepEqual(Object.keys(row?.members?.find(({ id }) => id === server.id)?.tags ?? {}), ['build'])
     }
     await rpc.stop()

@@ -147,8 +147,7 @@ it('takes a cluster from its installation to a reinstallation with Compose', { s
     await project.type(`printf 'CLUSTER_REPLICATIONFACTORMIN=2\\nCLUSTER_REPLICATIONFACTORMAX=4\\n' >> .env`)
     await planned(async () => {
       for (const command of section('Upgrade').left) {
-        // The previous release publishes only the ports of peer0.
-        await useOnly(command.endsWith('peer0') ? [1, 2] : [0])
+        await useOnly(FIRST_PEERS.filter((peer) => !command.endsWith(`peer${peer}`)))
         await typeSlowly(command)
       }
       await useOnly(FIRST_PEERS)

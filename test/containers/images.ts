@@ -4,8 +4,8 @@ import { existsSync, mkdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Bed, CACHE, CHECKOUT, quote, runOutside } from './bed.ts'
 
-/** The release 0.12.2, from which the tests upgrade. */
-export const OLD_COMMIT = 'aa158102'
+/** The release 0.16.1, from which the tests upgrade. */
+export const OLD_COMMIT = 'eeab3a66'
 
 export const IMAGES = { current: 'quorate:current', old: `quorate:${OLD_COMMIT}` } as const
 

@@ -1,17 +1,16 @@
 /**
- * Upgrades a peer of each earlier release of the manual under load, one peer at a time where it allows that. Up to three
- * releases of one feature level share a cluster. The releases are built from the git history.
+ * Upgrades clusters of earlier releases under load: one peer at a time where the manual allows that, and otherwise with
+ * all peers stopped. The releases are built from the git history.
  */
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { mkdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it, type TestContext } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
-import { createClient } from '@quorate/client'
 import { SUPPORTED_LEVEL } from '../../packages/service/src/state/feature-levels.ts'
 import { allocationsOf, inlineCid, readContent, untilStatus, whileFrozen } from './support/content.ts'
 import { bootstrap, cleanUp, Daemon, defaultPrograms, type Programs, secret, until } from './support/daemon.ts'
@@ -31,12 +30,10 @@ const RELEASES: readonly Release[] = Array.from(
   new Section('docs/operate/upgrade.md', 'Releases').text.matchAll(/`([\da-f]{8})`(?: \| (\d+))?/g),
   ([, commit, level = 0]) => ({ commit: commit!, level: Number(level) })
 )
-const [LEVEL_OF_NAMES, LEVEL_OF_OWNERS, LEVEL_OF_TREES] = [7, 9, 11]
-/** These two are tested with each change, and the others before each release. */
-const LATEST = RELEASES[0]!
-const LAST_WITHOUT_OWNERS = RELEASES.find(({ level }) => level < LEVEL_OF_OWNERS)!
-/** Its peers cannot connect to later ones. */
-const FIRST = RELEASES.at(-1)!
+const [LEVEL_OF_NAMES, LEVEL_OF_TREES] = [7, 11]
+/** The releases that were handed over. The first two can share a cluster with the current one. */
+const HANDED_OVER = ['2aa9cc8a', 'eeab3a66', 'aa158102', '14112792', 'b79663d2', '50a6ae13']
+const MIXABLE = HANDED_OVER.slice(0, 2)
 /** Limits the load, so that the test can read every file from every peer. It is highest when a peer stops. */
 const PAUSE_MS = { busy: 100, calm: 1000 }
 
@@ -75,49 +72,15 @@ async function shareContent(peer: Daemon, folder: string): Promise<(peers: reado
   }
 }
 
-/** A client of the release knows no owners. It must refuse their tokens, store their content, and give none of their pins to the operators. */
-async function checkOwners(server: Daemon, old: Daemon, folder: string): Promise<void> {
-  await old.start(['--client', '--bootstrap', server.address]).ready()
-  const linesAt = async ({ client }: Daemon) => (await Array.fromAsync((await client.backup.pinset()).lines())).flat()
-  assert.deepEqual(await linesAt(server), await linesAt(old))
-
-  await succeed(server, 'owner', 'create', 'blog')
-  const { token } = await server.client.tokenCreate({ role: 'pin', owner: 'blog' })
-  const [blog, blogAtOld] = [createClient({ baseUrl: server.api, token }), createClient({ baseUrl: old.api, token })]
-  const content = randomBytes(600_000)
-  const cid = (await Array.fromAsync(blog.add([{ path: 'file', content }], { name: 'of blog' }))).at(-1)!.cid!
-  await untilStatus([old], cid, 'pinned')
-  await assert.rejects(blogAtOld.pin(inlineCid(9)), { status: 401 })
-  await assert.rejects(Array.fromAsync(blogAtOld.allocations()), { status: 401 })
-
-  const target = join(folder, 'owners')
-  await succeed(server, 'backup', 'create', target, '--include', 'tokens')
-  await blog.unpin(cid)
-  const { code, stdout, stderr } = await old.ctl('backup', 'restore', target, '--include', 'tokens')
-  assert.notEqual(code, 0)
-  assert.match(stdout + stderr, /cannot read the tokens of the backup/)
-  const refused = await old.ctl('backup', 'restore', target, 'of blog')
-  assert.match(refused.stdout + refused.stderr, /"owner-pin" is not a type of pin/)
-  await assert.rejects(blog.allocation(cid), { status: 404 })
-  await assert.rejects(server.client.unpin(cid))
-  await succeed(old, 'backup', 'prune', target)
-  await succeed(server, 'backup', 'verify', target)
-}
-
-async function upgrade(t: TestContext, releases: readonly Release[]): Promise<void> {
-  const from = releases[0]!
+async function upgrade(t: TestContext, from: Release): Promise<void> {
+  const isRolling = MIXABLE.includes(from.commit)
   await using parts = new AsyncDisposableStack()
   const folder = await mkdtemp(join(tmpdir(), 'quorate-release-'))
   parts.defer(() => rm(folder, { recursive: true, force: true }))
-  const built = releases.map(({ commit }) =>
-    buildRelease(mkdirSync(join(folder, commit), { recursive: true })!, commit)
-  )
-  const release = built[0]!
+  const release = buildRelease(folder, from.commit)
   const env = { CLUSTER_SECRET: secret(), ...(from.level >= LEVEL_OF_TREES && { CLUSTER_KEEPREMOVED: '1h' }) }
   const peers = await bootstrap(
-    await Promise.all(
-      [0, 1, 2].map((at) => Daemon.init({ name: `peer${at + 1}`, programs: built[at] ?? release, env }))
-    )
+    await Promise.all([0, 1, 2].map((at) => Daemon.init({ name: `peer${at + 1}`, programs: release, env })))
   )
   parts.defer(() => cleanUp(peers))
 
@@ -169,34 +132,28 @@ async function upgrade(t: TestContext, releases: readonly Release[]): Promise<vo
   pauseMs = PAUSE_MS.calm
   const checkShared = from.level >= LEVEL_OF_NAMES ? await shareContent(first, folder) : undefined
   await moreFiles()
-  if (from === FIRST) {
+  if (!isRolling) {
     assert.deepEqual(await Promise.all(peers.map((peer) => peer.stop())), [0, 0, 0])
     await Promise.all(peers.map((peer) => Object.assign(peer, { programs: defaultPrograms }).start().ready()))
   } else {
     await restart(first, defaultPrograms)
     const { version } = await first.client.id()
-    const oldVersion = JSON.parse(
-      readFileSync(join(folder, releases.at(-1)!.commit, 'built/package.json'), 'utf8')
-    ).version
+    const oldVersion = JSON.parse(readFileSync(join(folder, 'built/package.json'), 'utf8')).version
     await until('`members` shows both versions', async () => {
       const { stdout } = await first.ctl('members')
       return stdout.includes(` ${oldVersion}`) && stdout.includes(` ${version}`) && version !== oldVersion
     })
-    if (hasTrees) {
-      // The load ignores failures, but a write through an older leader must succeed.
-      await makeLeader(second, peers)
-      await changeTree(first, 1_000_000, randomBytes(1000))
-    }
+    // The load ignores failures, but a write through an older leader must succeed.
+    await makeLeader(second, peers)
+    await changeTree(first, 1_000_000, randomBytes(1000))
     await restart(second, defaultPrograms)
   }
   await makeLeader(first, peers)
   const large = randomBytes(1_500_000)
   const sharded = await addSharded(first, large)
   await moreFiles()
-  if (from !== FIRST) {
-    const created = await first.ctl('owner', 'create', 'early')
-    if (from.level >= LEVEL_OF_OWNERS) assert.equal(created.code, 0, created.stderr)
-    else assert.match(created.stdout + created.stderr, /there are no owners yet: upgrade all servers/)
+  if (isRolling) {
+    await succeed(first, 'owner', 'create', 'early')
     await restart(first, release)
     await restart(first, defaultPrograms)
     await restart(third, defaultPrograms)
@@ -228,18 +185,8 @@ async function upgrade(t: TestContext, releases: readonly Release[]): Promise<vo
       for (const [cid, content] of acknowledged) assert.deepEqual(await readContent(peer, cid), content)
     })
   }
-  if (from !== LAST_WITHOUT_OWNERS) return
-  const old = await Daemon.init({ name: 'client', programs: release, env })
-  parts.defer(() => old.remove())
-  await checkOwners(second, old, folder)
 }
 
-function* clusters(): Generator<Release[]> {
-  const others = RELEASES.filter((release) => release !== LATEST && release !== LAST_WITHOUT_OWNERS)
-  for (const same of Map.groupBy(others, ({ level, commit }) => (level === 0 ? commit : level)).values())
-    while (same.length > 0) yield same.splice(0, 3)
-}
-
-for (const releases of tier === 'release' ? clusters() : [[LATEST], [LAST_WITHOUT_OWNERS]])
-  it(`loses no acknowledged file while the peers of ${releases.map(({ commit }) => commit).join(', ')} are upgraded`, (t) =>
-    upgrade(t, releases))
+for (const commit of tier === 'release' ? HANDED_OVER.slice(MIXABLE.length) : MIXABLE)
+  it(`loses no acknowledged file while the peers of ${commit} are upgraded`, (t) =>
+    upgrade(t, RELEASES.find((release) => release.commit === commit)!))

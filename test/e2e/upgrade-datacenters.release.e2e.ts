@@ -1,4 +1,4 @@
-/** Upgrades a datacenter of release 0.12.2 with a client, and then the datacenter that mirrors it, one peer at a time. */
+/** Upgrades a datacenter of release 0.16.1 with a client, and then the datacenter that mirrors it, one peer at a time. */
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -24,8 +24,8 @@ import { makeLeader } from './support/released-folders.ts'
 import { buildRelease } from './support/releases.ts'
 import { succeed } from './support/sharded.ts'
 
-/** The last release without founding IDs. */
-const RELEASE = 'aa158102'
+/** The oldest release that works with the current one. */
+const RELEASE = 'eeab3a66'
 
 it(`mirrors and clients of ${RELEASE} keep following and lose nothing while all peers are upgraded`, async () => {
   await using parts = new AsyncDisposableStack()
@@ -60,10 +60,7 @@ it(`mirrors and clients of ${RELEASE} keep following and lose nothing while all 
     for (const peer of [source, mirror]) await succeed(peer, 'ipfs', 'gc')
     for (const peer of followers) await assertStored(peer, [...dc1.servers, ...followers], files)
   }
-  /**
-   * Waits until each server of dc2 can fetch content from dc1. After 16 failed requests for blocks, release 0.12.2 skips
-   * most of its retries. A file that is added too early could then take minutes to arrive.
-   */
+  /** Waits until each server of dc2 can fetch content from dc1. */
   async function untilConnected(): Promise<void> {
     for (const { name, api } of dc2.servers) {
       const { cid, content } = await addFile(source, { noPin: true })
@@ -88,18 +85,15 @@ it(`mirrors and clients of ${RELEASE} keep following and lose nothing while all 
   await upgrade(dc1.servers[1]!)
   const copies = await copiesOfFiles()
 
-  // A new mirror follows a source that has no founding ID yet, and then hands over to the old one.
+  // A new mirror follows a mixed source, and then hands over to the old one.
   await upgrade(mirror)
   await makeLeader(mirror, dc2.servers)
   await assertFollowed()
-  assert.equal((await source.client.identity()).founding, undefined)
   await makeLeader(oldMirror, dc2.servers)
 
   await upgrade(dc1.servers[2]!)
-  const founding = await until('the source has a founding ID', async () => (await source.client.identity()).founding)
-  assert.equal(founding.foundedAtMs, undefined)
 
-  // The client and the leader of the mirror know no replacements, and must keep the old version while nobody has the new one.
+  // The client and the leader of the mirror must keep the old version while nobody has the new one.
   const old = await addFile(source)
   await untilStatus(followers, old.cid, 'pinned')
   files.push(old)
@@ -117,7 +111,7 @@ it(`mirrors and clients of ${RELEASE} keep following and lose nothing while all 
   await assertNothingLost()
   await upgrade(mirror)
 
-  // The mirror misses this removal, and must not take the first founding ID for a rebuild.
+  // The mirror misses this removal.
   const missed = files.pop()!
   assert.equal(await oldMirror.stop(), 0)
   await source.client.unpin(missed.cid)

@@ -35,6 +35,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster keep-removed; sync item=ab; sync item=ab; tree-restore; tree-history purge',
   'releases the shards of a replaced pin that was added again in shards':
     'cluster; add item=a; replace from=a item=a3 chain; add item=a3 shard',
+  'keeps the shards of a replaced pin that is pinned again':
+    'cluster; add item=a shard; replace from=a item=a3 chain; pin item=a',
   'restores the saved versions of a name that was just removed':
     'cluster; publish item=a keep=2; publish item=ab keep=2; backup names; publish item=a keep=1; name-rm; restore-backup names',
   'erases a shard that an earlier erasure has left for a file in the trash':

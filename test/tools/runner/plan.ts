@@ -82,8 +82,5 @@ export function shareProcesses(root: string, jobs: readonly Job[]): Job[] {
 
 /** The jobs of a lane run one after the other. The tests of packages and beds share one, because they build in the checkout. */
 export function inLanes(jobs: readonly Job[]): Job[][] {
-  // The upgrades of all releases take longest. If they began late, they would end alone, with one processor idle.
-  const rank = ({ file, tier }: Job): number => (tier === 'release' && file.includes('rolling-upgrade') ? 0 : 1)
-  const ordered = jobs.toSorted((a, b) => rank(a) - rank(b))
-  return [...Map.groupBy(ordered, ({ file }) => /(\.release|readme\.scaled)\.e2e\.ts$/.test(file) || file).values()]
+  return [...Map.groupBy(jobs, ({ file }) => /(\.release|readme\.scaled)\.e2e\.ts$/.test(file) || file).values()]
 }

@@ -275,7 +275,7 @@ const pinAdvice: Readonly<Record<string, string>> = {
   pin_errors: 'run quorate-ctl status --filter error to see the reasons, and quorate-ctl recover to retry',
   missing_copies: 'start the missing peers, or add peers with free space',
   failed_checks:
-    'this is a bug. Report it with the output of quorate-ctl debug on that peer, whose log names the check. A restart clears this alert',
+    'this is a bug. Report it with the log of that peer, which names the check. A restart clears this alert',
   lost_writes:
     'stop that peer, and export its pins on its machine: quorate-service state export -f pins.json. Import the file through another peer: quorate-ctl pin import pins.json. ' +
     'Then run quorate-service state cleanup on the stopped peer, and start it again'

@@ -73,6 +73,13 @@ export interface Libp2pTransportInit {
    */
   readonly readProof?: (peer: string, proof: Uint8Array) => Iterable<Grant>
   /**
+   * Returns the application's reason to refuse a member, such as its version. It is asked at each hello, and gets the
+   * highest feature level that the member supports.
+   *
+   * @default every member is accepted
+   */
+  readonly refuse?: (peer: string, featureLevel: number) => string | undefined
+  /**
    * Called when a peer refuses this node, with its reason: another cluster ID, or another version. At most every ten
    * seconds for the same reason.
    */
@@ -354,7 +361,7 @@ class PeerTransport extends BulkCaller implements Libp2pTransport {
       return 'it is not a member of the cluster, as far as this peer knows'
     }
     const older = nodeStart === undefined ? undefined : seen?.objection(memberId, nodeStart)
-    return older === undefined ? undefined : `${OLDER_COPY}${older}`
+    return older === undefined ? this.#init.refuse?.(peer, hello.featureLevel) : `${OLDER_COPY}${older}`
   }
 
   /** Limits the memory that peers which are not members can use by connecting again and again. */

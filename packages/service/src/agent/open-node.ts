@@ -53,6 +53,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
   const network = await openNetwork({
     config,
     privateKey,
+    version,
     logger,
     calls: featureCalls,
     bootstrapPeers: options.bootstrap.flatMap((address) => peerIdOf(address) ?? []),

@@ -17,6 +17,7 @@ import type { Membership } from '../cluster/consensus/membership.ts'
 import type { RaftConsensus } from '../cluster/consensus/raft-consensus.ts'
 import { isInviteOnlyIn, requireStoringLevel } from '../cluster/members/admissions.ts'
 import { type Admission, checkApplicant } from '../cluster/members/introductions.ts'
+import { tooOldMessage } from '../cluster/network/older-releases.ts'
 import { nameOfPeer } from '../cluster/peer-names.ts'
 import { rpcMethods } from '../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
@@ -116,14 +117,13 @@ function answerFollows(components: AnswerClientsComponents, { caughtUp }: Client
   const followOwn = createFollow(components, 'own')
   rpc.handleStream(
     rpcMethods.cluster.follow,
-    async function* ({ after, knowsStoring, takesTokenChanges }, context) {
+    async function* ({ after, takesTokenChanges }, context) {
+      // A client tells its release only once it has started. Until then, one that is this old must not get the tokens
+      // or the storing members, because it would ignore their limits.
+      if (takesTokenChanges !== true)
+        throw new ApiError('not-ready', tooOldMessage(nameOfPeer(context.peer), 'an older release'))
       await caughtUp(after ?? 0, context.signal)
-      for await (const row of followOwn(after, context, takesTokenChanges)) {
-        // A client of an older release would treat the storing members in the member list as members with full rights.
-        if (row.inviteOnly === true && knowsStoring !== true)
-          throw new ApiError('bad-request', 'this cluster may have members that only store. Upgrade this client')
-        yield row
-      }
+      yield* followOwn(after, context)
     },
     0
   )

@@ -94,11 +94,11 @@ export interface FollowComponents {
 export function createFollow(
   components: FollowComponents,
   which: 'own' | 'all'
-): (after: number | undefined, context: CallContext, takesTokenChanges?: boolean) => AsyncGenerator<FollowRow> {
+): (after: number | undefined, context: CallContext) => AsyncGenerator<FollowRow> {
   const directory = createDirectory(components)
   /** A new stream of a client ends its previous one, so that a client cannot fill the server's memory with buffers. */
   const streams = new Map<PeerIdString, AbortController>()
-  return async function* (after, { peer, signal }, takesTokenChanges = false) {
+  return async function* (after, { peer, signal }) {
     const replaced = new AbortController()
     streams.get(peer)?.abort()
     streams.set(peer, replaced)
@@ -106,7 +106,7 @@ export function createFollow(
       yield* follow(
         components,
         directory,
-        { after, which, takesTokenChanges },
+        { after, which },
         { peer, signal: AbortSignal.any([signal, replaced.signal]) }
       )
     } finally {
@@ -118,11 +118,7 @@ export function createFollow(
 async function* follow(
   { raft, consensus, pins, records, state, openFeeds }: FollowComponents,
   directory: () => RowMembers,
-  {
-    after,
-    which,
-    takesTokenChanges
-  }: { readonly after: number | undefined; readonly which: 'own' | 'all'; readonly takesTokenChanges: boolean },
+  { after, which }: { readonly after: number | undefined; readonly which: 'own' | 'all' },
   { peer, signal }: CallContext
 ): AsyncGenerator<FollowRow> {
   const news = new Wakeup()
@@ -139,7 +135,7 @@ async function* follow(
   const unwatchers = [state.watchTokens(wake), ...feeds.map((feed) => feed.watch(wake))]
   let told: RowMembers | undefined
   let toldFoundingId: string | undefined
-  const tokenSender = new TokenSender(takesTokenChanges)
+  const tokenSender = new TokenSender()
   try {
     while (!signal.aborted) {
       if (records.get(peer)?.session === undefined) throw new ApiError('forbidden', `${peer} is not a client any more`)
@@ -149,7 +145,7 @@ async function* follow(
       const members = directory()
       const leader = consensus.leader()
       const isStoring = records.get(peer)?.storing !== undefined
-      const tokens = (): TokenTable => (isStoring ? TokenTable.empty : state.tokens())
+      const tokens = (): TokenTable => (isStoring || which === 'all' ? TokenTable.empty : state.tokens())
       const foundingId = foundingIn(records)?.id
       yield {
         // `lastIndex` can exceed `appliedIndex`, because the state publishes a change just before Raft counts it as
@@ -276,7 +272,7 @@ function createDirectory({ members, monitor }: FollowComponents): () => RowMembe
         ...member,
         tags: { ...member.tags },
         addresses: [...member.addresses],
-        // The remote addresses are included here too, because clients of older releases do not know `farAddresses`.
+        // The remote addresses are included here too, because clients read all addresses from this list.
         ipfsAddresses: [...ipfsAddressesIn(monitor.lastOf('ping', member.id)?.value ?? ''), ...farAddresses],
         ...(farAddresses.length > 0 && { farAddresses }),
         ...(readers?.peer === member.id && { farReaders: [...readRemoteMetric(readers.value)] })

@@ -1,9 +1,6 @@
 /**
  * Replicates the access tokens to a client, in the stream of `follow-stream.ts`. The server sends all tokens when the
  * stream begins, and afterwards only changes. The tokens of upload URLs are never sent.
- *
- * A client of release 0.9.0 or older receives only the tokens without limits, as a complete list each time. It
- * therefore rejects tokens that have limits.
  */
 
 import { ApiError } from '@quorate/client/api'
@@ -22,21 +19,15 @@ const ROW_BYTES = 64 * 1024
 
 const ARRIVAL_PAUSE_MS = 2
 
-export type TokenNews = Pick<RpcResponse<typeof rpcMethods.cluster.follow>[number], 'tokens' | 'tokenChanges'>
+export type TokenNews = Pick<RpcResponse<typeof rpcMethods.cluster.follow>[number], 'tokenChanges'>
 
 /** Sends the tokens to one client. The server creates a sender for each stream. */
 export class TokenSender {
-  readonly #takesChanges: boolean
   /** The table that the client will have after all changes in `#unsent` have been sent. */
   #told: TokenTable | undefined
   #unsent: Iterator<TokenChange> | undefined
 
-  constructor(takesChanges: boolean) {
-    this.#takesChanges = takesChanges
-  }
-
   hasNews(tokens: TokenTable): boolean {
-    if (!this.#takesChanges) return tokens.group('plain') !== this.#told?.group('plain')
     return tokens !== this.#told || this.#unsent !== undefined
   }
 
@@ -45,10 +36,9 @@ export class TokenSender {
     if (!this.hasNews(tokens)) return {}
     const isFirst = this.#told === undefined
     if (this.#unsent === undefined) {
-      if (this.#takesChanges) this.#unsent = tokens.changesSince(this.#told ?? TokenTable.empty)
+      this.#unsent = tokens.changesSince(this.#told ?? TokenTable.empty)
       this.#told = tokens
     }
-    if (this.#unsent === undefined) return { tokens: tokens.group('plain').map(encodeTokenRecord) }
     const added: Uint8Array[] = []
     const removed: string[] = []
     for (let bytes = 0; bytes < ROW_BYTES; ) {
@@ -80,8 +70,7 @@ export class TokenReceiver {
    */
   #arriving: StoredToken[] | undefined
 
-  receive({ tokens, tokenChanges }: TokenNews): void {
-    if (tokens !== undefined) this.table = TokenTable.of(tokens.map(decodeTokenRecord))
+  receive({ tokenChanges }: TokenNews): void {
     if (tokenChanges === undefined) return
     const added = tokenChanges.added.map(decodeTokenRecord)
     if (tokenChanges.isFirst) this.#arriving = []

@@ -27,12 +27,8 @@ const WARN_AFTER_FAILURES = 6
 
 /** Reads the state of one feature from the stream. Its counterpart on the server is a `Feed`. */
 export interface FeedReceiver {
-  /**
-   * Called for every row.
-   *
-   * @param isFirst - whether this is the first row of a new stream
-   */
-  receive(row: FollowRow, isFirst: boolean): void
+  /** Called for every row. */
+  receive(row: FollowRow): void
   /** Whether the feature's state has arrived completely. The client does not become ready while this returns false. */
   isReceived?(): boolean
 }
@@ -107,6 +103,7 @@ export class Follower {
   async #follow(server: PeerIdString, signal: AbortSignal, onAnswer: () => void): Promise<void> {
     const { rpc, seen, changes, onMembers, onTokens, onRefused, logger } = this.#parts
     const request = {
+      // Servers up to release 0.21.1 need both flags.
       knowsStoring: true,
       takesTokenChanges: true,
       ...(this.#after !== undefined && { after: this.#after })
@@ -119,7 +116,7 @@ export class Follower {
         timeoutMs: SILENCE_MS
       })) {
         if (isFirst) logger.info({ server }, 'connected to a server')
-        for (const receiver of receivers) receiver.receive(row, isFirst)
+        for (const receiver of receivers) receiver.receive(row)
         isFirst = false
         onAnswer()
         if (row.foundingId !== undefined) await this.#parts.onFoundingId?.(row.foundingId)
@@ -127,7 +124,7 @@ export class Follower {
         seen.through(row.index)
         if (row.members !== undefined) onMembers(row.members)
         if (row.inviteOnly === true) this.#parts.onInviteOnly()
-        if ((row.tokens ?? row.tokenChanges) !== undefined) onTokens(row)
+        if (row.tokenChanges !== undefined) onTokens(row)
         for (const change of row.changes) publishChange((...made) => changes.publish(...made), change, row.index)
         seen.pinCount = row.pinCount
         seen.leader = row.leader

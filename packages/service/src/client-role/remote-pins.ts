@@ -3,7 +3,7 @@
  * are, because their answers depend on who asks (`answer-clients.ts`).
  */
 
-import { type AbortOptions, errorCode, pauseOrThrow } from '@quorate/base'
+import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import type { CidString, Pin, PinOptions, PinPage, PinSearch, Replacement } from '@quorate/client/api'
 import type {
   ClaimOptions,
@@ -82,15 +82,12 @@ export class RemotePins implements Pins {
 
   /**
    * Lists the pins that are being replaced. It asks only the current server and does not retry, because every listing
-   * of pins waits for this call. A server of an older release refuses the call; it has no replacements, so the result
-   * is then empty.
+   * of pins waits for this call.
    */
   async *replacements(call: AbortOptions = {}): AsyncGenerator<readonly Replacement[]> {
     const { link, rpc, seen } = this.#parts
     yield await link.ask('list the replacements', { ...call, findMs: 0 }, (server, signal) =>
-      Array.fromAsync(rpc.stream(server, methods.replacements, { after: seen.index }, { signal })).catch(
-        (error: unknown) => (errorCode(error) === 'forbidden' ? [] : Promise.reject(error))
-      )
+      Array.fromAsync(rpc.stream(server, methods.replacements, { after: seen.index }, { signal }))
     )
   }
 
@@ -108,19 +105,14 @@ export class RemotePins implements Pins {
     }
   }
 
-  /**
-   * Streams the encoded pins. If the server fails, the next server continues. A server of an older release starts at
-   * the first pin instead, so pins that were already yielded are skipped.
-   */
+  /** Streams the encoded pins. If the server fails, the next server continues. */
   async *#records(own: boolean, { after, ...options }: PageOptions): AsyncGenerator<PinRecord> {
     const { link, seen } = this.#parts
     let last = after ?? ''
     const rows = link.stream('list the pins', methods.list, () => ({ after: seen.index, own, last }), options)
     for await (const record of rows) {
-      const id = readPinKey(record)
-      if (id <= last) continue
-      last = id
-      yield { id, record }
+      last = readPinKey(record)
+      yield { id: last, record }
     }
   }
 
@@ -130,11 +122,7 @@ export class RemotePins implements Pins {
 
   async pin(cid: CidString, options: PinOptions, { replaces, warn, ...call }: PinCall = {}): Promise<Pin> {
     const { rpc, seen } = this.#parts
-    const {
-      pin,
-      hasReplaced,
-      warnings = []
-    } = await this.#parts.retryWrite('pin', call, async (server, stamp, again, limits) => {
+    const { pin, warnings = [] } = await this.#parts.retryWrite('pin', call, async (server, stamp, again, limits) => {
       try {
         const request = { cid, options, stamp, again, after: seen.index, replaces, by: call.by }
         return await rpc.call(server, methods.pin, request, limits)
@@ -144,7 +132,6 @@ export class RemotePins implements Pins {
         throw again && isRefusal(error) ? unknownOutcome(error) : error
       }
     })
-    if (replaces !== undefined && hasReplaced !== true) await this.unpin(replaces, call)
     for (const warning of warnings) warn?.(...warning)
     return decodePin(pin).pin
   }

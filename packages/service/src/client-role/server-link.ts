@@ -5,12 +5,11 @@
 
 import { type AbortOptions, Backoff, errorCode, errorMessage, type Logger } from '@quorate/base'
 import {
-  ApiError,
+  type ApiError,
   ConsensusUnavailableError,
   createApiError,
   type ErrorCode,
   errorCodes,
-  olderPeers,
   type PeerIdString
 } from '@quorate/client/api'
 import { nameOfPeer } from '../cluster/peer-names.ts'
@@ -95,8 +94,7 @@ export function isOfServer(error: unknown): boolean {
 
 /** Whether the error is a server's answer that the feature is off. */
 const saysFeatureIsOff = (error: unknown): boolean =>
-  (error as { remoteName?: unknown }).remoteName === FeatureOffError.name ||
-  olderPeers.reasonOf(errorCode(error), errorMessage(error)) === 'feature-off'
+  (error as { remoteName?: unknown }).remoteName === FeatureOffError.name
 
 /** Rebuilds an API error from the code and message that a server has sent. An unknown code gives a plain `Error`. */
 export const asApiError = (code: string, message: string, cause?: unknown): Error =>
@@ -108,9 +106,8 @@ export const asApiError = (code: string, message: string, cause?: unknown): Erro
  * Throws the error if retrying at another server would not help. An error from the server's handler is thrown as the
  * original API error.
  */
-function throwIfFinal(error: unknown, ifUnknown: string | undefined): void {
+function throwIfFinal(error: unknown): void {
   const { name, code } = error as { name?: unknown; code?: unknown }
-  if (ifUnknown !== undefined && code === 'unknown-method') throw new ApiError('not-ready', ifUnknown, { cause: error })
   if (isOfServer(error)) return
   throw name === 'RpcRemoteError' ? asApiError(String(code), errorMessage(error), error) : error
 }
@@ -213,13 +210,7 @@ export class ServerLink {
    */
   async ask<T>(
     what: string,
-    {
-      signal,
-      findMs = FIND_SERVER_MS,
-      ifUnknown,
-      ifOff,
-      explainsRefusal
-    }: AbortOptions & Omit<CallPolicy, 'timeoutMs'>,
+    { signal, findMs = FIND_SERVER_MS, ifOff }: AbortOptions & Omit<CallPolicy, 'timeoutMs'>,
     ask: Ask<T>
   ): Promise<T> {
     const endMs = performance.now() + findMs
@@ -239,14 +230,14 @@ export class ServerLink {
         if (server !== undefined) return await this.#attempt(server, signal, ask)
       } catch (error) {
         signal?.throwIfAborted()
-        throwIfFinal(error, ifUnknown)
+        throwIfFinal(error)
         if (isOff(server!, error)) throw new FeatureOffError(ifOff!, { cause: error })
         failure = moreTelling(failure, error)
         const { name } = error as Error
         if (name === 'RpcUnreachableError' && server === current) this.leave(server!, error)
         else if (name !== ServerChangedError.name) passed++
       }
-      if (performance.now() + backoff.ms > endMs) throw this.#unanswered(what, failure, explainsRefusal)
+      if (performance.now() + backoff.ms > endMs) throw this.#unanswered(what, failure)
     }
   }
 
@@ -272,11 +263,7 @@ export class ServerLink {
     return answer
   }
 
-  #unanswered(what: string, failure: unknown, explainsRefusal = false): ApiError {
-    if (explainsRefusal && errorCode(failure) === 'forbidden') {
-      const message = `cannot ${what}: the servers refuse the call. If they run an older release, upgrade them`
-      return new ApiError('bad-request', message, { cause: failure })
-    }
+  #unanswered(what: string, failure: unknown): ApiError {
     const known = this.#parts.servers().length
     const reason =
       known === 0
@@ -307,7 +294,7 @@ export class ServerLink {
         return
       } catch (error) {
         options.signal?.throwIfAborted()
-        throwIfFinal(error, policy.ifUnknown)
+        throwIfFinal(error)
         this.leave(server, error)
       } finally {
         await items.return?.()

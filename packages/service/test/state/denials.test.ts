@@ -159,10 +159,10 @@ describe('the denials of a client', () => {
     const state = { all: listOf(5000, 7000), watch: () => () => undefined }
     const send = (sender: DenialSender, list: Map<string, StoredDenial>): void => {
       state.all = list
-      while (sender.hasNews()) receiver.receive(sender.take(), false)
+      while (sender.hasNews()) receiver.receive(sender.take())
       assert.deepEqual(receiver.blocks(), blocksOf(list))
     }
-    receiver.receive(new DenialSender(state).take(), true)
+    receiver.receive(new DenialSender(state).take())
     assert.equal(receiver.isKnown(), false)
     const sender = new DenialSender(state)
     send(sender, listOf(0, 2000))

@@ -16,19 +16,18 @@ it('a record that has lost its limits matches no token', () => {
   assert.ok(!isTokenOf(text, bare) && !isTokenOf(text, { ...bare, owner: owner! }))
 })
 
-it('a client gets 20,000 tokens of owners once and then only changes, and an older client gets none', () => {
+it('a client gets 20,000 tokens of owners once and then only changes', () => {
   let table = TokenTable.of([create({}).record])
   for (let at = 0; at < 20_000; at++) table = addToken(table, create({ owner: `o${at >> 1}` }).record) as TokenTable
-  const [sender, older, receiver] = [new TokenSender(true), new TokenSender(false), new TokenReceiver()]
+  const [sender, receiver] = [new TokenSender(), new TokenReceiver()]
   while (sender.hasNews(table)) receiver.receive(sender.take(table))
   assert.equal(receiver.table?.size, 20_001)
-  assert.equal(older.take(table).tokens?.length, 1)
   const { id } = table.group('limited', 'o7')[0]!
   table = table.without(id)
   const news = sender.take(table)
   assert.deepEqual(news, { tokenChanges: { isFirst: false, added: [], removed: [id], isLast: true } })
   receiver.receive(news)
-  assert.ok(!receiver.table.has(id) && !older.hasNews(table))
+  assert.ok(!receiver.table.has(id))
 })
 
 it('an owner has a limited number of upload URLs, and expired ones make room', () => {

@@ -28,7 +28,6 @@ import { MetricStore } from '../../cluster/monitor/metric-store.ts'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { OpenFeatures } from '../../features/feature.ts'
 import { writeFoundingId } from '../../node/data-folder/founding-file.ts'
-import { TRASH_IS_OFF } from '../../state/feature-levels.ts'
 import { ChangeFeed } from '../../state/pins/change-feed.ts'
 import type { OpenNode } from '../open-node.ts'
 import type { RoleParts } from '../role.ts'
@@ -111,7 +110,7 @@ export async function openClientParts(
       servers: managed,
       isRemoved: () => wasRemoved,
       pins,
-      trash: { ...relay(rpcMethods.trash, calls, { ifUnknown: TRASH_IS_OFF }), lookUp: pins.lookUp },
+      trash: { ...relay(rpcMethods.trash, calls), lookUp: pins.lookUp },
       ownPins: holdsPins ? pins.own() : noPins,
       holdsPins,
       monitor: new MetricStore({ members: () => members.ids() }),
@@ -119,7 +118,7 @@ export async function openClientParts(
       missingCopiesCount: () => undefined,
       leader,
       followPins: createFollowPins(link),
-      // An older server lacks this method. The charts then have no history, which is no reason to change the server.
+      // A server that is starting lacks this method. That is no reason to change the server.
       activity: (options) =>
         link.ask('read the activity of the cluster', options, (server, signal) =>
           rpc.call(server, rpcMethods.health.activity, null, { signal }).then(

@@ -110,6 +110,7 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
     seen: seenFile.seen,
     ...(joined === undefined ? {} : { proof: joined.proof }),
     readProof: (peer, proof) => grants.read(peer, proof),
+    refuse: (peer, featureLevel) => network.olderReleases.refusalOf(peer, featureLevel),
     onRefused: (peer, reason) => logger.warn({ peer, reason }, 'a peer refuses our messages'),
     onOlderCopy: (_peer, reason) => {
       isOlderCopy = true

@@ -3,7 +3,7 @@
  * peers. Called by `holder.ts`.
  */
 
-import { type AbortOptions, Deadline, errorCode } from '@quorate/base'
+import { type AbortOptions, Deadline } from '@quorate/base'
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { Pins, TrashEntry } from '@quorate/ports'
@@ -88,7 +88,7 @@ export function connectCopyCalls(parts: CopyCallsComponents): AllCopyCalls {
 
 /**
  * Lists the roots of the removed pins whose content the trash still retains. A server reads its own state, and a client
- * asks a server. The list is empty if all servers that respond run a release without this call.
+ * asks a server.
  */
 async function* keptRoots(parts: CopyCallsComponents, options: AbortOptions): AsyncGenerator<PinRoot[]> {
   const { rpc, members, pins, trashPages } = parts
@@ -109,7 +109,7 @@ async function* keptRoots(parts: CopyCallsComponents, options: AbortOptions): As
     try {
       return yield* rpc.stream(id, rpcMethods.pins.kept, null, { ...options, timeoutMs: TRASH_SILENCE_MS })
     } catch (error) {
-      if (errorCode(error) !== 'forbidden') failure = error
+      failure = error
     }
   }
   if (failure !== undefined) throw failure

@@ -248,4 +248,4 @@ function largestFirst(sizes: readonly KnownSize[]): KnownSize[] {
 }
 
 const reasonOf = (error: unknown): string =>
-  errorCode(error) === 'unknown-method' ? 'its release does not measure pins' : errorMessage(error).slice(0, 300)
+  errorCode(error) === 'unknown-method' ? 'it is starting' : errorMessage(error).slice(0, 300)

@@ -5,7 +5,7 @@
  */
 
 import { type AbortOptions, errorCode, Tasks, untilBeat, Wakeup } from '@quorate/base'
-import { olderPeers, type PeerIdString, type RaftPeer } from '@quorate/client/api'
+import type { PeerIdString, RaftPeer } from '@quorate/client/api'
 import { type ClockReading, type ClusterClock, jumpSince, type TrustedTime } from '@quorate/rules'
 
 /** Timeout for a clock request. A slower response would give too imprecise a reading. */
@@ -115,7 +115,7 @@ export class ClockWatch implements AsyncDisposable {
     if (status.error !== '') return
     const [systemMs, elapsedMs] = [Date.now(), performance.now()]
     const errorMs = (elapsedMs - askedMs) / 2
-    const shownMs = olderPeers.clockOf(status)
+    const shownMs = status.clockMs
     // A server needs only the other's clock, because two servers that have jumped alike confirm each other.
     const sharesDoubt = 'all' in this.#parts.ask && (status.removalWaitMs ?? 0) > 0
     // If a server does not report its clock, assume that it agrees with the local system clock.

@@ -133,24 +133,23 @@ export class Admissions {
   }
 
   /**
-   * Checks that the members support storing members before the cluster becomes invitation-only. A member that misses
-   * the change would trust every peer with the secret. Every server must respond. Clients that do not respond are
-   * skipped, because a client may be offline for a long time.
+   * Checks that every server responds before the cluster becomes invitation-only. A server that misses the change
+   * would trust every peer with the secret.
    */
   async #requireMembers(options: AbortOptions): Promise<void> {
     const { id: self, members, rpc } = this.#parts
     const asked = members
       .list()
-      .filter(({ id, role, status }) => id !== self && (role === 'server' || status === 'alive'))
-      .map(async ({ id, role }) => {
+      .filter(({ id, role }) => id !== self && role === 'server')
+      .map(async ({ id }) => {
         try {
-          const answer = await rpc.call(id, rpcMethods.cluster.membership, null, {
+          await rpc.call(id, rpcMethods.cluster.membership, null, {
             ...options,
             timeoutMs: ASK_TIMEOUT_MS
           })
-          return answer.knowsStoring === true ? [] : [`${nameOfPeer(id)} runs an older version`]
+          return []
         } catch (error) {
-          return role === 'server' ? [`${nameOfPeer(id)} does not answer (${errorMessage(error)})`] : []
+          return [`${nameOfPeer(id)} does not answer (${errorMessage(error)})`]
         }
       })
     const blockers = (await Promise.all(asked)).flat()

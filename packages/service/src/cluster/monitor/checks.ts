@@ -106,7 +106,7 @@ export class Checks {
     const [here, there] = await Promise.all([
       ports.members(isDirect ? [peer] : via, signal),
       this.#ask(peer, isDirect ? [id] : via, false, signal).then(
-        (observed) => observed?.ports ?? [],
+        (observed) => observed.ports,
         () => undefined
       )
     ])
@@ -166,29 +166,25 @@ export class Checks {
         timeoutMs: Math.max(RECONNECT_MS, graceMs),
         isTemporary: (error) => status === 'alive' || errorCode(error) !== 'dial-failed'
       })
-      if (observed === undefined) return unchecked(node, 'unsupported', 'it runs an earlier release')
       return { ...node, state: 'checked', error: '', ...observed }
     } catch (error) {
       return unchecked(node, 'silent', signal.aborted ? `no answer in ${RUN_TIMEOUT_MS / 1000} s` : errorMessage(error))
     }
   }
 
-  /**
-   * Asks a member to check the ports of `peers`. Returns undefined if the member runs a release without these checks.
-   */
+  /** Asks a member to check the ports of `peers`. That takes seconds, so a quick call first shows whether it answers. */
   async #ask(
     peer: PeerIdString,
     peers: PeerIdString[],
     withDatacenters: boolean,
     signal: AbortSignal,
     graceMs = 0
-  ): Promise<Observed | undefined> {
+  ): Promise<Observed> {
     const { rpc } = this.#parts
-    const { hasChecks } = await rpc.call(peer, rpcMethods.health.links, null, {
+    await rpc.call(peer, rpcMethods.health.links, null, {
       signal,
       timeoutMs: Math.max(graceMs, LINKS_TIMEOUT_MS)
     })
-    if (hasChecks !== true) return undefined
     const options = { signal, timeoutMs: Math.max(graceMs, CHECK_TIMEOUT_MS) }
     const { ports, stalledPins, ...findings } = await rpc.call(
       peer,

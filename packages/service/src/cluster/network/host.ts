@@ -55,6 +55,8 @@ export type ClusterHost = Libp2p<{ identify: unknown; ping: Ping; dht?: KadDHT }
 
 export interface ClusterHostInit {
   readonly privateKey: PrivateKey
+  /** The name of the program in the identify protocol. @default libp2p's own */
+  readonly userAgent?: string | undefined
   /** The 32-byte key of the private network. If it is undefined, the network is not private. */
   readonly secret: Uint8Array | undefined
   /** An earlier 32-byte key. Connections that use this key are also accepted. */
@@ -144,6 +146,7 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
   try {
     const libp2p = await createLibp2p({
       privateKey: init.privateKey,
+      ...(init.userAgent === undefined ? {} : { nodeInfo: { userAgent: init.userAgent } }),
       ...(datastore === undefined ? {} : { datastore }),
       addresses: {
         listen: init.listenMultiaddrs.filter(isTcp),

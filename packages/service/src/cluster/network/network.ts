@@ -11,16 +11,19 @@ import { errorMessage, type Logger } from '@quorate/base'
 import type { BandwidthByProtocol } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
 import { GOSSIP_PROTOCOL } from '@quorate/gossip'
+import { RAFT_PROTOCOL } from '@quorate/raft'
 import { connectedPeers } from '@quorate/wire/hosts'
 import { openRenewable } from '../../state/store/renewable-store.ts'
 import { Invitations } from '../access/invitations.ts'
 import { Trust } from '../access/trust.ts'
-import { PeerRpc, type PeerRpcInit } from '../rpc/peer-rpc.ts'
+import { rpcMethods } from '../rpc/methods.ts'
+import { PeerRpc, type PeerRpcInit, RPC_PROTOCOL } from '../rpc/peer-rpc.ts'
 import { AddressBook } from './address-book.ts'
 import { openAddressStore } from './address-store.ts'
 import { BandwidthMeter } from './bandwidth.ts'
 import { type ClusterHost, type OpenedClusterHost, openClusterHost } from './host.ts'
 import { checkMulticastRoute } from './multicast-route.ts'
+import { agentOf, OlderReleases } from './older-releases.ts'
 import { createReporter } from './reporter.ts'
 import { newSession, Sessions } from './sessions.ts'
 import { StaleConnections } from './stale-connections.ts'
@@ -40,6 +43,7 @@ export interface Network {
   /** Lets new machines join without the secret. */
   readonly invitations: Invitations
   readonly trust: Trust
+  readonly olderReleases: Pick<OlderReleases, 'refusalOf'>
   /**
    * Sets the functions that recognize members and servers. Until this is called, no peer is treated as a member.
    *
@@ -70,6 +74,8 @@ export interface Network {
 export interface NetworkInit extends Pick<PeerRpcInit, 'calls'> {
   readonly config: ServiceConfig
   readonly privateKey: PrivateKey
+  /** The release of this peer. If it is missing, the other peers ask for it. */
+  readonly version?: string
   readonly logger: (component: string) => Logger
   /** The peer IDs in the addresses of `--bootstrap`. */
   readonly bootstrapPeers?: readonly string[]
@@ -117,6 +123,7 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
     answerInvited: () => invitations.answerer(),
     metrics: bandwidth.metrics,
     privateKey,
+    userAgent: init.version && agentOf(init.version),
     secret: cluster.secret,
     previousSecret: cluster.previousSecret,
     listenMultiaddrs: cluster.listenMultiaddress,
@@ -173,8 +180,16 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
   if (trust.isInviteOnly()) await onRightsChanged()
   const addressBook = new AddressBook({ libp2p, logger: logger('pstoremgr'), save: savePeerstore })
   const sessions = new Sessions(libp2p, newSession(Date.now()))
-  const rpc = new PeerRpc({
+  const reportRelease = createReporter(logger('cluster'))
+  const olderReleases = new OlderReleases({
     libp2p,
+    askVersion: async (peer, signal) => (await rpc.call(peer, rpcMethods.peer.info, null, { signal })).version,
+    protocols: [RPC_PROTOCOL, RAFT_PROTOCOL],
+    report: (peer, message) => reportRelease('release', `/p2p/${peer}`, message)
+  })
+  const rpc: PeerRpc = new PeerRpc({
+    libp2p,
+    refusalOf: (peer) => olderReleases.refusalOf(peer),
     calls: init.calls,
     isMember: (peer) => isMember(peer),
     isServer: (peer) => isServer(peer),
@@ -182,6 +197,7 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
   })
   const staleConnections = new StaleConnections(libp2p)
   const stop = async (): Promise<void> => {
+    await olderReleases.stop()
     await trust.stop()
     await closingDht
     clearTimeout(disconnecting)
@@ -194,6 +210,7 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
   try {
     await sessions.start()
     await rpc.start()
+    olderReleases.start()
   } catch (error) {
     await stop()
     throw error
@@ -209,6 +226,7 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
     sessions,
     invitations,
     trust,
+    olderReleases,
     setMembershipTest: (test, serverTest = test) => {
       isMember = test
       isServer = serverTest

@@ -83,7 +83,7 @@ export const clientMethods = {
     ),
     /**
      * Lists the pins, ordered by the bytes of their CIDs. With `own`, it lists only the pins that are allocated to the
-     * calling peer. With `last`, the list begins after that ID. Servers before 0.15.0 ignore `last`.
+     * calling peer. With `last`, the list begins after that ID.
      */
     list: stream('Pins.list', 'member', { after, own: z.boolean(), last: z.string().optional() }, pinRecord),
     replacements: stream(
@@ -113,7 +113,6 @@ export const clientMethods = {
       'Pins.refresh',
       'member',
       { consistency: z.enum(['default', 'linearizable']), after, tokenId: z.string().optional() },
-      // Servers up to release 0.9.0 do not send `isRevoked`.
       { stale: z.boolean(), index: count, isRevoked: z.boolean().optional() }
     ),
     /** Returns the replication factors and allocations that a pin with these options would get. */
@@ -131,7 +130,7 @@ export const clientMethods = {
      * Pins a CID and returns the stored pin. `again` marks a retry: an earlier attempt may already have been applied,
      * with different allocations.
      *
-     * Servers up to release 0.12.2 ignore `replaces`, and their response lacks `hasReplaced`.
+     * Without `hasReplaced`, a client up to release 0.21.1 would unpin `replaces` itself.
      */
     pin: unary(
       'Pins.pin',
@@ -193,7 +192,7 @@ export const clientMethods = {
   /** Calls with which clients manage access tokens. */
   tokens: {
     create: value('Tokens.create', 'create a token', [{ record: token }], {}, nothing),
-    /** Creates a token whose record servers up to release 0.9.0 cannot read. Those servers refuse this method. */
+    /** Creates a token that has limits. */
     createLimited: value('Tokens.createLimited', 'create a token', [{ record: token }], {}, nothing),
     spend: value('Tokens.spend', 'use an upload URL', [{ text: z.string().max(128) }], {}, { record: optional(token) }),
     revoke: value('Tokens.revoke', 'revoke a token', [{ id: z.string().max(64) }], {}, nothing)

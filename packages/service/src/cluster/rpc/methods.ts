@@ -141,7 +141,7 @@ export const rpcMethods = {
          */
         objection: z.string().max(1024).optional(),
         peers: z.array(member),
-        /** True if the called peer enforces the limits of storing members. Older releases do not send this field. */
+        /** Releases up to 0.21.1 admit a storing member only if all members send this. */
         knowsStoring: z.boolean().optional()
       }
     ),
@@ -223,7 +223,7 @@ export const rpcMethods = {
   },
   tracker: {
     status: unary('Tracker.status', 'member', { cid, isAwaited: z.boolean().optional() }, pinInfo),
-    /** Sends the blocks of a small upload (`content/upload/offers.ts`). Peers up to release 0.14.0 lack this method. */
+    /** Sends the blocks of a small upload (`content/upload/offers.ts`). */
     offer: unary('Tracker.offer', 'member', offer, z.boolean()),
     /**
      * Sends several offers. An empty row confirms their arrival, and a second row has the answers. Peers up to release
@@ -278,7 +278,7 @@ export const rpcMethods = {
       cluster: z.array(peerId).max(4096),
       ipfsId: peerId.optional(),
       ipfs: z.array(peerId).max(65536),
-      /** True if the peer supports `Health.check`. Older releases do not send this field. */
+      /** Releases up to 0.21.1 call `Health.check` only if this is true. */
       hasChecks: z.boolean().optional()
     }),
     /**
@@ -305,7 +305,7 @@ export const rpcMethods = {
           .optional()
       }
     ),
-    /** Gives a client the last hour of the cluster's activity. Servers up to release 0.13.0 lack this method. */
+    /** Gives a client the last hour of the cluster's activity. */
     activity: unary('Health.activity', 'member', nothing, {
       samples: z
         .array(

@@ -58,6 +58,8 @@ export interface PeerRpcInit {
    * @default no peer is limited
    */
   readonly limitOf?: (peer: string) => PeerLimit | undefined
+  /** Returns why no calls may go to or come from a peer. `Peer.info` is exempt. @default no peer is refused */
+  readonly refusalOf?: (peer: string) => string | undefined
 }
 
 export class PeerRpc {
@@ -65,11 +67,13 @@ export class PeerRpc {
   readonly #passOn: PassOn
   readonly #self: string
   readonly #limitOf: (peer: string) => PeerLimit | undefined
+  readonly #refusalOf: PeerRpcInit['refusalOf']
 
   constructor(init: PeerRpcInit) {
     const { isMember, isServer = isMember, limitOf = () => undefined } = init
     this.#self = init.libp2p.peerId.toString()
     this.#limitOf = limitOf
+    this.#refusalOf = init.refusalOf
     const methodsByName = indexMethods([...Object.values(rpcMethods), ...(init.calls ?? [])])
     const mayCall: Readonly<Record<TrustLevel, (peer: string) => boolean>> = {
       open: () => true,
@@ -105,6 +109,7 @@ export class PeerRpc {
   /** Registers the handler of a method. To be called once for each method. */
   handle<M extends UnaryMethod>(method: M, handler: Handler<M>): void {
     this.#endpoint.handle(method.name, async (bytes, { peer, signal }) => {
+      this.#assertAccepted(peer, method)
       const answer = await handler(readPayload(method, 'request', bytes, peer), { peer, signal })
       return writePayload(method.response === nothing ? null : answer)
     })
@@ -122,6 +127,7 @@ export class PeerRpc {
     frameBytes = FRAME_BYTES
   ): void {
     this.#endpoint.handle(method.name, async (bytes, { peer, signal }) => {
+      this.#assertAccepted(peer, method)
       const rows = handler(readPayload(method, 'request', bytes, peer), { peer, signal })
       return (async function* () {
         let frame: Uint8Array[] = []
@@ -182,7 +188,14 @@ export class PeerRpc {
     return answer
   }
 
+  /** The code is `not-ready`, because an older peer takes `forbidden` for an answer in some places. */
+  #assertAccepted(peer: string, method: UnaryMethod | StreamMethod): void {
+    const refusal = method === rpcMethods.peer.info ? undefined : this.#refusalOf?.(peer)
+    if (refusal !== undefined) throw new ApiError('not-ready', refusal)
+  }
+
   #routeTo(peer: string, method: UnaryMethod | StreamMethod): PassOn | RpcEndpoint {
+    this.#assertAccepted(peer, method)
     const isStoring = this.#limitOf(this.#self) === 'storing'
     // The receiver would refuse the call too. Failing here keeps the calling code from retrying it on every other
     // server.

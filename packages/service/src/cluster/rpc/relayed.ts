@@ -21,18 +21,11 @@ export interface CallPolicy {
   /** How long the call keeps trying servers. No new attempt starts after this time. */
   readonly findMs?: number
   /**
-   * If a server does not know the method, the call fails with a `not-ready` error that has this message. Without this
-   * option, the next server is tried.
-   */
-  readonly ifUnknown?: string
-  /**
    * Set this for a feature that is off while any server runs an older release. The call then fails with a `not-ready`
    * error that has this message, in two cases: a server answers that the feature is off, or all servers keep refusing
    * the call. The second case exists because older releases refuse methods that they do not know.
    */
   readonly ifOff?: string
-  /** If true, a call that every server refuses fails with a `bad-request` error that advises an upgrade. */
-  readonly explainsRefusal?: boolean
 }
 
 export interface Coding<Value = unknown, Wire = unknown> {

@@ -24,7 +24,6 @@ import { SMALL_UPLOAD, sizeOfBlocks } from '@quorate/ipfs'
 import type { CopyLabel, CopyStatus, ListedCopy } from '@quorate/ports'
 import { MAX_PROOF_BYTES } from '@quorate/raft'
 import * as z from 'zod'
-import { MAX_TOKENS } from '../../state/access/access-token.ts'
 import { followedNames } from './followed-names.ts'
 
 export const peerId = z.string().min(1).max(128)
@@ -370,10 +369,8 @@ export const followed = z.object({
   ),
   /** The full list of members. Sent only if a member has changed. */
   members: z.array(memberState).max(8192).optional(),
-  /** The full list of the access tokens that have no limits. Sent only if a token has changed. */
-  tokens: z.array(tokenRecord).max(MAX_TOKENS).optional(),
   /**
-   * Sent instead of `tokens` to peers that ask for it. The rows from one with `isFirst` to the next one with `isLast`
+   * The changes of the access tokens. The rows from one with `isFirst` to the next one with `isLast`
    * together replace the whole list of tokens.
    */
   tokenChanges: z

@@ -3,7 +3,7 @@
  * idempotent, so it can be retried at another server.
  */
 
-import { type AbortOptions, errorCode } from '@quorate/base'
+import type { AbortOptions } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import type { BackupState, PinsetRecords, RestoreResult, SavedClaim } from '@quorate/ports'
 import { answer, inBatches, relay } from '../../client-role/relay.ts'
@@ -19,26 +19,9 @@ const PINSET_TIMEOUT_MS = 120_000
 const PAGE_PINS = 256
 
 export function remoteBackupState(client: ServerCalls): BackupState {
-  const { rpc, link, writeTimeoutMs } = client
-  const policy = { timeoutMs: writeTimeoutMs, explainsRefusal: true }
+  const { link, writeTimeoutMs } = client
+  const policy = { timeoutMs: writeTimeoutMs }
   const state = relay(backupCalls, client, policy)
-  /**
-   * Reads the lines of a call that older releases lack, or returns undefined if the server is such a release. A server
-   * refuses an unknown call in the same way as it refuses a client. So a refusal counts only if the same server answers
-   * a call that every release with backups has, and if that happens twice.
-   */
-  const linesIfKnown = (method: (typeof backupCalls)['owners' | 'series'], call: AbortOptions) =>
-    link.ask(method.what, call, async (server, signal) => {
-      for (let attempt = 0; attempt < 2; attempt++) {
-        try {
-          return await Array.fromAsync(rpc.stream(server, method, null, { ...policy, signal }))
-        } catch (error) {
-          if (errorCode(error) !== 'forbidden') throw error
-        }
-        await Array.fromAsync(rpc.stream(server, backup.pins, { cids: [] }, { ...policy, signal }))
-      }
-      return undefined
-    })
   return {
     ...state,
     pinset: (call) => openPinset(client, call),
@@ -49,16 +32,7 @@ export function remoteBackupState(client: ServerCalls): BackupState {
     },
     claimed: (all, call) => inBatches(all, MAX_CIDS, (some) => state.claimed(some, call)),
     restorePins: (all, call) => bySize(all, (some) => state.restorePins(some, call)),
-    restoreClaims: (all, call) => bySize(all, (some) => state.restoreClaims(some, call)),
-    async *owners(call) {
-      // There are no owners while any server runs a release that lacks this call.
-      yield* (await linesIfKnown(backupCalls.owners, call)) ?? []
-    },
-    async *series(call) {
-      const { series } = backupCalls
-      // If one server lacks the call, another may have it. The error for a call that all lack is `bad-request`.
-      yield* (await linesIfKnown(series, call)) ?? (await link.collect(series.what, series, null, call, policy))
-    }
+    restoreClaims: (all, call) => bySize(all, (some) => state.restoreClaims(some, call))
   }
 }
 
@@ -78,7 +52,7 @@ async function bySize<T extends Pin | SavedClaim>(
  * server, whose pinset would be at a different log index.
  */
 function openPinset({ rpc, link }: ServerCalls, call: AbortOptions): Promise<PinsetRecords> {
-  return link.ask('read the pinset', { ...call, explainsRefusal: true }, async (server, inUse) => {
+  return link.ask('read the pinset', call, async (server, inUse) => {
     const stream = rpc.stream(server, backup.pinset, null, { signal: inUse, timeoutMs: PINSET_TIMEOUT_MS })
     const rows = stream[Symbol.asyncIterator]()
     const close = async (): Promise<void> => void (await rows.return?.())

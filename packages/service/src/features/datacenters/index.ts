@@ -46,8 +46,7 @@ export const datacenters = {
       stop: () => remoteNodes.stop()
     }
   },
-  onClient: (peer, client) =>
-    onEveryPeer(peer, relay(mirrorMethods, client, { ifOff: 'the servers run an older version: upgrade them first' }))
+  onClient: (peer, client) => onEveryPeer(peer, relay(mirrorMethods, client))
 } satisfies Feature<Api, Peer, Server>
 
 const onEveryPeer = ({ refuseIfReadOnly }: Peer, mirrors: MirrorsApi): FeatureParts<Api> => ({

@@ -14,14 +14,10 @@ import type { HttpDatacenters, Informer } from '@quorate/ports'
 import * as z from 'zod'
 import { measured } from '../../cluster/monitor/informers/measured.ts'
 import { REMOTE_NODES_METRIC, REMOTE_READERS_METRIC } from '../../cluster/swarm/remote-metrics.ts'
-import { nodeIn } from '../../cluster/swarm/swarm-peering.ts'
 
 const METRIC_TTL_MS = 10_000
 
-/**
- * The path at which a server returns the IDs of its datacenter's IPFS nodes, as a JSON array. Releases up to 0.2.0 do
- * not serve it.
- */
+/** The path at which a server returns the IDs of its datacenter's IPFS nodes, as a JSON array. */
 export const IPFS_NODES_PATH = '/ipfs-nodes'
 
 /**
@@ -63,8 +59,8 @@ interface Found {
   /** The addresses of each IPFS node, taken from the datacenter's list of peers. */
   nodes: readonly (readonly MultiaddrString[])[]
   nodesAtMs: number
-  /** The IDs of the IPFS nodes. Undefined until the datacenter has responded at `IPFS_NODES_PATH`. */
-  ids: readonly PeerIdString[] | undefined
+  /** The IDs of the IPFS nodes. Empty until the datacenter has responded at `IPFS_NODES_PATH`. */
+  ids: readonly PeerIdString[]
   idsAtMs: number
 }
 
@@ -99,7 +95,7 @@ export class RemoteIpfsNodes {
     const never = Number.NEGATIVE_INFINITY
     const all = new Map(this.#found)
     const asking = others.map(async ({ name, reachable }) => {
-      const found = getOrCreate(all, name, () => ({ nodes: [], nodesAtMs: never, ids: undefined, idsAtMs: never }))
+      const found = getOrCreate(all, name, () => ({ nodes: [], nodesAtMs: never, ids: [], idsAtMs: never }))
       if (reachable) await Promise.all([this.#askPeers(name, found, signal), this.#askIds(name, found, signal)])
     })
     await Promise.all(asking)
@@ -129,7 +125,7 @@ export class RemoteIpfsNodes {
       const bytes = await readUpTo(await this.#parts.datacenters.request(name, request), MAX_ANSWER_BYTES)
       if (bytes !== undefined) found.ids = idsSchema.parse(JSON.parse(bytes.toString()))
     } catch {
-      // The datacenter did not respond, or runs an older release. The previous list is kept.
+      // The datacenter did not respond. The previous list is kept.
     }
   }
 
@@ -142,7 +138,7 @@ export class RemoteIpfsNodes {
         if (this.#found === undefined) return []
         const addresses = [...this.#found.values()].flatMap(({ nodes }) => nodes.slice(0, MAX_NODES).flat())
         const permitted = [...this.#found].filter(([name]) => this.#parts.mayRead(name))
-        const readers = permitted.flatMap(([, found]) => idsOf(found).slice(0, MAX_READERS / permitted.length))
+        const readers = permitted.flatMap(([, found]) => found.ids.slice(0, MAX_READERS / permitted.length))
         // An empty list is published too, because it revokes the permissions that the members still remember.
         const hasReaders = this.#found.size > 0 || this.#parts.known.readers().length > 0
         return [
@@ -153,6 +149,3 @@ export class RemoteIpfsNodes {
     }
   }
 }
-
-const idsOf = ({ ids, nodes }: Found): readonly PeerIdString[] =>
-  ids ?? nodes.flatMap(([address = '']) => idsSchema.safeParse([nodeIn(address)]).data ?? [])

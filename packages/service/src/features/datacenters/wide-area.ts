@@ -35,6 +35,7 @@ import { asGroupMembers, type Pool, type PoolInit } from '../../cluster/members/
 import { withPeerId } from '../../cluster/network/address-book.ts'
 import { BandwidthMeter } from '../../cluster/network/bandwidth.ts'
 import { type OpenedClusterHost, openClusterHost } from '../../cluster/network/host.ts'
+import { isTooOld, tooOldMessage } from '../../cluster/network/older-releases.ts'
 import { createReporter } from '../../cluster/network/reporter.ts'
 import { knowNames } from '../../cluster/peer-names.ts'
 import { createDatacenterClient } from './api-client.ts'
@@ -420,8 +421,8 @@ const unknownDatacenter = (name: string, known: readonly string[]): ApiError =>
   new ApiError('unknown-datacenter', `there is no datacenter '${name.slice(0, 64)}'. Known: ${known.join(', ')}`)
 
 /**
- * Decides which nodes may join the wide-area pool. It refuses clients, and servers of a different cluster that uses the
- * name of an existing datacenter.
+ * Decides which nodes may join the wide-area pool. It refuses clients, servers whose release is too old, and servers of
+ * a different cluster that uses the name of an existing datacenter.
  */
 export class DatacenterFilter {
   clusterId: string | undefined
@@ -443,6 +444,7 @@ export class DatacenterFilter {
   #reason({ name, peerId, role, datacenter, tags }: Member): string | undefined {
     if (role !== 'server') return `'${name}' is a client, and only servers join the wide-area pool`
     if (!name.endsWith(`.${datacenter}`)) return `'${name}' must end in '.${datacenter}', the name of its datacenter`
+    if (isTooOld(tags.build)) return tooOldMessage(`'${name}'`, `release ${tags.build!.slice(0, 64)}`)
     // Only live servers reserve a datacenter's name. Otherwise a lost datacenter could not be set up again.
     const ours = this.members().find(
       (other) =>

@@ -29,7 +29,7 @@ const announcement = z.object({
 
 const savedName = { label: z.string(), key: bytes, sequence, published: z.object(settings).optional() }
 
-/** Whether the request was made with a limited token. Servers of release 0.9.0 and older ignore this field. */
+/** Whether the request was made with a limited token. */
 const isLimited = z.boolean().optional()
 
 const which = z.string()

@@ -46,16 +46,14 @@ export function answerPredecessors({ state, checks }: Pick<ServerParts, 'state' 
   }))
 }
 
-/** The call fails on a storing member, and if the servers run an older release. The pin is then walked whole. */
+/** The call fails on a storing member. The pin is then walked whole. */
 export function remotePredecessors({ link, seen }: Pick<ServerCalls, 'link' | 'seen'>): PredecessorOf {
   let pausedUntilMs = 0
   const ask = async (cid: CidString, outer: AbortSignal): Promise<CidString | undefined> => {
     using deadline = new Deadline(CALL_MS, outer)
     const [request, call] = [{ cid, after: seen.index }, { signal: deadline.signal }]
     const answer = await link
-      .call('find the previous version', ownerMethods.predecessor, request, call, {
-        ifUnknown: 'the server is too old'
-      })
+      .call('find the previous version', ownerMethods.predecessor, request, call)
       .catch(() => undefined)
     if (answer?.hasOwners !== true) pausedUntilMs = performance.now() + PAUSE_MS
     return answer?.base

@@ -1,7 +1,7 @@
 /** Waits for the copies of one pin, for as long as enough of its holders make progress. */
 
 import { Backoff, errorMessage } from '@quorate/base'
-import { olderPeers, type PeerIdString } from '@quorate/client/api'
+import type { PeerIdString } from '@quorate/client/api'
 import type { CopyStatus } from '@quorate/ports'
 
 /**
@@ -48,17 +48,13 @@ export interface AwaitCopiesInit {
   readonly signal: AbortSignal
 }
 
-type Answer = Pick<CopyStatus, 'status' | 'error' | 'next' | 'blockCount'>
+type Answer = Pick<CopyStatus, 'status' | 'error' | 'blockCount'>
 
 const unreachable = (error: unknown): Answer => ({
   status: 'cluster_error',
   error: errorMessage(error),
-  next: '',
   blockCount: 0
 })
-
-/** Returns the number of blocks that the peer has fetched, or undefined if that is unknown. */
-const blocksOf = ({ blockCount, next }: Answer): number | undefined => blockCount ?? olderPeers.fetchedBlocksOf(next)
 
 function causeOf({ status, error }: Answer, idleMs: number): string {
   if (status === 'cluster_error') return `its status is unknown: ${error}`
@@ -161,7 +157,7 @@ async function* watchCopy(
     const answer: Answer = await statusOf(peer, signal).catch(unreachable)
     if (signal.aborted) return
     const isPinned = answer.status === 'pinned'
-    const blockCount = blocksOf(answer)
+    const { blockCount } = answer
     waitedMs += performance.now() - askedAtMs
     if (blockCount === undefined || blockCount > mostBlocks) progressAtMs = waitedMs
     mostBlocks = Math.max(mostBlocks, blockCount ?? 0)

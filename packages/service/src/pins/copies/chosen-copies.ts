@@ -37,8 +37,7 @@ export function chosenCopies({ tracker, rpc }: { tracker: PinTracker; rpc: PeerR
     if (id === self) return await here(cids, call)
     const timeoutMs = status === 'failed' ? FAILED_TIMEOUT_MS : STATUS_TIMEOUT_MS
     const options = { ...call, timeoutMs }
-    // The batch call fails on a client that runs an earlier release, and on a peer that is starting. In that case, ask
-    // for each CID separately.
+    // The batch call fails on a peer that is starting. The calls for single CIDs wait for it.
     const answer =
       cids.length > 1
         ? await rpc.call(id, rpcMethods.tracker.statuses, { cids: [...cids] }, options).catch(() => undefined)

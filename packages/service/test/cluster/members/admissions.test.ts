@@ -40,7 +40,6 @@ describe('the first member that only stores', () => {
   it('is refused while a member would not limit it, or the secret gives rights elsewhere', async () => {
     for (const [{ admit, committed }, message] of [
       [setUp({ level: 4 }), /a server runs an older version/],
-      [setUp({ answer: async () => ({}) }), /b runs an older version/],
       [setUp({ answer: () => Promise.reject(new Error('down')) }), /b does not answer/],
       [setUp({ shared: 'dc2 has the same' }), /dc2 has the same/]
     ] as const) {

@@ -123,10 +123,10 @@ describe('the checks of a cluster', () => {
     )
   })
 
-  it('take a sample of a thousand nodes, share a run, and send earlier releases nothing new', async () => {
+  it('take a sample of a thousand nodes, and share a run', async () => {
     const asked = new Map<string, string[]>()
     const rpc = new FakeRpc(async (peer, method, request) => {
-      if (method === 'Health.links') return { hasChecks: peer === 's2' ? undefined : true }
+      if (method === 'Health.links') return {}
       assert.ok(!asked.has(peer))
       asked.set(peer, (request as { peers: string[] }).peers)
       return { ports: [], stalledPins: [] }
@@ -142,11 +142,8 @@ describe('the checks of a cluster', () => {
     const [nodes, same] = await Promise.all([checks.run({ local: false }), checks.run({ local: false })])
     assert.equal(nodes, same)
     assert.equal(nodes.length, 65)
-    assert.deepEqual(
-      nodes.filter(({ state }) => state !== 'checked').map(({ id, state }) => [id, state]),
-      [['s2', 'unsupported']]
-    )
-    assert.ok(!asked.has('s2'))
+    assert.ok(nodes.every(({ state }) => state === 'checked'))
+    asked.delete('s2')
     for (const peers of asked.values()) assert.ok(peers.length <= 7 && peers.includes('s1') && peers.includes('s2'))
   })
 })

@@ -150,7 +150,7 @@ async function open(): Promise<Target> {
  * because only they can tell those services from the ones in their configuration.
  */
 async function findServices(source: BackupSource): Promise<void> {
-  // An older peer may refuse the request. That must not make the backup fail.
+  // A failure of this request must not make the backup fail.
   const saved = await source.extra('services', signal).catch(() => undefined)
   const nodes = (saved as { nodes?: readonly { error?: string }[] } | undefined)?.nodes
   const hasServices = nodes?.some(({ error }) => error === undefined) === true

@@ -3,9 +3,9 @@
  * from earlier clusters of the source (see `source-record.ts`). Used by `mirror.ts`.
  */
 
-import { type AbortOptions, errorCode, errorMessage, Lock, type Logger, pause } from '@quorate/base'
+import { type AbortOptions, errorMessage, Lock, type Logger, pause } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
-import { BadRequestError, type ClusterIdentity, type MirrorDecision, type Pin } from '@quorate/client/api'
+import { BadRequestError, type MirrorDecision, type Pin } from '@quorate/client/api'
 import type { MirrorRule } from '@quorate/config'
 import type { Pins } from '@quorate/ports'
 import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../state/pins/marks.ts'
@@ -54,7 +54,7 @@ export class Source {
   /** Asks the source for its identity, and updates the record. This must happen before any copy is changed. */
   async identify(signal: AbortSignal): Promise<SourceRecord> {
     const { record: store, logger } = this.#parts
-    const identity = await this.#ask(signal)
+    const identity = await this.#parts.theirs.identity({ signal })
     return await this.#changing.run(async () => {
       const before = await store.read({ signal })
       const record = await nextRecord(before, identity, () => this.#copies(signal))
@@ -73,7 +73,7 @@ export class Source {
    * @throws if a different cluster responds
    */
   async confirm(record: SourceRecord, signal: AbortSignal): Promise<void> {
-    if (!isOf(record, await this.#ask(signal)))
+    if (!isOf(record, await this.#parts.theirs.identity({ signal })))
       throw new Error(`the cluster ID or the founding ID of datacenter '${this.#from}' has changed`)
   }
 
@@ -138,18 +138,5 @@ export class Source {
 
   async *#copies(signal: AbortSignal): AsyncGenerator<Pin> {
     for await (const pin of this.#parts.ours.list({ signal })) if (pin.metadata[MIRRORED_FROM] === this.#from) yield pin
-  }
-
-  async #ask(signal: AbortSignal): Promise<ClusterIdentity> {
-    const { theirs } = this.#parts
-    try {
-      return await theirs.identity({ signal })
-    } catch (error) {
-      if (errorCode(error) !== 'route-not-found') throw error
-    }
-    // Releases up to 0.12.2 have no founding ID, so only the cluster ID is read from them.
-    const { clusterId } = await theirs.agent({ signal })
-    if (clusterId === '') throw new Error(`datacenter '${this.#from}' has no cluster yet`)
-    return { clusterId }
   }
 }

@@ -16,7 +16,7 @@ const TIMEOUT_MS = 120_000
 const FETCH_MS = 3_600_000
 
 export function remoteSeries(client: ServerCalls, received: NameReceiver): SeriesParts {
-  const policy = { timeoutMs: TIMEOUT_MS, ifUnknown: 'cannot use versions and follows: a server runs an older version' }
+  const policy = { timeoutMs: TIMEOUT_MS }
   const store = relay(versionCalls, client, policy)
   const follows = relay(followCalls, client, policy)
   const ofOwner = relay(followCalls, client, { ...policy, timeoutMs: FETCH_MS })

@@ -90,9 +90,7 @@ export class DenialReceiver implements FeedReceiver {
     if (!this.isKnown()) this.#publish(new Map(cids.map((cid) => [hashOfCid(cid), { cid, erasedIndex: 0 }])))
   }
 
-  receive(row: Partial<FollowRow>, isFirst: boolean): void {
-    // A server of an older release sends no list. Its cluster cannot have denials, so the list is empty.
-    const news = row.denials ?? (isFirst ? { isFirst, changes: [], isLast: true } : undefined)
+  receive({ denials: news }: Partial<FollowRow>): void {
     if (news === undefined) return
     const next = news.isFirst ? new Map<string, DeniedBlock>() : (this.#arriving ?? new Map(this.#byHash))
     for (const { cid, erasedIndex } of news.changes) {

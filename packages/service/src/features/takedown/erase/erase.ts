@@ -313,7 +313,7 @@ async function ask(
   } catch (error) {
     signal.throwIfAborted()
     const why = ['forbidden', 'unknown-method'].includes(String(errorCode(error)))
-      ? 'it is starting, or runs a release that cannot erase. It erases when it can'
+      ? 'it is starting, and erases when it can'
       : `it does not answer, and erases when it returns (${errorMessage(error)})`
     return { state: 'failed', why }
   }

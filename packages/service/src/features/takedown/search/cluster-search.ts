@@ -137,10 +137,6 @@ export class ClusterSearch implements ServerSearch {
   }
 }
 
-/**
- * Describes why a member could not be searched. An older release refuses the call, because it does not know the method.
- */
+/** Describes why a member could not be searched. */
 const reasonOf = (error: unknown): string =>
-  errorCode(error) === 'forbidden' || errorCode(error) === 'unknown-method'
-    ? 'it is starting, or its release cannot search'
-    : errorMessage(error)
+  errorCode(error) === 'forbidden' || errorCode(error) === 'unknown-method' ? 'it is starting' : errorMessage(error)

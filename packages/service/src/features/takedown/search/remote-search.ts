@@ -8,8 +8,7 @@ import { SLOW } from '../../../cluster/rpc/codings.ts'
 import { searchCalls } from '../calls.ts'
 
 export function remoteSearch(client: ServerCalls): ServerSearch {
-  const ifOff = 'the servers run a release that cannot search for a block'
-  const search = relay(searchCalls, client, { ...SLOW, ifOff })
+  const search = relay(searchCalls, client, SLOW)
   return {
     /** Yields nothing on a storing member, which is not allowed to read these roots. */
     async *unlisted(call) {
