@@ -86,6 +86,15 @@ describe('BlockStore', () => {
     await rm(folder, { recursive: true, force: true })
   })
 
+  it('fails the check before an acknowledgement only while an earlier block is not synced', async () => {
+    await put(randomBlock())
+    const check = store.syncCheck('the test')
+    assert.throws(check, /1 blocks are not synced before the test/)
+    await store.commit()
+    await put(randomBlock())
+    check()
+  })
+
   it('counts a block once while it is being written', async () => {
     await put(randomBlock())
     const sizes = new Set([store.bytes])

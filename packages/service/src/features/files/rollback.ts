@@ -4,7 +4,7 @@
  * not asked for theirs, because they could name any content.
  */
 
-import { type AbortOptions, errorMessage } from '@quorate/base'
+import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
 import { ApiError, BadRequestError, type CidString, type LostTree, type TreeRollback } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 import type { RollbackOptions } from '@quorate/ports'
@@ -104,7 +104,7 @@ export class Rollbacks {
     lost: readonly LostFile[],
     signal: AbortSignal
   ): Promise<void> {
-    const versions = (await this.#versions(signal)).get(lineageFor(record.tree, false)) ?? []
+    const versions = (await this.#versions(signal, true)).get(lineageFor(record.tree, false)) ?? []
     const older = versions.find(({ cid }) => cid !== record.root)
     if (older === undefined || (await this.#parts.pins.get(older.cid))?.mode === 'recursive') return
     using editor = openEditor(this.#parts.connector, older.cid, signal)
@@ -200,15 +200,24 @@ export class Rollbacks {
     return { files: JSON.parse(files), isUnrecorded: isUnrecorded ?? false }
   }
 
-  /** Returns the versions that the full members keep, by lineage and newest first. */
-  async #versions(signal: AbortSignal): Promise<ReadonlyMap<string, readonly KeptVersion[]>> {
+  /**
+   * Returns the versions that the full members keep, by lineage and newest first.
+   *
+   * @param needsAll - whether it fails if a member that is up does not answer
+   */
+  async #versions(signal: AbortSignal, needsAll = false): Promise<ReadonlyMap<string, readonly KeptVersion[]>> {
     const { id, rpc, members, tracker } = this.#parts
     const ask = async (peer: string): Promise<KeptVersion[]> => {
       const versions =
         peer === id
           ? tracker.versions.complete({ signal })
           : rpc.stream(peer, treeMethods.versions, null, { signal, timeoutMs: LIST_MS })
-      return await Array.fromAsync(versions, (version) => ({ ...version, peer })).catch(() => [])
+      return await Array.fromAsync(versions, (version) => ({ ...version, peer })).catch((cause: unknown) => {
+        // Release 0.16.1 keeps no versions, and refuses the call.
+        if (!needsAll || errorCode(cause) === 'forbidden') return []
+        const message = `nothing was removed, because ${nameOfPeer(peer)} may have an older version of the tree`
+        throw new ApiError('not-ready', `${message}, and does not answer: ${errorMessage(cause)}`, { cause })
+      })
     }
     const asked = members.list().filter(({ status, storing }) => status === 'alive' && storing === undefined)
     const all = (await Promise.all(asked.map((member) => ask(member.id)))).flat()

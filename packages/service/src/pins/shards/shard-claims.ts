@@ -122,7 +122,7 @@ export class ShardClaims {
    */
   async prepare(root: Pin, call: AbortOptions): Promise<readonly Pin[]> {
     await this.settle(call)
-    return await this.#shardsOf(root, call)
+    return (await this.#shardsOf(root, call)) ?? []
   }
 
   /**
@@ -135,6 +135,8 @@ export class ShardClaims {
     const { state, consensus } = this.#parts
     const root = await state.get(cid)
     const shards = root?.type === 'meta-pin' ? await this.#shardsOf(root, call) : []
+    // The root may still need any of its former shards. The leader releases the others once the list can be read.
+    if (shards === undefined) return
     // Create any missing claims again. An earlier removal of the same root may have removed claims that were made for
     // the current pin.
     if (root !== undefined && consensus.hasClaims()) await this.#claim(root, shards, undefined, call)
@@ -147,13 +149,13 @@ export class ShardClaims {
     await consensus.logUnpins(ended, { ...call, claimant: rootClaimant(cid), reference: root?.reference })
   }
 
-  /** Returns the shards of a root, or an empty array if its list cannot be read. */
-  async #shardsOf(root: Pin, call: AbortOptions): Promise<readonly Pin[]> {
+  /** Returns the shards of a root, or undefined if its list cannot be read. */
+  async #shardsOf(root: Pin, call: AbortOptions): Promise<readonly Pin[] | undefined> {
     try {
       return (await listShards(root, this.#parts, call)).shards
     } catch {
       call.signal?.throwIfAborted()
-      return []
+      return undefined
     }
   }
 

@@ -105,6 +105,12 @@ describe('an alert', () => {
     assert.match(alerts.list().find(({ name }) => name === 'disk')?.value ?? '', /only 4 of the 100 bytes/)
   })
 
+  it('is raised for a failed internal check', () => {
+    const { measure, pass } = setUp()
+    measure('a', 'failed_checks', 1)
+    assert.deepEqual(pass(10), ['failed_checks a'])
+  })
+
   it('is raised for a full disk on a peer that stores nothing yet', () => {
     const { measure, pass } = setUp()
     measure('a', 'freespace', 0)

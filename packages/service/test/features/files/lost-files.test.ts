@@ -251,6 +251,17 @@ it('offers no version for a rollback whose damaged files cannot all be listed', 
   await assert.rejects(leftOut!({ root: folder.cid, timestampMs: 1 }, { signal }), /more than 4000 damaged files/)
 })
 
+it('gives up no file while a peer that is up has not said which older version it has', async (context) => {
+  const members = { list: () => [{ id: 'other', status: 'alive' }] }
+  const refuse = (code: string) => {
+    const rpc = { stream: () => ReadableStream.from([Promise.reject(Object.assign(new Error('failed'), { code }))]) }
+    const rollbacks = new Rollbacks({ ...holderFor(context).fileParts, members, rpc } as never)
+    return rollbacks.refuseToGiveUp({ tree: '', root: EMPTY_FOLDER }, [], signal)
+  }
+  await assert.rejects(refuse('timeout'), /other may have an older version/)
+  await refuse('forbidden')
+})
+
 it('removes lost files and lost removed files only on request, and keeps all others', async (context) => {
   const holder = holderFor(context)
   const lost = [await holder.write('/folder/bad', 1), await holder.write('/old-bad', 2)]

@@ -249,3 +249,15 @@ describe('the shards that IPFS Cluster has made', () => {
     await assertOnly(server, [])
   })
 })
+
+it('a root that is pinned again keeps its shards if their list cannot be read just then', async (t) => {
+  const server = await openServer(t)
+  const root = await server.addSharded(fileOf(10))
+  const pin = (await server.state.get(root))!
+  const former = await server.shards.prepare(pin, {})
+  t.mock.method(server.state, 'withEntry', () => Promise.reject(new Error('the disk fails')))
+  await server.shards.finish(root, former, {})
+  t.mock.restoreAll()
+  assert.equal(former.length, 3)
+  await assertOnly(server, [root, ...former.map(({ cid }) => cid)])
+})
