@@ -1,74 +1,84 @@
 /**
- * Draws a sequence from a seed. Each seed first chooses a few features and items, and then uses only those, so that deep combinations are likely
- * (Groce et al., "Swarm Testing", 2012).
+ * Draws a sequence from a seed. A sequence has a few rounds on the same cluster and items. Each round uses only two
+ * features, so that deep combinations are likely (Groce et al., "Swarm Testing", 2012).
  */
 
 import { Random } from '../nemesis/random.ts'
 import { LAYOUTS, SETTINGS } from './cluster.ts'
 import { ENCODINGS, INPUTS, VERSIONS } from './items.ts'
-import { BASICS, FEATURES, type Feature, OPERATIONS, TOGETHER, TREE_FEATURES, TREES } from './operations/index.ts'
+import { BASICS, FEATURES, type Feature, OPERATIONS, TREES } from './operations/index.ts'
 import { ITEM, PEER } from './operations/operation.ts'
 import { type Args, parseScript, type Script, type Step } from './script.ts'
 
 /** So many seeds in a row have the same setup, and can share a cluster. */
 export const SEEDS_PER_SETUP = 3
-/** The shares of the sequences that change trees, and that have requests which travel as a group. */
-const [TREE_RATE, TOGETHER_RATE] = [0.5, 0.14]
-/** About half of the steps do not apply, and are skipped. */
-const STEPS = 45
-/** The mean number of steps that take seconds, at most. */
-const SLOW_STEPS = 4
+const ROUNDS = 4
+/** The steps of a round that follow those of its main feature. Some do not apply, and are skipped. */
+const FURTHER_STEPS = 4
 /** How often a step takes the item of the step before it. Most faults need several steps on the same content. */
-const SAME_ITEM_RATE = 0.4
-
+const SAME_ITEM_RATE = 0.6
 /**
- * Each seed is this much further through the list of features than the one before, once for each of its features. Irrational steps spread any run of seeds
- * evenly over the list, whereas independent draws often leave a feature out for minutes.
+ * Each seed is this much further through the list of features than the one before. An irrational step spreads any run
+ * of seeds evenly over the list, whereas independent draws often leave a feature out for minutes. Seven of these steps,
+ * which a simulated search takes at once, give the golden ratio.
  */
-const STRIDES = [(Math.sqrt(5) - 1) / 2, Math.SQRT2 - 1, Math.sqrt(3) - 1]
+const STRIDE = (1 + Math.sqrt(5)) / 14
+
+/** A main feature, and one whose operations and options are mixed in. */
+type Round = readonly [Feature, Feature]
+
+function drawRounds(seed: number, setup: Args, random: Random): Round[] {
+  const features = Object.values(FEATURES).flatMap((each) => Array<Feature>(each.weight?.(setup) ?? 1).fill(each))
+  const mains = Array.from({ length: ROUNDS }, (_, at) => (((seed * STRIDE) % 1) + at) / ROUNDS)
+  const others = features.filter(({ items }) => items === undefined)
+  const rounds = random
+    .shuffled(mains)
+    .map((it): Round => [features[Math.floor(features.length * it)]!, random.pick(others)])
+  // Each step reads the blocks of its item, which takes seconds for a large one.
+  const large = rounds.find(([{ items }]) => items)
+  return large === undefined ? rounds : [large]
+}
+
+function namesOf([main, other]: Round, random: Random): string[] {
+  const first = ['add', ...(main.hasTrees || other.hasTrees ? [random.pick(['tree-write', 'tree-cp', 'sync'])] : [])]
+  const further = [BASICS, main, other, ...(main.hasTrees ? [TREES] : [])].flatMap(({ operations = [] }) => operations)
+  const names = (main.operations ?? ['add', 'gc', 'rm']).filter(() => random.next() < 0.9)
+  for (let count = 0; count < FURTHER_STEPS; count++) {
+    const name = random.pick(further)
+    if (OPERATIONS[name]!.isSlow && names.includes(name)) continue
+    names.splice(random.next() < 0.5 ? names.length : random.below(names.length + 1), 0, name)
+  }
+  return [...first, ...names, ...(random.next() < 0.7 ? ['mend'] : [])]
+}
 
 export function draw(seed: number, setup = drawSetup(seed)): Script {
   const random = new Random(Math.imul(seed, 0x85eb_ca6b))
-  const weighted = (all: readonly Feature[]): Feature[] =>
-    all.flatMap((each) => Array<Feature>(each.weight?.(setup) ?? 1).fill(each))
-  const features = weighted(Object.values(FEATURES))
-  const hasTrees = random.next() < TREE_RATE
-  const strides = STRIDES.slice(0, random.pick(hasTrees ? [0, 1, 1] : [2, 2, 3]))
-  const chosen = [BASICS, ...new Set(strides.map((it) => features[Math.floor(features.length * ((seed * it) % 1))]!))]
-  if (hasTrees) chosen.push(TREES, random.pick(weighted(TREE_FEATURES)))
-  if (random.next() < TOGETHER_RATE) chosen.push(TOGETHER)
-  const hasVersions = chosen.some((feature) => feature.hasVersions)
-  const lists =
-    chosen.find(({ items }) => items)?.items ?? (hasVersions ? [['a'], ['a', 'ab'], ['a', 'folder']] : undefined)
+  const rounds = drawRounds(seed, setup, random)
+  const hasVersions = rounds.some(([main]) => main.hasVersions)
+  const lists = rounds[0]![0].items ?? (hasVersions ? [['a'], ['a', 'ab'], ['a', 'folder']] : undefined)
   const items = lists ? random.pick(lists) : drawItems(random)
-  const versions = hasVersions ? Object.keys(VERSIONS) : []
-  // Each step reads the blocks of its item, which takes seconds for a large one.
-  const stepCount = chosen.some(({ items }) => items) ? STEPS / 3 : STEPS
-  const names = ['add', ...chosen.flatMap(({ operations = [] }) => operations).filter(() => random.next() < 0.85)]
-  const rates = new Map(
-    chosen.flatMap(({ options = [] }) => options).map((key) => [key, random.pick([0.5, 0.8, 1, 1])])
-  )
-
-  const slowSteps = (stepCount * names.filter((name) => OPERATIONS[name]!.isSlow).length) / names.length
-
   const steps: Step[] = []
 
   // More peers than the setup has are rarely drawn.
-  function choicesOf(name: string, key: string, values: readonly string[]): readonly string[] {
+  function choicesOf(name: string, key: string, values: readonly string[], [main]: Round): readonly string[] {
     const last = steps.findLast(({ args }) => args.item !== undefined)?.args.item ?? ''
+    const versions = main.hasVersions ? Object.keys(VERSIONS) : []
     if (values === ITEM && key === 'item' && items.includes(last) && random.next() < SAME_ITEM_RATE) return [last]
     if (values === ITEM) return name.includes('add') && random.next() < 0.9 ? items : [...items, ...versions]
     if ((values !== PEER && key !== 'copies') || random.next() < 0.1) return values
     return values.filter((value) => Number.parseInt(value, 10) <= Number(setup.peers ?? 1))
   }
 
-  for (let count = 0; count < stepCount; count++) {
-    const name = random.pick(names)
-    const { args = {}, options = {}, isSlow } = OPERATIONS[name]!
-    if (isSlow && random.next() > SLOW_STEPS / slowSteps) continue
-    const used = Object.entries(options).filter(([key]) => random.next() < (rates.get(key) ?? 0.04))
-    const values = [...Object.entries(args), ...used].map(([key, of]) => [key, random.pick(choicesOf(name, key, of))])
-    steps.push({ name, args: Object.fromEntries(values) })
+  for (const round of rounds) {
+    const keys = [BASICS, TREES, ...round].flatMap(({ options = [] }) => options)
+    const rates = new Map(keys.map((key) => [key, random.pick([0.4, 0.7, 1, 1])]))
+    for (const name of namesOf(round, random)) {
+      const { args = {}, options = {} } = OPERATIONS[name]!
+      const used = Object.entries(options).filter(([key]) => random.next() < (rates.get(key) ?? 0.04))
+      const drawn = [...Object.entries(args), ...used]
+      const values = drawn.map(([key, of]) => [key, random.pick(choicesOf(name, key, of, round))])
+      steps.push({ name, args: Object.fromEntries(values) })
+    }
   }
   return [{ name: 'cluster', args: setup }, ...steps]
 }

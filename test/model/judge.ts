@@ -1,5 +1,6 @@
 /** Compares the cluster with the model. */
 
+import { inspect, isDeepStrictEqual } from 'node:util'
 import { collect } from '../../packages/ipfs/test/blocks.ts'
 import { readContent } from '../e2e/support/content.ts'
 import { holdersOf, type Pinset, pinnedAt, pinsOf, readCopies, readPinset } from './copies.ts'
@@ -7,7 +8,7 @@ import { untilExpired } from './expiry.ts'
 import { type Block, sampleOf } from './items.ts'
 import { checkLastVersions } from './last-versions.ts'
 import { emptyMirror, judgeMirror } from './mirroring.ts'
-import { ALL, type Entry, NOTHING } from './model.ts'
+import { ALL, type Entry, NOTHING, ROOT } from './model.ts'
 import { checkOwners, checkOwnersStatus, removeOwners } from './owners.ts'
 import type { Peer } from './peer.ts'
 import { checkSuperseded, settleReplacements } from './replacements.ts'
@@ -133,12 +134,26 @@ function checkPin(world: World, entry: Entry, pinset: Pinset, copiesOf: Copies):
   demand(shown !== undefined, 'unpinned', `${name} has no pin, but is needed by: ${holders}`)
   demand(extent < ALL || shown.mode === 'recursive', 'weakened', `the pin of ${name} is direct`)
   demand(!isProtected || shown.protected === true, 'weakened', `the pin of ${name} is not protected`)
+  checkOptions(entry, shown)
   if (entry.owed < extent) return
   const wanted = Math.min(copies, world.cluster.peers.length)
   for (const block of entry.blocks(extent)) {
     const count = holdersOf(pinset, entry, block).filter((peer) => copiesOf(block).includes(peer)).length
     demand(count >= wanted, 'few-copies', `block ${block.cid} of ${name} has ${count} of ${wanted} copies`)
   }
+}
+
+/** A pin that only the operators have is neither stronger nor weaker than their last request. */
+function checkOptions({ item, claims, pin, mayStay, isOwned, superseded }: Entry, shown: Pinset[number]): void {
+  if (mayStay || isOwned || superseded || claims.size > 1 || !claims.has('operator')) return
+  const { replicationFactorMin: min, expireAtMs = Infinity, mode, protected: isProtected = false } = shown
+  const found = {
+    extent: mode === 'direct' ? ROOT : ALL,
+    copies: min < 0 ? Infinity : min,
+    expiresAtMs: expireAtMs,
+    isProtected
+  }
+  demand(isDeepStrictEqual(found, pin), 'wrong-options', `${item.name} has ${inspect(found)}, and not ${inspect(pin)}`)
 }
 
 async function checkReports(world: World, pinset: Pinset, copiesOf: Copies): Promise<void> {

@@ -129,7 +129,14 @@ export class Runner {
   }
 }
 
-const demandChecks = ({ failedCheck }: Cluster): void => demandNow(!failedCheck, 'invariant', failedCheck ?? '')
+/** A background worker logs such an error and goes on. */
+const PROGRAM_ERROR = /^.*(?:Cannot read properties of|is not a function|is not iterable|Cannot destructure).*$/m
+
+function demandChecks({ failedCheck, logs }: Cluster): void {
+  demandNow(failedCheck === undefined, 'invariant', failedCheck ?? '')
+  const [error] = PROGRAM_ERROR.exec(logs) ?? []
+  demandNow(error === undefined, 'program-error', error ?? '')
+}
 
 async function perform(world: World, step: Step, platform: Platform): Promise<boolean> {
   const { name, args } = step

@@ -1,6 +1,7 @@
 /** Every operation that sequences are drawn from. A feature that creates, changes, moves or removes content adds its own to one of these tables, and a line to `FEATURES`. */
 
 import { untilExpired } from '../expiry.ts'
+import { judge } from '../judge.ts'
 import type { Args } from '../script.ts'
 import { backupOperations } from './backups.ts'
 import { datacenterOperations } from './datacenters.ts'
@@ -37,14 +38,24 @@ export const OPERATIONS: Operations = {
   ...peerOperations,
   ...faultOperations,
   ...offlineOperations,
-  'await-expiry': { run: (world) => untilExpired(world) }
+  'await-expiry': { run: (world) => untilExpired(world) },
+  /** Ends the faults and judges the cluster, because few operations apply while a peer is down or harmed. */
+  mend: {
+    async run(world) {
+      if (world.cluster.isWhole && world.harmed.size === 0) return false
+      await judge(world)
+      return true
+    }
+  }
 }
 
 export interface Feature {
-  /** An operation that is listed twice is drawn twice as often. */
+  /** A round begins with these in their order, so each one should make the next apply. */
   readonly operations?: readonly string[]
   /** Options of any operation. A sequence without their feature rarely has them. */
   readonly options?: readonly string[]
+  /** Whether its round begins with a tree, and goes on changing it. */
+  readonly hasTrees?: boolean
   /** Whether its sequences also have the later versions of the item `a`. */
   readonly hasVersions?: boolean
   /** The items of its sequences, in place of the usual ones. One list is drawn. */
@@ -53,75 +64,85 @@ export interface Feature {
   readonly weight?: (setup: Args) => number
 }
 
-/** Every sequence has `add`, and most of these. */
-export const BASICS: Feature = { operations: ['add', 'rm', 'gc'], options: ['copies', 'if-new'] }
+/** Every round has some of these. */
+export const BASICS: Feature = { operations: ['add', 'add', 'rm', 'gc'], options: ['copies', 'if-new'] }
 
-/** Every second sequence also has this, and one of `TREE_FEATURES`. */
+/** A round of a feature with `hasTrees` has some of these. */
 export const TREES: Feature = {
-  operations: ['tree-write', 'tree-write', 'tree-cp', 'tree-mv', 'tree-rm', 'sync'],
+  operations: ['tree-write', 'tree-cp', 'tree-mv', 'tree-rm', 'sync'],
   options: ['offset', 'keep']
 }
 
-/** About every seventh sequence also has this. */
-export const TOGETHER: Feature = { operations: ['add-together', 'add-together', 'rm-small', 'tree-write-together'] }
-
-export const TREE_FEATURES: readonly Feature[] = [
-  { operations: ['snapshot', 'share', 'snapshot-rm', 'tree-unpin'], options: ['item'] },
-  {
+const TREE_FEATURES: Readonly<Record<string, Feature>> = {
+  snapshots: { operations: ['snapshot', 'share', 'tree-rm', 'tree-unpin', 'snapshot-rm'], options: ['item'] },
+  shares: {
     operations: ['tree-copies', 'share', 'share', 'snapshot-rm'],
     options: ['item'],
     weight: ({ peers }) => (peers ? 2 : 0)
   },
-  { operations: ['tree-rm', 'tree-keep', 'tree-restore', 'tree-restore', 'tree-purge'], options: ['item'] },
-  {
+  removedFiles: {
+    operations: ['tree-keep', 'tree-restore', 'tree-write', 'tree-rm', 'tree-restore', 'tree-purge'],
+    options: ['item'],
+    weight: () => 2
+  },
+  histories: {
     operations: ['sync', 'sync', 'tree-history', 'tree-history', 'tree-restore'],
     options: ['purge'],
     weight: (setup) => (setup['keep-removed'] ? 3 : 0)
   },
-  { operations: ['backup', 'tree-rm', 'restore-backup'], options: ['item'] },
-  { operations: ['add', 'erase', 'erase', 'snapshot'], options: ['item'] },
-  { operations: ['tree-copies', 'tree-damage', 'tree-rollback'], options: ['checksum'] },
-  { operations: ['tree-rm', 'tree-purge'], options: ['full', 'item'] },
-  { operations: ['tree-copies', 'tree-rollback', 'tree-rollback'], options: ['tree-of'] },
-  { operations: ['owner-set', 'tree-restore', 'tree-purge', 'tree-copies'], options: ['tree-of', 'quota', 'item'] }
-]
+  treeBackups: { operations: ['backup', 'tree-rm', 'restore-backup'], options: ['item'], weight: () => 2 },
+  treeErasures: { operations: ['add', 'tree-cp', 'snapshot', 'erase'], options: ['item'], weight: () => 2 },
+  treeDamage: { operations: ['tree-copies', 'tree-damage', 'tree-write', 'sync'], options: ['checksum'] },
+  fullTrees: { operations: ['tree-rm', 'tree-purge'], options: ['full', 'item'] },
+  rollbacks: {
+    operations: ['tree-rollback', 'tree-copies'],
+    weight: ({ peers, client }) => (peers === '3' || client ? 5 : 0)
+  },
+  ownersTrees: {
+    operations: ['owner-set', 'tree-write', 'tree-rm', 'tree-restore', 'tree-copies', 'tree-rollback', 'tree-purge'],
+    options: ['tree-of', 'quota', 'item'],
+    weight: () => 2
+  },
+  together: { operations: ['add-together', 'tree-write-together', 'rm-small', 'add-together'], weight: () => 2 }
+}
 
-/** Each sequence combines two or three of these, or at most one with trees. Those that can delete content have more weight, and so have those that need an expensive layout. */
+/** The weights follow the amount of code that can delete content. Those that need a rare layout have more. */
 export const FEATURES: Readonly<Record<string, Feature>> = {
-  shards: { options: ['shard'], weight: ({ peers }) => (peers ? 4 : 8) },
+  ...Object.fromEntries(Object.entries(TREE_FEATURES).map(([name, it]) => [name, { ...it, hasTrees: true }])),
+  shards: { options: ['shard'], weight: ({ peers }) => (peers ? 2 : 3) },
   shardPins: { operations: ['touch-shard'], options: ['shard', 'rm', 'direct'] },
   uploads: { operations: ['add-no-pin', 'pin'], options: ['car', 'local', 'on', 'no-pin'] },
   pins: { operations: ['pin', 'pin', 'pin-import'], options: ['direct', 'merge'] },
   marks: { operations: ['pin'], options: ['mark'] },
-  expiry: { operations: ['await-expiry', 'protect'], options: ['expire'], weight: () => 3 },
+  expiry: { operations: ['protect', 'add', 'await-expiry'], options: ['expire'], weight: () => 2 },
   protection: { operations: ['protect', 'unprotect'], options: ['protect'] },
   trash: {
-    operations: ['rm', 'rm', 'restore', 'restore', 'pin'],
+    operations: ['rm', 'restore', 'rm', 'pin', 'restore'],
     options: ['direct'],
-    weight: ({ peers }) => (peers ? 4 : 8)
+    weight: ({ peers }) => (peers ? 2 : 3)
   },
-  repins: { operations: ['pin', 'rm'], options: ['direct'], weight: ({ peers }) => (peers ? 2 : 10) },
-  purges: { operations: ['rm', 'restore', 'purge'], options: ['all'], weight: () => 2 },
-  blocks: { operations: ['rm', 'block-rm', 'block-rm'], weight: () => 2 },
+  repins: { operations: ['pin', 'rm'], options: ['direct'], weight: ({ peers }) => (peers ? 1 : 3) },
+  purges: { operations: ['rm', 'purge', 'restore'], options: ['all'], weight: () => 1 },
+  blocks: { operations: ['rm', 'block-rm', 'block-rm'], weight: () => 1 },
   versions: {
     operations: ['publish', 'publish', 'publish-both', 'rollback', 'name-rm'],
     options: ['by-cid'],
-    weight: () => 8
+    weight: () => 3
   },
   owners: {
     operations: [
       'owner-add',
-      'owner-pin',
-      'owner-pin',
-      'owner-unpin',
       'owner-unpin',
       'owner-restore',
-      'owner-purge',
+      'owner-pin',
       'owner-expire',
+      'owner-pin',
+      'owner-unpin',
+      'owner-purge',
       'owner-rm'
     ],
     options: ['direct', 'purge-trash'],
-    weight: () => 5
+    weight: () => 2
   },
   quotas: {
     operations: [
@@ -135,19 +156,19 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       'owner-purge'
     ],
     options: ['quota', 'max-pins', 'max-copies'],
-    weight: () => 3
+    weight: () => 2
   },
   follows: { operations: ['follow', 'follow', 'unfollow'], options: ['late'], hasVersions: true },
   replaces: {
     operations: ['replace', 'replace', 'replace', 'supply', 'restore'],
     options: ['partly', 'chain'],
     hasVersions: true,
-    weight: () => 8
+    weight: () => 3
   },
   updates: {
     operations: ['replace', 'replace', 'pin-update', 'pin-update', 'owner-add'],
     options: ['expire'],
-    weight: () => 3
+    weight: () => 2
   },
   ownerReplaces: {
     operations: [
@@ -161,94 +182,94 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     ],
     options: ['tight', 'late'],
     hasVersions: true,
-    weight: () => 4
+    weight: () => 2
   },
   overlaps: {
     operations: ['add-slowly', 'add-slowly', 'add-no-pin', 'pin', 'rm', 'purge'],
     options: ['under-gc', 'on'],
-    weight: () => 8
+    weight: () => 3
   },
   stalls: {
     operations: ['move-stalled', 'move-stalled', 'rm'],
-    weight: ({ peers, client }) => (peers === '3' || client ? 20 : 0)
+    weight: ({ peers, client }) => (peers === '3' || client ? 4 : 0)
   },
   retirements: {
     operations: ['replace-peer', 'rm', 'restore'],
-    weight: (setup) => (setup.peers === '3' && setup['quick-repin'] && !setup.clock && !setup.fixed ? 30 : 0)
+    weight: (setup) => (setup.peers === '3' && setup['quick-repin'] && !setup.clock && !setup.fixed ? 5 : 0)
   },
-  renewals: { operations: ['renew-many'], weight: () => 4 },
+  renewals: { operations: ['renew-many'], weight: () => 2 },
   mirrors: {
     operations: ['mirror-stop', 'mirror-start', 'mirror-rule', 'mirror-pin', 'mirror-rm', 'mirror-gc'],
     options: ['gold'],
-    weight: ({ mirror }) => (mirror ? 25 : 0)
+    weight: ({ mirror }) => (mirror ? 5 : 0)
   },
-  outages: { operations: ['mirror-stop', 'rm'], weight: ({ mirror }) => (mirror ? 20 : 0) },
+  outages: { operations: ['mirror-stop', 'rm'], weight: ({ mirror }) => (mirror ? 4 : 0) },
   protectedExpiry: {
     operations: ['protect', 'await-expiry'],
     options: ['expire', 'protect'],
-    weight: ({ mirror }) => (mirror ? 10 : 1)
+    weight: ({ mirror }) => (mirror ? 3 : 1)
   },
   rebuilds: {
     operations: ['rebuild'],
-    weight: ({ mirror, client, fixed }) => (mirror || client ? (fixed || mirror ? 25 : 8) : 0)
+    weight: ({ mirror, client, fixed }) => (mirror || client ? (fixed || mirror ? 5 : 3) : 0)
   },
   clocks: {
     operations: ['rm', 'restore', 'transfer', 'await-expiry'],
     options: ['expire'],
-    weight: ({ clock }) => (clock ? 20 : 0)
+    weight: ({ clock }) => (clock ? 4 : 0)
   },
-  parts: { operations: ['add-part', 'add-part', 'add-part'] },
+  parts: { operations: ['rm', 'add-part', 'add-part', 'gc', 'add-part', 'add-part'], weight: () => 2 },
   backups: { operations: ['backup', 'rm-all', 'restore-backup'], options: ['direct', 'age'], weight: () => 2 },
   pruning: {
     operations: ['pin-unfetchable', 'backup', 'backup', 'rm-all', 'prune', 'prune'],
     options: ['scheduled'],
-    weight: () => 2
+    weight: () => 1
   },
   damagedBackups: {
     operations: ['backup', 'prune', 'restore-backup'],
     options: ['damage', 'remove', 'age'],
-    weight: () => 2
+    weight: () => 1
   },
   disasters: {
-    operations: ['publish', 'backup', 'lose-all', 'restore-backup'],
+    operations: ['publish', 'follow', 'backup', 'lose-all', 'restore-backup'],
     options: ['names', 'scheduled'],
-    weight: () => 2
+    weight: () => 3
   },
   moves: { operations: ['drain', 'undrain', 'rebalance'], weight: ({ peers }) => (peers ? 2 : 0) },
-  members: { operations: ['rm', 'peers-rm', 'join'], weight: ({ peers }) => (peers ? 6 : 1) },
+  members: { operations: ['rm', 'peers-rm', 'join'], weight: ({ peers }) => (peers ? 2 : 1) },
   lostFiles: {
     operations: ['rm', 'restart'],
     options: ['lose'],
-    weight: ({ peers, 'keep-removed': keepsRemoved }) => (keepsRemoved && !peers ? 12 : 0)
+    weight: ({ peers, 'keep-removed': keepsRemoved }) => (keepsRemoved && !peers ? 3 : 0)
   },
-  crashes: { operations: ['restart', 'restart', 'stop', 'check-reports'], options: ['kill', 'lose'], weight: () => 4 },
+  crashes: { operations: ['restart', 'restart', 'stop', 'check-reports'], options: ['kill', 'lose'], weight: () => 2 },
   disks: {
     operations: ['restart', 'toggle-disk', 'gc'],
     options: ['lose', 'unmount'],
-    weight: ({ disks }) => (disks ? 4 : 0)
+    weight: ({ disks }) => (disks ? 2 : 0)
   },
   space: { operations: ['drain-disk', 'auto-gc'], weight: ({ disks }) => (disks ? 1 : 0) },
   newNode: {
     operations: ['lose-folder', 'auto-gc', 'auto-gc', 'collect-unknown'],
-    weight: ({ disks, peers }) => (disks ? { 1: 12, 2: 0, 3: 4 }[Number(peers ?? 1)]! : 0)
+    weight: ({ disks, peers }) => (disks ? { 1: 3, 2: 0, 3: 2 }[Number(peers ?? 1)]! : 0)
   },
-  damage: { operations: ['damage', 'damage', 'pin', 'pin'], options: ['on'], weight: ({ peers }) => (peers ? 8 : 1) },
+  damage: { operations: ['damage', 'damage', 'pin', 'pin'], options: ['on'], weight: ({ peers }) => (peers ? 3 : 1) },
   losses: { operations: ['replace-disk', 'lose-folder', 'check-reports'] },
-  fullStores: { operations: ['rm', 'purge'], options: ['full'], weight: ({ disks }) => (disks ? 3 : 0) },
+  fullStores: { operations: ['rm', 'purge'], options: ['full'], weight: ({ disks }) => (disks ? 2 : 0) },
   imports: {
-    operations: ['state-import', 'state-import', 'publish', 'restore'],
+    operations: ['state-import', 'restore', 'publish'],
     options: ['kill'],
-    weight: ({ peers, mirror, clock }) => (mirror || clock ? 0 : peers === '3' ? 30 : 5)
+    weight: ({ peers, mirror, clock }) => (mirror || clock ? 0 : peers === '3' ? 5 : 2)
   },
   recoveries: {
     operations: ['recover', 'rm', 'restore'],
     options: ['lose'],
-    weight: ({ peers, mirror, clock, storing }) => (mirror || clock || storing ? 0 : peers ? 10 : 2)
+    weight: ({ peers, mirror, clock, storing }) => (mirror || clock || storing ? 0 : peers ? 3 : 1)
   },
   storing: {
     operations: ['restart-storing', 'pin', 'drain', 'undrain'],
     options: ['lose', 'on'],
-    weight: ({ storing }) => (storing ? 40 : 0)
+    weight: ({ storing }) => (storing ? 6 : 0)
   },
   largeDags: {
     operations: ['replace', 'pin-update', 'rm', 'tree-cp', 'tree-write'],
@@ -257,7 +278,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       ['a:fine', 'ab:fine'],
       ['wide', 'wide2']
     ],
-    weight: () => 2
+    weight: () => 1
   },
-  takedowns: { operations: ['deny', 'erase', 'erase', 'stop'], options: ['interrupt', 'again'], weight: () => 5 }
+  takedowns: { operations: ['deny', 'erase', 'add', 'stop', 'erase'], options: ['interrupt', 'again'], weight: () => 3 }
 }

@@ -19,6 +19,7 @@ import type { Peer } from '../peer.ts'
 import type { Args, Script, Step } from '../script.ts'
 import { demand, demandNow, REFUSALS, Undecided, Violation, type World } from '../world.ts'
 import { type Acknowledgement, acknowledgement, claimsOf } from './acknowledgements.ts'
+import { promptnessOf } from './calm.ts'
 
 /** Begins a fault. @returns the function that ends it */
 type Fault = (peer: Peer, others: readonly Machine[]) => Promise<() => unknown> | (() => unknown)
@@ -94,19 +95,21 @@ export function withFaults([setup, ...steps]: Script, seed: number): Script {
   const random = new Random(Math.imul(seed, 0xc2b2_ae35))
   // As with the features, each sequence has only a few kinds, so that each of them comes several times.
   const kinds = random.shuffled(Object.keys(FAULTS)).slice(0, 1 + random.below(3))
+  // More is promised before the first fault (`calm.ts`).
+  const calmSteps = random.below(steps.length)
   const faultOf = ({ name, args }: Step): Args => {
     if (faultsFor(name).length === 0 || args['under-gc'] !== undefined || args.expire === 'soon' || args.full) return {}
     // A lone server has no other clock that could outvote its own.
     if (name === 'gc' && random.next() < 0.1) return { amid: 'clock-jump', for: '3000' }
-    if (random.next() < 0.06) return { blackout: 'yes' }
+    if (random.next() < 0.1) return { blackout: 'yes' }
     const own = name === 'share' ? ['slow-link', 'slow-disk'] : kinds
-    if (random.next() > (name === 'share' ? 0.6 : 0.2)) return {}
+    if (random.next() > (name === 'share' ? 0.7 : 0.3)) return {}
     const [after, length] = [random.logUniform(1, 40), random.logUniform(50, 5000)].map((ms) => ms.toFixed())
     return { amid: random.pick(own), victim: String(1 + random.below(3)), after, for: length }
   }
   return [
     { name: 'cluster', args: { ...setup!.args, ...(random.next() < 0.15 && { far: 'yes' }), seed: String(seed) } },
-    ...steps.map((step) => ({ ...step, args: { ...step.args, ...faultOf(step) } }))
+    ...steps.map((step, at) => (at < calmSteps ? step : { ...step, args: { ...step.args, ...faultOf(step) } }))
   ]
 }
 
@@ -188,6 +191,7 @@ export async function amidFaults(world: World, step: Step, run: () => Promise<bo
   const { cluster } = world
   const { name, args } = step
   if (args.amid !== undefined && FAULTS[args.amid] === undefined) throw new Error(`There is no fault "${args.amid}"`)
+  const checkPrompt = promptnessOf(world, step)
   if (cluster.setup.far) await moveApart(cluster.members.map(({ daemon }) => daemon))
   if (!cluster.isWhole || world.takedown !== undefined) return await run()
   // The fault is meant for the step's own request, which comes after the creation of its owner or name.
@@ -202,7 +206,9 @@ export async function amidFaults(world: World, step: Step, run: () => Promise<bo
   world.deliver = async (send) => {
     mayBeSent = true
     last = undefined
+    const startMs = performance.now()
     const answer = await (ended === undefined ? send() : despiteFault(world, step, ended, send))
+    checkPrompt?.(answer, performance.now() - startMs)
     if (check !== undefined) last = acknowledgement(world, answer)
     if (args.blackout) {
       world.hadFault = true

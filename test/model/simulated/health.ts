@@ -2,7 +2,10 @@
 
 import { demand, type World } from '../world.ts'
 
-/** Waits until `doctor` finds no problem on any peer, for at most the patience of the sequence. */
+/** A peer reports a disk as failing for a minute after its last error. */
+const DISK_ERROR_MS = 60_000
+
+/** Waits until `doctor` finds no problem on any peer, which may take a minute more than the patience. */
 export async function checkHealth(world: World): Promise<void> {
   const { cluster, entries } = world
   const lacksPeers = entries.some(({ pin }) => pin.copies !== Infinity && pin.copies > cluster.peers.length)
@@ -26,5 +29,5 @@ export async function checkHealth(world: World): Promise<void> {
       }
       demand(problems.length === 0, 'unhealthy', `at ${daemon.name}: ${problems.map(([text]) => text).join('\n')}`)
     }
-  })
+  }, DISK_ERROR_MS)
 }

@@ -103,6 +103,8 @@ async function* keptRoots(parts: CopyCallsComponents, options: AbortOptions): As
     }
     return
   }
+  // A storing member may not read the trash. Nothing that the cluster retains depends on it.
+  if (parts.storingOf(parts.id) !== undefined) return
   let failure: unknown
   for (const { id, role, status } of members.list()) {
     if (role !== 'server' || status !== 'alive') continue
