@@ -56,7 +56,6 @@ export class OlderReleases {
 
   start(): void {
     const { libp2p } = this.#init
-    const { signal } = this.#tasks
     const onDisconnect = ({ detail }: CustomEvent<PeerId>): void => {
       this.#peers.get(detail.toString())?.left.abort()
       this.#peers.delete(detail.toString())
@@ -68,13 +67,15 @@ export class OlderReleases {
       state.version = agentVersion.startsWith(agentOf('')) ? agentVersion.slice(agentOf('').length, 64) : undefined
       state.identified.wake()
     }
-    libp2p.addEventListener('peer:connect', ({ detail }) => this.#watch(detail), { signal })
-    libp2p.addEventListener('peer:disconnect', onDisconnect, { signal })
-    libp2p.addEventListener('peer:identify', onIdentify, { signal })
+    libp2p.addEventListener('peer:connect', ({ detail }) => this.#watch(detail))
+    libp2p.addEventListener('peer:disconnect', onDisconnect)
+    libp2p.addEventListener('peer:identify', onIdentify)
     for (const peer of libp2p.getPeers()) this.#watch(peer)
   }
 
+  /** The listeners end with the host. */
   stop(): Promise<void> {
+    for (const { left } of this.#peers.values()) left.abort()
     return this.#tasks.stop()
   }
 
@@ -97,8 +98,8 @@ export class OlderReleases {
     if (this.#peers.has(peer)) return
     const state: Connected = { left: new AbortController(), identified: new Wakeup() }
     this.#peers.set(peer, state)
-    this.#tasks.run(async (stopped) => {
-      const signal = AbortSignal.any([stopped, state.left.signal])
+    this.#tasks.run(async () => {
+      const { signal } = state.left
       for (let waitMs: number | undefined = IDENTIFY_MS; !signal.aborted; waitMs = undefined) {
         await state.identified.wait(waitMs, signal)
         const backoff = new Backoff(PAUSE_MS.first, PAUSE_MS.longest)
