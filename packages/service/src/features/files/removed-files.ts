@@ -7,6 +7,7 @@
  * named after the time at which the sync stored it (decision 0089).
  */
 
+import { batchesOf } from '@quorate/base'
 import { escapeName, unescapeName } from '@quorate/base/byte-names'
 import type { CidString } from '@quorate/client/api'
 import { EMPTY_FOLDER } from '@quorate/ipfs'
@@ -16,6 +17,8 @@ import { type Folders, isWithin, type Packed, pack, textOf } from './folders.ts'
 
 /** Escaping can triple the 4,096 bytes of a path. */
 export const MAX_PATH_BYTES = 13_000
+
+const READS_AT_ONCE = { count: 64, bytes: Infinity }
 
 /** A bucket of the results of syncs has this fraction in its expiry. */
 export const RESULTS_MARK = 0.5
@@ -82,9 +85,12 @@ export class RemovedFiles {
   /** Yields what is saved for a path, below it, and for the folders above it, in the order of the buckets. */
   async *around(top: string): AsyncGenerator<Saved> {
     for (const { untilMs, cid: bucket } of await this.buckets())
-      for await (const { name, cid } of this.#folders.entries(bucket)) {
-        const path = unescapeName(name)
-        if (isWithin(path, top) || isWithin(top, path)) yield* this.#versions(cid, path, untilMs)
+      for await (const some of batchesOf(this.#folders.entries(bucket), READS_AT_ONCE, () => 0)) {
+        const paths = some.map(({ name, cid }) => ({ path: unescapeName(name), cid }))
+        const near = paths.filter(({ path }) => isWithin(path, top) || isWithin(top, path))
+        // This reads their blocks into the cache together, which takes half the time.
+        await Promise.allSettled(near.map(({ cid }) => this.#folders.isFolder(cid)))
+        for (const { path, cid } of near) yield* this.#versions(cid, path, untilMs)
       }
   }
 
