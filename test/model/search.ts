@@ -11,6 +11,7 @@ import { formatScript, parseScript } from './script.ts'
 import { type AnyRunner, runSeeds } from './seeds.ts'
 import { shrink } from './shrink.ts'
 import { withFaults } from './simulated/faults.ts'
+import { ForkedRunner } from './simulated/forked-runner.ts'
 import { Pairs } from './simulated/pairs.ts'
 import { SimulatedRunner } from './simulated/runner.ts'
 
@@ -44,10 +45,12 @@ const shrinkMs = 60_000 * numberOf('shrink-minutes')
 const say = (line: string): void => console.log(`${process.uptime().toFixed(1).padStart(7)} s  ${line}`)
 const trace = values.script === undefined ? undefined : say
 const patienceMs = 1000 * numberOf('patience')
-// A process has only one simulation at a time.
-const runners = values.simulate
-  ? [new SimulatedRunner(patienceMs, trace)]
-  : Array.from({ length: Math.max(1, numberOf('jobs')) }, () => new Runner(patienceMs, trace))
+const jobs = values.script === undefined ? Math.max(1, numberOf('jobs')) : 1
+const newRunner = (): AnyRunner => {
+  if (!values.simulate) return new Runner(patienceMs, trace)
+  return jobs > 1 ? new ForkedRunner(patienceMs) : new SimulatedRunner(patienceMs, trace)
+}
+const runners = Array.from({ length: jobs }, newRunner)
 const adapt = values.simulate && !values['no-faults'] ? withFaults : undefined
 const scriptOption = values.simulate ? '--simulate --script' : '--script'
 const stopping = new AbortController()
@@ -104,7 +107,7 @@ try {
   const seconds = [...spentMs]
     .map(([name, ms]) => [name, Math.round(ms / 1000)] as const)
     .filter(([, time]) => time > 0)
-  printCounts('seconds', new Map(seconds.sort(([, one], [, other]) => other - one)))
+  if (seconds.length > 0) printCounts('seconds', new Map(seconds.sort(([, one], [, other]) => other - one)))
   printCounts('operations', operations)
   if (adapt !== undefined && values.script === undefined)
     console.log(['Never combined in a sequence that has passed:', ...pairs.missing()].join('\n  '))

@@ -28,7 +28,8 @@ const PATIENCE = '30'
 
 /** Each search has a process of its own, because a process can simulate only one build. @returns its output */
 function search(programs: string, limitMs: number, ...words: string[]): Promise<string> {
-  const all = [...process.execArgv, SEARCH, '--simulate', '--shrink-minutes', '0', '--patience', PATIENCE, ...words]
+  const options = ['--simulate', '--jobs', '1', '--shrink-minutes', '0', '--patience', PATIENCE]
+  const all = [...process.execArgv, SEARCH, ...options, ...words]
   const env = { ...process.env, QUORATE_TEST_PROGRAMS: programs }
   return new Promise((resolve) =>
     execFile(process.execPath, all, { env, timeout: Math.ceil(limitMs), killSignal: 'SIGKILL' }, (_error, stdout) =>

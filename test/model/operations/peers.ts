@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
 import { until } from '../../e2e/support/daemon.ts'
 import { harm, readCopies } from '../copies.ts'
+import { UNFETCHABLE } from '../items.ts'
 import { checkContent, judgeReports } from '../judge.ts'
 import { packBytes } from '../peer.ts'
 import { demand, Undecided } from '../world.ts'
@@ -164,8 +165,10 @@ export const peerOperations: Operations = {
   'replace-peer': {
     isSlow: true,
     args: { peer: PEER },
-    async run({ cluster, entries }, args) {
+    async run({ cluster, entries, isComplete }, args) {
       const old = cluster.peer(args.peer)
+      // A pin that no peer can fetch keeps the old ID until an operator acts.
+      if (!isComplete || entries.some(({ item }) => item.name === UNFETCHABLE)) return false
       if (!cluster.setup['quick-repin'] || cluster.servers.length < 3 || cluster.hasSkewedServer) return false
       if (!cluster.isWhole || cluster.takers.length < cluster.peers.length) return false
       await cluster.forget(old)
