@@ -134,7 +134,8 @@ function checkPin(world: World, entry: Entry, pinset: Pinset, copiesOf: Copies):
   demand(shown !== undefined, 'unpinned', `${name} has no pin, but is needed by: ${holders}`)
   demand(extent < ALL || shown.mode === 'recursive', 'weakened', `the pin of ${name} is direct`)
   demand(!isProtected || shown.protected === true, 'weakened', `the pin of ${name} is not protected`)
-  checkOptions(entry, shown)
+  // The manual does not say which options a restore gives a pin that had several claims.
+  if (world.backups.length === 0) checkOptions(entry, shown)
   if (entry.owed < extent) return
   const wanted = Math.min(copies, world.cluster.peers.length)
   for (const block of entry.blocks(extent)) {

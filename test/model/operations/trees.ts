@@ -174,7 +174,10 @@ export const treeOperations: Operations = {
       send: (files) => (keep ? files.cp(from, to) : files.mv(from, to)),
       apply() {
         tree.put(to, tree.contents.get(from))
-        if (!keep) tree.contents.delete(from)
+        if (keep) return
+        // The result of a sync stays at the old path, and is newer than the removed version that the model knows.
+        if (tree.contents.get(from)!.has('/.hidden')) tree.removed.delete(from)
+        tree.contents.delete(from)
       }
     }
   }),

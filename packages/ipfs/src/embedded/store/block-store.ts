@@ -24,7 +24,7 @@
  */
 
 import { dirname, join } from 'node:path'
-import { invariant } from '@quorate/base'
+import { errorCode, invariant } from '@quorate/base'
 import { isDiskFull, repairLog, syncFolder } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
 import { CID } from 'multiformats/cid'
@@ -572,7 +572,9 @@ export class BlockStore {
     if (this.#newest !== undefined) return this.#newest
     // There must be no `await` between incrementing `lastPack` and setting `#newest`, so this call comes before both. A
     // sweep relies on the two fields changing together.
-    await this.origin.claimUpTo(this.index.lastPack + 1)
+    const failure = await this.origin.claimUpTo(this.index.lastPack + 1)
+    // A failing disk may lose the index's record of the pack too. The next start would then take it for a stranger's.
+    if (errorCode(failure) === 'EIO') throw failure
     const number = ++this.index.lastPack
     const pack = this.packs.create(number, (path, io) => new PackWriter(number, path, io))
     this.#newest = pack

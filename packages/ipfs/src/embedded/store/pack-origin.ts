@@ -99,19 +99,22 @@ export class PackOrigin {
    * Records that the pack numbers up to `last` belong to this node. Call it after the start, and before using a new
    * pack number. It never rejects, because a full disk must not prevent the writes that free space, and because the
    * index also stores the number.
+   *
+   * @returns the error, if the number could not be saved
    */
-  async claimUpTo(last: number): Promise<void> {
+  async claimUpTo(last: number): Promise<unknown> {
     this.#last = Math.max(last, Number.isFinite(this.#last) ? this.#last : 0)
     this.isUnsaved = false
-    await this.#changing
+    return await this.#changing
       .run(async () => {
         const wanted = this.#last
         if (wanted === this.#saved && (await exists(this.#lastFile))) return
         await replaceFile(this.#lastFile, `${wanted}\n`, { mode: 0o600 })
         this.#saved = wanted
       })
-      .catch(() => {
+      .catch((error: unknown) => {
         this.isUnsaved = true
+        return error
       })
   }
 }

@@ -86,6 +86,17 @@ describe('BlockStore', () => {
     await rm(folder, { recursive: true, force: true })
   })
 
+  it('begins no pack whose number a failing disk has not saved', async (t) => {
+    const claim = t.mock.method(store.origin, 'claimUpTo', async () => Object.assign(new Error('I/O'), { code: 'EIO' }))
+    await put(randomBlock())
+    await assert.rejects(store.commit(), /cannot store blocks: I\/O/)
+    assert.deepEqual(packs(), [])
+    claim.mock.restore()
+    await put(randomBlock())
+    await store.commit()
+    assert.equal(packs().length, 1)
+  })
+
   it('fails the check before an acknowledgement only while an earlier block is not synced', async () => {
     await put(randomBlock())
     const check = store.syncCheck('the test')

@@ -235,7 +235,8 @@ export class Comparisons {
       this.#hasFailed = true
       // If the node is unavailable, the runner triggers a comparison as soon as the node responds again.
       if (isUnavailable(error)) runner.ipfsFailed(error)
-      else if (isDamage(error)) {
+      // A failed write shows no damage. The next start verifies the database, and keeps it if it is whole.
+      else if (isDamage(error) && !store.isFailing) {
         noteDamage(this.#components.folder)
         logger.error({ error }, 'the database of pending pins is damaged: restart this peer to replace it')
       } else if (!store.isFailing) logger.warn({ error }, 'cannot compare the pinset with the IPFS node')
