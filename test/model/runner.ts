@@ -150,7 +150,8 @@ async function perform(world: World, step: Step, platform: Platform): Promise<bo
   if (!usesClaims) return await run()
   const { cluster } = world
   // A step does not begin shortly before an expiry. Faults and a lack of room can make it take many seconds.
-  const mayTakeLong = name === 'erase' || (args.amid ?? args.blackout ?? args.full) !== undefined
+  const mayTakeLong =
+    isSlow || /^(?:erase|owner-pin-unfetchable)$/.test(name) || (args.amid ?? args.blackout ?? args.full) !== undefined
   while (await untilExpired(world, mayTakeLong ? undefined : Date.now() + 500 + 2 * cluster.stepMs));
   const startMs = Date.now()
   const nextMs = Math.min(...world.entries.map(({ expiresAtMs }) => expiresAtMs))

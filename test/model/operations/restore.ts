@@ -1,6 +1,7 @@
 /** The restore of a backup, as a step and as the last check of a sequence. */
 
 import { isDeepStrictEqual } from 'node:util'
+import { until } from '../../e2e/support/daemon.ts'
 import {
   type Backup,
   checkListing,
@@ -12,6 +13,7 @@ import {
   type SavedPin
 } from '../backups.ts'
 import type { ShownPin } from '../cluster.ts'
+import { untilExpired } from '../expiry.ts'
 import { judge, judgeRemoval } from '../judge.ts'
 import { ALL, type Entry, merge, ONE_COPY } from '../model.ts'
 import { restoreOwners } from '../owners.ts'
@@ -79,6 +81,11 @@ async function restoreLists(
 
 async function restore(world: World, chosen: Backup | undefined, args: Args): Promise<void> {
   const candidates = chosen ? [chosen] : defaultsOf(world)
+  // No pin of a backup may expire during its restore.
+  const saved = candidates.flatMap((it) => [...(it?.pins.values() ?? [])].flatMap(({ claims }) => [...claims.values()]))
+  const lastMs = Math.max(...saved.map(({ expiresAtMs }) => expiresAtMs).filter((atMs) => atMs < Date.now() + 30_000))
+  await until('the short expiries have passed', () => Date.now() > lastMs)
+  await untilExpired(world, lastMs)
   // "A name whose key or label the cluster has is left as it is."
   const withNames = args.names && world.names.size === 0 && candidates.every((it) => it === undefined || it.names)
   const fresh = world.entries.filter(({ mayBePinned }) => !mayBePinned)

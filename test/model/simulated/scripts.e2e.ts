@@ -85,6 +85,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster peers=3 keep-removed far; tree-write blackout; tree-write at=2 under-gc=0; tree-write-together blackout',
   'rolls a tree back when the storing member has lost its copy too':
     'cluster peers=3 storing; tree-write; tree-rollback peer=2',
+  'rolls a tree back after a holder has rebuilt its index':
+    'cluster peers=3; tree-write; restart peer=1 lose=index; tree-rollback peer=3',
   'takes an upload after a full store has got room again':
     'cluster storing disks=2 keep-removed quick-repin; tree-write path=/p at=1 item=ab offset=262140 full=1 under-gc=10; tree-rm path=/p at=1 full=1 under-gc=long; add-slowly item=a at=1 copies=1',
   'never depends on a storing member':

@@ -135,7 +135,11 @@ export async function listIncomplete(
 async function lackingOf(connector: IpfsConnector, blocks: readonly CidString[], call: AbortOptions) {
   const disks = (await connector.embedded?.disks?.(call)) ?? []
   if (disks.some(({ state }) => state === 'missing')) throw new Error('a disk is missing')
-  if (await connector.embedded?.hasLostIndex?.(call)) throw new Error('the index of blocks was lost')
+  if (await connector.embedded?.hasLostIndex?.(call)) {
+    const check = (await connector.embedded!.workers(call)).find(({ name }) => name === 'index')
+    if (check?.state !== 'idle' || check.finishedAtMs === undefined)
+      throw new Error('the index of blocks was lost, and is still being rebuilt')
+  }
   const lacking: CidString[] = []
   for (const cid of blocks) if ((await readLocal(connector, cid, call)) === undefined) lacking.push(cid)
   return lacking

@@ -665,6 +665,23 @@ describe('a restarted tracker', () => {
     await database.close()
   })
 
+  it('does not take a failed write for damage of its database', async (t) => {
+    const database = await openLevelStore(await temporaryFolder(t))
+    const batch = database.db.batch()
+    const peer = await Peer.start(t)
+    const cid = peer.pin(1)
+    await peer.settle()
+    const fail = () => Promise.reject(new Error('IO error: 000003.log: Input/output error'))
+    const write = t.mock.method(Object.getPrototypeOf(Object.getPrototypeOf(batch)), 'write', fail)
+    peer.ipfs.pins.delete(cid)
+    await peer.clock.advance(MINUTE)
+    write.mock.restore()
+    assert.match(peer.logger.lines.join(), /cannot write the database/)
+    assert.ok(!(await readdir(peer.folder)).includes('damaged'))
+    await batch.close()
+    await database.close()
+  })
+
   it('finds its work again if its database cannot be read', async (t) => {
     const peer = await Peer.start(t)
     // Each start adds a table. With four of them, LevelDB begins to merge them, and then refuses to write if it cannot read them.
