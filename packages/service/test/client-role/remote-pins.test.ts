@@ -11,7 +11,7 @@ import { WriteSession } from '../../src/cluster/consensus/write-session.ts'
 import type { RpcMethod } from '../../src/cluster/rpc/method.ts'
 import { ChangeFeed } from '../../src/state/pins/change-feed.ts'
 import { compareCids } from '../../src/state/pins/cid-order.ts'
-import { encodePin } from '../../src/state/pins/pin-codec.ts'
+import { encodePin, readPinKey } from '../../src/state/pins/pin-codec.ts'
 import { FakeRpc, named, silent } from '../cluster/consensus/fakes.ts'
 import { collect, testCid, testPin } from '../state/fixtures.ts'
 
@@ -113,9 +113,9 @@ describe('a read of a client', () => {
     const cidsInOrder = [1, 2, 3].map(testCid).sort(compareCids)
     const records = cidsInOrder.map((cid) => encodePin({ ...testPin(1), cid }))
     const asked: string[] = []
-    const stream = async function* (server: string, _method: RpcMethod) {
+    const stream = async function* (server: string, _method: RpcMethod, { last }: { last: string }) {
       asked.push(server)
-      for (const record of server === 'a' ? records.slice(0, 2) : records) yield record
+      yield* server === 'a' ? records.slice(0, 2) : records.filter((record) => readPinKey(record) > last)
       if (server === 'a') throw lost()
     }
     Object.assign(rpc, { stream })

@@ -33,7 +33,7 @@ it('asks the next server if one has closed its database, but not after another e
   await assert.rejects(askWith('pin-not-found'), { code: 'pin-not-found' })
 })
 
-it('knows that a feature is off by the name of the error, or by the words of an older server', async () => {
+it('knows that a feature is off by the name of the error', async () => {
   const link = new ServerLink({ rpc: new FakeRpc().asPeerRpc, servers: () => ['a'], logger: silent, random: () => 0 })
   const headersFor = (name: string, message: string) =>
     link
@@ -42,8 +42,6 @@ it('knows that a feature is off by the name of the error, or by the words of an 
       )
       .catch((error: unknown) => errorResponse(error).headers)
       .then((headers) => [headers['X-Quorate-Error'], headers['X-Quorate-Reason']])
-  const older = 'there are no owners yet: upgrade all servers, and start those that are down'
   assert.deepEqual(await headersFor('FeatureOffError', 'other words'), ['not-ready', 'feature-off'])
-  assert.deepEqual(await headersFor('ApiError', older), ['not-ready', 'feature-off'])
   assert.deepEqual(await headersFor('ApiError', 'there is no leader'), ['consensus-unavailable', undefined])
 })

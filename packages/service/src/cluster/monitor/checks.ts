@@ -172,7 +172,7 @@ export class Checks {
     }
   }
 
-  /** Asks a member to check the ports of `peers`. That takes seconds, so a quick call first shows whether it answers. */
+  /** Asks a member to check the ports of `peers`. That is slow, so a quick call first shows whether it answers. */
   async #ask(
     peer: PeerIdString,
     peers: PeerIdString[],

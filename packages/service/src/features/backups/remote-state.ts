@@ -22,8 +22,14 @@ export function remoteBackupState(client: ServerCalls): BackupState {
   const { link, writeTimeoutMs } = client
   const policy = { timeoutMs: writeTimeoutMs }
   const state = relay(backupCalls, client, policy)
+  /** Reads all lines before it yields any, so that the list can start again if its server fails. */
+  async function* linesOf(method: (typeof backupCalls)['owners' | 'series'], call: AbortOptions) {
+    yield* await link.collect(method.what, method, null, call, policy)
+  }
   return {
     ...state,
+    owners: (call) => linesOf(backupCalls.owners, call),
+    series: (call) => linesOf(backupCalls.series, call),
     pinset: (call) => openPinset(client, call),
     async pins(all, call) {
       const read = (cids: CidString[]) => link.collect('read pins', backup.pins, { cids }, call, policy)

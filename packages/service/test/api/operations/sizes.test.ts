@@ -64,7 +64,7 @@ const shown = (sizes: readonly SizedPin[]): string[] =>
 const listed = async (sizes: SizeOperations): Promise<string[]> =>
   shown((await Array.fromAsync(sizes.list({ cids: [], filter: undefined }))).flat())
 
-it('asks the next holder after an older, stopped or unknowing one, and names the gaps', async () => {
+it('asks the next holder after a starting, stopped or unknowing one, and names the gaps', async () => {
   const sizes = cluster(
     { everywhere: [], second: ['old', 'one', 'two'], empty: ['one'], lost: ['old', 'down'] },
     {
@@ -79,7 +79,7 @@ it('asks the next holder after an older, stopped or unknowing one, and names the
   assert.deepEqual(shown(pins), ['second 7', 'everywhere 5'])
   assert.deepEqual(
     gaps.map(({ peer, reason }) => `${peer}: ${reason}`),
-    ['down: it is down', 'old: its release does not measure pins']
+    ['down: it is down', 'old: it is starting']
   )
 })
 

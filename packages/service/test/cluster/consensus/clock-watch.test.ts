@@ -57,7 +57,7 @@ describe('the watch of the clocks', () => {
   const status = (id: string, hours: number | undefined) =>
     hours === undefined
       ? { id, error: 'it does not answer', notes: [] }
-      : { id, error: '', notes: [`clock: ${new Date(Date.now() + hours * HOUR_MS).toISOString()}`] }
+      : { id, error: '', notes: [], clockMs: Date.now() + hours * HOUR_MS }
   const parts = { servers: () => ['a', 'b', 'c'], connected: () => new Set(['a', 'b', 'c']) }
 
   it('knows the time on a server only when another server has answered', async () => {

@@ -10,17 +10,17 @@ import { silent } from '../../cluster/consensus/fakes.ts'
 
 const { signal } = new AbortController()
 
-function stateOf(isRefused: (method: string) => boolean) {
+function stateOf(isRefused: () => boolean, findMs = 0) {
   const rpc = {
     async *stream(server: string, { name }: { name: string }) {
-      if (isRefused(name)) throw new RpcRefusedError('forbidden', server, 'refused')
+      if (isRefused()) throw new RpcRefusedError('forbidden', server, 'refused')
       yield name
     }
   } as unknown as PeerRpc
   const link = new ServerLink({ rpc, servers: () => ['a'], logger: silent })
-  // The client gives up after the first round, instead of after ten seconds.
+  // By default, the client gives up after the first round, instead of after ten seconds.
   const ask = link.ask.bind(link)
-  link.ask = (what, options, work) => ask(what, { ...options, findMs: 0 }, work)
+  link.ask = (what, options, work) => ask(what, { ...options, findMs }, work)
   return remoteBackupState({ rpc, link, writeTimeoutMs: 1000 } as never)
 }
 
@@ -30,12 +30,6 @@ for (const list of ['owners', 'series'] as const) {
 
   it(`reads the ${list} after a refusal that has passed`, async () => {
     let calls = 0
-    assert.deepEqual(await Array.fromAsync(stateOf(() => calls++ === 0)[list]({ signal })), [`Backup.${list}`])
+    assert.deepEqual(await Array.fromAsync(stateOf(() => calls++ === 0, 5000)[list]({ signal })), [`Backup.${list}`])
   })
 }
-
-it('recognizes an older server, which answers the other calls', async () => {
-  const state = stateOf((method) => method !== 'Backup.pins')
-  assert.deepEqual(await Array.fromAsync(state.owners({ signal })), [])
-  await assert.rejects(Array.fromAsync(state.series({ signal })), { code: 'bad-request' })
-})

@@ -42,7 +42,7 @@ it('the leader tells the IPFS nodes of the datacenters in which it may read, and
   assert.deepEqual(asked, [])
   assert.deepEqual(await values(true), [
     ['/dns4/old/tcp/4001/p2p/old1', '/dns4/barred/tcp/4001/p2p/barred1'],
-    ['mirror1', 'mirror2', 'old1']
+    ['mirror1', 'mirror2']
   ])
   assert.deepEqual(asked, ['mirror', 'old', 'barred', 'flood'])
 })

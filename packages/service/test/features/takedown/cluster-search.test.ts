@@ -39,7 +39,7 @@ it('does not ask a member that only stores, and names each peer that has not sea
     [
       'broken: the connection was lost',
       'down: it is down',
-      'old: it is starting, or its release cannot search',
+      'old: it is starting',
       'storing: it only stores, and its answer cannot be checked'
     ]
   )
