@@ -16,6 +16,7 @@ import {
 } from '../../../packages/raft/src/transport/repair-codec.ts'
 import type { RawStream } from '../../../packages/raft/test/support/raw-stream.ts'
 import { rpcMethods } from '../../../packages/service/src/cluster/rpc/methods.ts'
+import { SUPPORTED_LEVEL } from '../../../packages/service/src/state/feature-levels.ts'
 import { type Daemon, until } from '../../e2e/support/daemon.ts'
 import type { Attacker } from './attacker.ts'
 
@@ -26,7 +27,13 @@ const LINK_WANTED = 1
 export async function sayHello(attacker: Attacker, daemon: Daemon, memberId = attacker.id): Promise<RawStream> {
   const { clusterId } = await attacker.callRpc(daemon, rpcMethods.cluster.membership, null)
   const stream = await attacker.openStream(daemon, RAFT_PROTOCOL)
-  const hello = encodeHello({ clusterId, memberId, incarnation: '', featureLevel: 1, nodeStart: undefined })
+  const hello = encodeHello({
+    clusterId,
+    memberId,
+    incarnation: '',
+    featureLevel: SUPPORTED_LEVEL,
+    nodeStart: undefined
+  })
   await stream.send(Buffer.concat([Uint8Array.of(LINK_WANTED), hello]))
   await until('the hello is answered', () => stream.received.length > 0 || stream.closed)
   return stream
