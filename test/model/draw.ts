@@ -15,8 +15,8 @@ export const SEEDS_PER_SETUP = 3
 const ROUNDS = 4
 /** The steps of a round that follow those of its main feature. Some do not apply, and are skipped. */
 const FURTHER_STEPS = 4
-/** How often a step takes the item of the step before it. Most faults need several steps on the same content. */
-const SAME_ITEM_RATE = 0.6
+/** How often a step takes the item, owner or path of the step before it. Most faults need several steps on the same content. */
+const SAME_RATE = 0.75
 /**
  * Each seed is this much further through the list of features than the one before. An irrational step spreads any run
  * of seeds evenly over the list, whereas independent draws often leave a feature out for minutes. Seven of these steps,
@@ -63,7 +63,13 @@ export function draw(seed: number, setup = drawSetup(seed)): Script {
   function choicesOf(name: string, key: string, values: readonly string[], [main]: Round): readonly string[] {
     const last = steps.findLast(({ args }) => args.item !== undefined)?.args.item ?? ''
     const versions = main.hasVersions ? Object.keys(VERSIONS) : []
-    if (values === ITEM && key === 'item' && items.includes(last) && random.next() < SAME_ITEM_RATE) return [last]
+    const same = key === 'owner' || key === 'path' ? steps.findLast(({ args }) => key in args)?.args[key] : undefined
+    if (same !== undefined && random.next() < SAME_RATE) return [same]
+    // A swap leads from the last item to another one.
+    const isSwap = 'from' in (OPERATIONS[name]!.args ?? {})
+    const others = [...items, ...versions].filter((item) => item !== last)
+    if (values === ITEM && (key === 'other' || (isSwap && key === 'item')) && others.length > 0) return others
+    if (values === ITEM && items.includes(last) && random.next() < SAME_RATE) return [last]
     if (values === ITEM) return name.includes('add') && random.next() < 0.9 ? items : [...items, ...versions]
     if ((values !== PEER && key !== 'copies') || random.next() < 0.1) return values
     return values.filter((value) => Number.parseInt(value, 10) <= Number(setup.peers ?? 1))

@@ -3,6 +3,7 @@
 import { inspect, isDeepStrictEqual } from 'node:util'
 import { collect } from '../../packages/ipfs/test/blocks.ts'
 import { readContent } from '../e2e/support/content.ts'
+import type { ShownPin } from './cluster.ts'
 import { holdersOf, type Pinset, pinnedAt, pinsOf, readCopies, readPinset } from './copies.ts'
 import { untilExpired } from './expiry.ts'
 import { type Block, sampleOf } from './items.ts'
@@ -14,6 +15,7 @@ import type { Peer } from './peer.ts'
 import { checkSuperseded, settleReplacements } from './replacements.ts'
 import { endTakedown } from './takedown.ts'
 import { checkTrees, emptyTrees } from './trees.ts'
+import { checkClaims, checkTrash, checkWholeTrees } from './views.ts'
 import { demand, Violation, type World } from './world.ts'
 
 type Copies = (block: Block) => Peer[]
@@ -44,13 +46,15 @@ export async function judge(world: World): Promise<void> {
     await checkLastVersions(world)
     const pinset = await readPinset(world)
     await checkReports(world, pinset, copiesOf)
-    for (const entry of world.entries) checkPin(world, entry, pinset, copiesOf)
+    for (const entry of world.entries) checkPin(world, entry, pinset)
+    for (const entry of world.entries) checkCopies(world, entry, pinset, copiesOf)
     for (const entry of world.entries) checkSuperseded(world, entry, copiesOf)
     checkSurplus(world, pinset)
     // So that sequences without owners also run on earlier releases.
     if (world.owners.size > 0) await checkOwners(world)
     await checkOwnersStatus(world)
     await checkTrees(world)
+    await checkWholeTrees(world)
     for (const { item } of world.entries.filter(({ owed, pin }) => owed === ALL && pin.extent === ALL))
       for (const [path, content] of sampleOf(item.files))
         demand((await readContent(cluster.peers.at(-1)!.daemon, path)).equals(content), 'wrong-bytes', path)
@@ -96,6 +100,21 @@ export async function looksLost(world: World): Promise<boolean> {
   return false
 }
 
+/** Compares the pinset, the claims and the trash after a step, because a later step could hide a wrong change. */
+export async function judgeClaims(world: World): Promise<void> {
+  const { cluster, entries, takedown } = world
+  // The model lets an expiry pass only before a step that depends on it.
+  const expiresSoon = entries.some(({ expiresAtMs }) => expiresAtMs < Date.now() + 600_000)
+  if (!cluster.isWhole || takedown !== undefined || expiresSoon) return
+  await world.eventually(async () => {
+    const pins = await cluster.pins()
+    for (const entry of entries) checkPin(world, entry, pins)
+    checkSurplus(world, pins)
+    for (const entry of entries.filter(({ isOfTree }) => !isOfTree)) await checkClaims(world, entry)
+    await checkTrash(world)
+  })
+}
+
 /** Checks only that the reports are true, which they must also be during a fault. */
 export function judgeReports(world: World): Promise<void> {
   return world.eventually(async () => {
@@ -125,10 +144,10 @@ function checkKeepers({ cluster, hadFault }: World, { item, keepers }: Entry, co
       )
 }
 
-function checkPin(world: World, entry: Entry, pinset: Pinset, copiesOf: Copies): void {
+function checkPin(world: World, entry: Entry, pinset: readonly ShownPin[]): void {
   const { name, cid } = entry.item
   const shown = pinset.find((pin) => pin.cid === cid)
-  const { extent, copies, isProtected } = entry.pin
+  const { extent, isProtected } = entry.pin
   if (extent === NOTHING) return
   const holders = [...entry.claims.keys(), ...(entry.isOwned ? ['an owner or a tree'] : [])]
   demand(shown !== undefined, 'unpinned', `${name} has no pin, but is needed by: ${holders}`)
@@ -136,6 +155,11 @@ function checkPin(world: World, entry: Entry, pinset: Pinset, copiesOf: Copies):
   demand(!isProtected || shown.protected === true, 'weakened', `the pin of ${name} is not protected`)
   // The manual does not say which options a restore gives a pin that had several claims.
   if (world.backups.length === 0) checkOptions(entry, shown)
+}
+
+function checkCopies(world: World, entry: Entry, pinset: Pinset, copiesOf: Copies): void {
+  const { name } = entry.item
+  const { extent, copies } = entry.pin
   if (entry.owed < extent) return
   const wanted = Math.min(copies, world.cluster.peers.length)
   for (const block of entry.blocks(extent)) {
@@ -145,7 +169,7 @@ function checkPin(world: World, entry: Entry, pinset: Pinset, copiesOf: Copies):
 }
 
 /** A pin that only the operators have is neither stronger nor weaker than their last request. */
-function checkOptions({ item, claims, pin, mayStay, isOwned, superseded }: Entry, shown: Pinset[number]): void {
+function checkOptions({ item, claims, pin, mayStay, isOwned, superseded }: Entry, shown: ShownPin): void {
   if (mayStay || isOwned || superseded || claims.size > 1 || !claims.has('operator')) return
   const { replicationFactorMin: min, expireAtMs = Infinity, mode, protected: isProtected = false } = shown
   const found = {
@@ -193,7 +217,7 @@ async function checkReports(world: World, pinset: Pinset, copiesOf: Copies): Pro
   }
 }
 
-function checkSurplus({ entries, mayHaveLeftovers, hadFault }: World, pinset: Pinset): void {
+function checkSurplus({ entries, mayHaveLeftovers, hadFault }: World, pinset: readonly ShownPin[]): void {
   const hasShardedRoot = pinset.some(({ type }) => type === 'meta-pin')
   for (const { cid, type, name } of pinset) {
     const entry = entries.find(({ item }) => item.cid === cid)

@@ -8,7 +8,7 @@ import { SetupError } from '../e2e/support/setup-error.ts'
 import { Cluster } from './cluster.ts'
 import { untilExpired } from './expiry.ts'
 import { sharedItems } from './items.ts'
-import { judge, judgeRemoval, looksLost } from './judge.ts'
+import { judge, judgeClaims, judgeRemoval, looksLost } from './judge.ts'
 import { followSource } from './mirroring.ts'
 import { NOTHING } from './model.ts'
 import { OPERATIONS } from './operations/index.ts'
@@ -42,7 +42,7 @@ async function timed<T>(what: string, work: () => Promise<T>): Promise<T> {
 }
 
 /** What the simulated platform adds to a sequence. */
-interface Platform {
+export interface Platform {
   /** Runs the operation of a step, with the faults that the step's options name. */
   around(world: World, step: Step, run: () => Promise<boolean>): Promise<boolean>
   /** Runs when the last step has been judged. */
@@ -87,6 +87,7 @@ export class Runner {
           this.#trace(formatStep(step))
           demandChecks(cluster)
           await timed('(replacements)', () => settleReplacements(world))
+          await timed('(claims)', () => judgeClaims(world))
           if (await timed('(losses)', () => looksLost(world))) await judge(world)
           await timed('(mirror)', () => followSource(world))
         }

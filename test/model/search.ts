@@ -48,7 +48,7 @@ const patienceMs = 1000 * numberOf('patience')
 const jobs = values.script === undefined ? Math.max(1, numberOf('jobs')) : 1
 const newRunner = (): AnyRunner => {
   if (!values.simulate) return new Runner(patienceMs, trace)
-  return jobs > 1 ? new ForkedRunner(patienceMs) : new SimulatedRunner(patienceMs, trace)
+  return values.script === undefined ? new ForkedRunner(patienceMs) : new SimulatedRunner(patienceMs, trace)
 }
 const runners = Array.from({ length: jobs }, newRunner)
 const adapt = values.simulate && !values['no-faults'] ? withFaults : undefined
@@ -84,7 +84,11 @@ function printCounts(what: string, counts: Map<string, number>): void {
   console.log(`${total} ${what}: ${[...counts].map(([name, times]) => `${times} ${name}`).join(', ')}`)
 }
 
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => void close().finally(() => process.exit(125)))
+for (const signal of ['SIGINT', 'SIGTERM'])
+  process.once(signal, () => {
+    stopping.abort()
+    void close().finally(() => process.exit(125))
+  })
 buildPrograms(process.env.QUORATE_CHECKOUT && resolve(process.env.QUORATE_CHECKOUT))
 try {
   if (values.script !== undefined)

@@ -1,6 +1,6 @@
 /** Compares the trees of the cluster with the model, and removes them at the end of a sequence. */
 
-import type { QuorateClient } from '@quorate/client'
+import type { Pin, QuorateClient } from '@quorate/client'
 import { multihashOf } from '../../packages/ipfs/test/blocks.ts'
 import { decodePlain } from '../../packages/ipfs/test/plain-unixfs.ts'
 import { EMPTY_FOLDER } from './cluster.ts'
@@ -83,9 +83,13 @@ async function readRoots(world: World, tree: Tree): Promise<{ root: string; oute
   const { root } = await world.eventually(() => clientFor(world, tree).files.status())
   // The mark has a hash of the owner's name. Only one owner of a sequence has a tree.
   const mark = tree.owner === undefined ? /^outer$/ : /^outer:/
-  const outers = (await world.eventually(() => world.cluster.pins())).filter((it) =>
-    mark.test(it.metadata['quorate-tree'] ?? '')
-  )
+  const isOuter = ({ metadata }: Pin): boolean => mark.test(metadata['quorate-tree'] ?? '')
+  const outers = (await world.eventually(() => world.cluster.pins())).filter(isOuter)
+  // After `state import`, the operators have a claim on the outer root too, and the pin shows their metadata.
+  if (outers.length === 0 && tree.outer?.mayBePinned) {
+    const { cid, claims } = await world.eventually(() => world.cluster.client().claims(tree.outer!.item.cid))
+    if (claims.some(({ pin }) => isOuter(pin))) return { root, outer: cid }
+  }
   demand(outers.length <= 1, 'surplus', `${tree.name} has ${outers.length} outer roots`)
   return { root, outer: outers[0]?.cid }
 }

@@ -32,9 +32,7 @@ function search(programs: string, limitMs: number, ...words: string[]): Promise<
   const all = [...process.execArgv, SEARCH, ...options, ...words]
   const env = { ...process.env, QUORATE_TEST_PROGRAMS: programs }
   return new Promise((resolve) =>
-    execFile(process.execPath, all, { env, timeout: Math.ceil(limitMs), killSignal: 'SIGKILL' }, (_error, stdout) =>
-      resolve(stdout)
-    )
+    execFile(process.execPath, all, { env, timeout: Math.ceil(limitMs) }, (_error, stdout) => resolve(stdout))
   )
 }
 

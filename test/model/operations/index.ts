@@ -96,7 +96,8 @@ const TREE_FEATURES: Readonly<Record<string, Feature>> = {
   fullTrees: { operations: ['tree-rm', 'tree-purge'], options: ['full', 'item'] },
   rollbacks: {
     operations: ['tree-rollback', 'tree-copies'],
-    weight: ({ peers, client }) => (peers === '3' || client ? 5 : 0)
+    options: ['purge'],
+    weight: ({ peers, client }) => (peers === '3' ? 9 : client ? 5 : 0)
   },
   ownersTrees: {
     operations: ['owner-set', 'tree-write', 'tree-rm', 'tree-restore', 'tree-copies', 'tree-rollback', 'tree-purge'],

@@ -10,7 +10,7 @@ import { watchUpload } from '../copies.ts'
 import { SMALL } from '../items.ts'
 import { GOLD } from '../mirror.ts'
 import { mirroredPins, untilFollowed } from '../mirroring.ts'
-import { ALL } from '../model.ts'
+import { ALL, type Entry } from '../model.ts'
 import type { Peer } from '../peer.ts'
 import { settleReplacements } from '../replacements.ts'
 import type { Args } from '../script.ts'
@@ -180,10 +180,12 @@ export const overlapOperations: Operations = {
     args: { item: ITEM },
     async run(world, args) {
       const { cluster } = world
-      const entry = await world.entry(args.item)
+      const isFree = ({ mayBePinned, isOwned }: Entry): boolean => !mayBePinned && !isOwned
+      const named = await world.entry(args.item)
+      const entry = isFree(named) ? named : await world.entry('s1')
       const isHealthy = cluster.isWhole && cluster.takers.length === cluster.peers.length && world.harmed.size === 0
       const target = isHealthy ? await findSparePeer(world) : undefined
-      if (target === undefined || entry.mayBePinned || entry.isOwned) return false
+      if (target === undefined || !isFree(entry)) return false
       const others = cluster.peers.filter((peer) => peer !== target)
       const numberOf = (peer: Peer): string => String(cluster.peers.indexOf(peer) + 1)
       const at = numberOf(others[0]!)

@@ -1,9 +1,10 @@
 /** A holder misses a change of a tree, and the new version is lost. The tree must go back to what that holder has. */
 
+import { isDeepStrictEqual } from 'node:util'
 import { harm } from '../copies.ts'
 import { checkLastVersions } from '../last-versions.ts'
-import { followTree, isOwed, minimumOf } from '../trees.ts'
-import { demand } from '../world.ts'
+import { clientFor, followTree, isOwed, minimumOf } from '../trees.ts'
+import { demand, demandNow } from '../world.ts'
 import { faultOperations } from './faults.ts'
 import { FLAG, type Operations, PEER } from './operation.ts'
 import { treeOperations } from './trees.ts'
@@ -13,13 +14,22 @@ export const rollbackOperations: Operations = {
     usesClaims: true,
     isSlow: true,
     args: { peer: PEER },
-    options: { kill: FLAG, 'tree-of': ['x'] },
+    options: { kill: FLAG, purge: FLAG, 'tree-of': ['x'] },
     async run(world, args) {
       const { cluster } = world
       const { 'tree-of': owner } = args
       const tree = world.trees.get(owner)
       const isHealthy = cluster.isWhole && cluster.takers.length === cluster.peers.length && world.harmed.size === 0
       if (tree?.root === undefined || !isOwed(tree) || !isHealthy) return false
+      if (minimumOf(world, tree.copies) >= cluster.peers.length) return false
+      const { files } = clientFor(world, tree, '1')
+      const hasSecret = args.purge && cluster.setup['keep-removed'] && !world.owners.get(owner ?? '')?.quotaBytes
+      if (hasSecret) {
+        const secret = Buffer.from(`secret ${++world.treeChanges}`)
+        await world.request(false, () => files.write('/secret', secret, { create: true, truncate: true }))
+        tree.put('/secret', new Map([['', secret]]))
+        await followTree(world, tree)
+      }
       const [older, behind] = [tree.saved(), cluster.peer(args.peer)]
       const outermost = older.roots.at(-1)!.item.cid
       const isHolder = await world.eventually(async () => {
@@ -31,8 +41,14 @@ export const rollbackOperations: Operations = {
         )
         return status === 'pinned'
       })
-      if (!isHolder || minimumOf(world, tree.copies) >= cluster.peers.length) return false
-      if (!(await faultOperations.stop!.run(world, args))) return false
+      if (!isHolder || !(await faultOperations.stop!.run(world, args))) return Boolean(hasSecret)
+      if (hasSecret) {
+        const { files } = clientFor(world, tree, '1')
+        await world.request(false, () => files.rm('/secret'))
+        await world.request(false, () => files.purge('/secret'))
+        tree.contents.delete('/secret')
+        tree.removed.delete('/secret')
+      }
       await treeOperations['tree-write']!.run(world, { path: '/lost', at: '1', ...(owner && { 'tree-of': owner }) })
       const lost = tree.root === older.root ? [] : tree.root.item.blocks.slice(0, 1)
       // The version is not lost while the storing member has it, although that copy does not count.
@@ -63,9 +79,18 @@ export const rollbackOperations: Operations = {
           `${JSON.stringify(found)} does not name ${older.root!.item.cid}, the version before the lost one`
         )
       })
-      // Nothing was purged since that version, but an earlier purge can raise doubts about its removed files.
+      const { rollback } = cluster.client().files
+      const plan = (await world.request(false, () => rollback({ owner })))!
+      const { isDone, silent, leftOut } = plan
+      const expected = { isDone: false, silent: [], leftOut: hasSecret ? [{ path: '/secret', reason: 'purged' }] : [] }
+      demandNow(isDeepStrictEqual({ isDone, silent, leftOut }, expected), 'false-report', JSON.stringify(plan))
+      const giveUp = () => clientFor(world, tree).files.repair({ removeLost: true })
+      const isSafe = older.root!.mayBePinned || (await world.request(true, giveUp)) === undefined
+      demandNow(isSafe, 'not-refused', `${tree.name} was given up, although a peer has an older version`)
+      // An earlier purge can raise doubts about the removed files of that version.
       const options = { owner, to: older.root!.item.cid, doubtful: 'keep' } as const
-      await world.request(false, () => cluster.client().files.rollback(options))
+      const done = await world.request(false, () => rollback(options))
+      demandNow(done!.isDone, 'false-report', JSON.stringify(done))
       tree.contents.delete('/lost')
       await followTree(world, tree)
       return true

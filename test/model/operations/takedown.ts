@@ -36,6 +36,16 @@ async function addAgain(world: World, entry: Entry, { at }: Args): Promise<void>
   demand(error instanceof ApiError && error.code === 'content-denied', 'served', `adding it again gives ${error}`)
 }
 
+/** Without a fault, the report names each pin and tree that had the block, and every member. */
+function checkReport({ cluster, entries }: World, report: ErasureReport, hit: readonly Entry[], trees: number): void {
+  const { removed, files = [], erasedAt, done } = report
+  const expect = (isTrue: boolean, what: string) => demand(isTrue, 'false-report', `${what}: ${JSON.stringify(report)}`)
+  for (const entry of entries.filter(({ claims, expiresAtMs }) => claims.size > 0 && expiresAtMs === Infinity))
+    expect(removed.some(({ cid }) => cid === entry.item.cid) === hit.includes(entry), entry.item.name)
+  expect(new Set(files.map(({ owner }) => owner)).size === trees, `${trees} trees had it`)
+  expect(done && cluster.members.every(({ daemon }) => erasedAt.includes(daemon.id)), 'all members run')
+}
+
 export const takedownOperations: Operations = {
   /** It changes nothing in the model, because members keep denied blocks. */
   deny: {
@@ -80,8 +90,11 @@ export const takedownOperations: Operations = {
       const trees = [...world.trees.values()].filter(({ roots }) => roots.some((it) => hit.includes(it)))
       if (!trees.every((tree) => canChange(world, tree))) return false
       const peer = cluster.peer(args.at, cluster.running)
-      const erase = async (): Promise<ErasureReport> =>
-        (await collect(cluster.client(args.at).denials.erase(cid, { variants }))).at(-1)!
+      const erase = async (): Promise<ErasureReport> => {
+        const reports = await collect(cluster.client(args.at).denials.erase(cid, { variants }))
+        const [removed, files] = [reports.flatMap((it) => it.removed), reports.flatMap((it) => it.files ?? [])]
+        return { ...reports.at(-1)!, removed, files }
+      }
       if (isProtected) {
         demand((await world.request(true, erase)) === undefined, 'weakened', `${name} was erased from a protected pin`)
         demand((await collect(cluster.client().denials.list())).length === 0, 'refused', `${name} is denied`)
@@ -106,6 +119,7 @@ export const takedownOperations: Operations = {
       const listed = report ? [] : await collect(cluster.client().denials.list({ eachCid: true }))
       if (!report && listed.filter(({ erased }) => erased).length < keys.size)
         report = await world.request(false, erase)
+      if (report && !world.hadFault) checkReport(world, report, hit, trees.length)
       for (const other of hit) other.erase()
       world.takedown = { entry, erased: { blocks: wiped, entries: hit, trees } }
       if (report) {

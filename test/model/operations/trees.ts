@@ -102,6 +102,9 @@ const fresh = (world: World): Buffer => Buffer.from(`change ${++world.treeChange
 const existing = (among: ReadonlyMap<string, Content>, path = '/p'): string | undefined =>
   among.has(path) ? path : among.keys().next().value
 
+const pathWhere = ({ path = '/p' }: Args, fits: (path: string) => boolean): string | undefined =>
+  [path, ...PATH].find(fits)
+
 /** Runs an operation on the root of the operators' tree, or on the latest snapshot of it. */
 function onRoot(which: 'root' | 'snapshot', operation: Operation, more: Partial<Operation>): Operation {
   return {
@@ -119,9 +122,11 @@ export const treeOperations: Operations = {
   /** Writes a few new bytes, or the first file of an item. With `offset`, the rest of an existing file stays. */
   'tree-write': ofTree(
     { args: { path: PATH }, options: { item: ITEM, offset: ['0', '3', '262140', 'end'], ...FULL } },
-    async (world, tree, { path = '/p', item, offset }) => {
+    async (world, tree, args) => {
+      const path = pathWhere(args, (it) => tree.contents.get(it)?.has('') !== false)
+      if (path === undefined) return undefined
+      const { item, offset } = args
       const old = tree.contents.get(path)
-      if (old !== undefined && !old.has('')) return undefined
       const data = item === undefined ? fresh(world) : [...(await world.entry(item)).item.files.values()][0]!
       const base = (offset === undefined ? undefined : old?.get('')) ?? Buffer.alloc(0)
       const at = offset === 'end' ? base.length : Math.min(Number(offset ?? 0), base.length)
@@ -154,9 +159,9 @@ export const treeOperations: Operations = {
   }),
 
   /** Copies an item that the cluster has, usually as a pin. */
-  'tree-cp': ofTree({ args: { item: ITEM, path: PATH } }, async (world, tree, { path = '/p', item }) => {
-    const entry = await world.entry(item)
-    if (tree.contents.has(path) || !(await isObtainable(world, entry, ALL))) return undefined
+  'tree-cp': ofTree({ args: { item: ITEM, path: PATH } }, async (world, tree, args) => {
+    const [entry, path] = [await world.entry(args.item), pathWhere(args, (it) => !tree.contents.has(it))]
+    if (path === undefined || !(await isObtainable(world, entry, ALL))) return undefined
     return {
       bytes: entry.bytes(ALL),
       send: (files) => files.cp(`/ipfs/${entry.item.cid}`, path, { parents: true }),
@@ -227,7 +232,7 @@ export const treeOperations: Operations = {
 
   /** Restores one file out of a folder that a sync has replaced. With `purge`, it purges only that file. */
   'tree-history': ofTree({ args: { path: PATH }, options: { purge: FLAG } }, (_world, tree, args) => {
-    const path = existing(tree.removed, args.path) ?? ''
+    const path = pathWhere(args, (it) => tree.removed.get(it)?.has('/.hidden') === true) ?? ''
     const [saved, file] = [tree.removed.get(path), `${path}/.hidden`]
     const bytes = saved?.get('/.hidden')
     if (bytes === undefined || tree.files.get(file)?.equals(bytes)) return undefined
@@ -269,33 +274,32 @@ export const treeOperations: Operations = {
   }),
 
   /** Syncs a folder that has the files of an item, and a hidden file that differs each time. */
-  sync: ofTree(
-    { args: { item: ITEM, path: PATH }, options: { checksum: FLAG } },
-    async (world, tree, { path = '/p', item, checksum, at }) => {
-      if (tree.contents.get(path)?.has('')) return undefined
-      const { item: source } = await world.entry(item)
-      const content = new Map([...contentOf(source)].map(([rest, bytes]) => [rest || '/file', bytes]))
-      content.set('/.hidden', fresh(world))
-      const folder = join(world.folder, 'source')
-      async function send(): Promise<void> {
-        await removeFolder(folder)
-        for (const [rest, bytes] of content) {
-          await mkdir(dirname(folder + rest), { recursive: true })
-          await writeFile(folder + rest, bytes)
-        }
-        const { daemon } = world.cluster.peer(at, world.cluster.running)
-        const owner = tree.owner === undefined ? [] : ['--owner', tree.owner]
-        const words = [...owner, 'sync', ...(checksum ? ['--checksum'] : []), folder, path]
-        const host = `/ip4/${daemon.host}/tcp/${daemon.apiPort}`
-        const env = { XDG_CACHE_HOME: join(world.folder, 'cache') }
-        const { code, stdout, stderr } = await run(daemon.programs.ctl, ['--host', host, ...words], { env })
-        const said = stdout + stderr
-        if (code !== 0 && said.includes('Code: 507')) throw new ApiError('disk-full', said)
-        if (code !== 0) throw said.includes('quota') ? overQuota() : new Error(`sync ends with ${code}: ${said}`)
+  sync: ofTree({ args: { item: ITEM, path: PATH }, options: { checksum: FLAG } }, async (world, tree, args) => {
+    const { item, checksum, at } = args
+    const path = pathWhere(args, (it) => !tree.contents.get(it)?.has(''))
+    if (path === undefined) return undefined
+    const { item: source } = await world.entry(item)
+    const content = new Map([...contentOf(source)].map(([rest, bytes]) => [rest || '/file', bytes]))
+    content.set('/.hidden', fresh(world))
+    const folder = join(world.folder, 'source')
+    async function send(): Promise<void> {
+      await removeFolder(folder)
+      for (const [rest, bytes] of content) {
+        await mkdir(dirname(folder + rest), { recursive: true })
+        await writeFile(folder + rest, bytes)
       }
-      return { bytes: sizeOf(content), send, apply: () => tree.put(path, content) }
+      const { daemon } = world.cluster.peer(at, world.cluster.running)
+      const owner = tree.owner === undefined ? [] : ['--owner', tree.owner]
+      const words = [...owner, 'sync', ...(checksum ? ['--checksum'] : []), folder, path!]
+      const host = `/ip4/${daemon.host}/tcp/${daemon.apiPort}`
+      const env = { XDG_CACHE_HOME: join(world.folder, 'cache') }
+      const { code, stdout, stderr } = await run(daemon.programs.ctl, ['--host', host, ...words], { env })
+      const said = stdout + stderr
+      if (code !== 0 && said.includes('Code: 507')) throw new ApiError('disk-full', said)
+      if (code !== 0) throw said.includes('quota') ? overQuota() : new Error(`sync ends with ${code}: ${said}`)
     }
-  ),
+    return { bytes: sizeOf(content), send, apply: () => tree.put(path, content) }
+  }),
 
   snapshot: onRoot('root', pinOperations.pin!, { args: { at: PEER }, options: { copies: COPIES.copies } }),
   /** Shares the current root. The share is a pin of the same blocks under a CID of its own, which `snapshot-rm` ends. */

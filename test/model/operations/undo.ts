@@ -37,7 +37,12 @@ export const undoOperations: Operations = {
       await world.cluster.pins()
       const [removed] = await collect(client.removedPins({ cids: [cid] }))
       demand(removed !== undefined || !entry.isInTrash, 'not-in-trash', `${name} was removed`)
-      if (removed === undefined) return false
+      if (removed === undefined) {
+        if (entry.mayBePinned) return false
+        const [outcome] = (await world.request(false, () => collect(client.restorePins({ cids: [cid] })))) ?? []
+        demand(Boolean(outcome?.error), 'not-refused', `${name} was restored, although it is not in the trash`)
+        return true
+      }
       const { mode, replicationFactorMin: min, expireAtMs = Infinity } = removed.pin
       const extent = mode === 'direct' ? ROOT : ALL
       checkEntry(entry, removed.pin)
@@ -49,6 +54,9 @@ export const undoOperations: Operations = {
         demand(mayRefuse, 'refused', `${name} was not restored: ${outcome?.error}`)
         return true
       }
+      const isFound = outcome.content === 'present' || !isThere || entry.owed < extent || world.hadFault
+      demandNow(isFound, 'false-report', `the content of ${name} is kept, and is reported as ${outcome.content}`)
+      demandNow(!outcome.hadExpired || expireAtMs < Date.now() + 60_000, 'false-report', `${name} has not expired`)
       await allowShardsToStay(world)
       entry.claim('operator', outcome.hadExpired ? { ...claim, expiresAtMs: Infinity } : claim)
       if (isThere && outcome.content === 'present' && extent === entry.pin.extent) await untilStored(world, entry)
@@ -63,7 +71,12 @@ export const undoOperations: Operations = {
     async run(world, args) {
       const entries = args.all ? world.entries : [await world.entry(args.item)]
       const selection = args.all ? { all: true } : { cids: entries.map(({ item }) => item.cid) }
-      await world.request(false, () => collect(world.cluster.client(args.at).purgePins(selection)))
+      const client = world.cluster.client(args.at)
+      await world.request(false, () => collect(client.purgePins(selection)))
+      // An expiry or the end of a replacement can make a new entry at any time.
+      const isStill = world.entries.every((it) => it.expiresAtMs === Infinity && it.superseded === undefined)
+      const left = isStill ? await world.eventually(() => collect(client.removedPins(selection))) : []
+      demandNow(left.length === 0, 'surplus', `the trash still has ${left.map(({ pin }) => pin.cid)}`)
       for (const entry of entries) entry.purge()
       return true
     }

@@ -17,6 +17,17 @@ const PROMPT = /^(?:add|add-together|rm|restore|purge|owner-add|share|tree-(?:wr
 
 const disturbed = new WeakSet<World>()
 
+/** Call it after each step. Before the first fault, no peer has a reason to warn. */
+export function checkQuiet(world: World): void {
+  if (disturbed.has(world) || world.hadFault || !world.isComplete || world.cluster.setup.clock) disturbed.add(world)
+  else
+    for (const [line] of world.cluster.logs.matchAll(/\t(?:WARN|ERROR)\t.*/g))
+      if (!(globalThis as any).seen?.has(line)) {
+        ;((globalThis as any).seen ??= new Set()).add(line)
+        console.log('NOISE', line.slice(0, 200))
+      }
+}
+
 /**
  * Call it before each step.
  *

@@ -1,16 +1,20 @@
 /**
- * Runs simulated scripts in a child process, because a process can run only one simulation at a time. This file is
- * also the program of that child.
+ * Runs simulated scripts in a child process, because a process can run only one simulation at a time, and a bug
+ * may end or block that process. This file is also the program of the child.
  */
 
-import { type ChildProcess, fork } from 'node:child_process'
+import { type ChildProcess, fork, type StdioOptions } from 'node:child_process'
 import { once } from 'node:events'
+import fs from 'node:fs'
 import type { Result } from '../runner.ts'
 import type { Script } from '../script.ts'
 import { SimulatedRunner } from './runner.ts'
 
 /** Node keeps a killed peer that was in the middle of a TLS write, and from then on the later simulations too. */
 const MAX_HEAP_BYTES = 2 ** 30
+/** A peer in an endless loop stops the simulated time too, so the child shows on this pipe that it still runs. */
+const PULSE_FD = 3
+const MAX_BLOCKED_MS = 40_000
 
 export class ForkedRunner {
   readonly #patienceMs: number
@@ -21,14 +25,21 @@ export class ForkedRunner {
   }
 
   async run(script: Script): Promise<Result> {
-    this.#child ??= fork(import.meta.filename, [String(this.#patienceMs)])
+    const stdio = ['ignore', 'inherit', 'inherit', 'pipe', 'ipc'] satisfies StdioOptions
+    this.#child ??= fork(import.meta.filename, [String(this.#patienceMs)], { stdio })
     const child = this.#child
-    const ended = new AbortController()
-    const onExit = (): void => ended.abort()
+    const failed = new AbortController()
+    const onExit = (): void =>
+      failed.abort(this.#child === child ? ['crash', 'the simulation has ended'] : ['undecided', 'the time is up'])
+    const watchdog = setTimeout(() => failed.abort(['hang', 'the event loop is blocked']), MAX_BLOCKED_MS)
+    const pulse = child.stdio[PULSE_FD]!.on('data', () => watchdog.refresh())
     child.once('exit', onExit).send(script)
-    const [{ result, heapBytes }] = await once(child, 'message', { signal: ended.signal }).catch(() => [
-      { result: { verdict: 'crash', message: 'the simulation has ended', script, logs: '' }, heapBytes: MAX_HEAP_BYTES }
-    ])
+    const [{ result, heapBytes }] = await once(child, 'message', { signal: failed.signal }).catch(() => {
+      const [verdict, message] = failed.signal.reason
+      return [{ result: { verdict, message, script, logs: '' }, heapBytes: MAX_HEAP_BYTES }]
+    })
+    clearTimeout(watchdog)
+    pulse.removeAllListeners('data')
     child.off('exit', onExit)
     if (heapBytes >= MAX_HEAP_BYTES) await this.close()
     return result
@@ -42,6 +53,9 @@ export class ForkedRunner {
 }
 
 if (import.meta.main) {
+  // Both are taken before a simulation replaces them.
+  const { writeSync } = fs
+  setInterval(() => writeSync(PULSE_FD, '.'), 1000).unref()
   const runner = new SimulatedRunner(Number(process.argv[2]))
   process.on('message', (script: Script) => {
     void runner.run(script).then((result) => process.send!({ result, heapBytes: process.memoryUsage().heapUsed }))

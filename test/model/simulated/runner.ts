@@ -3,12 +3,20 @@
 import { freeEndedSimulations } from '../../platform/memory.ts'
 import { simulate } from '../../platform/simulate.ts'
 import { INPUTS, learnItems, SMALL, UNFETCHABLE, unknownItems, VERSIONS } from '../items.ts'
-import { type Result, Runner } from '../runner.ts'
+import { type Platform, type Result, Runner } from '../runner.ts'
 import type { Script } from '../script.ts'
+import { checkQuiet } from './calm.ts'
 import { amidFaults } from './faults.ts'
 import { checkHealth } from './health.ts'
 
-const PLATFORM = { around: amidFaults, afterwards: checkHealth }
+const PLATFORM: Platform = {
+  async around(world, step, run) {
+    const hasApplied = await amidFaults(world, step, run)
+    checkQuiet(world)
+    return hasApplied
+  },
+  afterwards: checkHealth
+}
 
 export class SimulatedRunner {
   readonly #patienceMs: number
