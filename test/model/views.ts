@@ -20,7 +20,7 @@ export async function checkClaims({ cluster, backups }: World, entry: Entry): Pr
   // The upload of a version has a claim before it is published.
   expect('version', entry.claims.has('version'), true)
   expect('trash', entry.isInTrash && entry.kept > 0 && !entry.mayStay && entry.superseded === undefined, true)
-  for (const [owner, { pins }] of entry.holdings) expect(`owner ${owner}`, pins > 0)
+  for (const [owner, { pin, pins }] of entry.holdings) expect(`owner ${owner}`, pin !== undefined, pins > 0)
 }
 
 /** The operators' trash lists what they have removed, and neither shards nor what they have pinned again. */

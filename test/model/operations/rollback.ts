@@ -79,8 +79,8 @@ export const rollbackOperations: Operations = {
           `${JSON.stringify(found)} does not name ${older.root!.item.cid}, the version before the lost one`
         )
       })
-      const { rollback } = cluster.client().files
-      const plan = (await world.request(false, () => rollback({ owner })))!
+      const admin = cluster.client().files
+      const plan = (await world.request(false, () => admin.rollback({ owner })))!
       const { isDone, silent, leftOut } = plan
       const expected = { isDone: false, silent: [], leftOut: hasSecret ? [{ path: '/secret', reason: 'purged' }] : [] }
       demandNow(isDeepStrictEqual({ isDone, silent, leftOut }, expected), 'false-report', JSON.stringify(plan))
@@ -89,7 +89,7 @@ export const rollbackOperations: Operations = {
       demandNow(isSafe, 'not-refused', `${tree.name} was given up, although a peer has an older version`)
       // An earlier purge can raise doubts about the removed files of that version.
       const options = { owner, to: older.root!.item.cid, doubtful: 'keep' } as const
-      const done = await world.request(false, () => rollback(options))
+      const done = await world.request(false, () => admin.rollback(options))
       demandNow(done!.isDone, 'false-report', JSON.stringify(done))
       tree.contents.delete('/lost')
       await followTree(world, tree)

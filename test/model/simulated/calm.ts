@@ -19,13 +19,11 @@ const disturbed = new WeakSet<World>()
 
 /** Call it after each step. Before the first fault, no peer has a reason to warn. */
 export function checkQuiet(world: World): void {
-  if (disturbed.has(world) || world.hadFault || !world.isComplete || world.cluster.setup.clock) disturbed.add(world)
-  else
-    for (const [line] of world.cluster.logs.matchAll(/\t(?:WARN|ERROR)\t.*/g))
-      if (!(globalThis as any).seen?.has(line)) {
-        ;((globalThis as any).seen ??= new Set()).add(line)
-        console.log('NOISE', line.slice(0, 200))
-      }
+  const { cluster, hadFault, isComplete } = world
+  if (hadFault || !isComplete || cluster.setup.clock) disturbed.add(world)
+  // Two datacenters warn about each other until both have started.
+  const [warning] = disturbed.has(world) ? [] : (/\t(?:WARN|ERROR)\t(?!mirrors|datacenters).*/.exec(cluster.logs) ?? [])
+  demandNow(warning === undefined, 'false-warning', warning ?? '')
 }
 
 /**

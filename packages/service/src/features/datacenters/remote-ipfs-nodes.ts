@@ -21,11 +21,10 @@ const METRIC_TTL_MS = 10_000
 export const IPFS_NODES_PATH = '/ipfs-nodes'
 
 /**
- * Intervals for requesting a datacenter's list of peers. The shorter one applies until the datacenter has reported its
- * IPFS nodes.
+ * The interval for requesting a datacenter's list of peers. Until the next request, no content can be fetched from a
+ * node that is new or has another address. The answer costs that datacenter a call to each of its peers.
  */
-const FIRST_INTERVAL_MS = 10_000
-const INTERVAL_MS = 60_000
+const intervalMs = (nodeCount: number): number => Math.min(Math.max(10, nodeCount), 60) * 1000
 /** Maximum number of IPFS nodes per datacenter to which this cluster connects. */
 const MAX_NODES = 32
 /** Interval at which this server checks for other datacenters. The check is cheap. */
@@ -103,7 +102,7 @@ export class RemoteIpfsNodes {
   }
 
   async #askPeers(name: string, found: Found, signal: AbortSignal): Promise<void> {
-    if (performance.now() - found.nodesAtMs < (found.nodes.length === 0 ? FIRST_INTERVAL_MS : INTERVAL_MS)) return
+    if (performance.now() - found.nodesAtMs < intervalMs(found.nodes.length)) return
     found.nodesAtMs = performance.now()
     const nodes: (readonly MultiaddrString[])[] = []
     try {
