@@ -84,9 +84,11 @@ export const rollbackOperations: Operations = {
       const { isDone, silent, leftOut } = plan
       const expected = { isDone: false, silent: [], leftOut: hasSecret ? [{ path: '/secret', reason: 'purged' }] : [] }
       demandNow(isDeepStrictEqual({ isDone, silent, leftOut }, expected), 'false-report', JSON.stringify(plan))
-      const giveUp = () => clientFor(world, tree).files.repair({ removeLost: true })
-      const isSafe = older.root!.mayBePinned || (await world.request(true, giveUp)) === undefined
-      demandNow(isSafe, 'not-refused', `${tree.name} was given up, although a peer has an older version`)
+      if (!older.root!.mayBePinned) {
+        await world.request(true, () => clientFor(world, tree).files.repair({ removeLost: true }))
+        const { root } = await clientFor(world, tree).files.status()
+        demandNow(root === plan.root, 'not-refused', `${tree.name} was given up, although a peer has an older version`)
+      }
       // An earlier purge can raise doubts about the removed files of that version.
       const options = { owner, to: older.root!.item.cid, doubtful: 'keep' } as const
       const done = await world.request(false, () => admin.rollback(options))

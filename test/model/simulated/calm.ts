@@ -15,14 +15,16 @@ const DISTURBING = /^(?:join|transfer|rebalance|drain-disk|auto-gc|renew-many|mo
 /** The steps whose request never waits for anything but the cluster. */
 const PROMPT = /^(?:add|add-together|rm|restore|purge|owner-add|share|tree-(?:write|write-together|cp|mv|rm|purge))$/
 
+/** Two datacenters warn about each other until both have started, and the leader of two servers asks for a third. */
+const WARNING = /\t(?:WARN|ERROR)\t(?!mirrors|datacenters|service\t2 servers have).*/
+
 const disturbed = new WeakSet<World>()
 
 /** Call it after each step. Before the first fault, no peer has a reason to warn. */
 export function checkQuiet(world: World): void {
   const { cluster, hadFault, isComplete } = world
   if (hadFault || !isComplete || cluster.setup.clock) disturbed.add(world)
-  // Two datacenters warn about each other until both have started.
-  const [warning] = disturbed.has(world) ? [] : (/\t(?:WARN|ERROR)\t(?!mirrors|datacenters).*/.exec(cluster.logs) ?? [])
+  const [warning] = disturbed.has(world) ? [] : (WARNING.exec(cluster.logs) ?? [])
   demandNow(warning === undefined, 'false-warning', warning ?? '')
 }
 
