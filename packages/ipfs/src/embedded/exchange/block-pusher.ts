@@ -329,18 +329,18 @@ export class BlockPusher {
     // After a send over libp2p that would be unsafe, because libp2p may still reference the buffers when the response
     // arrives.
     if (sending !== undefined) for (const block of blocks) release(block)
-    const bytes = queued.reduce((sum, { size }) => sum + size, 0)
-    this.#lead.onSent(target, bytes, performance.now() - sinceMs)
+    this.#lead.onSent(target, sizeOf(queued), performance.now() - sinceMs)
   }
 
   /** Tells a node to fetch blocks from `source`, and returns whether it has. Nodes up to release 0.20.0 refuse. */
   async #pull(target: Target, source: Target, queued: readonly QueuedBlock[]): Promise<boolean> {
     const cids = queued.map(({ packedCid }) => unpackCid(packedCid))
     const request = [this.#id, encodeRelayed([source.node], cids)]
+    const timeoutMs = Math.min(this.#lead.fetchMs(sizeOf(queued)), CALL_TIMEOUT_MS)
     try {
-      await this.#components.rpc.call(target.node, 'pull', request, { timeoutMs: this.#lead.fetchMs })
+      await this.#components.rpc.call(target.node, 'pull', request, { timeoutMs })
     } catch {
-      this.#lead.onFailed(target)
+      this.#lead.onFailed(target, timeoutMs)
       return false
     }
     for (const { held } of queued) if (held !== undefined) release(held)
@@ -373,5 +373,7 @@ function release(block: HeldBlock): void {
 }
 
 const weightOf = (bytes: Uint8Array): number => Math.max(bytes.length, LEAST_BLOCK_BYTES)
+
+const sizeOf = (blocks: readonly QueuedBlock[]): number => blocks.reduce((sum, { size }) => sum + size, 0)
 
 const isDone = ({ queue, calls }: Target): boolean => queue.length === 0 && calls === 0

@@ -9,6 +9,8 @@ const SLOW_MS = 250
 /** It is fast again when a message has reached it at this rate, including the wait behind earlier messages. */
 const FAST_BYTES_PER_MS = 16_000
 const LEAST_FETCH_MS = 1000
+/** A fetch shares the link with three others. At less than half of this node's rate, direct copies are faster. */
+const FETCH_FACTOR = 4 * 2
 /** After a failed fetch, a node gets the blocks from this node for so long. */
 const DIRECT_MS = 30_000
 
@@ -21,14 +23,17 @@ export interface PushLeadInit<Node> {
 }
 
 export class PushLead<Node> {
-  /** The time limit for fetching one message. At less than half the speed of the lead, direct copies are faster. */
-  fetchMs = LEAST_FETCH_MS
   /** The time for which failed fetches have held nodes back. */
   lostMs = 0
   readonly #init: PushLeadInit<Node>
   readonly #slow = new Set<Node>()
   readonly #directUntilMs = new Map<Node, number>()
   #lead: Node | undefined
+  /**
+   * The best rate of a message so far. The latest rate would mislead: the lead's answers wait behind the blocks that it
+   * passes on, so a slow lead would extend its own time limit.
+   */
+  #bytesPerMs = 0
 
   constructor(init: PushLeadInit<Node>) {
     this.#init = init
@@ -42,13 +47,19 @@ export class PushLead<Node> {
     else if (bytes >= FAST_BYTES_PER_MS * tookMs) this.#slow.delete(node)
     if (!nodes.every((one) => this.#slow.has(one))) this.#lead = undefined
     else this.#lead ??= nodes.filter(mayLead).sort((a, b) => storedBytes(b) - storedBytes(a))[0]
-    if (node === (this.#lead ?? node)) this.fetchMs = Math.max(LEAST_FETCH_MS, 2 * tookMs)
+    // A link may let a short burst pass at a higher rate.
+    this.#bytesPerMs = Math.max(this.#bytesPerMs, bytes / Math.max(tookMs, SLOW_MS))
+  }
+
+  /** The time limit for fetching a message of this size from the lead. */
+  fetchMs(bytes: number): number {
+    return Math.max(LEAST_FETCH_MS, (FETCH_FACTOR * bytes) / this.#bytesPerMs)
   }
 
   /** Must be called when a node has failed to store or to fetch blocks. */
-  onFailed(node: Node): void {
+  onFailed(node: Node, fetchMs = LEAST_FETCH_MS): void {
     // The node has waited for the lead first, and then for its fetch.
-    if (this.sourceOf(node) !== undefined) this.lostMs += 2 * this.fetchMs
+    if (this.sourceOf(node) !== undefined) this.lostMs += 2 * fetchMs
     this.#directUntilMs.set(node, performance.now() + DIRECT_MS)
     if (this.#lead === node) this.#lead = undefined
   }

@@ -29,3 +29,9 @@ it('sends to a node that cannot fetch for a while, and to all if the lead fails'
   lead.onFailed('a')
   assert.deepEqual(sources(), ['sender', 'sender', 'sender'])
 })
+
+it('limits a fetch by its size and the best rate, which a busy lead does not lower', () => {
+  const { lead } = slowUpload({ a: 2e6, b: 1e6 })
+  lead.onSent('a', 1e6, 9000)
+  assert.deepEqual([lead.fetchMs(1e6), lead.fetchMs(5e5), lead.fetchMs(100)], [3200, 1600, 1000])
+})
