@@ -46,3 +46,29 @@ it('the leader tells the IPFS nodes of the datacenters in which it may read, and
   ])
   assert.deepEqual(asked, ['mirror', 'old', 'barred', 'flood'])
 })
+
+it('asks a small datacenter for its peers every 10 s, and a large one less often', async (t) => {
+  let nowMs = 0
+  t.mock.method(performance, 'now', () => nowMs)
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const asked = { 3: 0, 100: 0 }
+  const datacenters = {
+    list: async () => Object.keys(asked).map((name) => ({ name, reachable: true })),
+    client: (name) => ({
+      async *peers() {
+        asked[name]++
+        for (let at = 0; at < Number(name); at++) yield { ipfs: { addresses: [`/dns4/host${at}/tcp/4001`] } }
+      }
+    }),
+    answerWith: () => undefined
+  }
+  const nodes = new RemoteIpfsNodes({ datacenters, isLeader: () => true, mayRead: () => false })
+  const running = nodes.start()
+  for (; nowMs < 65_000; nowMs += 1000) {
+    t.mock.timers.tick(1000)
+    await new Promise(setImmediate)
+  }
+  nodes.stop()
+  await running
+  assert.deepEqual(asked, { 3: 7, 100: 2 })
+})
