@@ -39,6 +39,8 @@ async function takeSecret(page: Page): Promise<string> {
   const token = (await page.getByText(/^quorate_/).textContent())!
   await check(page, 'secret')
   await submit(page, 'Close')
+  // A dialog is hidden at once, but its `close` event removes it only with the next frame.
+  await page.getByText(token).waitFor({ state: 'detached' })
   return token
 }
 

@@ -47,7 +47,7 @@ const PAUSE_LONGEST_MS = 10_000
 const REFUSED_PAUSE_MS = 60_000
 
 /** The API calls that a mirror makes at the source. */
-export type MirroredPins = Pick<QuorateClient, 'agent' | 'identity' | 'events' | 'allocations' | 'allocation'>
+export type MirroredPins = Pick<QuorateClient, 'identity' | 'events' | 'allocations' | 'allocation'>
 
 export interface MirrorComponents {
   readonly theirs: MirroredPins

@@ -20,7 +20,7 @@ const COUNT_INTERVAL_MS = 500
 const COUNT_PAUSE_FACTOR = 10
 
 export interface SourceComponents {
-  readonly theirs: Pick<QuorateClient, 'agent' | 'identity'>
+  readonly theirs: Pick<QuorateClient, 'identity'>
   readonly ours: Pick<Pins, 'list' | 'follow'>
   readonly record: SourceRecordStore
   readonly logger: Logger

@@ -25,7 +25,7 @@ class Datacenter {
   hasLeader = true
   listings = 0
   clusterId = 'c1'
-  /** Undefined: it runs an older release. */
+  /** Undefined: its leader has not committed one yet. */
   founding: Founding | undefined
   /** What its mirror remembers of the other datacenter. */
   record: SourceRecord | undefined
@@ -88,14 +88,9 @@ class Datacenter {
     }
     const datacenter = this
     return {
-      agent: async () => {
-        answer()
-        return { clusterId: this.clusterId } as Awaited<ReturnType<MirrorComponents['theirs']['agent']>>
-      },
       identity: async () => {
         answer()
-        if (this.founding === undefined) throw new ApiError('route-not-found', 'not found')
-        return { clusterId: this.clusterId, founding: this.founding }
+        return { clusterId: this.clusterId, ...(this.founding && { founding: this.founding }) }
       },
       async allocation(cid) {
         answer()
