@@ -15,16 +15,19 @@ const DISTURBING = /^(?:join|transfer|rebalance|drain-disk|auto-gc|renew-many|mo
 /** The steps whose request never waits for anything but the cluster. */
 const PROMPT = /^(?:add|add-together|rm|restore|purge|owner-add|share|tree-(?:write|write-together|cp|mv|rm|purge))$/
 
-/** Two datacenters warn about each other until both have started, and the leader of two servers asks for a third. */
-const WARNING = /\t(?:WARN|ERROR)\t(?!mirrors|datacenters|service\t2 servers have).*/
+/** Two datacenters warn about each other until both have started, and a leader asks for at least three servers. */
+const WARNING = /\t(?:WARN|ERROR)\t(?!mirrors|datacenters|service\t(?:2 servers have|a single server has)).*/g
 
+/** Peers that start together warn about each other. */
+const warningsOfStart = new WeakMap<World, readonly string[]>()
 const disturbed = new WeakSet<World>()
 
 /** Call it after each step. Before the first fault, no peer has a reason to warn. */
 export function checkQuiet(world: World): void {
   const { cluster, hadFault, isComplete } = world
   if (hadFault || !isComplete || cluster.setup.clock) disturbed.add(world)
-  const [warning] = disturbed.has(world) ? [] : (WARNING.exec(cluster.logs) ?? [])
+  if (disturbed.has(world)) return
+  const warning = cluster.logs.match(WARNING)?.find((line) => !warningsOfStart.get(world)?.includes(line))
   demandNow(warning === undefined, 'false-warning', warning ?? '')
 }
 
@@ -35,6 +38,7 @@ export function checkQuiet(world: World): void {
  */
 export function promptnessOf(world: World, { name, args }: Step): ((answer: unknown, ms: number) => void) | undefined {
   const { cluster, hadFault, harmed } = world
+  if (!warningsOfStart.has(world)) warningsOfStart.set(world, cluster.logs.match(WARNING) ?? [])
   if (hadFault || harmed.size > 0 || args.full || OPERATIONS[name]!.isSlow || DISTURBING.test(name))
     disturbed.add(world)
   const isCalm = !disturbed.has(world) && world.isComplete && !cluster.setup.far && !cluster.setup.clock

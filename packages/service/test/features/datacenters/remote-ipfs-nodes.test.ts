@@ -54,7 +54,7 @@ it('asks a small datacenter for its peers every 10 s, and a large one less often
   const asked = { 3: 0, 100: 0 }
   const datacenters = {
     list: async () => Object.keys(asked).map((name) => ({ name, reachable: true })),
-    client: (name) => ({
+    client: (name: '3' | '100') => ({
       async *peers() {
         asked[name]++
         for (let at = 0; at < Number(name); at++) yield { ipfs: { addresses: [`/dns4/host${at}/tcp/4001`] } }
@@ -62,7 +62,8 @@ it('asks a small datacenter for its peers every 10 s, and a large one less often
     }),
     answerWith: () => undefined
   }
-  const nodes = new RemoteIpfsNodes({ datacenters, isLeader: () => true, mayRead: () => false })
+  const parts = { datacenters, isLeader: () => true, mayRead: () => false }
+  const nodes = new RemoteIpfsNodes(parts as unknown as RemoteIpfsNodesComponents)
   const running = nodes.start()
   for (; nowMs < 65_000; nowMs += 1000) {
     t.mock.timers.tick(1000)
