@@ -219,12 +219,14 @@ async function checkReports(world: World, pinset: Pinset, copiesOf: Copies): Pro
 
 function checkSurplus({ entries, mayHaveLeftovers, hadFault }: World, pinset: readonly ShownPin[]): void {
   const hasShardedRoot = pinset.some(({ type }) => type === 'meta-pin')
-  for (const { cid, type, name } of pinset) {
+  for (const { cid, type, name, metadata } of pinset) {
     const entry = entries.find(({ item }) => item.cid === cid)
+    // A replaced root is not listed while it waits for its successor.
+    const isOfReplaced = entries.some((it) => it.superseded !== undefined && it.item.cid === metadata['shard-of'])
     const isInterrupted = hadFault && isOfUpload({ name })
     const isAllowed = entry
       ? entry.mayBePinned || entry.isOwned
-      : mayHaveLeftovers || isInterrupted || (type === 'shard-pin' && hasShardedRoot)
+      : mayHaveLeftovers || isInterrupted || (type === 'shard-pin' && (hasShardedRoot || isOfReplaced))
     demand(isAllowed, 'surplus', `nobody needs the ${type} ${entry?.item.name ?? `${cid} "${name}"`}`)
   }
 }

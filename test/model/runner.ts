@@ -152,7 +152,9 @@ async function perform(world: World, step: Step, platform: Platform): Promise<bo
   const { cluster } = world
   // A step does not begin shortly before an expiry. Faults and a lack of room can make it take many seconds.
   const mayTakeLong =
-    isSlow || /^(?:erase|owner-pin-unfetchable)$/.test(name) || (args.amid ?? args.blackout ?? args.full) !== undefined
+    isSlow ||
+    /^(?:erase|owner-pin-unfetchable|owner-replace|restore-backup|move-stalled)$/.test(name) ||
+    (args.amid ?? args.blackout ?? args.full) !== undefined
   while (await untilExpired(world, mayTakeLong ? undefined : Date.now() + 500 + 2 * cluster.stepMs));
   const startMs = Date.now()
   const nextMs = Math.min(...world.entries.map(({ expiresAtMs }) => expiresAtMs))

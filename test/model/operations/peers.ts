@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
 import { until } from '../../e2e/support/daemon.ts'
-import { harm, readCopies } from '../copies.ts'
+import { harm, pinsOf, readCopies, readPinset } from '../copies.ts'
 import { UNFETCHABLE } from '../items.ts'
 import { checkContent, judgeReports } from '../judge.ts'
 import { packBytes } from '../peer.ts'
@@ -165,12 +165,14 @@ export const peerOperations: Operations = {
   'replace-peer': {
     isSlow: true,
     args: { peer: PEER },
-    async run({ cluster, entries, isComplete }, args) {
+    async run(world, args) {
+      const { cluster, entries, isComplete } = world
       const old = cluster.peer(args.peer)
       // A pin that no peer can fetch keeps the old ID until an operator acts.
       if (!isComplete || entries.some(({ item }) => item.name === UNFETCHABLE)) return false
       if (!cluster.setup['quick-repin'] || cluster.servers.length < 3 || cluster.hasSkewedServer) return false
       if (!cluster.isWhole || cluster.takers.length < cluster.peers.length) return false
+      const pinset = await world.eventually(() => readPinset(world))
       await cluster.forget(old)
       for (const { keepers } of entries) keepers.delete(old.daemon.id)
       await cluster.join(undefined, old.isClient, old.daemon.name)
@@ -178,9 +180,18 @@ export const peerOperations: Operations = {
         const lists = await Promise.all(cluster.peers.map(({ daemon }) => collect(daemon.client.peers())))
         return lists.flat().every(({ id }) => id !== old.daemon.id)
       }
-      await until('the old ID is retired', isRetired, RETIREMENT_MS).catch(() => {
-        throw new Undecided('the old ID of a replaced peer stays')
-      })
+      if (await until('the old ID is retired', isRetired, RETIREMENT_MS).catch(() => false)) return true
+      const isNeeded = pinset.some(({ allocations }) => allocations.length === 1 && allocations[0] === old.daemon.id)
+      if (!isNeeded) throw new Undecided('the old ID of a replaced peer stays')
+      // The admin gives that content up.
+      for (const entry of entries) {
+        const pins = entry.blocks(entry.owed).flatMap((block) => pinsOf(pinset, entry, block))
+        if (pins.some(({ allocations }) => allocations.includes(old.daemon.id)) || entry.owed > entry.pin.extent)
+          entry.destroy()
+      }
+      world.hadFault = world.hadLoss = true
+      const { code, stdout, stderr } = await cluster.running[0]!.daemon.ctl('peers', 'rm', old.daemon.id)
+      demand(code === 0, 'error', `peers rm ends with ${code}: ${stdout}${stderr}`)
       return true
     }
   },

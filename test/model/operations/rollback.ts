@@ -52,18 +52,18 @@ export const rollbackOperations: Operations = {
       await treeOperations['tree-write']!.run(world, { path: '/lost', at: '1', ...(owner && { 'tree-of': owner }) })
       const lost = tree.root === older.root ? [] : tree.root.item.blocks.slice(0, 1)
       // The version is not lost while the storing member has it, although that copy does not count.
-      for (const peer of cluster.members.filter(({ isRunning }) => isRunning))
-        for (const block of lost) {
-          await world.eventually(async () => {
-            // Other pins may wait for content that no peer has.
-            for (const { item } of tree.roots) {
-              const { status } = (await peer.daemon.client.status(item.cid)).peerMap[peer.daemon.id]!
-              demand(!/^(?:pinning|pin_queued)$/.test(status), 'stuck', `${peer.daemon.name} is still pinning`)
-            }
-          })
-          if (peer !== cluster.storing) await harm(world, peer, [block])
-          await peer.damage(block)
-        }
+      const running = lost.length === 0 ? [] : cluster.members.filter(({ isRunning }) => isRunning)
+      await world.eventually(async () => {
+        for (const { daemon } of running)
+          for (const { item } of tree.roots) {
+            const { status } = (await daemon.client.status(item.cid)).peerMap[daemon.id]!
+            demand(/^(?:pinned|remote)$/.test(status), 'stuck', `${daemon.name} shows ${item.name} as ${status}`)
+          }
+      })
+      for (const peer of running) {
+        if (peer !== cluster.storing) await harm(world, peer, lost)
+        await peer.damage(lost[0]!)
+      }
       await behind.start()
       await world.eventually(() => cluster.pins())
       if (lost.length === 0) return true
