@@ -139,6 +139,9 @@ function demandChecks({ failedCheck, logs }: Cluster): void {
   demandNow(error === undefined, 'program-error', error ?? '')
 }
 
+/** The quick steps that change an expiry or depend on it. All others wait for the pins that expire soon. */
+const BEFORE_EXPIRY = /^(?:add|pin|rm|restore|purge|protect|publish|replace|pin-update|owner-add|backup)$/
+
 async function perform(world: World, step: Step, platform: Platform): Promise<boolean> {
   const { name, args } = step
   const { usesClaims, isSlow, options = {}, ...operation } = OPERATIONS[name]!
@@ -152,9 +155,7 @@ async function perform(world: World, step: Step, platform: Platform): Promise<bo
   const { cluster } = world
   // A step does not begin shortly before an expiry. Faults and a lack of room can make it take many seconds.
   const mayTakeLong =
-    isSlow ||
-    /^(?:erase|owner-pin-unfetchable|owner-replace|restore-backup|move-stalled)$/.test(name) ||
-    (args.amid ?? args.blackout ?? args.full) !== undefined
+    !BEFORE_EXPIRY.test(name) || !cluster.isWhole || (args.amid ?? args.blackout ?? args.full) !== undefined
   while (await untilExpired(world, mayTakeLong ? undefined : Date.now() + 500 + 2 * cluster.stepMs));
   const startMs = Date.now()
   const nextMs = Math.min(...world.entries.map(({ expiresAtMs }) => expiresAtMs))

@@ -143,11 +143,12 @@ export const peerOperations: Operations = {
       const others = cluster.peers.filter((other) => other !== peer)
       if (others.every(({ isClient }) => isClient) || cluster.hasSkewedServer) return false
       if (!others.every(({ isRunning }) => isRunning) || peer.missingDisk) return false
+      // The removal of a running peer waits for content that no peer has.
+      if (peer.isRunning && !world.isComplete) return false
       for (const { keepers } of world.entries) keepers.delete(peer.daemon.id)
       // A peer that is down cannot give its content away.
       if (!peer.isRunning) await harm(world, peer, world.blocks)
       const { code, stdout, stderr } = await others[0]!.daemon.ctl('peers', 'rm', peer.daemon.id)
-      if (code === null && !world.isComplete) throw new Undecided('the removal waits for content that no peer has')
       const members = await world.eventually(() => others[0]!.daemon.client.id())
       if (code !== 0 && members.clusterPeers.includes(peer.daemon.id)) {
         demand(code === 2, 'error', `peers rm ends with ${code}: ${stdout}${stderr}`)

@@ -76,11 +76,20 @@ function swapping(endsOld: boolean, routes: Readonly<Record<string, Send>>): Ope
     const read = () => world.eventually(() => Promise.all([claimsOn(world, from), claimsOn(world, entry)]))
     const before = await read()
     const isThere = await isObtainable(world, entry, inherited?.extent ?? NOTHING)
-    const { isOk, text } = await send(world, from.item.cid, entry.item.cid, args)
+    const request = () => send(world, from.item.cid, entry.item.cid, args)
+    const { isOk, text } = await (world.deliver?.(request) ?? request())
     const after = await read()
     const what = `the swap of ${from.item.name} for ${entry.item.name}`
     const mustRefuse = inherited === undefined || (endsOld && from.pin.isProtected)
-    if (!isOk) {
+    const [old, pin] = after.map((claims) => claims.find(({ holder }) => holder === 'operators')?.pin)
+    // A request that was sent again after a fault is refused if the first one has succeeded.
+    const wasDone =
+      args.amid !== undefined &&
+      !mustRefuse &&
+      old === undefined &&
+      pin !== undefined &&
+      !isDeepStrictEqual(after, before)
+    if (!isOk && !wasDone) {
       const isUnchanged = isDeepStrictEqual(after, before)
       // A request that meets a change of the leader may have been carried out.
       if (!isUnchanged && !mustRefuse && world.hadFault) throw new Undecided(text)
@@ -92,7 +101,6 @@ function swapping(endsOld: boolean, routes: Readonly<Record<string, Send>>): Ope
       return true
     }
     demandNow(!mustRefuse, 'not-refused', `${what} has succeeded, although the operators may not remove that pin`)
-    const [old, pin] = after.map((claims) => claims.find(({ holder }) => holder === 'operators')?.pin)
     demandNow((old === undefined) === endsOld, endsOld ? 'surplus' : 'unpinned', `${what} has left the wrong claims`)
     entry.claim('operator', checkInherited(entry, inherited, pin))
     if (endsOld) {

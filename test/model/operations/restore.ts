@@ -111,8 +111,8 @@ async function restore(world: World, chosen: Backup | undefined, args: Args): Pr
   world.mayHaveLeftovers ||= backup.mayHaveLeftovers || report.failed.length > 0
 
   const pins = await world.cluster.pins()
-  // If the root was pinned already, the operators keep their claims on the restored shards for up to an hour after it.
-  if (pins.some(({ cid, type }) => type === 'meta-pin' && !fresh.some(({ item }) => item.cid === cid)))
+  // If the root was pinned already, also in one piece, the operators keep their claims on the restored shards for up to an hour after it.
+  if (backup.pins.keys().some((entry) => !fresh.includes(entry)))
     for (const { cid } of pins.filter(({ type }) => type === 'shard-pin')) {
       const { claims } = await world.cluster.client().claims(cid)
       world.mayHaveLeftovers ||= claims.some(({ holder }) => holder === 'operators')

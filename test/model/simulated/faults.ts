@@ -201,8 +201,7 @@ export async function amidFaults(world: World, step: Step, run: () => Promise<bo
   const check = await claimsOf(world, step)
   const ended = beginFault(world, step)
   let last: Acknowledgement | undefined
-  // A replacement sends its request without `deliver`.
-  let mayBeSent = name === 'replace'
+  let mayBeSent = false
   world.deliver = async (send) => {
     mayBeSent = true
     last = undefined
