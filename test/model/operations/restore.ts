@@ -66,9 +66,9 @@ async function restoreLists(
       const isListed = holder === 'version' ? versions.some((it) => it.cid === cid) : holder === 'follow' && follow
       if (!isListed || entry.claims.has(holder)) continue
       entry.claim(holder, fresh.includes(entry) ? claim : ONE_COPY)
+      if (fresh.includes(entry) && !claims.has('operator') && entry.claims.has('operator')) entry.release('operator')
       // The manual does not say which options the other holders of such a pin get back.
       if (claims.size > 1) entry.mayStay = true
-      else if (fresh.includes(entry)) entry.release('operator')
       if (holder === 'follow') world.followOptions = claim
     }
     if (follow !== undefined && follow.path !== world.names.get('feed')) {
