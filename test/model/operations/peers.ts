@@ -169,8 +169,8 @@ export const peerOperations: Operations = {
     async run(world, args) {
       const { cluster, entries, isComplete } = world
       const old = cluster.peer(args.peer)
-      // A pin that no peer can fetch keeps the old ID until an operator acts.
-      if (!isComplete || entries.some(({ item }) => item.name === UNFETCHABLE)) return false
+      // A pin that no peer can fetch keeps the old ID until an operator acts, also in the trash.
+      if (!isComplete || entries.some(({ item, kept, owed }) => item.name === UNFETCHABLE || kept > owed)) return false
       if (!cluster.setup['quick-repin'] || cluster.servers.length < 3 || cluster.hasSkewedServer) return false
       if (!cluster.isWhole || cluster.takers.length < cluster.peers.length) return false
       const pinset = await world.eventually(() => readPinset(world))
