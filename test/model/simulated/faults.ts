@@ -51,6 +51,7 @@ const partition =
 const FAULTS: Readonly<Record<string, Fault>> = {
   'slow-link': setting(() => ({ latencyMs: 40, bytesPerMs: 2000 })),
   'slow-disk': setting(() => ({ syncMs: 60 })),
+  'stalled-disk': setting(() => ({ syncMs: 400 })),
   'failing-disk': setting(() => ({ errorRate: 0.1 })),
   'full-disk': setting(() => ({ freeBytes: 0 })),
   'clock-jump': setting(({ skewMs }) => ({ skewMs: skewMs + 365 * 86_400_000 })),
@@ -82,13 +83,9 @@ const REPEATABLE = ['add', 'add-together', 'add-no-pin', 'pin', 'gc', 'purge', '
 /** The steps whose request is refused if it has succeeded before. */
 const REFUSED_IF_DONE = ['rm', 'tree-cp', 'tree-mv', 'tree-rm']
 
-/** Returns the faults that a step can get. A share that is sent twice is two shares, so it is only slowed down. */
+/** Returns the faults that a step can get. A share that is sent twice is two shares, so it is only slowed down, by more than its caller waits between two polls. */
 export const faultsFor = (name: string): string[] =>
-  TARGETS.test(name)
-    ? [...Object.keys(FAULTS), 'blackout']
-    : name === 'share'
-      ? ['slow-link', 'slow-disk', 'blackout']
-      : []
+  TARGETS.test(name) ? [...Object.keys(FAULTS), 'blackout'] : name === 'share' ? ['stalled-disk', 'blackout'] : []
 
 /** Gives some steps of a drawn script a fault, and makes `seed` the seed of its simulation. */
 export function withFaults([setup, ...steps]: Script, seed: number): Script {
@@ -102,13 +99,16 @@ export function withFaults([setup, ...steps]: Script, seed: number): Script {
     // A lone server has no other clock that could outvote its own.
     if (name === 'gc' && random.next() < 0.1) return { amid: 'clock-jump', for: '3000' }
     if (random.next() < 0.1) return { blackout: 'yes' }
-    const own = name === 'share' ? ['slow-link', 'slow-disk'] : kinds
+    const own = name === 'share' ? ['stalled-disk'] : kinds
     if (random.next() > (name === 'share' ? 0.7 : 0.3)) return {}
-    const [after, length] = [random.logUniform(1, 40), random.logUniform(50, 5000)].map((ms) => ms.toFixed())
+    const leastMs = name === 'share' ? 1000 : 50
+    const [after, length] = [random.logUniform(1, 40), random.logUniform(leastMs, 5000)].map((ms) => ms.toFixed())
     return { amid: random.pick(own), victim: String(1 + random.below(3)), after, for: length }
   }
+  // Only small writes between distant peers get early copies.
+  const farRate = setup!.args.peers && steps.some(({ name }) => name.startsWith('tree-write')) ? 0.35 : 0.1
   return [
-    { name: 'cluster', args: { ...setup!.args, ...(random.next() < 0.15 && { far: 'yes' }), seed: String(seed) } },
+    { name: 'cluster', args: { ...setup!.args, ...(random.next() < farRate && { far: 'yes' }), seed: String(seed) } },
     ...steps.map((step, at) => (at < calmSteps ? step : { ...step, args: { ...step.args, ...faultOf(step) } }))
   ]
 }
