@@ -136,6 +136,9 @@ export class Entry {
   /** Ends claims. What they kept goes to the trash. */
   release(...holders: Holder[]): void {
     const before = merge([...this.claims.values()]).extent
+    // A protected pin gives the claim of a version or a follow to the operators, with its options.
+    if (this.pin.isProtected && holders.some((it) => /^(?:version|follow)$/.test(it) && this.claims.has(it)))
+      this.mayStay = true
     for (const holder of holders) this.claims.delete(holder)
     if (merge([...this.claims.values()]).extent < before && !this.mayStay) {
       if (this.#keepsRemoved) this.kept = Math.max(this.kept, before)
