@@ -94,6 +94,12 @@ export class Holding {
     this.release('replace')
   }
 
+  /** Ends every claim, so that a version that this one has replaced counts in full again. */
+  erase(): void {
+    this.pin = this.upload = this.removed = undefined
+    this.#changed()
+  }
+
   purge(): void {
     if (this.listed !== undefined) this.removed = undefined
     this.#changed()

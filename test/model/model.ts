@@ -222,6 +222,7 @@ export class Entry {
 
   /** All claims end, and nothing goes to a trash. */
   erase(): void {
+    for (const holding of this.holdings.values()) holding.erase()
     this.orphan()
     this.disown()
   }
