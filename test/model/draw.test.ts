@@ -33,9 +33,9 @@ it('gives four of five sequences several peers, and often takes trees through th
 
 it('names the pairs of operation and fault that no sequence has had', () => {
   const pairs = new Pairs()
-  pairs.add(parseScript('cluster; share amid=slow-link under-gc=0; add blackout'))
+  pairs.add(parseScript('cluster; share amid=stalled-disk under-gc=0; add blackout'))
   const missing = pairs.missing()
-  assert.ok(missing.includes('share: slow-disk, blackout'))
+  assert.ok(missing.includes('share: blackout'))
   assert.match(missing.find((line) => line.startsWith('add:'))!, /^(?!.*blackout).* kill/)
 })
 
