@@ -114,9 +114,13 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   shardPins: { operations: ['touch-shard'], options: ['shard', 'rm', 'direct'] },
   uploads: { operations: ['add-no-pin', 'pin'], options: ['car', 'local', 'on', 'no-pin'] },
   pins: { operations: ['pin', 'pin', 'pin-import'], options: ['direct', 'merge'] },
-  marks: { operations: ['pin'], options: ['mark'] },
-  expiry: { operations: ['protect', 'add', 'await-expiry'], options: ['expire'], weight: () => 2 },
-  protection: { operations: ['protect', 'unprotect'], options: ['protect'] },
+  marks: { operations: ['pin', 'pin-import'], options: ['mark', 'merge'] },
+  expiry: {
+    operations: ['protect', 'add', 'pin-import', 'await-expiry'],
+    options: ['expire', 'merge'],
+    weight: () => 2
+  },
+  protection: { operations: ['protect', 'rm', 'unprotect', 'rm', 'protect'], options: ['protect'] },
   trash: {
     operations: ['rm', 'restore', 'rm', 'pin', 'restore'],
     options: ['direct'],
@@ -236,7 +240,10 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     options: ['names', 'scheduled'],
     weight: () => 3
   },
-  moves: { operations: ['drain', 'undrain', 'rebalance'], weight: ({ peers }) => (peers ? 2 : 0) },
+  moves: {
+    operations: ['drain', 'undrain', 'rebalance', 'rm', 'drain', 'restore'],
+    weight: ({ peers }) => (peers ? 2 : 0)
+  },
   members: { operations: ['rm', 'peers-rm', 'join'], weight: ({ peers }) => (peers ? 2 : 1) },
   lostFiles: {
     operations: ['rm', 'restart'],

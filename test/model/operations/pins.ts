@@ -5,7 +5,7 @@ import { archive, collect } from '../../../packages/ipfs/test/blocks.ts'
 import { holdersToKeep, isObtainable, untilStored, watchUpload } from '../copies.ts'
 import type { Block } from '../items.ts'
 import { ALL, type Entry, ONE_COPY } from '../model.ts'
-import { demand } from '../world.ts'
+import { demand, demandNow, type World } from '../world.ts'
 import {
   COPIES,
   FLAG,
@@ -32,6 +32,15 @@ export async function upload(client: QuorateClient, entry: Entry, options: Parti
   )
   demand(added.at(-1)?.cid === cid, 'wrong-cid', `${entry.item.name} was added as ${added.at(-1)?.cid}`)
   return added.at(-1)!
+}
+
+/** Sends a request about a pin that does not exist, which must be refused. @returns false if the pin may exist */
+async function sendInVain(world: World, entry: Entry, send: () => Promise<unknown>): Promise<boolean> {
+  if (entry.mayBePinned || entry.isOwned || entry.superseded !== undefined || !world.cluster.isWhole) return false
+  if ((await world.cluster.pins()).some(({ cid }) => cid === entry.item.cid)) return false
+  const answer = await world.request(true, () => send().then(() => true))
+  demandNow(answer === undefined, 'not-refused', `${entry.item.name} has no pin, and a change of it was accepted`)
+  return true
 }
 
 export const pinOperations: Operations = {
@@ -141,8 +150,10 @@ export const pinOperations: Operations = {
     args: { item: ITEM, at: PEER },
     async run(world, args) {
       const entry = await world.entry(args.item)
-      if (entry.claims.size === 0 || entry.pin.isProtected) return false
-      await world.request(false, () => world.cluster.client(args.at).protect(entry.item.cid))
+      const send = () => world.cluster.client(args.at).protect(entry.item.cid)
+      if (entry.claims.size === 0) return await sendInVain(world, entry, send)
+      if (entry.pin.isProtected) return false
+      await world.request(false, send)
       const own = entry.claims.get('operator')
       entry.claim(own ? 'operator' : 'protection', { ...(own ?? ONE_COPY), isProtected: true })
       return true
@@ -153,8 +164,9 @@ export const pinOperations: Operations = {
     args: { item: ITEM, at: PEER },
     async run(world, args) {
       const entry = await world.entry(args.item)
-      if (!entry.pin.isProtected) return false
-      await world.request(false, () => world.cluster.client(args.at).unprotect(entry.item.cid))
+      const send = () => world.cluster.client(args.at).unprotect(entry.item.cid)
+      if (!entry.pin.isProtected) return await sendInVain(world, entry, send)
+      await world.request(false, send)
       const own = entry.claims.get('operator')
       if (own === undefined) entry.mayStay = true
       else entry.claims.set('operator', { ...own, isProtected: false })
@@ -169,16 +181,18 @@ export const pinOperations: Operations = {
     options: FULL,
     async run(world, args) {
       const entry = await world.entry(args.item)
+      const send = () => world.cluster.client(args.at).unpin(entry.item.cid)
       if (entry.claims.size === 0) {
+        if ((!entry.isOwned && entry.superseded === undefined) || entry.mayStay)
+          return await sendInVain(world, entry, send)
         // The operators cannot end the claim of an owner, or a superseded one.
-        if ((!entry.isOwned && entry.superseded === undefined) || entry.mayStay) return false
-        await world.request(true, () => world.cluster.client(args.at).unpin(entry.item.cid))
+        await world.request(true, send)
         return true
       }
       const { isProtected } = entry.pin
       const wasDirect = entry.pin.extent < ALL
       const holders = await holdersToKeep(world, entry)
-      const removed = await world.request(isProtected, () => world.cluster.client(args.at).unpin(entry.item.cid))
+      const removed = await world.request(isProtected, send)
       demand(!(isProtected && removed), 'weakened', `the protected pin of ${entry.item.name} was removed`)
       if (isProtected) return true
       entry.mayStay = false
