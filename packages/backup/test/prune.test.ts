@@ -49,6 +49,26 @@ describe('chooseKept', () => {
     assert.throws(() => kept(ids, { daily: -1 }), { code: 'bad-request', message: /-1 daily/ })
   })
 
+  it('accepts only whole numbers in each rule, and begins a week on Monday', () => {
+    for (const name of ['last', 'daily', 'weekly', 'monthly'])
+      for (const count of [-1, 1.5, Number.NaN])
+        assert.throws(() => kept('03-01T00', { [name]: count }), { code: 'bad-request' })
+    assert.equal(kept('02-22T23 02-23T00 02-28T23 03-01T23 03-02T00', { weekly: 9 }), '02-22T23 03-01T23 03-02T00')
+  })
+
+  it('tells backups without pins from backups without content', () => {
+    assert.equal(kept('03-01T00 03-02T00_ 03-03T00-', { last: 1 }), '03-01T00 03-02T00_ 03-03T00-')
+  })
+
+  it('keeps no further backup for the keys of names if none has them, or if the newest has not left them out', () => {
+    assert.equal(kept('03-01T00 03-02T00?', { last: 1 }), '03-02T00?')
+    assert.equal(kept('03-01T00k 03-02T00? 03-03T00', { last: 1 }), '03-03T00')
+  })
+
+  it('keeps no backup before a loss unless that is asked for, even if it is dated in the future', () => {
+    assert.equal(kept('11-01T00 11-02T00.', { last: 1 }), '11-02T00.')
+  })
+
   it('lets neither incomplete backups nor those of another cluster displace a complete one', () => {
     assert.equal(kept('03-01T00! 03-02T00 03-03T00! 03-04T00! 03-05T00*', { last: 1 }), '03-02T00 03-04T00! 03-05T00*')
   })

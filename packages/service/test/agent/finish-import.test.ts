@@ -2,14 +2,16 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { describe, it, type TestContext } from 'node:test'
-import { defaultPinOptions, type Pin } from '@quorate/client/api'
+import { peerIdFromString } from '@libp2p/peer-id'
+import { BadRequestError, ConsensusUnavailableError, defaultPinOptions, type Pin } from '@quorate/client/api'
 import { CID } from 'multiformats/cid'
 import { finishImport } from '../../src/agent/server/finish-import.ts'
 import { pendingImports } from '../../src/agent/server/pending-imports.ts'
 import type { Network } from '../../src/cluster/network/network.ts'
 import { OwnerLog } from '../../src/features/owners/owner-log.ts'
+import { LocalErasures } from '../../src/features/takedown/erase/local-erasures.ts'
 import { SUPPORTED_LEVEL } from '../../src/state/feature-levels.ts'
-import { stagePins } from '../../src/state/import/imported-pins.ts'
+import { isStaged, stagePins } from '../../src/state/import/imported-pins.ts'
 import { UPLOAD } from '../../src/state/pins/claims.ts'
 import { encodePin } from '../../src/state/pins/pin-codec.ts'
 import { silent } from '../cluster/consensus/fakes.ts'
@@ -24,11 +26,13 @@ async function open(t: TestContext, level = SUPPORTED_LEVEL) {
   const server = await openAt(level, t)
   return {
     ...server,
-    /** Commits an import that was staged at `atMs`, by default after everything that has happened so far. */
-    async importPins(pins: readonly Pin[], atMs = Date.now()): Promise<void> {
+    /** Commits an import that was staged at `atMs`, by default after everything so far. Returns the logged counts. */
+    async importPins(pins: readonly Pin[], atMs = Date.now()): Promise<unknown> {
       const folder = join(await temporaryFolder(t), 'import')
       await stagePins(folder, Readable.from([pins]), atMs)
-      await finishImport({ ...server, folder, logger: silent }, t.signal)
+      const info = t.mock.fn()
+      await finishImport({ ...server, folder, logger: { ...silent, info } }, t.signal)
+      return info.mock.calls.at(-1)?.arguments[0]
     }
   }
 }
@@ -71,6 +75,75 @@ describe('an import', () => {
     assert.equal((await list())[0]?.name, 'imported')
   })
 
+  it('weakens no pin with a name, neither by its expiry nor by its shards', async (t) => {
+    const { names, consensus, importPins, state } = await open(t)
+    const expireAtMs = 4_000_000_000_000
+    const root = { type: 'meta-pin', reference: testCid(8) } as const
+    const cases: [present: Partial<Pin>, imported: Partial<Pin>, name: string][] = [
+      [{ expireAtMs }, { expireAtMs: expireAtMs - 1000 }, ''],
+      [{ expireAtMs }, { expireAtMs }, 'imported'],
+      [{ expireAtMs }, {}, 'imported'],
+      [{}, { type: 'shard-pin' }, ''],
+      [root, { ...root, reference: testCid(9) }, '']
+    ]
+    for (const [at, [present]] of cases.entries()) {
+      await consensus.logPin(testPin(at, present))
+      await names.create(`site${at}`)
+      await names.publish(`site${at}`, `/ipfs/${testCid(at)}`)
+    }
+    await importPins(cases.map(([, imported], at) => testPin(at, { ...imported, name: 'imported' })))
+    for (const [at, [, , name]] of cases.entries())
+      assert.equal((await state.get(testCid(at)))?.name, name, `case ${at}`)
+  })
+
+  it('adds a claim to a version, weakens a pin that nothing needs, and takes no IPNS value for content', async (t) => {
+    const { names, pins, publish, importPins, state, claimants } = await open(t)
+    const key = peerIdFromString((await names.create('target')).id)
+      .toCID()
+      .toString()
+    await names.create('alias')
+    await names.publish('alias', `/ipns/${key}`)
+    await publish(a)
+    const pin = await pins.pin(b, defaultPinOptions)
+    await pins.pin(key, defaultPinOptions)
+    const counts = await importPins([testPin(1, { cid: a }), { ...pin, mode: 'direct', maxDepth: 0 }])
+    assert.deepEqual([counts, (await state.get(b))?.mode], [{ pinned: 2, unpinned: 1 }, 'direct'])
+    assert.ok((await claimants(a)).includes('operators'))
+  })
+
+  it('leaves out erased content, but not content that is only denied', async (t) => {
+    const server = await open(t)
+    const erasures = new LocalErasures({ ...server, connector: undefined as never })
+    for (const cid of [1, 2].map(testCid)) await erasures.begin({ cid, path: '', reason: 'notice', by: '' }, [], {})
+    await erasures.end(testCid(1), [], { isComplete: true, isRepeat: false, shards: [] }, {})
+    assert.deepEqual(await server.importPins([1, 2, 3].map((number) => testPin(number))), { pinned: 2, unpinned: 0 })
+    assert.deepEqual(new Set(await server.pinned()), new Set([2, 3].map(testCid)))
+  })
+
+  it('repeats a command while the cluster is unavailable, and spares a pin that has got a name meanwhile', async (t) => {
+    const { consensus, names, pins, importPins, pinned } = await open(t)
+    for (const cid of [a, b]) await pins.pin(cid, defaultPinOptions)
+    t.mock.method(consensus, 'logImport').mock.mockImplementationOnce(async () => {
+      await names.publish('blog', `/ipfs/${a}`)
+      throw new ConsensusUnavailableError('no leader')
+    })
+    assert.deepEqual([await importPins([]), await pinned()], [{ pinned: 0, unpinned: 1 }, [a]])
+  })
+
+  it('does nothing unless it is staged, and stays staged after an abort or a permanent error', async (t) => {
+    const server = await open(t)
+    const init = { ...server, folder: join(await temporaryFolder(t), 'import'), logger: silent }
+    await server.pins.pin(a, defaultPinOptions)
+    await finishImport(init, t.signal)
+    await stagePins(init.folder, Readable.from([]), Date.now())
+    await assert.rejects(finishImport(init, AbortSignal.abort()), { name: 'AbortError' })
+    for (const error of [new BadRequestError('invalid'), Object.assign(new Error('other'), { retryable: true })]) {
+      t.mock.method(server.consensus, 'logImport', () => Promise.reject(error), { times: 1 })
+      await assert.rejects(finishImport(init, t.signal), error)
+    }
+    assert.deepEqual([await isStaged(init.folder), await server.pinned()], [true, [a]])
+  })
+
   it('keeps the shards of named content, also if an earlier import has brought them', async (t) => {
     const source = await open(t)
     const root = await source.addSharded(fileOf(10))
@@ -89,21 +162,21 @@ describe('an import', () => {
     assert.deepEqual(await pinned(), [a])
   })
 
-  for (const isStaged of [true, false])
-    it(`${isStaged ? 'keeps' : 'is the only reason to renew'} the pins that are asked for again`, async (t) => {
+  for (const isPending of [true, false])
+    it(`${isPending ? 'keeps' : 'is the only reason to renew'} the pins that are asked for again`, async (t) => {
       const { world, consensus, pins, backups, importPins, list } = await open(t)
       const all = [1, 2, 3, 4, 5].map((number) => testPin(number, OLD))
       await consensus.logPins(all.slice(0, 4).map(encodePin))
-      world.mayImport = isStaged
+      world.mayImport = isPending
       await pins.pinMany([
         { cid: testCid(1), options: defaultPinOptions, stated: [] },
         { cid: testCid(2), options: defaultPinOptions, stated: ['name'] }
       ])
       await backups.pins([testCid(3)], { signal: t.signal })
       await backups.restorePins([all[4]!], { signal: t.signal })
-      if (isStaged) await importPins([], Date.now() - 2000)
-      const found = (await list()).map((pin) => (isStaged ? { ...pin, ...OLD } : pin))
-      assert.deepEqual(new Set(found), new Set(isStaged ? all.toSpliced(3, 1) : all))
+      if (isPending) await importPins([], Date.now() - 2000)
+      const found = (await list()).map((pin) => (isPending ? { ...pin, ...OLD } : pin))
+      assert.deepEqual(new Set(found), new Set(isPending ? all.toSpliced(3, 1) : all))
     })
 
   it('may be pending unless every server says that it has none', async (t) => {

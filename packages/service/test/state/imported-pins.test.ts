@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict'
-import { access, readdir } from 'node:fs/promises'
+import { access, cp, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import type { Pin } from '@quorate/client/api'
+import { clusterClock } from '@quorate/rules'
 import { commitStagedPins, isStaged, stagedPins, stagePins } from '../../src/state/import/imported-pins.ts'
-import { encodeOperation, type Operation } from '../../src/state/log/ops.ts'
+import { batchLimits, encodeOperation, type Operation } from '../../src/state/log/ops.ts'
 import { openPinsetState, type PinsetState } from '../../src/state/pinset-state.ts'
+import { until } from '../cluster/consensus/fakes.ts'
 import { collect, commands, stream, temporaryFolder, testPin } from './fixtures.ts'
 
 const NOW = 1_800_000_000_000
@@ -94,6 +96,61 @@ describe('an imported pinset', () => {
       }
     })
     assert.deepEqual(byCid(await collect(state.list())), byCid(changed))
+  })
+
+  it("converts the time of the import to the cluster's clock, and replaces a pin of exactly that time", async (t) => {
+    t.mock.method(clusterClock, 'offsetMs', () => 5000)
+    const later = testPin(2, { timestampMs: NOW + 6000 })
+    const { folder, state, commit } = await stateWith(t, [testPin(1, { timestampMs: NOW + 5000 }), later])
+    const imports = join(folder, 'import')
+    await stagePins(imports, stream([]), NOW)
+    const outcome = await commitStagedPins(imports, { records: (options) => state.records(options), commit })
+    assert.deepEqual([outcome, await collect(state.list())], [{ pinned: 0, unpinned: 1 }, [later]])
+  })
+
+  it('replaces an earlier and an interrupted import, and commits nothing if the pinset is equal', async (t) => {
+    const { folder, state } = await stateWith(t, [testPin(2)])
+    const imports = join(folder, 'import')
+    await stagePins(imports, stream([[testPin(1)]]), NOW)
+    await cp(imports, `${imports}.tmp`, { recursive: true })
+    await stagePins(imports, stream([[testPin(2, { name: 'earlier' })], [testPin(2)]]), NOW)
+    const outcome = await commitStagedPins(imports, { records: () => state.records(), commit: () => assert.fail() })
+    assert.deepEqual(outcome, { pinned: 0, unpinned: 0 })
+  })
+
+  it('fills each command up to the limit of changes', async (t) => {
+    const numbers = Array.from({ length: batchLimits.changes + 1 }, (_, at) => at)
+    const { folder, state } = await stateWith(
+      t,
+      numbers.slice(0, 300).map((number) => testPin(number))
+    )
+    const imports = join(folder, 'import')
+    await stagePins(imports, stream([numbers.slice(300).map((number) => testPin(number))]), NOW)
+    const sizes: number[] = []
+    await commitStagedPins(imports, {
+      records: () => state.records(),
+      commit: async ({ pins, unpins }) => void sizes.push(pins.length + unpins.length)
+    })
+    assert.deepEqual(sizes, [batchLimits.changes, 1])
+  })
+
+  it('fills each command up to the limit of bytes, and runs eight commands at once', async (t) => {
+    const imports = join(await temporaryFolder(t), 'import')
+    const metadata = { text: 'x'.repeat(batchLimits.bytes / 2) }
+    await stagePins(imports, stream([Array.from({ length: 20 }, (_, at) => testPin(at, { metadata }))]), NOW)
+    const sizes: number[] = []
+    const gate = Promise.withResolvers<void>()
+    const committing = commitStagedPins(imports, {
+      records: () => stream([]),
+      commit: ({ pins }) => {
+        sizes.push(pins.length)
+        return gate.promise
+      }
+    })
+    await until(() => sizes.length >= 8)
+    const runningCount = sizes.length
+    gate.resolve()
+    assert.deepEqual([await committing, runningCount, sizes], [{ pinned: 20, unpinned: 0 }, 8, Array(10).fill(2)])
   })
 
   it('is kept until it is committed completely', async (t) => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { it, type TestContext } from 'node:test'
+import { describe, it, type TestContext } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { encode } from '@ipld/dag-cbor'
 import { ApiError, type PinClaim, type TreeEntry } from '@quorate/client/api'
@@ -9,7 +9,7 @@ import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { Erasing, type ErasingComponents } from '../../../src/features/takedown/erase/erasing.ts'
 import { until } from '../../cluster/consensus/fakes.ts'
-import { temporaryFolder, testCid } from '../../state/fixtures.ts'
+import { temporaryFolder, testCid, testPin } from '../../state/fixtures.ts'
 
 const blockOf = async (value: unknown) => {
   const bytes = encode(value)
@@ -31,6 +31,9 @@ class Peer {
   /** While there are entries, the site is the root of a tree. */
   files: TreeEntry[] = []
   refusal: Error | undefined
+  isComplete = false
+  /** The components of the latest worker. A test may replace some of them right after `start`. */
+  parts!: ErasingComponents
   busyCount = 0
   wipeCount = 0
   retryCount = 0
@@ -46,7 +49,7 @@ class Peer {
     return { wiped: 1, pinned: 0, busy: 0, kept: [] }
   }
 
-  start(t: TestContext, folder: string, { isKubo = false, onlyStores = false } = {}): Erasing {
+  start(t: TestContext, folder: string, { isKubo = false, onlyStores = false, clusterId = 'cluster' } = {}): Erasing {
     const parts: ErasingComponents = {
       connector: {
         embedded: isKubo ? undefined : ({ wipe: this.wipe } as EmbeddedFeatures),
@@ -70,7 +73,8 @@ class Peer {
           this.blocks = [{ cid, erasedIndex: this.blocks[0]!.erasedIndex + 1 }]
           return this.blocks[0]!.erasedIndex
         },
-        listed: () => ReadableStream.from([{ ...this.blocks[0]!, isComplete: false, blocks: [...this.listed] }])
+        listed: () =>
+          ReadableStream.from([{ ...this.blocks[0]!, isComplete: this.isComplete, blocks: [...this.listed] }])
       },
       pins: {
         allFollowed: async () => undefined,
@@ -96,7 +100,8 @@ class Peer {
       onlyStores: () => onlyStores,
       logger: { debug() {}, info() {}, warn() {}, error() {} }
     }
-    const worker = new Erasing(parts, { folder, clusterId: 'cluster' })
+    this.parts = parts
+    const worker = new Erasing(parts, { folder, clusterId })
     worker.start()
     t.after(() => worker.stop())
     return worker
@@ -184,4 +189,227 @@ it('retries failed pins when one of several erased blocks is allowed again', asy
   peer.onChange!()
   await setImmediate()
   assert.equal(peer.retryCount, retryCount + 1)
+})
+
+describe('with a complete list of blocks, on a mocked clock', () => {
+  const OLD = testCid(3)
+
+  /** Starts a worker. `outcome` and `passUntil` move the clock while they wait. */
+  async function start(t: TestContext, options: Parameters<Peer['start']>[2] = {}, more: Partial<Peer> = {}) {
+    const folder = await temporaryFolder(t)
+    t.mock.timers.enable({ apis: ['setTimeout', 'Date'] })
+    t.mock.method(performance, 'now', () => Date.now())
+    const peer = Object.assign(new Peer(), { isComplete: true }, more)
+    const worker = peer.start(t, folder, options)
+    async function passUntil(isReached: () => boolean): Promise<void> {
+      for (const endMs = process.uptime() * 1000 + 30_000; !isReached(); await setImmediate()) {
+        assert.ok(process.uptime() * 1000 < endMs, 'the condition was not reached')
+        t.mock.timers.tick(50)
+      }
+    }
+    async function settled<T>(work: Promise<T>): Promise<T> {
+      let isSettled = false
+      void Promise.allSettled([work]).then(() => {
+        isSettled = true
+      })
+      await passUntil(() => isSettled)
+      return await work
+    }
+    const outcome = (of = worker) => settled(peer.outcome(of))
+    return { ...peer.parts, peer, worker, folder, passUntil, settled, outcome }
+  }
+
+  for (const [what, found, isInNode, expected] of [
+    ['waits for the node to drop a removed pin', {}, true, /not unpinned/],
+    ['does not wait for a pin that the node has dropped', {}, false, /^erased$/],
+    ['does not wait for a pin that is still claimed', { pin: testPin(1) }, true, /^erased$/],
+    ['does not wait for a pin that the trash retains', { kept: {} }, true, /^erased$/]
+  ] as const)
+    it(what, async (t) => {
+      const { peer, tracker, connector, outcome } = await start(t, { onlyStores: true })
+      Object.assign(peer.parts, { lookUp: async () => found })
+      Object.assign(tracker, { keptPins: () => ReadableStream.from([[testPin(1)]]) })
+      Object.assign(connector, { pinLsCid: async () => (isInNode ? 'recursive' : undefined) })
+      assert.match(await outcome(), expected)
+      assert.equal(peer.wipeCount, Number(expected.test('erased')))
+    })
+
+  const keptBy = (via: string, block = String(inner.cid)) => ({ pinned: 1, kept: [{ cid: block, via }] })
+  for (const [what, wiped, isCurrent, isBehind] of [
+    ['an older version keeps a listed block', keptBy(OLD), false, true],
+    ['an older version may keep a listed block', { pinned: 1, kept: [] }, false, true],
+    ['an older version keeps only another block', keptBy(OLD, testCid(4)), false, false],
+    ['another pin keeps a listed block', keptBy(SITE), false, false],
+    ['the current version keeps a listed block', keptBy(OLD), true, false],
+    ['the current version may keep a listed block', { pinned: 1, kept: [] }, true, false]
+  ] as const)
+    it(`${isBehind ? 'wipes again after catching up' : 'is done'} if ${what}`, async (t) => {
+      const { peer, worker, tracker, connector, outcome, passUntil } = await start(t, { onlyStores: true })
+      const versions = new Set([OLD])
+      const wipe = t.mock.fn(async () => ({ wiped: 1, busy: 0, ...wiped }))
+      peer.stored.clear()
+      Object.assign(peer.parts, { lookUp: async () => ({ pin: isCurrent ? testPin(3) : undefined }) })
+      Object.assign(connector, { embedded: { wipe }, pinLsCid: async () => 'recursive' })
+      Object.assign(tracker, {
+        keptPins: () => ReadableStream.from([[...versions].map((cid) => ({ cid }))]),
+        versions: { list: () => [...versions].map((cid) => ({ cid })), has: (cid: string) => versions.has(cid) }
+      })
+      assert.match(await outcome(), isBehind ? /older version/ : /^erased$/)
+      versions.clear()
+      await passUntil(() => worker.status().state === 'idle')
+      assert.deepEqual([await outcome(), wipe.mock.callCount()], ['erased', isBehind ? 2 : 1])
+    })
+
+  for (const [isKubo, hasBlock] of [
+    [false, true],
+    [true, true],
+    [false, false]
+  ] as const)
+    it(`unpins ${hasBlock ? 'only the older versions with' : 'no version without'} the block in ${isKubo ? 'Kubo' : 'the embedded node'}`, async (t) => {
+      const { peer, tracker, connector, outcome } = await start(t, { isKubo, onlyStores: true })
+      const unpin = t.mock.method(connector, 'unpin')
+      const among = async (roots: { cid: string }[]) => roots.slice(0, 2).map(({ cid }) => cid)
+      const openSearch = () => ({ among, [Symbol.asyncDispose]: async () => {} })
+      if (!hasBlock) peer.stored.delete(cid)
+      Object.assign(connector, isKubo ? { kubo: { openSearch } } : { embedded: { wipe: peer.wipe, openSearch } })
+      Object.assign(peer.parts, { lookUp: async (key: string) => ({ pin: key === SITE ? testPin(1) : undefined }) })
+      Object.assign(tracker.versions, { list: () => [SITE, OLD, testCid(4)].map((cid) => ({ cid })) })
+      await outcome()
+      assert.deepEqual(
+        unpin.mock.calls.map((call) => call.arguments[0]),
+        hasBlock ? [OLD] : []
+      )
+    })
+
+  for (const code of ['corrupt', 'denied', 'unsupported', 'failed'] as const)
+    it(`takes a block for ${code === 'failed' ? 'unknown' : 'absent'} after the error ${code}`, async (t) => {
+      const { connector, outcome } = await start(t)
+      t.mock.method(connector, 'getBlock', () => Promise.reject(new IpfsRequestError('no answer', code)))
+      assert.match(await outcome(), code === 'failed' ? /no answer/ : /^erased$/)
+    })
+
+  it('gives up an attempt while a block stays busy', async (t) => {
+    const { peer, outcome } = await start(t, { onlyStores: true }, { busyCount: Infinity })
+    assert.match(await outcome(), /an upload, a read or a running pin/)
+    assert.equal(peer.stored.size, 3)
+  })
+
+  for (const isListed of [false, true])
+    it(`wipes nothing that ${isListed ? 'the log has allowed again' : 'is only denied'}`, async (t) => {
+      const { peer, erasures, outcome } = await start(t, {}, { blocks: [{ cid, erasedIndex: isListed ? 5 : 0 }] })
+      t.mock.method(erasures, 'listed', () => ReadableStream.from([{ erasedIndex: 0, isComplete: true, blocks: [] }]))
+      assert.match(await outcome(), /allowed again/)
+      assert.deepEqual([peer.wipeCount, peer.ended], [0, []])
+    })
+
+  it('confirms no erasure that it has not received, and none that it has done for another cluster', async (t) => {
+    const { peer, worker, pins, folder, settled, outcome } = await start(t, { onlyStores: true })
+    assert.equal(await outcome(), 'erased')
+    assert.equal((await settled(worker.progress(cid, 6, t.signal))).state, 'working')
+    t.mock.method(pins, 'allFollowed', async () => {
+      peer.blocks = [...peer.blocks, { cid: OLD, erasedIndex: 7 }]
+    })
+    await worker.stop()
+    assert.equal((await settled(worker.progress(OLD, 7, t.signal))).state, 'working')
+    peer.blocks = peer.blocks.slice(0, 1)
+    assert.deepEqual([await outcome(peer.start(t, folder, { clusterId: 'other' })), peer.wipeCount], ['erased', 2])
+  })
+
+  it('doubles the pause after each failure, and makes no attempt for a block that is allowed again', async (t) => {
+    const { peer, worker, erasures, passUntil } = await start(t)
+    const timesMs: number[] = []
+    t.mock.method(erasures, 'listed', () => assert.fail(`attempt ${timesMs.push(Date.now())}`))
+    await passUntil(() => timesMs.length === 4)
+    assert.deepEqual(
+      timesMs.slice(1).map((atMs, at) => atMs - timesMs[at]!),
+      [1000, 2000, 4000]
+    )
+    assert.equal(worker.status().state, 'failing')
+    const { retryCount } = peer
+    peer.blocks = [...peer.blocks]
+    peer.onChange!()
+    await setImmediate()
+    peer.blocks = []
+    peer.onChange!()
+    await setImmediate()
+    assert.deepEqual([retryCount, peer.retryCount, timesMs.length], [1, 2, 4])
+  })
+
+  it('tries again with Kubo only when the request is repeated', async (t) => {
+    const { peer, worker, erasures, outcome } = await start(t, { isKubo: true, onlyStores: true })
+    const { mock } = t.mock.method(erasures, 'listed')
+    await outcome()
+    t.mock.timers.tick(3_600_000)
+    await setImmediate()
+    assert.deepEqual([worker.status().state, mock.callCount()], ['off', 1])
+    peer.blocks = [{ cid, erasedIndex: 9 }]
+    assert.match(await outcome(), /Kubo/)
+    assert.equal(mock.callCount(), 2)
+  })
+
+  for (const hasFiles of [true, false])
+    it(`unpins no root of a tree when it ends the pins with the block, ${hasFiles ? 'with' : 'without'} entries in trees`, async (t) => {
+      const { peer, erasures, pins, connector, outcome } = await start(t)
+      const [tree, shared, plain] = [4, 5, 6].map(testCid) as [string, string, string]
+      const own = { holder: 'operators', id: '' } as PinClaim
+      const claims = { [tree]: [TREE_CLAIM], [shared]: [TREE_CLAIM, own], [plain]: [own] }
+      const files = hasFiles ? [{ owner: '', path: '/a', cid, removed: false, place: '%2Fa' }] : []
+      const steps = [{ found: [tree, shared, plain], files }]
+      const [unpin, end] = [t.mock.method(connector, 'unpin'), t.mock.method(erasures, 'end')]
+      t.mock.method(pins, 'claims', async (key: string) => ({ cid: key, names: [], claims: claims[key] }))
+      Object.assign(peer.parts, { search: () => ReadableStream.from(steps.splice(0)) })
+      assert.equal(await outcome(), 'erased')
+      assert.deepEqual(
+        end.mock.calls.map((call) => call.arguments.slice(1, 3)),
+        [[hasFiles ? [shared, plain] : [tree, shared, plain], { isComplete: true, isRepeat: true, shards: [] }]]
+      )
+      assert.deepEqual(
+        unpin.mock.calls.map((call) => call.arguments[0]),
+        [plain]
+      )
+    })
+
+  it('tells the log and the node when it has completed a list to which it adds nothing', async (t) => {
+    const more = { isComplete: false, listed: [inner.cid.bytes, leaf.cid.bytes] }
+    const { peer, erasures, connector, outcome } = await start(t, {}, more)
+    const [end, wipe] = [t.mock.method(erasures, 'end'), t.mock.fn(peer.wipe!)]
+    Object.assign(connector, { embedded: { wipe } })
+    Object.assign(peer.parts, { search: () => ReadableStream.from([]) })
+    assert.equal(await outcome(), 'erased')
+    assert.deepEqual(
+      end.mock.calls.map((call) => call.arguments[2].isComplete),
+      [true]
+    )
+    // The log of this test never records that the list is complete, and the second attempt cannot read the blocks.
+    assert.deepEqual(
+      wipe.mock.calls.map((call) => call.arguments[1]?.isComplete),
+      [true, false]
+    )
+  })
+
+  it('follows the links of a refused block, and commits the shards of all its refusals until that succeeds', async (t) => {
+    const more = { isComplete: false, listed: [], stored: new Map() }
+    const { peer, worker, erasures, outcome, passUntil } = await start(t, {}, more)
+    await outcome()
+    const { mock } = t.mock.method(erasures, 'end')
+    peer.refusal = new Error('no leader')
+    await worker.refused({ cid: testCid(4) })
+    await worker.refused({ cid, bytes: root.bytes, shards: [SITE] })
+    await worker.refused({ cid, shards: [OLD] })
+    await passUntil(() => mock.callCount() === 1)
+    peer.refusal = undefined
+    await passUntil(() => mock.callCount() === 2)
+    await outcome()
+    t.mock.timers.tick(60_000)
+    await setImmediate()
+    const call = [cid, [], { isComplete: false, isRepeat: true, shards: [SITE, OLD] }]
+    assert.deepEqual(
+      mock.calls.map((call) => call.arguments.slice(0, 3)),
+      [call, call]
+    )
+    assert.deepEqual(
+      peer.listed.map((bytes) => String(CID.decode(bytes))),
+      [String(inner.cid)]
+    )
+  })
 })

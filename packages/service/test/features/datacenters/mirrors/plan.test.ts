@@ -12,7 +12,7 @@ import {
 } from '../../../../src/features/datacenters/mirrors/plan.ts'
 import { preparePin } from '../../../../src/pins/requests/pin-request.ts'
 import { compareCids } from '../../../../src/state/pins/cid-order.ts'
-import { MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../../src/state/pins/marks.ts'
+import { LINEAGE, MANAGED_BY, MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../../src/state/pins/marks.ts'
 import { collect, stream, testCid, testPin } from '../../../state/fixtures.ts'
 
 const everything: MirrorRule = { from: 'dc1', name: '', metadata: {} }
@@ -103,6 +103,55 @@ describe('a mirror', () => {
     assert.deepEqual(planSteps(held.cid, dc1, undefined, held), [{ type: 'unpin', cid: held.cid }])
     const options = copyOf(testPin(1), recreated, [everything], nowMs)
     assert.deepEqual(planSteps(held.cid, recreated, options, held), [{ type: 'pin', cid: held.cid, options }])
+  })
+
+  it('copies a version without its mark, and no root of a tree', () => {
+    const copy = (metadata: Pin['metadata']) => copyOf(testPin(1, { metadata }), dc1, [everything], nowMs)?.metadata
+    assert.deepEqual(copy({ [MANAGED_BY]: 'publish' }), { [MIRRORED_FROM]: 'dc1', [MIRRORED_CLUSTER]: 'c1' })
+    assert.equal(copy({ [LINEAGE]: 'files' }), undefined)
+  })
+
+  it('needs one matching rule, and all of its metadata', () => {
+    const pin = testPin(1, { metadata: { a: '1' } })
+    const stricter = { ...everything, metadata: { a: '1', b: '2' } }
+    const isMirrored = (...rules: MirrorRule[]) => [
+      copyOf(pin, dc1, rules, nowMs) !== undefined,
+      followsSource({ claimant: 'mirror:dc1', pin }, rules)
+    ]
+    assert.deepEqual(isMirrored(stricter), [false, false])
+    assert.deepEqual(isMirrored(stricter, everything), [true, true])
+  })
+
+  it('pins a copy again if any option differs, and unpins it first only to make it direct', () => {
+    const metadata = { [MIRRORED_FROM]: 'dc1', [MIRRORED_CLUSTER]: 'c1' }
+    const rebuilt = { ...dc1, clusterId: 'c2' }
+    const releasing = { ...rebuilt, releasesOrphans: true }
+    const direct = { mode: 'direct' } as const
+    const cases: [source: MirrorSource, theirs: Partial<Pin> | undefined, held: Partial<Pin>, steps: string][] = [
+      [dc1, {}, {}, ''],
+      [dc1, { name: 'new' }, {}, 'pin'],
+      [dc1, { expireAtMs: nowMs + 1 }, {}, 'pin'],
+      [dc1, {}, { metadata: { ...metadata, a: '1' } }, 'pin'],
+      [dc1, {}, direct, 'pin'],
+      [dc1, { ...direct, name: 'new' }, direct, 'pin'],
+      [dc1, direct, {}, 'unpin,pin'],
+      [rebuilt, direct, {}, ''],
+      [releasing, direct, {}, 'unpin,pin'],
+      [releasing, undefined, {}, 'unpin'],
+      [releasing, undefined, { metadata: { ...metadata, [MIRRORED_FROM]: 'dc3' } }, '']
+    ]
+    for (const [at, [source, theirs, held, expected]] of cases.entries()) {
+      const wanted = theirs && copyOf(testPin(1, theirs), source, [everything], nowMs)
+      const steps = planSteps(testCid(1), source, wanted, testPin(1, { metadata, ...held }))
+      assert.equal(steps.map(({ type }) => type).join(), expected, `case ${at}`)
+    }
+    assert.deepEqual(planSteps(testCid(1), releasing, undefined, undefined), [])
+  })
+
+  it('closes both lists when the reader of the join stops early', async () => {
+    const lists = [stream([testPin(1), testPin(2)]), stream([testPin(1), testPin(2)])] as const
+    for await (const _row of joinPins(...lists, compareCids)) break
+    assert.deepEqual(await Promise.all(lists.map(collect)), [[], []])
   })
 
   it('joins two lists in the order of the CIDs', async () => {
