@@ -150,8 +150,8 @@ export class Copies {
     if (isSharded) return await this.#waitForShards(pin, call)
     // A storing member could report a copy that it does not have. So if any holder is an ordinary member, at least one
     // such holder must confirm its copy too.
-    const isOnlyClaimed = copies > 0 && fullMembers.length > 0 && fullMembers.every((peer) => missing.has(peer))
-    if (isOnlyClaimed && (await awaitCopies({ ...asking, holders: fullMembers, count: 1 })) === 0) copies = 0
+    const isOnlyClaimed = () => copies > 0 && fullMembers.length > 0 && fullMembers.every((peer) => missing.has(peer))
+    if (isOnlyClaimed() && (await awaitCopies({ ...asking, holders: fullMembers, count: 1 })) === 0) copies = 0
     if (pin.type === 'shard-pin') {
       // The holders of a shard fetch its blocks themselves, and skip the blocks that they already have. Those older
       // blocks may be damaged, so ask each holder to verify its copy. This costs nothing for a holder that has just
@@ -159,7 +159,7 @@ export class Copies {
       const done = fullMembers.filter((peer) => peer !== this.#self && !missing.has(peer))
       const damaged = await this.#repairAt(done, { cid, mode: pin.mode, reason: 'shard', sinceMs }, call)
       for (const [peer, cause] of damaged) missing.set(peer, () => cause)
-      copies = Math.max(0, copies - damaged.size)
+      copies = isOnlyClaimed() ? 0 : Math.max(0, copies - damaged.size)
     }
     const confirmedCount = new Set(holders).size - missing.size
     invariant(

@@ -154,6 +154,11 @@ describe('the wait for copies', () => {
     'does not verify an ordinary pin': [{ b: { isDamaged: true } }, pinOn('b', 1), undefined],
     'counts no damaged copy of a shard': [{ b: { isDamaged: true } }, pinOn('bc', 2, shard), short(1, 2, 'b', 2)],
     'fails if the only copy of a shard is damaged': [{ b: { isDamaged: true } }, pinOn('b', 1, shard), NONE],
+    'does not trust a storing member beside a damaged shard': [
+      { b: STORING, c: { isDamaged: true } },
+      pinOn('bc', 2, shard),
+      NONE
+    ],
     'verifies only the finished shards of other peers': [
       { a: { isDamaged: true }, b: { ...FAILING, isDamaged: true } },
       pinOn('ab', 1, shard),
