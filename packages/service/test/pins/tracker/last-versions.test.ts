@@ -7,8 +7,12 @@ import { IpfsRequestError } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
 import type { KeptLookUp } from '@quorate/ports'
 import { reasonToKeep } from '../../../src/pins/placement/copies-confirmed.ts'
+import { LastVersions } from '../../../src/pins/tracker/last-versions.ts'
+import { queuedOperation } from '../../../src/pins/tracker/operation.ts'
+import { idOf, type LastVersion, OperationStore } from '../../../src/pins/tracker/operation-store.ts'
 import { LocalPinTracker } from '../../../src/pins/tracker/tracker.ts'
 import { LINEAGE } from '../../../src/state/pins/marks.ts'
+import { EMPTY_ROOT } from '../../../src/state/trees/stored-tree.ts'
 import { temporaryFolder, testCid, testPin } from '../../state/fixtures.ts'
 import { FakeClock, FakeIpfs, FakeLogger, FakePinset } from './fakes.ts'
 
@@ -212,5 +216,156 @@ describe('a holder of a tree', () => {
     await gone.write(2, { isFetched: false })
     gone.current = undefined
     assert.deepEqual(await gone.stored(), [])
+  })
+})
+
+describe('the record of a last complete version', () => {
+  const record = (number: number, lineage = 'files'): LastVersion => ({
+    lineage,
+    cid: testCid(number),
+    timestampMs: 1000 * number
+  })
+  const root = (number: number, lineage = 'files', more: Partial<Pin> = {}): Pin =>
+    testPin(number, { timestampMs: 1000 * number, metadata: { [LINEAGE]: lineage }, ...more })
+  const done = async () => undefined
+
+  /** The node has pinned the roots of `records`. No server can tell whether a pin is a version. */
+  async function open(t: TestContext, ...records: LastVersion[]) {
+    t.after(() => store.close())
+    const store = await OperationStore.open(`${await temporaryFolder(t)}/store`, config)
+    const [ipfs, clock] = [new FakeIpfs(), new FakeClock()]
+    for (const { cid } of records) ipfs.pins.set(cid, 'recursive')
+    const lookUp = t.mock.fn<KeptLookUp>(() => Promise.reject(new Error('no server')))
+    const versions = new LastVersions(
+      { store, connector: ipfs, clock, lookUp, write: store.write.bind(store) },
+      records
+    )
+    const confirmAt = (versionAtMs: number) =>
+      lookUp.mock.mockImplementation(async () => ({ pin: undefined, kept: undefined, versionAtMs }))
+    return { versions, store, ipfs, clock, lookUp, confirmAt }
+  }
+
+  it('is replaced only by a complete recursive pin that is not older', async (t) => {
+    const { versions, store, confirmAt } = await open(t, record(2))
+    await versions.whilePinning(root(1), {}, done)
+    await versions.whilePinning(root(3, 'files', { mode: 'direct' }), {}, done)
+    await versions.whilePinning(root(3, 'upload'), {}, done)
+    await assert.rejects(versions.whilePinning(root(3), {}, () => Promise.reject(new Error('not found'))))
+    assert.deepEqual(versions.list(), [record(2)])
+    confirmAt(2000)
+    await versions.whilePinning(root(1), {}, done)
+    assert.deepEqual([versions.busy, await store.versions()], [false, [{ ...record(1), timestampMs: 2000 }]])
+    assert.deepEqual([versions.has(testCid(1)), versions.has(testCid(2))], [true, false])
+  })
+
+  it('is made by a comparison only for a new root that the state does not deny', async (t) => {
+    const { versions, lookUp, confirmAt } = await open(t, record(1))
+    for (const pin of [root(1), testPin(2)]) await versions.found(pin, {})
+    assert.equal(lookUp.mock.callCount(), 0)
+    await versions.found(root(2), {})
+    confirmAt(0)
+    await versions.found(root(3, 'outer'), {})
+    assert.deepEqual(versions.list(), [record(2)])
+  })
+
+  it('is taken over by a removed root only if that is complete and the recorded root is not', async (t) => {
+    const { versions, ipfs } = await open(t, record(1))
+    for (const [recorded, removed, expected] of [
+      ['recursive', 'recursive', []],
+      ['direct', 'direct', []],
+      ['direct', 'recursive', ['files']]
+    ] as const) {
+      ipfs.pins.set(testCid(1), recorded).set(testCid(2), removed)
+      assert.deepEqual(await versions.lineagesOf(testCid(2), testPin(2), {}), [])
+      assert.deepEqual(await versions.lineagesOf(testCid(2), root(2), {}), expected)
+    }
+    assert.deepEqual(versions.list(), [record(2)])
+  })
+
+  it('advances to a current root that the node has, even an older one, in each lineage of that root', async (t) => {
+    const { versions, ipfs, confirmAt } = await open(t, record(3, 'outer'))
+    assert.equal(await versions.advance('outer', root(2), {}), false)
+    assert.deepEqual(versions.list(), [record(3, 'outer')])
+    ipfs.pins.set(testCid(2), 'recursive').set(testCid(1), 'recursive')
+    assert.equal(await versions.advance('outer', root(2), {}), true)
+    assert.deepEqual(versions.list(), [record(2, 'outer'), record(2)])
+    confirmAt(0)
+    await versions.advance('outer', root(1, 'outer'), {})
+    assert.deepEqual([versions.list(), versions.has(testCid(2))], [[record(1, 'outer'), record(2)], true])
+    confirmAt(7)
+    await versions.advance('outer', root(1, 'outer'), {})
+    assert.equal(versions.list()[0]?.timestampMs, 7)
+  })
+
+  it('is deleted in every lineage of an unpinned root, and keeps no empty folder', async (t) => {
+    const { versions, store } = await open(t)
+    for (const lineage of ['files', 'outer']) await versions.found(root(1, lineage), {})
+    const unpinning = versions.unpinned(testCid(1))
+    assert.equal(versions.busy, true)
+    await unpinning
+    assert.deepEqual([versions.list(), await store.versions(), versions.has(testCid(1))], [[], [], false])
+    await versions.found(root(2, 'files', { cid: EMPTY_ROOT }), {})
+    assert.deepEqual([versions.list(), versions.has(EMPTY_ROOT)], [[], false])
+  })
+
+  it('brings forward only a postponed unpin of the root that it replaces', async (t) => {
+    const { versions, store, ipfs, clock } = await open(t, record(1))
+    let number = 1
+    for (const [kind, dueInMs, step, expected] of [
+      ['unpin', 500, 0, 500],
+      ['unpin', 500, 1, 0],
+      ['unpin', -500, 1, -500],
+      ['pin', 500, 1, 500]
+    ] as const) {
+      const id = idOf(testCid(number))
+      const after = { operation: queuedOperation(kind, root(number), clock.now() + dueInMs), held: true }
+      await store.write([{ id, before: (await store.entries([id]))[0]!, after }])
+      number += step
+      ipfs.pins.set(testCid(number), 'recursive')
+      await versions.advance('files', root(number), {})
+      assert.equal((await store.get(id))!.dueAtMs - clock.now(), expected)
+    }
+  })
+
+  it('offers no inner root of a folder that is no outer root, or that is empty or not newer', async (t) => {
+    const { versions, ipfs } = await open(t, record(2, 'outer'))
+    async function count(names: string[], inner = testCid(9)): Promise<number> {
+      const Links = names.map((Name) => ({ Name, Hash: parseCid(inner) }))
+      Object.assign(ipfs, { getBlock: async () => encode({ Links }) })
+      return (await Array.fromAsync(versions.complete({}))).length
+    }
+    assert.deepEqual(await Array.fromAsync(versions.complete({})), [record(2, 'outer')])
+    for (const names of ['a removed', 'files z', 'files removed z']) assert.equal(await count(names.split(' ')), 1)
+    assert.equal(await count(['files', 'removed'], EMPTY_ROOT), 1)
+    assert.equal(await count(['files', 'removed']), 2)
+    await versions.found(root(2), {})
+    assert.equal(await count(['files', 'removed']), 2)
+  })
+
+  it('has its room measured only after a newer version has failed for space, and not too often', async (t) => {
+    const { versions, ipfs, clock } = await open(t, record(1))
+    let [storageMaxBytes, readMs] = [1000, 0]
+    const getBlock = () => clock.advance(readMs).then(() => Uint8Array.of(10, 1, 0))
+    Object.assign(ipfs, {
+      getBlock,
+      repoStat: async () => ({ repoSizeBytes: 900, storageMaxBytes: storageMaxBytes++ })
+    })
+    const room = (lineage = 'files') => versions.roomFor(lineage, testCid(2), t)
+    versions.failedForSpace(root(2, 'outer'))
+    assert.deepEqual([await room(), await room('outer')], [undefined, undefined])
+    for (const [afterMs, expected] of [
+      [0, 106],
+      [3999, 106],
+      [1, 107],
+      [9999, 107],
+      [1, 108]
+    ] as const) {
+      versions.failedForSpace(root(2))
+      await clock.advance(afterMs)
+      assert.equal(await room(), expected)
+      readMs = 50
+    }
+    await versions.found(root(2), {})
+    assert.equal(await room(), undefined)
   })
 })
