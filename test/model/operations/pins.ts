@@ -5,6 +5,7 @@ import { archive, collect } from '../../../packages/ipfs/test/blocks.ts'
 import { holdersToKeep, isObtainable, untilStored, watchUpload } from '../copies.ts'
 import type { Block } from '../items.ts'
 import { ALL, type Entry, ONE_COPY } from '../model.ts'
+import type { Args } from '../script.ts'
 import { demand, demandNow, type World } from '../world.ts'
 import {
   COPIES,
@@ -35,8 +36,10 @@ export async function upload(client: QuorateClient, entry: Entry, options: Parti
 }
 
 /** Sends a request about a pin that does not exist, which must be refused. @returns false if the pin may exist */
-async function sendInVain(world: World, entry: Entry, send: () => Promise<unknown>): Promise<boolean> {
-  if (entry.mayBePinned || entry.isOwned || entry.superseded !== undefined || !world.cluster.isWhole) return false
+async function sendInVain(world: World, entry: Entry, args: Args, send: () => Promise<unknown>): Promise<boolean> {
+  // A caller that has repeated its request after a fault takes the refusal for a success.
+  if (args.amid !== undefined || !world.cluster.isWhole) return false
+  if (entry.mayBePinned || entry.isOwned || entry.superseded !== undefined) return false
   if ((await world.cluster.pins()).some(({ cid }) => cid === entry.item.cid)) return false
   const answer = await world.request(true, () => send().then(() => true))
   demandNow(answer === undefined, 'not-refused', `${entry.item.name} has no pin, and a change of it was accepted`)
@@ -151,7 +154,7 @@ export const pinOperations: Operations = {
     async run(world, args) {
       const entry = await world.entry(args.item)
       const send = () => world.cluster.client(args.at).protect(entry.item.cid)
-      if (entry.claims.size === 0) return await sendInVain(world, entry, send)
+      if (entry.claims.size === 0) return await sendInVain(world, entry, args, send)
       if (entry.pin.isProtected) return false
       await world.request(false, send)
       const own = entry.claims.get('operator')
@@ -165,7 +168,7 @@ export const pinOperations: Operations = {
     async run(world, args) {
       const entry = await world.entry(args.item)
       const send = () => world.cluster.client(args.at).unprotect(entry.item.cid)
-      if (!entry.pin.isProtected) return await sendInVain(world, entry, send)
+      if (!entry.pin.isProtected) return await sendInVain(world, entry, args, send)
       await world.request(false, send)
       const own = entry.claims.get('operator')
       if (own === undefined) entry.mayStay = true
@@ -184,7 +187,7 @@ export const pinOperations: Operations = {
       const send = () => world.cluster.client(args.at).unpin(entry.item.cid)
       if (entry.claims.size === 0) {
         if ((!entry.isOwned && entry.superseded === undefined) || entry.mayStay)
-          return await sendInVain(world, entry, send)
+          return await sendInVain(world, entry, args, send)
         // The operators cannot end the claim of an owner, or a superseded one.
         await world.request(true, send)
         return true
