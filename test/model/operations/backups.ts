@@ -130,7 +130,13 @@ export const backupOperations: Operations = {
         demand(backup === named || world.backups.includes(backup), 'backup-pruned', `${backup.id} must stay: ${said}`)
       if (code === 0) {
         const plain = world.backups.filter(({ isComplete, isEmpty, isHarmed }) => isComplete && !isEmpty && !isHarmed)
-        const hasSurplus = keep !== undefined && chosenBy(keep, plain).length < plain.length
+        // The last backup with the keys of the names stays beside newer ones without them.
+        const withKeys = chosenBy(
+          'last-1',
+          world.backups.filter(({ names }) => names !== undefined)
+        )
+        const chosen = keep === undefined ? plain : [...chosenBy(keep, plain), ...withKeys]
+        const hasSurplus = plain.some((backup) => !chosen.includes(backup))
         demand(!hasSurplus && !world.backups.includes(named!), 'backup-surplus', said)
       }
       await checkListing(world)
@@ -159,7 +165,9 @@ export const backupOperations: Operations = {
       if (scheduled) await backUp(world, {})
       if (direct === undefined) return true
       await undoOperations.purge!.run(world, { all: 'yes' })
-      for (const { name } of items) await pinOperations.pin!.run(world, { item: name, direct })
+      // The ID of a share is not the CID of its first block, so a direct pin of it keeps nothing.
+      for (const { name } of items.filter(({ cid, blocks }) => cid === blocks[0]!.cid))
+        await pinOperations.pin!.run(world, { item: name, direct })
       await world.cluster.client().repoGc()
       return true
     }
