@@ -68,6 +68,21 @@ for (const level of [7, 8])
       assert.deepEqual(await pinned(), [b])
     })
 
+    it('lose their claim for good if they are unpinned while a name points to them', async (t) => {
+      const { names, versions, pins, publish, claimants, log } = await open(t)
+      await names.create('plain')
+      await publish(a)
+      await names.publish('plain', `/ipfs/${a}`)
+      await publish(b)
+      await pins.unpin(a)
+      await versions.tidy({})
+      const { length } = log
+      await versions.tidy({})
+      assert.equal(log.length, length)
+      await pins.pin(a, defaultPinOptions)
+      assert.deepEqual(await claimants(a), ['operators'])
+    })
+
     it('agree with the name after concurrent publications', async (t) => {
       const { state, versions: store, publish, pinned } = await open(t)
       await Promise.all([a, b, c, d].map((cid) => publish(cid)))

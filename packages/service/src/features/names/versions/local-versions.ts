@@ -151,16 +151,16 @@ export class LocalVersions implements VersionStore {
   async tidy(call: AbortOptions, ids?: readonly string[]): Promise<void> {
     const { state } = this.#writer
     for (const id of ids ?? state.series().keys()) {
-      const change = () => {
-        const series = this.#tidied(state.series().get(id))
+      const change = async () => {
+        const series = await this.#tidied(state.series().get(id))
         return series && { series }
       }
-      if (change() !== undefined) await this.#writer.change(change, { ...call, by: 'publish' })
+      if ((await change()) !== undefined) await this.#writer.change(change, { ...call, by: 'publish' })
     }
   }
 
   /** Returns the series as it should be after the cleanup, or undefined if nothing needs to be done. */
-  #tidied(series: Series | undefined): Series | undefined {
+  async #tidied(series: Series | undefined): Promise<Series | undefined> {
     if (series === undefined) return undefined
     const names = this.#writer.state.names()
     if (series.follow === undefined) {
@@ -174,7 +174,11 @@ export class LocalVersions implements VersionStore {
       const pending = series.pending.filter(({ atMs }) => !clusterClock.hasPassed(atMs + PENDING_MS))
       if (pending.length < series.pending.length) return replaced(series, { pending })
     }
-    return series.retired.every((cid) => isNamed(names, cid, series)) ? undefined : series
+    if (!series.retired.every((cid) => isNamed(names, cid, series))) return series
+    if (ownerIn(series.id) !== undefined) return undefined
+    // `pin rm` leaves a retired CID on the list, so a later pin of that CID would get the claim of the series back.
+    const pins = await Promise.all(series.retired.map((cid) => this.#writer.state.get(cid)))
+    return pins.includes(undefined) ? series : undefined
   }
 
   #seriesOf(id: string): Series {
