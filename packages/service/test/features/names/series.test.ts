@@ -68,7 +68,7 @@ for (const level of [7, 8])
       assert.deepEqual(await pinned(), [b])
     })
 
-    it('lose their claim for good if they are unpinned while a name points to them', async (t) => {
+    it('lose their claim permanently if they are unpinned while a name points to them', async (t) => {
       const { names, versions, pins, publish, claimants, log } = await open(t)
       await names.create('plain')
       await publish(a)
