@@ -51,7 +51,7 @@ describe('a DAG', () => {
     readonly stored?: IpfsBlock[]
     /** Blocks that the node has in its index. Reading them fails too. */
     readonly indexed?: IpfsBlock[]
-    /** The blocks of other parts, and those of them that another peer sends. */
+    /** The blocks that other parts contain, and the blocks that another peer sends. */
     readonly kept?: IpfsBlock[]
     readonly remote?: IpfsBlock[]
     readonly gap?: string
