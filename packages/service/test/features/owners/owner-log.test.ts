@@ -9,6 +9,7 @@ import { EMPTY_ROOT } from '../../../src/state/trees/stored-tree.ts'
 import { HOUR_MS } from '../../pins/single-server.ts'
 import { testCid, testPin } from '../../state/fixtures.ts'
 import { NO_LIMITS } from '../../state/owner-fixtures.ts'
+import { treeVersion } from '../../state/pins/write-fixtures.ts'
 import { openAt } from '../names/with-series.ts'
 
 type Server = Awaited<ReturnType<typeof open>>
@@ -29,18 +30,7 @@ async function open(t: TestContext, level: number = SUPPORTED_LEVEL) {
     release: (number: number) => consensus.logUnpin(testCid(number), { claimant: ownerClaimant('ann') }),
     async writeTree(root: string, outer?: string) {
       const head = { tree: 'ann', revision: state.trees().get('ann')?.revision ?? 0 }
-      const staged = {
-        root,
-        outer,
-        replicationFactorMin: -1,
-        replicationFactorMax: -1,
-        timestampMs: 1,
-        allocations: [],
-        from: []
-      }
-      await consensus.commit({ kind: 'tree-stage', ...head, staged })
-      const rest = { bytes: 1, freedBytes: 0, expiresAtMs: undefined, isUnlimited: false, editIds: [], releases: [] }
-      assert.ok((await consensus.commit({ kind: 'tree-switch', ...head, root, outer, ...rest })).result.ok)
+      for (const command of treeVersion(head, root, outer)) assert.ok((await consensus.commit(command)).result.ok)
     }
   }
 }

@@ -15,6 +15,7 @@ import { hashOfCid } from '../../../src/state/takedown/stored-denial.ts'
 import { EMPTY_ROOT } from '../../../src/state/trees/stored-tree.ts'
 import { openServer } from '../../pins/single-server.ts'
 import { testCid, testPin } from '../../state/fixtures.ts'
+import { treeVersion } from '../../state/pins/write-fixtures.ts'
 import { a as INLINE } from '../names/with-series.ts'
 
 const [BAD, VARIANT, SITE, OTHER] = [1, 3, 5, 7].map(testCid) as [string, string, string, string]
@@ -172,21 +173,7 @@ it('removes an entry that has moved in a tree, and gives up on trees that fail o
 
 it('does not report the claim of a tree as removed', async (t) => {
   const { world, run, consensus, pinned } = await open(t)
-  const [head, roots] = [
-    { tree: '', revision: 0 },
-    { root: SITE, outer: undefined }
-  ]
-  const staged = {
-    ...roots,
-    replicationFactorMin: -1,
-    replicationFactorMax: -1,
-    timestampMs: 1,
-    allocations: [],
-    from: []
-  }
-  await consensus.commit({ kind: 'tree-stage', ...head, staged })
-  const rest = { bytes: 1, freedBytes: 0, expiresAtMs: undefined, isUnlimited: false, editIds: [], releases: [] }
-  await consensus.commit({ kind: 'tree-switch', ...head, ...roots, ...rest })
+  for (const command of treeVersion({ tree: '', revision: 0 }, SITE)) await consensus.commit(command)
   world.roots = { [BAD]: [SITE] }
   assert.deepEqual([(await run()).flatMap(({ removed }) => removed), await pinned()], [[], [SITE]])
 })

@@ -51,6 +51,16 @@ export const erase = (cid: string, endings: readonly ClaimRemoval[] = [{ cid }])
   { kind: 'erase', erased: cid, endings: [...endings], isComplete: true, isRepeat: false }
 ]
 
+/** The two commands that give a tree a new version, which every peer holds. */
+export function treeVersion(head: { tree: string; revision: number }, root: string, outer?: string): Operation[] {
+  const staged = { root, outer, ...copies(-1), timestampMs: 1, allocations: [], from: [] }
+  const rest = { bytes: 1, freedBytes: 0, expiresAtMs: undefined, isUnlimited: false, editIds: [], releases: [] }
+  return [
+    { kind: 'tree-stage', ...head, staged },
+    { kind: 'tree-switch', ...head, root, outer, ...rest }
+  ]
+}
+
 /** A name that points to a CID. Its ID is its label without slashes. */
 export const nameOf = (label: string, cid: string, revision = 0): StoredName => ({
   ...{ id: label.replace('/', ''), label, keyType: 'ed25519', key: Uint8Array.of(1), isImported: false },
