@@ -7,11 +7,12 @@
  */
 
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { isBuiltin } from 'node:module'
 import { join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { buildDashboard } from '@quorate/dashboard'
 import { writeManual } from '@quorate/manual'
-import { build, type Metafile, type Plugin } from 'esbuild'
+import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const own = fileURLToPath(new URL('.', import.meta.url))
@@ -28,7 +29,9 @@ const lazyModules: Readonly<Record<string, string>> = {
   }`,
   // Fastify loads them only for routes with a JSON schema, and there are none.
   '@fastify/ajv-compiler': '',
-  '@fastify/fast-json-stringify-compiler': ''
+  '@fastify/fast-json-stringify-compiler': '',
+  // The translations of zod's messages, which are half of its code.
+  '../locales/index.js': ''
 }
 const lazy: Plugin = {
   name: 'lazy',
@@ -37,6 +40,9 @@ const lazy: Plugin = {
       path: path.replace('node:', ''),
       namespace: 'lazy'
     }))
+    onResolve({ filter: /\/locales\/index\.js$/ }, ({ path, importer }) =>
+      /node_modules.zod\b/.test(importer) ? { path, namespace: 'lazy' } : undefined
+    )
     onLoad({ filter: /.*/, namespace: 'lazy' }, ({ path }) => ({ contents: lazyModules[path] ?? '' }))
   }
 }
@@ -71,6 +77,44 @@ const nativeCipher: Plugin = {
   }
 }
 
+/** Of `classic-level`, only the loader of its native code stays outside. So `package.json` must name the exact version that is in the bundle. */
+const levelBinding: Plugin = {
+  name: 'level-binding',
+  setup({ onResolve }) {
+    onResolve({ filter: /^\.\/binding$/ }, ({ importer }) =>
+      /node_modules.classic-level\b/.test(importer) ? { path: 'classic-level/binding.js', external: true } : undefined
+    )
+  }
+}
+
+/** The two threads of a peer, whose code is one script each. `run-script.ts` says why, and starts them. */
+const scripts = {
+  service: 'packages/service/src/cli/run-process.ts',
+  worker: 'packages/ipfs/src/embedded/thread/worker.ts'
+}
+/** Replaces the entry module of each script by a module that runs the script. */
+const runScripts: Plugin = {
+  name: 'run-scripts',
+  setup({ onLoad }) {
+    onLoad({ filter: /\.ts$/ }, ({ path }) => {
+      const [name] = Object.entries(scripts).find(([, file]) => join(root, file) === path) ?? []
+      const contents = `import { runScript } from './run-script.ts'; await runScript('${name}')`
+      return name === undefined ? undefined : { contents, resolveDir: own }
+    })
+  }
+}
+/** A script cannot contain `import`, so it gets everything outside the bundle from `require`. */
+const requireOutside: Plugin = {
+  name: 'require-outside',
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^[^./]/ }, ({ path, kind }) => {
+      if (!isBuiltin(path) && !external.includes(path)) return undefined
+      return kind === 'require-call' ? { path, external: true } : { path, namespace: 'outside' }
+    })
+    onLoad({ filter: /.*/, namespace: 'outside' }, ({ path }) => ({ contents: `module.exports = require('${path}')` }))
+  }
+}
+
 /** At the start of each file, so before anything that an older version lacks. */
 const checkVersion = [
   'if(Number.parseInt(process.versions.node)<24){',
@@ -78,36 +122,20 @@ const checkVersion = [
   'process.exit(1)}'
 ].join('')
 
-rmSync(outdir, { recursive: true, force: true })
-const { metafile } = await build({
+// A peer builds the web page and the manual only in a checkout.
+const external = ['@quorate/dashboard', '@quorate/manual']
+const plugins = [lazy, lazyWidth, nativeCipher, levelBinding]
+const common = {
   absWorkingDir: root,
-  entryPoints: {
-    'quorate-service': 'packages/service/src/bin.ts',
-    'quorate-ctl': 'packages/ctl/src/bin.ts',
-    // The embedded IPFS node starts its thread from a file of this name beside its own.
-    worker: 'packages/ipfs/src/embedded/thread/worker.ts',
-    // The same for the threads of tree edits, `quorate-ctl get` and `backup`, and the process of a scheduled backup.
-    'edit-thread': 'packages/ipfs/src/edit/edit-thread.ts',
-    'writer-thread': 'packages/ctl/src/content/writer-thread.ts',
-    'backup-thread': 'packages/ctl/src/backup/backup-thread.ts',
-    'backup-process': 'packages/service/src/features/backups/scheduled/backup-process.ts'
-  },
   outdir,
   bundle: true,
-  splitting: true,
   format: 'esm',
   platform: 'node',
   target: 'node24',
   conditions: ['quorate-source'],
-  // A peer builds the web page and the manual only in a checkout.
-  external: ['classic-level', '@quorate/dashboard', '@quorate/manual'],
+  external,
   // Its main file is UMD, whose `require` calls a bundler cannot follow.
   alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
-  plugins: [lazy, lazyWidth, nativeCipher],
-  // Libraries in CommonJS call `require` for modules of Node.
-  banner: {
-    js: `${checkVersion}const require=process.getBuiltinModule('module').createRequire(import.meta.url);`
-  },
   legalComments: 'none',
   // Names stay, so that a stack trace can be read. Each thread holds the text of its code in memory, so the rest is made short.
   minifyWhitespace: true,
@@ -115,11 +143,47 @@ const { metafile } = await build({
   lineLimit: 160,
   metafile: true,
   logLevel: 'warning'
-})
+} satisfies BuildOptions
+
+rmSync(outdir, { recursive: true, force: true })
+const bundles = await Promise.all([
+  build({
+    ...common,
+    entryPoints: {
+      'quorate-service': 'packages/service/src/bin.ts',
+      'quorate-ctl': 'packages/ctl/src/bin.ts',
+      // The embedded IPFS node starts its thread from a file of this name beside its own.
+      worker: scripts.worker,
+      // The same for the threads of tree edits, `quorate-ctl get` and `backup`, and the process of a scheduled backup.
+      'edit-thread': 'packages/ipfs/src/edit/edit-thread.ts',
+      'writer-thread': 'packages/ctl/src/content/writer-thread.ts',
+      'backup-thread': 'packages/ctl/src/backup/backup-thread.ts',
+      'backup-process': 'packages/service/src/features/backups/scheduled/backup-process.ts'
+    },
+    splitting: true,
+    plugins: [runScripts, ...plugins],
+    // Libraries in CommonJS call `require` for modules of Node.
+    banner: { js: `${checkVersion}const require=process.getBuiltinModule('module').createRequire(import.meta.url);` }
+  }),
+  build({
+    ...common,
+    entryPoints: scripts,
+    entryNames: '[name].script',
+    plugins: [...plugins, requireOutside],
+    define: { 'import.meta': 'importMeta' },
+    banner: { js: '(async function(require,importMeta){"use strict";' },
+    footer: { js: '})' }
+  })
+])
+// esbuild escapes all characters outside ASCII except those in regular expressions. With one of them, the text would take twice the memory.
+for (const file of Object.keys(scripts).map((name) => join(outdir, `${name}.script.js`))) {
+  const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
+  writeFileSync(file, readFileSync(file, 'utf8').replace(/[\u0080-\uffff]/g, escaped))
+}
 const [dashboard] = await Promise.all([buildDashboard(), writeManual(join(outdir, 'manual'))])
 mkdirSync(join(outdir, 'ui'))
 for (const [name, content] of dashboard.files) writeFileSync(join(outdir, 'ui', name), content)
-writeFileSync(join(own, 'THIRD-PARTY-LICENSES'), licences(metafile, dashboard.metafile))
+writeFileSync(join(own, 'THIRD-PARTY-LICENSES'), licences(...[...bundles, dashboard].map(({ metafile }) => metafile)))
 for (const name of ['LICENSE-APACHE', 'LICENSE-MIT']) copyFileSync(join(root, name), join(own, name))
 
 /** The licences of the libraries in the bundle. Packages with the same text stand above it together. */

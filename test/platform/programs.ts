@@ -3,7 +3,7 @@
  * its own modules and its own `process`, so singletons stay apart. The compiled code is shared.
  */
 
-import { existsSync, mkdirSync, renameSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { createRequire, isBuiltin } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -47,16 +47,23 @@ const fromProcess: Plugin = {
   }
 }
 
-/** Writes a program as a single module, unless that was done for this build. Node caches the compiled code of modules. */
-async function bundle(dist: string, entry: string): Promise<string> {
-  const [source, file] = [join(dist, `${entry}.js`), join(dist, '../simulated', `${entry}.cjs`)]
-  if (existsSync(file) && statSync(file).mtimeMs > statSync(source).mtimeMs) return file
+async function withImports(source: string): Promise<string> {
   const { outputFiles } = await build({
     ...{ entryPoints: [source], bundle: true, format: 'esm', target: 'node24', write: false, logLevel: 'error' },
     define: { 'import.meta': 'importMeta' },
     plugins: [fromProcess]
   })
-  const code = outputFiles![0]!.text.replace(/^#!.*/, '')
+  return outputFiles![0]!.text.replace(/^#!.*/, '')
+}
+
+/** Writes a program as a single module, unless that was done for this build. Node caches the compiled code of modules. */
+async function bundle(dist: string, entry: string): Promise<string> {
+  const [source, file] = [join(dist, `${entry}.js`), join(dist, '../simulated', `${entry}.cjs`)]
+  if (existsSync(file) && statSync(file).mtimeMs > statSync(source).mtimeMs) return file
+  const script = join(dist, `${entry.replace('quorate-', '')}.script.js`)
+  const code = existsSync(script)
+    ? `await ${readFileSync(script, 'utf8')}(process.getBuiltinModule, importMeta)`
+    : await withImports(source)
   mkdirSync(join(dist, '../simulated'), { recursive: true })
   // Several test files may do this at the same time. The parentheses make V8 compile the function with its module.
   writeFileSync(

@@ -21,10 +21,15 @@ registerHooks({
       : next(specifier, context)
 })
 
-export async function build(options: { readonly plugins: readonly object[] }): Promise<unknown> {
-  const { QUORATE_PLANTED_BUG: planted, QUORATE_COVERAGE: probed } = process.env
-  const bug = planted === undefined ? undefined : (JSON.parse(planted) as Patch)
-  let isPlanted = false
+const { QUORATE_PLANTED_BUG: planted, QUORATE_COVERAGE: probed } = process.env
+const bug = planted === undefined ? undefined : (JSON.parse(planted) as Patch)
+let isPlanted = false
+// `build.ts` makes two bundles, and the file may be in only one of them.
+process.once('beforeExit', () => {
+  if (bug !== undefined && !isPlanted) throw new Error(`${bug.file} is not a part of the programs`)
+})
+
+export function build(options: { readonly plugins: readonly object[] }): Promise<unknown> {
   const setup = ({ onLoad }: PluginBuild): void =>
     onLoad({ filter: /\.ts$/ }, ({ path }) => {
       const file = relative(join(import.meta.dirname, '../../..'), path)
@@ -36,7 +41,5 @@ export async function build(options: { readonly plugins: readonly object[] }): P
       return { contents: readFileSync(join(probed, file)), loader: 'ts' }
     })
   const esbuild = createRequire(BUILD)(createRequire(new URL('.', BUILD)).resolve('esbuild'))
-  const result = await esbuild.build({ ...options, plugins: [{ name: 'planted-bug', setup }, ...options.plugins] })
-  if (bug !== undefined && !isPlanted) throw new Error(`${bug.file} is not a part of the programs`)
-  return result
+  return esbuild.build({ ...options, plugins: [{ name: 'planted-bug', setup }, ...options.plugins] })
 }

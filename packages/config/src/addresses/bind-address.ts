@@ -221,8 +221,8 @@ const outward = (machine: Machine): Machine =>
   machine.filter(({ name, address }) => !isLoopbackIp(address) && !isLinkLocalIp(address) && !isContainerBridge(name))
 
 function hasOnlyIpv6(machine: Machine): boolean {
-  const families = outward(machine).map(({ address }) => isIP(address))
-  return families.includes(6) && !families.includes(4)
+  const addresses = outward(machine)
+  return addresses.length > 0 && addresses.every(({ address }) => address.includes(':'))
 }
 
 /**

@@ -15,7 +15,7 @@ const DEGREE = 53n
 const WINDOW_BYTES = 16
 
 /**
- * Precomputed tables for updating the fingerprint. Fingerprints have 53 bits and bitwise operators support only 32, so
+ * Computes the tables for updating the fingerprint. Fingerprints have 53 bits and bitwise operators support only 32, so
  * each value is stored as a high and a low part.
  *
  * - `out[b]` is the fingerprint of byte `b` followed by `WINDOW_BYTES - 1` zeros. XORing it removes that byte from the
@@ -23,22 +23,26 @@ const WINDOW_BYTES = 16
  * - `reduce[b]` is XORed after the fingerprint has been shifted left by one byte, where `b` is the byte that overflowed
  *   the 53 bits. This reduces the fingerprint modulo the polynomial.
  */
-const tables = {
-  outHigh: new Uint32Array(256),
-  outLow: new Uint32Array(256),
-  reduceHigh: new Uint32Array(256),
-  reduceLow: new Uint32Array(256)
+function makeTables(): Record<'outHigh' | 'outLow' | 'reduceHigh' | 'reduceLow', Uint32Array> {
+  const tables = {
+    outHigh: new Uint32Array(256),
+    outLow: new Uint32Array(256),
+    reduceHigh: new Uint32Array(256),
+    reduceLow: new Uint32Array(256)
+  }
+  for (let byte = 0; byte < 256; byte++) {
+    const out = modulo(BigInt(byte) << BigInt(8 * (WINDOW_BYTES - 1)))
+    tables.outHigh[byte] = Number(out >> 32n)
+    tables.outLow[byte] = Number(out & 0xffff_ffffn)
+    const above = BigInt(byte) << DEGREE
+    const reduce = modulo(above) | above
+    tables.reduceHigh[byte] = Number(reduce >> 32n)
+    tables.reduceLow[byte] = Number(reduce & 0xffff_ffffn)
+  }
+  return tables
 }
-
-for (let byte = 0; byte < 256; byte++) {
-  const out = modulo(BigInt(byte) << BigInt(8 * (WINDOW_BYTES - 1)))
-  tables.outHigh[byte] = Number(out >> 32n)
-  tables.outLow[byte] = Number(out & 0xffff_ffffn)
-  const above = BigInt(byte) << DEGREE
-  const reduce = modulo(above) | above
-  tables.reduceHigh[byte] = Number(reduce >> 32n)
-  tables.reduceLow[byte] = Number(reduce & 0xffff_ffffn)
-}
+/** Made at the first use, because that takes several milliseconds of a peer's start. */
+let knownTables: ReturnType<typeof makeTables> | undefined
 
 function modulo(value: bigint): bigint {
   let rest = value
@@ -60,7 +64,8 @@ export async function* cutByContent(
 ): AsyncGenerator<Uint8Array> {
   const mask = 2 ** Math.floor(Math.log2(averageBytes)) - 1
   const window = new Uint8Array(WINDOW_BYTES)
-  const { outHigh, outLow, reduceHigh, reduceLow } = tables
+  knownTables ??= makeTables()
+  const { outHigh, outLow, reduceHigh, reduceLow } = knownTables
   const chunk = new Uint8Array(maxBytes)
   let filled = 0
   // At the start of each chunk, the sliding window contains one byte with the value 1, and otherwise zeros.

@@ -1,5 +1,6 @@
 /** Step 4 of a node's start: waits until the server or client can answer requests, and logs that it is READY. */
 
+import { saveCompiledCode } from '@quorate/base'
 import type { OpenNode } from './open-node.ts'
 import type { RunningRole } from './start-role.ts'
 
@@ -23,6 +24,7 @@ export async function becomeReady(
     const pinsWait =
       failure === undefined ? '' : `, but its IPFS node does not answer, and pins wait for it: ${failure}`
     log.info(fields, `** Quorate is READY **${pinsWait}`)
+    saveCompiledCode()
     parts.onReady?.()
   } catch (error) {
     if (!signal.aborted) throw error

@@ -29,7 +29,7 @@ export const nodeOptions: Readonly<Record<string, Options>> = {
   'bootstrap-single': toggle('start a new cluster of this peer alone; -bootstrap of `agent`'),
   'bootstrap-expect': text('wait for this number of servers, this one included, and form a cluster with them'),
   join: text('join the node at this address, or stop; may be repeated'),
-  'retry-join': text('as --join, but try again until it works; also "provider=aws …" or "exec=COMMAND"'),
+  'retry-join': text('as --join, but try again until it works; also "provider=aws ..." or "exec=COMMAND"'),
   'retry-interval': text('the pause between two attempts [default: 30s]'),
   'retry-max': text('stop after so many failed attempts [default: never]'),
   'join-wan': text('join the server of another datacenter at this address, or stop; may be repeated'),

@@ -5,9 +5,8 @@
  */
 
 import { addAbortListener, once } from 'node:events'
-import { flushCompileCache } from 'node:module'
 import { parentPort } from 'node:worker_threads'
-import { type Logger, returnMemoryWhenIdle } from '@quorate/base'
+import { type Logger, returnMemoryWhenIdle, saveCompiledCode } from '@quorate/base'
 import type { AnnounceStatus } from '../../connector.ts'
 import type { PinRoot } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
@@ -140,7 +139,7 @@ port.on('message', (message: Message[] | { readonly type: 'stop' }) => {
 try {
   await node.start()
   post({ type: 'ready' })
-  flushCompileCache()
+  saveCompiledCode()
 } catch (error) {
   fail(error)
 }

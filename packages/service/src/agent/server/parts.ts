@@ -3,7 +3,6 @@
  * that run on the leader.
  */
 
-import { flushCompileCache } from 'node:module'
 import type { BackgroundWorker, Logger } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import { clusterClock, type TrustedTime } from '@quorate/rules'
@@ -178,7 +177,6 @@ export async function openServerParts(
       return { peers: consensus.peers().length, leader: leader() ?? 'none' }
     },
     onReady() {
-      flushCompileCache()
       remindOfAwaited(group, server, logger('cluster'))
     }
   }
