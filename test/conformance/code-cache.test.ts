@@ -5,23 +5,23 @@ import { execFileSync } from 'node:child_process'
 import { globSync, mkdtempSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { it } from 'node:test'
+import { it, type TestContext } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { crc32 } from 'node:zlib'
 
 const loader = new URL('../../packages/quorate/run-script.ts', import.meta.url).href
 
-function setUp(t) {
+function setUp(t: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), 'quorate-code-'))
   t.after(() => rmSync(folder, { recursive: true }))
   const script = join(folder, 'peer.script.js')
-  const write = (word) =>
+  const write = (word: string) =>
     writeFileSync(
       script,
       `(async function(require, meta) { (() => console.log('${word}', process.env.KEY))(); meta.saveCode() })`
     )
   const code = `(await import('${loader}')).runScript('peer', '${pathToFileURL(script)}')`
-  const run = (env = { NODE_COMPILE_CACHE: join(folder, 'cache') }) =>
+  const run = (env: object = { NODE_COMPILE_CACHE: join(folder, 'cache') }) =>
     execFileSync(process.execPath, ['--input-type=module', '-e', code], { env: { KEY: 'secret-key', ...env } })
       .toString()
       .split(' ')[0]
@@ -30,16 +30,16 @@ function setUp(t) {
 }
 
 /** Runs the script, and returns whether that replaced the cache. */
-function replaces({ run, caches }, word) {
-  utimesSync(caches()[0], 0, 0)
+function replaces({ run, caches }: ReturnType<typeof setUp>, word: string) {
+  utimesSync(caches()[0]!, 0, 0)
   assert.equal(run(), word)
-  return statSync(caches()[0]).mtimeMs > 0
+  return statSync(caches()[0]!).mtimeMs > 0
 }
 
 it('is written once, and holds nothing of the run', (t) => {
   const bed = setUp(t)
   assert.equal(bed.run(), 'alpha')
-  const bytes = readFileSync(bed.caches()[0])
+  const bytes = readFileSync(bed.caches()[0]!)
   assert.ok(bytes.includes('alpha') && !bytes.includes('secret-key'))
   assert.equal(replaces(bed, 'alpha'), false)
 })
@@ -54,10 +54,10 @@ it('is replaced if the script has changed, even to one of the same length', (t) 
 it('is replaced if it is damaged, cut or empty', (t) => {
   const bed = setUp(t)
   bed.run()
-  const good = readFileSync(bed.caches()[0])
+  const good = readFileSync(bed.caches()[0]!)
   const changed = Buffer.from(good.toString('latin1').replace('alpha', 'wrong'), 'latin1')
   for (const bytes of [changed, good.subarray(0, 100), '']) {
-    writeFileSync(bed.caches()[0], bytes)
+    writeFileSync(bed.caches()[0]!, bytes)
     assert.equal(replaces(bed, 'alpha'), true)
   }
 })
@@ -65,11 +65,11 @@ it('is replaced if it is damaged, cut or empty', (t) => {
 it('is replaced if another version of V8 has made it', (t) => {
   const bed = setUp(t)
   bed.run()
-  const bytes = readFileSync(bed.caches()[0])
+  const bytes = readFileSync(bed.caches()[0]!)
   // The second word of V8's header is the hash of its version.
-  bytes[4] ^= 1
+  bytes[4]! ^= 1
   bytes.writeUInt32BE(crc32(bytes.subarray(0, -4), crc32(readFileSync(bed.script))), bytes.length - 4)
-  writeFileSync(bed.caches()[0], bytes)
+  writeFileSync(bed.caches()[0]!, bytes)
   assert.equal(replaces(bed, 'alpha'), true)
 })
 

@@ -5,6 +5,8 @@
  * comes from `packages/quorate/run-script.ts`, which keeps the cache of a peer's threads itself.
  */
 export function saveCompiledCode(): void {
-  const { saveCode = process.getBuiltinModule('node:module').flushCompileCache } = import.meta as { saveCode?: () => void }
+  const { saveCode = process.getBuiltinModule('node:module').flushCompileCache } = import.meta as {
+    saveCode?: () => void
+  }
   saveCode()
 }

@@ -1,12 +1,25 @@
 /**
- * Creates the abort signal for one gateway response. This file does not use `AbortSignal.any`, and all responses share
- * one exception object. Creating a combined signal and a new exception for each request would cost as much as sending a
- * small file.
+ * Creates the abort signals of the gateway's responses. This file does not use `AbortSignal.any` or a listener for each
+ * response, and all responses share one exception object. Each of those would cost a tenth of sending a small file.
  */
 
 import type { ServerResponse } from 'node:http'
 
 const CLIENT_GONE = new DOMException('the client went away', 'AbortError')
+
+/** For each outer signal, the controllers of the responses that end with it. */
+const followers = new WeakMap<AbortSignal, Set<AbortController>>()
+
+function followersOf(signal: AbortSignal): Set<AbortController> {
+  const known = followers.get(signal)
+  if (known !== undefined) return known
+  const all = new Set<AbortController>()
+  followers.set(signal, all)
+  signal.addEventListener('abort', () => {
+    for (const controller of all) controller.abort(signal.reason)
+  })
+  return all
+}
 
 /**
  * Returns the signal of `controller`. The controller is aborted when one of the `outer` signals aborts, or when the
@@ -17,18 +30,17 @@ export function answerSignal(
   controller: AbortController,
   outer: readonly AbortSignal[]
 ): AbortSignal {
-  const follow = (): void => controller.abort(outer.find(({ aborted }) => aborted)?.reason)
   for (const signal of outer) {
-    if (signal.aborted) follow()
-    signal.addEventListener('abort', follow)
+    if (signal.aborted) controller.abort(signal.reason)
+    followersOf(signal).add(controller)
   }
   const close = (): void => {
-    for (const signal of outer) signal.removeEventListener('abort', follow)
+    for (const signal of outer) followersOf(signal).delete(controller)
     // Also abort if the response has ended with an error status. The HTTP listener may have sent that error itself, for
     // example on a timeout, while the handler is still working.
     if (!response.writableEnded || response.statusCode >= 400) controller.abort(CLIENT_GONE)
   }
   if (response.closed) close()
-  else response.once('close', close)
+  else response.on('close', close)
   return controller.signal
 }

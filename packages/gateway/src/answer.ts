@@ -40,8 +40,9 @@ export function rangeOf(
   etag: string,
   modified?: string
 ): Range | 'unsatisfiable' | undefined {
+  if (headers.range === undefined) return undefined
   const ifRange = headers['if-range']
-  const match = /^bytes=(.*)/i.exec(headers.range ?? '')
+  const match = /^bytes=(.*)/i.exec(headers.range)
   // The range is also ignored for an empty file. Media players request `0-` without knowing the size, and should not
   // get an error.
   if (match === null || size === 0 || (ifRange !== undefined && ifRange !== etag && ifRange !== modified))

@@ -35,6 +35,12 @@ function timeOf(text: string | undefined): number {
   return date.getUTCDate() === Number(day) ? date.getTime() : Number.NaN
 }
 
+export const hasConditions = ({ headers }: IncomingMessage): boolean =>
+  (headers['if-none-match'] ??
+    headers['if-match'] ??
+    headers['if-modified-since'] ??
+    headers['if-unmodified-since']) !== undefined
+
 /**
  * Evaluates the conditional headers of a request. A condition on the ETag takes precedence over the corresponding
  * condition on the date.

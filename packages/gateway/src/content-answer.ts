@@ -3,10 +3,9 @@
  * formats, such as CAR or TAR, are handed to `downloads.ts` and `documents.ts`. Called by `gateway.ts`.
  */
 
-import { sendLimit } from '@quorate/base'
 import { escapeName } from '@quorate/base/byte-names'
 import { ApiError, decodeText } from '@quorate/client/api'
-import { codeOf, headersOf } from '@quorate/http'
+import { codeOf } from '@quorate/http'
 import {
   type BlockSource,
   type ByteCache,
@@ -16,7 +15,6 @@ import {
   findEntry,
   followPath,
   type IpldPath,
-  inlineBytes,
   type NodeCache,
   noting,
   type OpenEntry,
@@ -25,18 +23,18 @@ import {
 } from '@quorate/ipfs/dag'
 import type { FastifyReply } from 'fastify'
 import type { CID } from 'multiformats/cid'
-import { contentDisposition, FOR_A_WEEK, INERT_HEADERS, rangeOf } from './answer.ts'
+import { contentDisposition, FOR_A_WEEK, INERT_HEADERS } from './answer.ts'
 import { lastModified } from './conditions.ts'
 import { directoryPage, PAGE_VERSION } from './directory-page.ts'
 import { formatOfCodec, notConvertible, sendDocument } from './documents.ts'
 import { sendCar, sendRaw, sendTar } from './downloads.ts'
 import { quoted } from './errors.ts'
-import { endWith, piecesFor } from './file-body.ts'
+import { sendFile } from './file-body.ts'
+import { KnownFiles } from './known-files.ts'
 import { extensionOf, hasType, mediaTypeOf, mediaTypeOfName, passiveType, SNIFFED_BYTES } from './media-type.ts'
 import { findRule, locationOf, MAX_REDIRECTS_BYTES, pagesOf, type Rule } from './redirects-file.ts'
 import { type ContentRequest, refuseBelow } from './request.ts'
 import { Responder } from './responder.ts'
-import { type SmallAnswer, SmallAnswers } from './small-answers.ts'
 
 /**
  * Caches that all requests share. Content is immutable, so the cached entries stay correct. A request may use the
@@ -46,7 +44,7 @@ export interface Caches {
   readonly nodes: NodeCache
   /** Media types that were detected from the first bytes of files, by CID and file extension. */
   readonly types: ByteCache<string>
-  readonly answers: SmallAnswers
+  readonly files: KnownFiles
 }
 
 /** The CID and modification time from which the `ETag` and `Last-Modified` headers are made. */
@@ -54,7 +52,7 @@ type Version = Pick<OpenFile, 'cid' | 'mtimeSeconds'>
 
 export class ContentAnswer extends Responder {
   readonly #caches: Caches
-  /** The key of this response in the `SmallAnswers` cache. Undefined if the response must not be cached. */
+  /** The key of this request in `KnownFiles`. Undefined if its file must not be cached. */
   readonly #key: string | undefined
   /** The headers `X-Ipfs-Path` and `X-Ipfs-Roots`, which describe how the path was resolved. */
   #pathHeaders: Readonly<Record<string, string>> = {}
@@ -67,9 +65,7 @@ export class ContentAnswer extends Responder {
   constructor(caches: Caches, reply: FastifyReply, wanted: ContentRequest, blocks: BlockSource, signal: AbortSignal) {
     super(reply, wanted, blocks, signal)
     this.#caches = caches
-    // Do not cache the response for content that is inlined in its CID. Browsers may run scripts in such content only
-    // while the CID is pinned, so the response headers can change.
-    this.#key = inlineBytes(wanted.root) === undefined ? SmallAnswers.keyOf(reply.request.raw, wanted) : undefined
+    this.#key = KnownFiles.keyOf(reply.request.raw.url, wanted)
   }
 
   /**
@@ -79,8 +75,8 @@ export class ContentAnswer extends Responder {
    *   `isStored` in `held-content.ts`
    */
   async send(isStored: () => Promise<boolean>): Promise<FastifyReply> {
-    const known = this.#key === undefined ? undefined : this.#caches.answers.get(this.#key)
-    if (known !== undefined) return this.#sendAtOnce(200, known)
+    const known = this.#caches.files.get(this.#key)
+    if (known !== undefined) return await sendFile(this, known)
     const { root, base, names, start, hasOwnHost, address } = this.wanted
     const { form } = address
     // Check the deny list again, because it may have changed while the request was waiting. A response that was built
@@ -186,7 +182,7 @@ export class ContentAnswer extends Responder {
   }
 
   /**
-   * Sends a file, or the requested range of it.
+   * Builds the headers of a file, and sends it.
    *
    * @param tagged - the node from which `ETag` and `Last-Modified` are made. When a directory's `index.html` is sent,
    *   this is the directory
@@ -213,64 +209,40 @@ export class ContentAnswer extends Responder {
     // and keep the old file.
     const modified = isError || this.wanted.ttlMs !== undefined ? undefined : lastModified(tagged.mtimeSeconds)
     if (!isError && this.answersConditions(etag, undefined, modified)) return this.reply
-    const { size } = entry
-    const whole = entry.links.length === 0 && entry.ends.length === 0 ? entry.data : undefined
-    const range = isError ? undefined : rangeOf(this.request.raw, size, etag, modified)
-    if (range === 'unsatisfiable') return this.unsatisfiable(size)
-    const { start, length } = range ?? { start: 0, length: size }
     const filename = (!isError && query.get('filename')) || name
     const kind = query.get('download') === 'true' ? 'attachment' : 'inline'
-    const isHead = this.request.method === 'HEAD'
-    const content = (offset: number, count: number) => contentOf(entry, { offset, length: count })
-    const sniffedBytes = Math.min(size, SNIFFED_BYTES)
-    // A HEAD request also reads the first block, so that it fails if the content is unavailable.
-    const [from, count] = isHead ? [0, sniffedBytes] : [start, length]
-    const chunks = whole === undefined ? content(from, count) : undefined
-    await using _chunks = chunks
-    const first: Uint8Array = whole?.subarray(from, from + count) ?? (await chunks?.next())?.value ?? new Uint8Array()
-    // As in Kubo, a symbolic link is not followed.
-    let type = entry.isSymlink ? 'inode/symlink' : mediaTypeOfName(filename)
-    if (type === undefined && from === 0 && count >= sniffedBytes) type = mediaTypeOf(filename, first, size)
-    else if (type === undefined) {
-      const key = `${cidText(entry.cid)} ${extensionOf(filename)}`
-      type = this.#caches.types.get(key)
-      if (type === undefined) {
-        type = mediaTypeOf(filename, whole ?? (await firstOf(content(0, sniffedBytes))), size)
-        this.#caches.types.add(key, type, 2 * (key.length + type.length))
-      }
-    }
+    const type = await this.#typeOf(entry, filename)
     const sentType = this.#isInert ? passiveType(type) : type
     const headers: Record<string, string> = {
       'content-type': sentType,
-      'content-length': String(length),
       'accept-ranges': 'bytes',
       // An unpinned file that is inlined in its CID may be sent with a harmless media type instead of its real one.
       // Forbid caching in that case, because the file gets its real type once it is pinned.
       'cache-control': sentType === type ? this.cacheControl() : 'no-store',
-      etag
+      etag,
+      ...this.#pathHeaders
     }
     if (modified !== undefined) headers['last-modified'] = modified
     if (filename !== '' || kind !== 'inline')
       headers['content-disposition'] = contentDisposition(kind, filename || `${entry.cid}`)
-    if (range !== undefined) headers['content-range'] = `bytes ${start}-${start + length - 1}/${size}`
-    const status = range === undefined ? (rewritten ?? 200) : 206
-    if (isHead) return this.reply.headers(headers).code(status).send()
-    if (chunks !== undefined && first.length < length)
-      return await this.stream(status, headers, piecesFor(this.reply.raw, first, chunks))
-    const answer = { headers: Object.assign(headers, this.#pathHeaders), body: first }
-    // Cache the response only if the file was read as a single block. A streamed chunk cannot be cached, because its
-    // buffer is reused for other data.
-    if (this.#key !== undefined && rewritten === undefined && whole !== undefined)
-      this.#caches.answers.add(this.#key, answer)
-    return this.#sendAtOnce(status, answer)
+    const { blocks, ...file } = entry
+    const known = { file, headers, pathHeaders: this.#pathHeaders, parents: blocks.guard?.parents() ?? [] }
+    if (this.#key !== undefined && rewritten === undefined) this.#caches.files.add(this.#key, known)
+    return await sendFile(this, known, isError ? rewritten : undefined)
   }
 
-  async #sendAtOnce(status: number, { headers, body }: SmallAnswer): Promise<FastifyReply> {
-    if (sendLimit.isOn) await sendLimit.take(body.length, 'stranger', this.signal)
-    // Set the length on the Fastify reply too, because the access log reads it from there.
-    const reply = this.reply.header('content-length', body.length).hijack()
-    endWith(reply.raw.writeHead(status, Object.assign(headersOf(reply), headers)), body)
-    return reply
+  /**
+   * Unless the name tells the media type, it is detected from the first block of content alone. Apart from that block,
+   * a range request then needs no content from outside its range.
+   */
+  async #typeOf(file: OpenFile, name: string): Promise<string> {
+    // As in Kubo, a symbolic link is not followed.
+    const named = file.isSymlink ? 'inode/symlink' : mediaTypeOfName(name)
+    if (named !== undefined || file.links.length === 0) return named ?? mediaTypeOf(name, file.data)
+    const key = `${cidText(file.cid)} ${extensionOf(name)}`
+    const type = this.#caches.types.get(key) ?? mediaTypeOf(name, await firstPieceOf(file), file.size)
+    this.#caches.types.add(key, type, 2 * (key.length + type.length))
+    return type
   }
 
   /** Sends the `index.html` of a directory, or a list of its entries. */
@@ -327,11 +299,8 @@ const ifMissing =
     return instead()
   }
 
-/**
- * Returns the first chunk of a file. The media type is detected from this chunk alone. Apart from the chunk's block, a
- * range request then needs no content from outside its range.
- */
-async function firstOf(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  for await (const chunk of chunks) return chunk
+/** Returns the content of the first block that has any, up to `SNIFFED_BYTES`. */
+async function firstPieceOf(file: OpenFile): Promise<Uint8Array> {
+  for await (const piece of contentOf(file, { length: Math.min(file.size, SNIFFED_BYTES) })) return piece
   return new Uint8Array(0)
 }

@@ -1,38 +1,53 @@
-/**
- * Sends the chunks of a file, and releases each chunk's buffer for reuse once the operating system has accepted its
- * bytes. Called by `content-answer.ts`.
- */
+/** Sends a file whose headers are known, or the requested range of it. Called by `content-answer.ts`. */
 
-import type { ServerResponse } from 'node:http'
-import { Socket } from 'node:net'
-import { returnPiece } from '@quorate/ipfs/dag'
+import { sendLimit } from '@quorate/base'
+import { endWith, headersOf } from '@quorate/http'
+import { runsOf } from '@quorate/ipfs/dag'
+import type { FastifyReply } from 'fastify'
+import { rangeOf } from './answer.ts'
+import { hasConditions } from './conditions.ts'
+import type { KnownFile } from './known-files.ts'
+import type { Responder } from './responder.ts'
 
-/**
- * Whether everything written to the socket has reached the operating system. This is certain only for a real socket.
- * Other streams, such as those of libp2p, may still refer to a buffer after they have confirmed the write.
- */
-const hasWrittenAll = (socket: unknown): boolean =>
-  socket instanceof Socket && !socket.destroyed && socket.writableLength === 0
+/** @param errorStatus - the status if the file is sent as an error page, to which ranges and conditions do not apply */
+export async function sendFile(to: Responder, known: KnownFile, errorStatus?: number): Promise<FastifyReply> {
+  const { reply, request, blocks } = to
+  const { size, data, links, ends } = known.file
+  const { etag = '', 'last-modified': modified } = known.headers
+  if (errorStatus === undefined && hasConditions(request.raw)) {
+    reply.headers(known.pathHeaders)
+    if (to.answersConditions(etag, undefined, modified)) return reply
+  }
+  const range = errorStatus === undefined ? rangeOf(request.raw, size, etag, modified) : undefined
+  if (range === 'unsatisfiable') {
+    reply.headers(known.pathHeaders)
+    return to.unsatisfiable(size)
+  }
+  const { start, length } = range ?? { start: 0, length: size }
+  const status = range === undefined ? (errorStatus ?? 200) : 206
+  const own: Record<string, string> = { 'content-length': String(length) }
+  if (range !== undefined) own['content-range'] = `bytes ${start}-${start + length - 1}/${size}`
 
-/** Sends a body that consists of a single chunk, and ends the response. */
-export function endWith(response: ServerResponse, piece: Uint8Array): void {
-  const { socket } = response
-  response.end(piece, () => {
-    if (hasWrittenAll(socket)) returnPiece(piece)
-  })
+  const isHead = request.method === 'HEAD'
+  let first: readonly Uint8Array[] = [range === undefined ? data : data.subarray(start, start + length)]
+  if (links.length > 0 || ends.length > 0) {
+    blocks.guard?.rememberAll(known.parents)
+    const file = { ...known.file, blocks }
+    // A HEAD request also reads the first block, so that it fails if the content is unavailable.
+    const rest = runsOf(file, isHead ? { length: Math.min(size, 1) } : { offset: start, length })
+    first = (await rest.next()).value ?? []
+    if (!isHead && first.reduce((sum, piece) => sum + piece.length, 0) < length)
+      return await to.stream(status, { ...known.headers, ...own }, startingWith(first, rest))
+  }
+  if (isHead) return reply.headers(known.headers).headers(own).code(status).send()
+  if (sendLimit.isOn) await sendLimit.take(length, 'stranger', to.signal)
+  // The length is set on Fastify's reply, because the access log reads it from there.
+  const { raw } = reply.headers(own).hijack()
+  endWith(raw.writeHead(status, Object.assign(headersOf(reply), known.headers)), first)
+  return reply
 }
 
-/**
- * Yields `first` and then the remaining chunks. The consumer must write each chunk to the response before it requests
- * the next one, because the chunk's buffer may be reused from then on.
- */
-export async function* piecesFor(
-  response: ServerResponse,
-  first: Uint8Array,
-  rest: AsyncIterator<Uint8Array>
-): AsyncGenerator<Uint8Array> {
-  for (let piece: Uint8Array | undefined = first; piece !== undefined; piece = (await rest.next()).value) {
-    yield piece
-    if (response.writableLength === 0 && hasWrittenAll(response.socket)) returnPiece(piece)
-  }
+async function* startingWith<T>(first: T, rest: AsyncIterable<T>): AsyncGenerator<T> {
+  yield first
+  yield* rest
 }

@@ -28,17 +28,17 @@ import { sendRecord } from './downloads.ts'
 import { errorResponse } from './errors.ts'
 import { heldBlocks, isOnThisNode, isStored } from './held-content.ts'
 import { Hosts } from './hosts.ts'
+import { KnownFiles } from './known-files.ts'
 import { readAddress, refuseBelow, uriTarget } from './request.ts'
 import { type RoutingComponents, registerRouting } from './routing/routing-api.ts'
 import { shareTarget } from './share-links.ts'
-import { SmallAnswers } from './small-answers.ts'
 
 /**
  * Number of responses that may start in one turn of the event loop. The number is low so that a busy gateway does not
  * slow down pinning. A request to pin takes several turns of the event loop, and in each turn it must wait for the
  * responses that start.
  */
-const ANSWERS_PER_TURN = 2
+const ANSWERS_PER_TURN = 16
 /**
  * Maximum number of requests that may be waiting to start. The connection limit does not bound this number, because an
  * HTTP/2 caller can cancel its waiting requests and send new ones on the same connection.
@@ -98,18 +98,18 @@ function register(
   let caches: Caches = {
     nodes: new ByteCache(NODE_CACHE_BYTES),
     types: new ByteCache(TYPE_CACHE_BYTES),
-    answers: new SmallAnswers()
+    files: new KnownFiles()
   }
-  let answersList = parts.denyList?.get()
+  let filesList = parts.denyList?.get()
   /**
-   * Returns the caches. If the deny list has changed, the cache of whole responses is first replaced by an empty one,
-   * because cached responses are sent without checking their blocks against the list.
+   * Returns the caches. If the deny list has changed, the cache of known files is first replaced by an empty one,
+   * because the path to a known file is not checked against the list again.
    *
-   * A request that is already running keeps the old cache, so it cannot add an outdated response to the new one.
+   * A request that is already running keeps the old cache, so it cannot add an outdated file to the new one.
    */
   function currentCaches(): Caches {
     const list = parts.denyList?.get()
-    if (list !== answersList) [caches, answersList] = [{ ...caches, answers: new SmallAnswers() }, list]
+    if (list !== filesList) [caches, filesList] = [{ ...caches, files: new KnownFiles() }, list]
     return caches
   }
   const turns = new Turns(ANSWERS_PER_TURN)
@@ -148,11 +148,10 @@ function register(
     // because a CAR file also contains the blocks that lead to the path.
     const guard = address.form === 'car' ? plain : plain.along(path)
     const source = guard === plain ? parts : { ...parts, connector: readingAlong(parts.connector, path) }
-    // A response from the cache skips both the deny list check and the wait for the read budget below. It has already
-    // passed the current deny list, and it uses none of the budget.
+    // A known file has already passed the current deny list. If it is small, it also uses none of the read budget.
     const mustLook = readBudget.isShort || !guard.list().isEmpty
-    const isNew = mustLook && currentCaches().answers.get(SmallAnswers.keyOf(request.raw, wanted) ?? '') === undefined
-    if (isNew) {
+    const known = mustLook ? currentCaches().files.get(KnownFiles.keyOf(request.raw.url, wanted)) : undefined
+    if (mustLook && known === undefined) {
       guard.check(wanted.root)
       refuseBelow(guard.list(), wanted, wanted.names)
     }
@@ -163,7 +162,7 @@ function register(
       )
     waitingCount++
     try {
-      if (isNew && readBudget.isShort) await readBudget.enter(share, signal)
+      if (readBudget.isShort && known?.file.links.length !== 0) await readBudget.enter(share, signal)
       await turns.next()
     } finally {
       waitingCount--

@@ -84,7 +84,7 @@ export class Responder {
   async stream(
     status: number,
     headers: Readonly<Record<string, string>>,
-    chunks: AsyncIterable<Uint8Array>
+    chunks: AsyncIterable<Uint8Array | readonly Uint8Array[]>
   ): Promise<FastifyReply> {
     const reply = this.reply
     reply.headers(headers).code(status)

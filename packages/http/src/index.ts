@@ -6,6 +6,7 @@
  * @packageDocumentation
  */
 
+export { answerBytes, endWith } from './api/byte-answer.ts'
 export {
   type DeniedPathsComponents,
   readingAlong,
@@ -17,7 +18,6 @@ export { withRootWarning, withWarning } from './api/pin-warning.ts'
 export { allowedName, checkRecordTimes, mayUseName, refuseKeysToDatacenter } from './api/publish-rights.ts'
 export { type Call, headersOf, METHODS, RouteServer, readsJson, roleOfRoute, ruleOfRoute } from './api/route-server.ts'
 export {
-  answerBytes,
   answerLines,
   LineWriter,
   linesOfItems,

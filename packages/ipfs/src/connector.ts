@@ -448,10 +448,10 @@ export interface EmbeddedFeatures {
    */
   hasStored?(cid: CID, options?: AbortOptions): Promise<boolean>
   /**
-   * A fast path for `getBlock`: returns a block if it is stored intact on this node. Otherwise it resolves to
-   * undefined, and the caller should fall back to `getBlock`.
+   * Returns those of the blocks that are stored intact on this node, in the order of `cids`. Neighbouring blocks may
+   * share a buffer. For a block that is undefined in the result, the caller should fall back to `getBlock`.
    */
-  readStored(cid: CID, options?: AbortOptions): Promise<Uint8Array | undefined>
+  readStored(cids: readonly CID[], options?: AbortOptions): Promise<readonly (Uint8Array | undefined)[]>
   /**
    * Requests blocks from one connected source. Yields the blocks that the source has, each with its position in `cids`.
    * The blocks are neither verified nor stored.

@@ -164,7 +164,7 @@ describe("the proxy's commands for files and links", () => {
 
   it('stops waiting for a block that no node can supply', { timeout: 30_000 }, async () => {
     const alone = {
-      embedded: { readStored: async () => undefined, isOutOfReach: async () => true },
+      embedded: { readStored: async () => [], isOutOfReach: async () => true },
       getBlock: (_cid: string, { signal }: { signal: AbortSignal }) =>
         new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
     } as unknown as IpfsConnector

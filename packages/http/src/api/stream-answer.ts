@@ -1,5 +1,5 @@
 /**
- * Streams response bodies. Lists use the format of IPFS Cluster, with one JSON document per line. An error that occurs
+ * Streams lists. They use the format of IPFS Cluster, with one JSON document per line. An error that occurs
  * after the first item is reported in the trailers `X-Stream-Error` and `X-Quorate-Error`.
  *
  * Lines that are ready at the same time are sent in one write. If the caller reads slowly, the producer of the lines is
@@ -8,16 +8,15 @@
 
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { sendLimit, threadTurns } from '@quorate/base'
+import { threadTurns } from '@quorate/base'
 import { ApiError, type Codec, encodeLine, streamErrorTrailer } from '@quorate/client/api'
 import { holdMemory } from '@quorate/rules'
 import { refusalOr } from '../authenticate.ts'
 import { errorFields, failureTrailer } from '../error-response.ts'
 import { mayBeForwarded } from '../forwarded.ts'
+import { reset } from './byte-answer.ts'
 
 const CHUNK_BYTES = 32 * 1024
-/** The largest write while `send_bandwidth` is set. */
-const LIMITED_BYTES = 64 * 1024
 
 /** Maximum size of a response that `heldBack` buffers in memory. */
 const MAX_HELD_CHARACTERS = 32 * 1024 * 1024
@@ -121,55 +120,6 @@ export class LineWriter {
     const text = this.#waiting
     this.#waiting = ''
     if (text !== '' && !this.#response.destroyed) this.#response.write(text)
-  }
-}
-
-/**
- * Streams bytes, such as the content of a file. The response starts only when the first chunk is available, so that an
- * error before that can be sent with its own HTTP status.
- *
- * @param start - writes the status and the headers
- */
-export async function answerBytes(
-  response: ServerResponse,
-  start: () => void,
-  chunks: AsyncIterable<Uint8Array>,
-  signal: AbortSignal
-): Promise<void> {
-  const iterator = chunks[Symbol.asyncIterator]()
-  try {
-    let step = await iterator.next()
-    start()
-    while (step.done !== true) {
-      let rest = step.value
-      while (sendLimit.isOn) {
-        await sendLimit.take(Math.min(rest.length, LIMITED_BYTES), 'stranger', signal)
-        if (rest.length <= LIMITED_BYTES) break
-        response.write(rest.subarray(0, LIMITED_BYTES))
-        rest = rest.subarray(LIMITED_BYTES)
-      }
-      if (!response.write(rest)) await once(response, 'drain', { signal })
-      await threadTurns.next()
-      step = await iterator.next()
-    }
-    response.end()
-  } catch (error) {
-    if (response.headersSent && !response.chunkedEncoding) reset(response)
-    throw error
-  } finally {
-    await iterator.return?.()
-  }
-}
-
-/**
- * Signals a failure with a TCP reset. Without chunked encoding, as in HTTP/1.0, the caller would take a normal close
- * for the end of the content.
- */
-function reset({ socket }: ServerResponse): void {
-  try {
-    socket?.resetAndDestroy()
-  } catch {
-    // Only a plain TCP socket can be reset. The calling function destroys other kinds of connection.
   }
 }
 

@@ -18,10 +18,10 @@ const MAX_SPARE_BYTES = 16 * 1024 * 1024
 /** The spare buffers are dropped if no buffer has been returned for this long. */
 const IDLE_MS = 10_000
 
-const taken = new WeakSet<ArrayBufferLike>()
+/** The buffers that are in use, each with the piece that is its only reference, once that is known. */
+const taken = new WeakMap<ArrayBufferLike, Uint8Array | undefined>()
 /** The buffers in `taken` that came from another thread. They are freed instead of being reused. */
 const adopted = new WeakSet<ArrayBufferLike>()
-const onlyUses = new WeakSet<Uint8Array>()
 /** The buffers that are ready for reuse, by their size. */
 const spare = new Map<number, ArrayBufferLike[]>()
 let spareBytes = 0
@@ -45,7 +45,7 @@ export function takeBlockBuffer(bytes: number): Buffer {
   if (used !== undefined) spareBytes -= size
   const buffer =
     used ?? (isMapping ? new ArrayBuffer(size, { maxByteLength: size }) : Buffer.allocUnsafeSlow(size).buffer)
-  taken.add(buffer)
+  taken.set(buffer, undefined)
   return Buffer.from(buffer, 0, bytes)
 }
 
@@ -54,19 +54,21 @@ export function takeBlockBuffer(bytes: number): Buffer {
  * is freed.
  */
 export function adoptBlock(block: Uint8Array): Uint8Array {
-  if (block.length >= STEP_BYTES) for (const set of [taken, adopted]) set.add(block.buffer)
+  if (block.length < STEP_BYTES) return block
+  taken.set(block.buffer, undefined)
+  adopted.add(block.buffer)
   return block
 }
 
 /** Declares that this piece is the only reference to its buffer, so that `returnPiece` may recycle the buffer. */
 export function markOnlyUse(piece: Uint8Array): void {
-  if (taken.has(piece.buffer)) onlyUses.add(piece)
+  if (taken.has(piece.buffer)) taken.set(piece.buffer, piece)
 }
 
 /**
  * Whether this piece is the only reference to a pooled buffer. If so, the buffer may be transferred to another thread.
  */
-export const isOnlyUse = (piece: Uint8Array): boolean => onlyUses.has(piece) && taken.has(piece.buffer)
+export const isOnlyUse = (piece: Uint8Array): boolean => taken.get(piece.buffer) === piece
 
 /** Declares that several pieces refer to this block's buffer, so that the buffer is never reused. */
 export function markShared(block: Uint8Array): void {
@@ -88,7 +90,8 @@ export function returnBlock(block: Uint8Array): void {
  */
 export function returnPiece(piece: Uint8Array): void {
   const { buffer } = piece
-  if (!onlyUses.delete(piece) || !taken.delete(buffer)) return
+  if (!isOnlyUse(piece)) return
+  taken.delete(buffer)
   if (adopted.has(buffer)) freeBytes(new Uint8Array(buffer))
   else keepSpare(buffer)
 }

@@ -17,9 +17,16 @@ const VERSION_0_DIGITS = 46
 
 const words = new Uint16Array(VERSION_0_BYTES / 2)
 const digits = Buffer.alloc(VERSION_0_DIGITS)
+/** The last result, because the gateway asks for the same root again and again. */
+let last: { readonly cid: CID; readonly text: string } | undefined
 
 /** Returns the same string as `cid.toString()`, but is faster for version 0 CIDs. */
 export function cidText(cid: CID): string {
+  if (last?.cid !== cid) last = { cid, text: encode(cid) }
+  return last.text
+}
+
+function encode(cid: CID): string {
   const { bytes } = cid
   if (bytes.length !== VERSION_0_BYTES || bytes[0] !== 0x12 || bytes[1] !== 0x20) return cid.toString()
   for (let at = 0; at < words.length; at++) words[at] = (bytes[2 * at]! << 8) | bytes[2 * at + 1]!

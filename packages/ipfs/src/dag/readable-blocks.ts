@@ -61,29 +61,37 @@ export function readableBlocks(
   allowance = unlimited,
   guard?: ReadGuard
 ): BlockSource {
+  const { embedded } = connector
   let skipCount = 0
-  const load = async (cid: CID): Promise<Uint8Array> => {
-    const isSkipped = skipCount-- > 0
-    const stored = isSkipped ? undefined : await connector.embedded?.readStored(cid, { signal })
-    if (stored !== undefined) return stored
-    const bytes = await connector.getBlock(cidText(cid), { signal })
-    if (!isSkipped && bytes.length >= LARGE_BLOCK_BYTES) skipCount = SKIPS_AFTER_MISS
-    return bytes
+  /** Reads those of the blocks that are on the local disk, and charges them to the request. */
+  const readStored = async (cids: readonly CID[]): Promise<readonly (Uint8Array | undefined)[]> => {
+    if (cids.some((cid) => builtInBytes(cid) !== undefined || guard?.denies(cid))) return []
+    const found = await embedded!.readStored(cids, { signal })
+    const bytes = found.reduce((sum, block) => sum + (block?.length ?? 0), 0)
+    if (bytes > 0) await allowance.turn(BLOCK_WORK * cids.length, bytes)
+    return found
   }
-  const read = async (cid: CID): Promise<Uint8Array> => {
-    guard?.check(cid)
-    const list = guard?.list()
-    const bytes = builtInBytes(cid) ?? (await load(cid))
-    // Before a block with links is returned, the request waits for its share of processor time to decode that block.
-    // Decoding a large directory takes 10 ms, so many requests whose blocks arrive at the same moment would otherwise
-    // block the thread.
-    const isLeaf = cid.code === RAW || (cid.code === DAG_PB && plainLeafData(bytes) !== undefined)
-    await allowance.turn(BLOCK_WORK + (isLeaf ? 0 : DECODING_WORK * bytes.length), bytes.length)
-    if (guard?.list() !== list) guard?.check(cid)
-    if (!isLeaf) guard?.remember(cid)
-    return bytes
+  const readEach = (cids: readonly CID[]): Promise<Uint8Array>[] => {
+    const isSkipped = embedded === undefined || skipCount > 0
+    const stored = isSkipped ? undefined : readStored(cids)
+    skipCount -= cids.length
+    return cids.map(async (cid, at) => {
+      const local = stored && (await stored)[at]
+      guard?.check(cid)
+      const bytes = local ?? builtInBytes(cid) ?? (await connector.getBlock(cidText(cid), { signal }))
+      const isLeaf = cid.code === RAW || (cid.code === DAG_PB && plainLeafData(bytes) !== undefined)
+      if (local !== undefined && isLeaf) return bytes
+      if (local === undefined && !isSkipped && bytes.length >= LARGE_BLOCK_BYTES) skipCount = SKIPS_AFTER_MISS
+      // Before a block with links is returned, the request waits for its share of processor time to decode that block.
+      // Decoding a large directory takes 10 ms, so many requests whose blocks arrive at the same moment would otherwise
+      // block the thread.
+      await allowance.turn((local ? 0 : BLOCK_WORK) + (isLeaf ? 0 : DECODING_WORK * bytes.length), bytes.length)
+      guard?.check(cid)
+      if (!isLeaf) guard?.remember(cid)
+      return bytes
+    })
   }
-  return { read, cache, allowance, guard }
+  return { read: (cid) => readEach([cid])[0]!, readEach, cache, allowance, guard }
 }
 
 /**

@@ -52,6 +52,8 @@ export type UnixFsNode = FileNode | DirectoryNode
 /** The blocks of one request. `read` must reject once the request is aborted. */
 export interface BlockSource {
   readonly read: (cid: CID) => Promise<Uint8Array>
+  /** Does the same as `read` for each CID, at less cost if the blocks lie next to each other on disk. */
+  readonly readEach?: (cids: readonly CID[]) => readonly Promise<Uint8Array>[]
   /** A cache of decoded nodes, whose blocks then need not be read. It never contains file content. */
   readonly cache?: ByteCache<UnixFsNode> | undefined
   readonly allowance?: Allowance | undefined
@@ -66,18 +68,27 @@ export interface BlockSource {
  * @throws any error from reading `blocks`
  */
 export async function readNode(blocks: BlockSource, cid: CID): Promise<UnixFsNode | Uint8Array> {
-  if (cid.code !== DAG_PB) return await blocks.read(cid)
-  const cache = cid.multihash.code === IDENTITY ? undefined : blocks.cache
-  const key = blockKey(cid)
-  const known = cache?.get(key)
-  if (known !== undefined) {
-    blocks.guard?.check(cid)
-    blocks.guard?.remember(cid)
-    return known
-  }
-  const bytes = await blocks.read(cid)
+  return cachedNode(blocks, cid) ?? nodeOf(blocks, cid, await blocks.read(cid))
+}
+
+const cacheFor = ({ cache }: BlockSource, cid: CID): BlockSource['cache'] =>
+  cid.code === DAG_PB && cid.multihash.code !== IDENTITY ? cache : undefined
+
+/** @throws {DeniedBlockError} if the node is in the cache, but denied */
+export function cachedNode(blocks: BlockSource, cid: CID): UnixFsNode | undefined {
+  const known = cacheFor(blocks, cid)?.get(blockKey(cid))
+  if (known === undefined) return undefined
+  blocks.guard?.check(cid)
+  blocks.guard?.remember(cid)
+  return known
+}
+
+/** Decodes a block that has been read, as `readNode` does. */
+export function nodeOf(blocks: BlockSource, cid: CID, bytes: Uint8Array): UnixFsNode | Uint8Array {
+  if (cid.code !== DAG_PB) return bytes
   const data = plainLeafData(bytes)
   if (data !== undefined) return leafNode(data)
+  const [cache, key] = [cacheFor(blocks, cid), blockKey(cid)]
   // The cache is checked again, because another request may have decoded the block during the read.
   const node = cache?.get(key) ?? orUndefined(() => decodeNode(cid, bytes))
   if (node === undefined) return bytes

@@ -77,7 +77,7 @@ export class ReadGuard {
   #list: DenyList | undefined
   /** The first and the most recent parent blocks, encoded with `packCid`. */
   readonly #first = new Set<string>()
-  readonly #last = new BoundedMap<string, true>(LAST_PARENTS)
+  #last: BoundedMap<string, true> | undefined
 
   /** @param source - provides the deny list. If it is undefined, everything is allowed. */
   constructor(source: DenyListSource | undefined) {
@@ -92,7 +92,7 @@ export class ReadGuard {
   list(): DenyList {
     const list = this.#source?.get() ?? DenyList.empty
     if (list === this.#list) return list
-    for (const packed of [...this.#first, ...this.#last.keys()]) {
+    for (const packed of this.parents()) {
       const cid = unpackCid(packed)
       if (isDenied(list, cid)) throw new DeniedBlockError(cid)
     }
@@ -124,7 +124,22 @@ export class ReadGuard {
 
   /** Remembers a block whose links the request follows. The block must have passed `check`. */
   remember(cid: CID): void {
-    if (this.#first.size < FIRST_PARENTS) this.#first.add(packCid(cid))
-    else this.#last.set(packCid(cid), true)
+    this.rememberAll([packCid(cid)])
+  }
+
+  /** The remembered blocks, encoded with `packCid`. */
+  parents(): readonly string[] {
+    return [...this.#first, ...(this.#last?.keys() ?? [])]
+  }
+
+  /** Remembers the `parents` of another guard, which has checked them against the current deny list. */
+  rememberAll(parents: readonly string[]): void {
+    for (const packed of parents) {
+      if (this.#first.size < FIRST_PARENTS) this.#first.add(packed)
+      else {
+        this.#last ??= new BoundedMap(LAST_PARENTS)
+        this.#last.set(packed, true)
+      }
+    }
   }
 }

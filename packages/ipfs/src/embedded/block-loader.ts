@@ -6,7 +6,7 @@
 import { errorCode, type Logger } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { isOnlyUse, LARGE_BLOCK_BYTES } from '../dag/block-buffers.ts'
-import { assertHashKnown, builtInBytes, parseCid, unpackCid } from '../dag/cids.ts'
+import { assertHashKnown, builtInBytes, parseCid, rawCidOf } from '../dag/cids.ts'
 import { IpfsRequestError } from '../errors.ts'
 import type { CidString } from '../types.ts'
 import type { BlockWriter } from './block-writer.ts'
@@ -131,13 +131,13 @@ export class BlockLoader {
    * Returns the location of each block in the pack files, so that `thread/pack-reader.ts` can read the blocks on the
    * main thread. This counts as a read, so a garbage collection that is running does not delete these blocks.
    *
-   * @param cids - the CIDs, encoded by `packCid`
+   * @param keys - the results of `blockKey`
    */
-  locate(cids: readonly string[]): (Place | undefined)[] {
+  locate(keys: readonly string[]): (Place | undefined)[] {
     const { blocks, garbage } = this.#parts
     blocks.pace.noteUse()
-    return cids.map((packed) => {
-      const cid = unpackCid(packed)
+    return keys.map((key) => {
+      const cid = rawCidOf(Buffer.from(key, 'latin1'))
       garbage.touchForRead(cid)
       return blocks.locate(cid)
     })

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { CID } from 'multiformats/cid'
+import { isOnlyUse, takeBlockBuffer } from '../../src/dag/block-buffers.ts'
 import { parseCid } from '../../src/dag/cids.ts'
-import { type ContentRange, contentOf } from '../../src/dag/file-content.ts'
+import { type ContentRange, contentOf, runsOf } from '../../src/dag/file-content.ts'
 import { type OpenFile, openEntry } from '../../src/dag/index.ts'
 import { bytesOf, file, importAll, symlink } from '../import/uploads.ts'
 
@@ -75,6 +76,38 @@ describe('a file', () => {
     const parts: Uint8Array[] = []
     for await (const part of contentOf(entry as OpenFile, { offset: 3 })) parts.push(part)
     assert.deepEqual([Buffer.concat(parts).toString(), (entry as OpenFile).size], ['target', 9])
+  })
+
+  it('releases a buffer that several blocks share only with the last of them', async () => {
+    const { entry, stored } = await open({ chunker: 'size-100000' })
+    const readEach = (cids: readonly CID[]) => {
+      const blocks = cids.map((cid) => stored.get(cid.toString())!)
+      const all = takeBlockBuffer(blocks.reduce((sum, { length }) => sum + length, 0))
+      let end = 0
+      return blocks.map(async (block) => {
+        all.set(block, end)
+        end += block.length
+        return all.subarray(end - block.length, end)
+      })
+    }
+    const released = new Set<ArrayBufferLike>()
+    for await (const piece of contentOf({ ...entry, blocks: { ...entry.blocks, readEach } })) {
+      assert.ok(!released.has(piece.buffer))
+      if (isOnlyUse(piece)) released.add(piece.buffer)
+    }
+    assert.ok(released.size > 4 && released.size < 20, `${released.size} buffers for 90 blocks`)
+  })
+
+  it('comes in long runs only while its reader keeps up', async (t) => {
+    const { entry } = await open({ chunker: 'size-262144' })
+    let nowMs = 0
+    t.mock.method(performance, 'now', () => nowMs)
+    const longestRun = async (pauseMs: number): Promise<number> => {
+      let longest = 0
+      for await (const { length } of runsOf(entry)) [longest, nowMs] = [Math.max(longest, length), nowMs + pauseMs]
+      return longest
+    }
+    assert.deepEqual([await longestRun(1), await longestRun(50)], [8, 1])
   })
 
   it('is not read much further than its reader is', async () => {

@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto'
 import { type AbortOptions, BoundedMap, errorMessage, type Logger, type WorkerStatus } from '@quorate/base'
 import type { EmbeddedFeatures, IpfsBlock, IpfsConnector, PutBlocksOptions } from '../../connector.ts'
 import { adoptBlock } from '../../dag/block-buffers.ts'
-import { multihashKey, packCid } from '../../dag/cids.ts'
+import { blockKey, multihashKey, packCid } from '../../dag/cids.ts'
 import { assertMayUnpin, type ConnectorLimits, DEFAULT_LIMITS } from '../../limits.ts'
 import type { PinMode, PinRoot } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
@@ -104,8 +104,8 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
         release: () => void thread.call('endFetch', [id]).catch(() => undefined)
       }
     },
-    hasStored: (cid, options) => thread.packs.has(packCid(cid), options?.signal),
-    readStored: (cid, options) => thread.packs.read(packCid(cid), options?.signal),
+    hasStored: (cid, options) => thread.packs.has(blockKey(cid), options?.signal),
+    readStored: (cids, options) => thread.packs.read(cids.map(blockKey), options?.signal),
     async *readFrom(node, cids, options) {
       for await (const { at, bytes } of thread.read('readFrom', [node, cids.map(packCid)], options))
         yield { at, bytes: adoptBlock(bytes) }

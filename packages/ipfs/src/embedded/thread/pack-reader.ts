@@ -28,6 +28,8 @@ const MAX_READS = 4
  */
 const OVERDUE_MS = 1000
 const MAX_WAITING = 4096
+/** The sizes that a DAG declares are not trusted, so a request for a few small blocks may turn out to be large. */
+const MAX_READ_BYTES = 4 * 1024 * 1024
 const MAX_OPEN_PACKS = 64
 /** An open pack is closed after this long, because the space of a deleted file is not freed while the file is open. */
 const OPEN_MS = 1000
@@ -46,7 +48,7 @@ const closeFile = promisify(close)
 const closing = new Map<string, Lock>()
 
 /**
- * Asks the node for the locations of blocks. The CIDs are encoded with `packCid`. The result is undefined for each
+ * Asks the node for the locations of blocks. A CID is given as its `blockKey`. The result is undefined for each
  * block that is not on disk.
  */
 export type Locate = (cids: readonly string[]) => Promise<readonly (Place | undefined)[]>
@@ -106,9 +108,24 @@ export class PackReader {
     return (this.#knownPlaces()?.get(cid) ?? (await this.#waitFor(() => this.#find(cid), signal))) !== undefined
   }
 
-  /** Reads a block. Resolves to undefined if the read fails for any reason, or if the signal aborts. */
-  read(cid: string, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {
-    return this.#waitFor(() => this.#load(cid, signal), signal)
+  /**
+   * Reads blocks, as `readAll` does, but at most `MAX_READ_BYTES` of them. The caller decides when a buffer that they
+   * share may be reused. The result is empty if the signal aborts.
+   */
+  async read(cids: readonly string[], signal: AbortSignal | undefined): Promise<readonly (Uint8Array | undefined)[]> {
+    const load = async (): Promise<(Uint8Array | undefined)[]> => {
+      const known = this.#knownPlaces()
+      let places = cids.map((cid) => known?.get(cid))
+      if (places.includes(undefined)) places = await Promise.all(cids.map((cid, at) => places[at] ?? this.#find(cid)))
+      let bytes = 0
+      const wanted = places.filter((place): place is Place => {
+        bytes += place?.bytes ?? 0
+        return place !== undefined && bytes <= MAX_READ_BYTES
+      })
+      const found = await this.#readRuns(wanted, signal)
+      return places.map((place) => place && found.get(place))
+    }
+    return (await this.#waitFor(load, signal)) ?? []
   }
 
   /**
@@ -116,23 +133,7 @@ export class PackReader {
    * result is undefined for each block that is unreadable or damaged.
    */
   async readAll(places: readonly Place[]): Promise<ReadonlyMap<Place, Uint8Array | undefined>> {
-    const found = new Map<Place, Uint8Array | undefined>()
-    const read = async (blocks: readonly Place[]): Promise<void> => {
-      const [first, last] = [blocks[0]!, blocks.at(-1)!]
-      const run = { ...first, bytes: last.offset + last.bytes - first.offset }
-      const data = await this.#waitFor(() => this.#readInTurn(run, undefined), undefined)
-      if (data !== undefined && blocks.length > 1) markShared(data)
-      // The blocks are views into one buffer, which also contains the unrequested bytes between them. If those gaps
-      // make up most of the buffer, the blocks are copied so that the buffer can be freed. Otherwise another node could
-      // occupy much memory here by requesting tiny blocks.
-      const isSparse = 2 * blocks.reduce((sum, { bytes }) => sum + bytes, 0) < run.bytes
-      for (const place of blocks) {
-        const block = checked(data?.subarray(place.offset - run.offset), place)
-        found.set(place, block !== undefined && isSparse ? new Uint8Array(block) : block)
-      }
-    }
-    await Promise.all(runsOf(places).map(read))
-    return found
+    return (await this.#waitFor(() => this.#readRuns(places, undefined, markShared), undefined)) ?? new Map()
   }
 
   /** Closes all packs. A pack that is being read is closed when its reads have finished. */
@@ -176,9 +177,29 @@ export class PackReader {
     return place
   }
 
-  async #load(cid: string, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {
-    const place = this.#knownPlaces()?.get(cid) ?? (await this.#find(cid))
-    return place && checked(await this.#readInTurn(place, signal), place)
+  /** @param onShared - called with each buffer that holds several blocks */
+  async #readRuns(
+    places: readonly Place[],
+    signal: AbortSignal | undefined,
+    onShared?: (data: Uint8Array) => void
+  ): Promise<Map<Place, Uint8Array | undefined>> {
+    const found = new Map<Place, Uint8Array | undefined>()
+    const read = async (blocks: readonly Place[]): Promise<void> => {
+      const [first, last] = [blocks[0]!, blocks.at(-1)!]
+      const run = first === last ? first : { ...first, bytes: last.offset + last.bytes - first.offset }
+      const data = await this.#readInTurn(run, signal)
+      if (data !== undefined && blocks.length > 1) onShared?.(data)
+      // The blocks are views into one buffer, which also contains the unrequested bytes between them. If those gaps
+      // make up most of the buffer, the blocks are copied so that the buffer can be freed. Otherwise another node could
+      // occupy much memory here by requesting tiny blocks.
+      const isSparse = 2 * blocks.reduce((sum, { bytes }) => sum + bytes, 0) < run.bytes
+      for (const place of blocks) {
+        const block = checked(data?.subarray(place.offset - run.offset), place)
+        found.set(place, block !== undefined && isSparse ? new Uint8Array(block) : block)
+      }
+    }
+    await (places.length === 1 ? read(places) : Promise.all(runsOf(places).map(read)))
+    return found
   }
 
   async #readInTurn(place: Run, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {

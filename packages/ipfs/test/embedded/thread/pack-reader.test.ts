@@ -20,7 +20,7 @@ const { connector, folder, remove } = await embeddedNode()
 after(remove)
 const packs = join(folder, 'packs')
 const store = async (blocks: readonly IpfsBlock[]) => (await connector.putBlocks(streamOf(blocks))).release()
-const readStored = (cid: string) => connector.embedded!.readStored(parseCid(cid))
+const readStored = async (cid: string) => (await connector.embedded!.readStored([parseCid(cid)]))[0]
 const hasStored = (cid: string) => connector.embedded!.hasStored!(parseCid(cid))
 
 function hasDeletedPackOpen(): boolean {
@@ -116,9 +116,9 @@ describe('reading packs on the main thread', () => {
     const place = { pack: 7, folder, offset: 0, bytes: 1, checksum: 0 }
     const reader = new PackReader(packs, async (cids) => cids.map(() => place))
     try {
-      const reads = Array.from({ length: 100 }, (_, at) => reader.read(String(at), AbortSignal.timeout(60_000)))
+      const reads = Array.from({ length: 100 }, (_, at) => reader.read([String(at)], AbortSignal.timeout(60_000)))
       const read = await Promise.race([Promise.all(reads), delay(30_000, 'blocked', { ref: false })])
-      assert.deepEqual(read, Array(100).fill(undefined))
+      assert.deepEqual(read, Array(100).fill([undefined]))
       await stat(folder)
     } finally {
       closeSync(openSync(fifo, 'r+'))
@@ -132,7 +132,7 @@ describe('reading packs on the main thread', () => {
     const place = { pack: 1, offset: 0, bytes: bytes.length, checksum: crc32(bytes) }
     const places = [place, { ...place, pack: 2 }, { ...place, offset: 1 }, undefined]
     const reader = new PackReader(folder, async () => places)
-    const read = await Promise.all(places.map((_place, at) => reader.read(String(at), undefined)))
+    const read = (await Promise.all(places.map((_place, at) => reader.read([String(at)], undefined)))).flat()
     reader.close()
     assert.deepEqual(read, [bytes, undefined, undefined, undefined])
   })

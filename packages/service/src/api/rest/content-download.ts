@@ -2,7 +2,7 @@
 
 import { escapeName } from '@quorate/base/byte-names'
 import { ApiError, BadRequestError, type ContentQuery, formatContentPath } from '@quorate/client/api'
-import { carFile, INERT_HEADERS, MEDIA_TYPES, piecesFor, rangeOf, selectBlocks, tarFile } from '@quorate/gateway'
+import { carFile, INERT_HEADERS, MEDIA_TYPES, rangeOf, selectBlocks, tarFile } from '@quorate/gateway'
 import { answerBytes, headersOf } from '@quorate/http'
 import { contentOf, followPath, type OpenFile, openEntry } from '@quorate/ipfs/dag'
 import type { FastifyReply } from 'fastify'
@@ -48,9 +48,7 @@ export async function sendContent(reply: FastifyReply, content: OpenContent, dow
   try {
     const { status = 200, headers, pieces } = await bodyOf(reply, content, download)
     const all = { ...headersOf(reply), ...contentHeaders(formatContentPath(path)), ...headers, ...download.headers }
-    await using writes = joined(pieces)
-    const first = (await writes.next()).value ?? new Uint8Array()
-    await answerBytes(response, () => response.writeHead(status, all), piecesFor(response, first, writes), signal)
+    await answerBytes(response, () => response.writeHead(status, all), joined(pieces), signal)
   } catch (error) {
     // Report why the request was aborted, instead of whichever error the abort has caused.
     throw signal.aborted ? signal.reason : error

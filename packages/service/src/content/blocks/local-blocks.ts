@@ -70,7 +70,7 @@ export class LocalBlocks {
   }
 
   async #load(cid: CID, isStored: boolean, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    const stored = isStored ? await this.#node.embedded?.readStored(cid) : undefined
+    const stored = isStored ? (await this.#node.embedded?.readStored([cid]))?.[0] : undefined
     try {
       return stored ?? (await this.#node.getBlock(cid.toString(), { signal, isLocal: true }))
     } catch (error) {

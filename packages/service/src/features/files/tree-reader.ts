@@ -28,7 +28,7 @@ export async function readBlock(
   signal: AbortSignal,
   limitMs = READ_MS
 ): Promise<Uint8Array> {
-  const stored = await connector.embedded?.readStored(parseCid(cid), { signal })
+  const stored = (await connector.embedded?.readStored([parseCid(cid)], { signal }))?.[0]
   if (stored !== undefined) return stored
   const advice = limitMs === READ_MS ? `. ${LOST_TREE_ADVICE}` : ''
   const late = () =>
@@ -46,7 +46,7 @@ export async function readUnstored(
   cid: CidString,
   signal: AbortSignal
 ): Promise<Uint8Array> {
-  const stored = await connector.embedded?.readStored(parseCid(cid), { signal })
+  const stored = (await connector.embedded?.readStored([parseCid(cid)], { signal }))?.[0]
   if (stored !== undefined) return stored
   for await (const { bytes } of blocks.read('walk', [parseCid(cid)], signal))
     if (bytes !== undefined) return Uint8Array.from(bytes)

@@ -45,6 +45,7 @@ import {
   withGap
 } from './global-status.ts'
 import { ownCount } from './own-count.ts'
+import { PolledStatus, type Recall } from './polled-status.ts'
 import { type ContentGap, chainOf } from './shard-chain.ts'
 import { ShardedRoots } from './sharded-roots.ts'
 import { listedCopyOf, packPage, shortOf, unpackPage } from './status-pages.ts'
@@ -98,6 +99,7 @@ export class ClusterStatus {
   readonly #init: ClusterStatusInit
   /** The index of the roots of sharded content. Undefined on a client. */
   readonly #roots: ShardedRoots | undefined
+  readonly #polled = new PolledStatus()
 
   constructor(components: ClusterStatusComponents, init: ClusterStatusInit) {
     this.#parts = components
@@ -108,10 +110,14 @@ export class ClusterStatus {
   }
 
   async one(cid: CidString, { local }: { local: boolean }, call: AbortOptions = {}): Promise<GlobalPinInfo> {
-    return await this.#global(cid, local, call, {
-      here: () => this.#parts.tracker.status(cid, call),
-      there: (peer, options) => this.#parts.rpc.call(peer, rpcMethods.tracker.status, { cid }, options)
-    })
+    const { tracker, rpc } = this.#parts
+    const combine = (recall?: Recall): Promise<GlobalPinInfo> =>
+      this.#global(cid, local, call, {
+        here: () => tracker.status(cid, call),
+        there: (peer, options) => rpc.call(peer, rpcMethods.tracker.status, { cid }, options),
+        recall
+      })
+    return await (local ? combine() : this.#polled.read(cid, combine))
   }
 
   async *all({ local, filter, after }: StatusQuery, call: AbortOptions = {}): AsyncIterable<readonly GlobalPinInfo[]> {
@@ -255,6 +261,7 @@ export class ClusterStatus {
   }
 
   async recover(cid: CidString, { local }: { local: boolean }, call: AbortOptions = {}): Promise<GlobalPinInfo> {
+    this.#polled.forget(cid)
     return await this.#global(cid, local, call, {
       here: () => this.#parts.tracker.recover(cid, call),
       there: (peer, options) => this.#parts.rpc.call(peer, rpcMethods.tracker.recover, { cid }, options)
@@ -284,7 +291,11 @@ export class ClusterStatus {
     cid: CidString,
     local: boolean,
     call: AbortOptions,
-    ask: { here: () => Promise<PinInfo>; there: (peer: PeerIdString, options: CallOptions) => Promise<PinInfo> }
+    ask: {
+      here: () => Promise<PinInfo>
+      there: (peer: PeerIdString, options: CallOptions) => Promise<PinInfo>
+      recall?: Recall | undefined
+    }
   ): Promise<GlobalPinInfo> {
     const now = Date.now()
     if (local) {
@@ -304,8 +315,8 @@ export class ClusterStatus {
       }
       try {
         const timeoutMs = failed.has(label.id) ? FAILED_TIMEOUT_MS : STATUS_TIMEOUT_MS
-        const there = () => ask.there(label.id, { signal, timeoutMs })
-        const info = await (label.id === this.#init.id ? ask.here() : askAgain(there, timeoutMs, { signal }))
+        const there = () => askAgain(() => ask.there(label.id, { signal, timeoutMs }), timeoutMs, { signal })
+        const info = await (label.id === this.#init.id ? ask.here() : (ask.recall?.(label.id, pin, there) ?? there()))
         return shortOf(info, info.timestampMs)
       } catch (error) {
         // Every peer rejects `recover` for a CID that is not pinned. Report that as the status `unpinned` instead of as

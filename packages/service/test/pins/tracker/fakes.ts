@@ -172,7 +172,7 @@ export class FakeIpfs implements IpfsConnector {
         return cids.map((cid) => this.pins.get(cid))
       },
       findNear: async () => [],
-      readStored: async () => undefined,
+      readStored: async () => [],
       run: () => this.currentRun,
       setEmbedder: () => undefined,
       announceStatus: () => undefined,
