@@ -194,8 +194,11 @@ after(async () => {
 
 it('ends the downloads that are running, and no others', async () => {
   const path = `/ipfs/${cids.large}`
+  // The gateway remembers the file of the first address, and has to resolve the second.
+  for (const { gateway } of Object.values(peers)) await get(gateway, path, {}, 'HEAD')
   const running = Object.values(peers).flatMap(({ daemon, gateway, proxy }) => [
     open(gateway, path),
+    open(gateway, `${path}?filename=new`),
     open(gateway, `${path}?format=car`),
     open(daemon.apiPort, path),
     open(proxy, `/api/v0/cat?arg=${path}`, {}, 'POST')

@@ -56,7 +56,7 @@ const endings: (() => void)[] = []
 
 /**
  * Ends a response with its whole body. The responses of one turn of the event loop are written one right after another.
- * A caller on the same machine, such as a reverse proxy, is then woken only once, and waking it costs as much as a write.
+ * A caller on the same machine, such as a reverse proxy, is then woken only once. Waking it costs as much as a write.
  */
 export function endWith(response: ServerResponse, pieces: readonly Uint8Array[]): void {
   const end = (): void => {

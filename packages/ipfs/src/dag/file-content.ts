@@ -31,6 +31,7 @@ const MAX_BATCH_BLOCKS = 16
  * gets small runs, because its progress can be seen only when it has taken a whole one.
  */
 const MIN_RUN_BYTES = 128 * 1024
+const MAX_RUN_BYTES = 1024 * 1024
 const PROMPT_MS = 10
 
 /** The part of a file to read. `offset` and `length` are in bytes. */
@@ -117,7 +118,7 @@ const newRun = (maxBytes: number) => ({
   pieces: [] as Uint8Array[],
   bytes: 0,
   heldBytes: 0,
-  maxBytes: Math.min(maxBytes, MAX_BATCH_BYTES)
+  maxBytes: Math.min(maxBytes, MAX_RUN_BYTES)
 })
 
 /** The parts of a range that have not been consumed yet, and the reads of those that come next. */

@@ -107,7 +107,7 @@ describe('a file', () => {
       for await (const { length } of runsOf(entry)) [longest, nowMs] = [Math.max(longest, length), nowMs + pauseMs]
       return longest
     }
-    assert.deepEqual([await longestRun(1), await longestRun(50)], [8, 1])
+    assert.deepEqual([await longestRun(1), await longestRun(50)], [4, 1])
   })
 
   it('is not read much further than its reader is', async () => {
