@@ -30,6 +30,12 @@ import { type SyncRequest, syncFolder } from '../../packages/ctl/src/sync/sync-f
 import { Difference } from '../../packages/service/src/content/upload/difference.ts'
 import { until } from '../e2e/support/daemon.ts'
 
+/** Groups of several sizes, so that their borders fall between all kinds of frames. */
+async function* groupsOf<T>(frames: Iterable<T> | AsyncIterable<T>) {
+  const all = await Array.fromAsync(frames)
+  for (let size = 1; all.length > 0; size = (size % 7) + 1) yield all.splice(0, size)
+}
+
 type Frames = Iterable<BlockFrame> | AsyncIterable<BlockFrame>
 
 const scratch = fs.mkdtempSync(join(tmpdir(), 'quorate-sync-'))
@@ -97,7 +103,7 @@ class Destination {
       return ReadableStream.from(cids.toReversed().map((cid) => ({ cid, bytes: this.blocks.get(cid.toString()) })))
     }
     const checkParts = async (parts: readonly string[]) => assert.ok(parts.every((part) => this.parts.includes(part)))
-    return new Difference({ frames: ReadableStream.from(frames), base, checkParts, blocks: { read }, signal })
+    return new Difference({ frames: ReadableStream.from(groupsOf(frames)), base, checkParts, blocks: { read }, signal })
   }
 
   async store(base: string | undefined, frames: Frames): Promise<Difference> {
@@ -105,7 +111,7 @@ class Destination {
     if (Buffer.concat(await Array.fromAsync(encodeFrames(all))).length > this.maxRequestBytes)
       throw new ApiError('too-large', 'the proxy refuses it')
     const difference = this.differenceOf(base, all)
-    for (const { cid, bytes } of await Array.fromAsync(difference.read())) {
+    for (const { cid, bytes } of (await Array.fromAsync(difference.read())).flat()) {
       // The command frees its buffers once they are sent, so keep a copy, as a real peer does.
       this.blocks.set(cid, Uint8Array.from(bytes))
       this.sent.push(cid)

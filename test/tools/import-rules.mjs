@@ -17,6 +17,19 @@ const folders = [
 const clusterFolders = ['bootstrap', 'monitor', 'swarm', 'members', 'consensus', 'network', 'access', 'rpc'].map(
   (name) => `cluster/${name}`
 )
+/** The same for the folders of the embedded IPFS node. */
+const nodeFolders = [
+  'thread', // the calls between the main thread and the node's thread
+  'pinning', // makes the DAG of a pin complete and durable
+  'reading', // reads and fetches single blocks
+  'network', // the libp2p host, and what runs on it
+  'receiving', // verifies and stores the blocks of uploads
+  'routing', // providers and names
+  'reach', // the node's public addresses
+  'exchange', // the protocols that move blocks
+  'transport', // connections, their limits and their messages
+  'store' // packs, the index and garbage collection
+]
 /** The files beside the folders. They may import every folder. */
 const entries = ['bin', 'index']
 
@@ -50,18 +63,19 @@ const packages = {
 }
 
 const service = '^packages/service/src/'
-const inFolders = (names) => `${service}(${names.join('|')})/`
+const ipfsNode = '^packages/ipfs/src/embedded/'
+const inFolders = (names, parent = service) => `${parent}(${names.join('|')})/`
 const inFiles = (names) => `${service}(${names.join('|')})\\.ts$`
 const rule = (name, comment, from, to) => ({ name, comment, severity: 'error', from, to })
 
 /** Each of the folders may import only itself and the later ones, out of all that `scope` matches. */
-const inOrder = (names, scope) =>
+const inOrder = (names, scope, parent = service) =>
   names.map((folder, index) =>
     rule(
       'order-of-folders',
       'A folder imports only from those below it in test/tools/import-rules.mjs. Move the shared part down, or pass it in through an interface.',
-      { path: inFolders([folder]) },
-      { path: scope, pathNot: inFolders(names.slice(index)) }
+      { path: inFolders([folder], parent) },
+      { path: scope, pathNot: inFolders(names.slice(index), parent) }
     )
   )
 
@@ -73,6 +87,7 @@ export default {
   forbidden: [
     ...inOrder(folders, service),
     ...inOrder(clusterFolders, inFolders(clusterFolders)),
+    ...inOrder(nodeFolders, `${ipfsNode}[^/]+/`, ipfsNode),
     rule('feature-entry', onlyEntry, { pathNot: feature }, { path: feature, pathNot: featureEntry }),
     rule(
       'feature-entry',

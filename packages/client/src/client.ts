@@ -27,7 +27,7 @@ import { encodePins, type PinManyItem } from './payloads.ts'
 import { readEvents } from './read-events.ts'
 import { type AbortOptions, pause, type QuorateClientInit, Requester } from './requester.ts'
 import { SizeCalls } from './size-calls.ts'
-import { DifferenceCalls } from './sync-calls.ts'
+import { DifferenceCalls, UploadCalls } from './sync-calls.ts'
 import { TransportError } from './transport.ts'
 import { type AddCallOptions, upload } from './upload.ts'
 import { FollowCalls, VersionCalls } from './version-calls.ts'
@@ -82,6 +82,8 @@ export class QuorateClient {
   readonly files: FileCalls
   /** Sends only the changes of a folder, as `quorate-ctl sync` does. */
   readonly differences: DifferenceCalls
+  /** Uploads blocks that the caller has built, in several requests. */
+  readonly uploads: UploadCalls
   /** Manages the cluster's own IPNS names. */
   readonly names: NameCalls
   /** Publishes and rolls back the versions of a name, as `quorate-ctl publish` does. */
@@ -99,6 +101,7 @@ export class QuorateClient {
     this.content = new ContentCalls(this.#send)
     this.files = new FileCalls(this.#send)
     this.differences = new DifferenceCalls(this.#send)
+    this.uploads = new UploadCalls(this.#send)
     this.denials = new DenialCalls(this.#send)
     this.sizes = new SizeCalls(this.#send)
     this.versions = new VersionCalls(this.#send)

@@ -1,9 +1,11 @@
-/** The methods of `QuorateClient.differences`. */
+/** The methods of `QuorateClient.differences` and `QuorateClient.uploads`, whose callers build the blocks themselves. */
 
 import { readObjectAnswer } from './answers.ts'
+import { type OpenUpload, type UploadProgress, uploadProgressCodec } from './api/add-codec.ts'
 import { type BlockFrame, blockFramesType, decodeFrames, encodeFrames } from './api/block-frames.ts'
 import type { PinOptions } from './api/pin-codec.ts'
 import { defaultPinOptions } from './api/pin-options.ts'
+import type { UploadQuery } from './api/routes/uploads.ts'
 import { routes } from './api/routes.ts'
 import {
   type StoredDifference,
@@ -41,9 +43,16 @@ export interface DifferenceOptions extends AbortOptions {
 
 /** Returns the last arguments of `Requester.exchange`. */
 function sending(frames: Frames, options: DifferenceOptions): [AbortOptions, Payload, Record<string, string>] {
-  const { id, onProgress: onSent } = options
   const again = () => encodeFrames(frames)
-  const payload = { contentType: blockFramesType, stream: again(), onSent, ...(Array.isArray(frames) && { again }) }
+  return sendingEncoded({ stream: again(), ...(Array.isArray(frames) && { again }) }, options)
+}
+
+function sendingEncoded(
+  body: Pick<Payload, 'stream' | 'again'>,
+  options: DifferenceOptions
+): ReturnType<typeof sending> {
+  const { id, onProgress: onSent } = options
+  const payload = { ...body, contentType: blockFramesType, onSent }
   return [options, payload, id === undefined ? {} : { [syncRequestHeader]: id }]
 }
 
@@ -114,5 +123,39 @@ export class DifferenceCalls {
           ...rest
         ))
     return await readObjectAnswer(exchange, storedDifferenceCodec)
+  }
+}
+
+/**
+ * The requests with which `quorate-ctl add` sends blocks in parts, as "Uploading in parts" in the manual of the HTTP API
+ * describes. A peer older than release 0.23.0 refuses them.
+ */
+export class UploadCalls {
+  readonly #send: Requester
+
+  constructor(send: Requester) {
+    this.#send = send
+  }
+
+  async begin(query: UploadQuery, options: AbortOptions = {}): Promise<OpenUpload> {
+    return await this.#send.object(routes.beginUpload, {}, query, options)
+  }
+
+  /**
+   * @param part - `from` is the number of frames before these. `root` makes this the last part
+   * @param stream - encoded frames, for example from `encodeFrames`
+   */
+  async send(
+    part: { readonly id: string; readonly from: number; readonly root?: string | undefined },
+    stream: AsyncIterable<Uint8Array>,
+    options: DifferenceOptions = {}
+  ): Promise<UploadProgress> {
+    const query = { from: part.from, root: part.root }
+    const exchange = await this.#send.exchange(routes.uploadPart, part, query, ...sendingEncoded({ stream }, options))
+    return await readObjectAnswer(exchange, uploadProgressCodec)
+  }
+
+  async cancel(id: string, options: AbortOptions = {}): Promise<void> {
+    await this.#send.nothing(routes.cancelUpload, { id }, {}, options)
   }
 }

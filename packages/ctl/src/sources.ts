@@ -22,6 +22,7 @@ import { setImmediate } from 'node:timers/promises'
 import { bytesOfName, nameOfBytes, unescapeName } from '@quorate/base/byte-names'
 import type { AddSource } from '@quorate/client'
 import { CtlError } from './io.ts'
+import { isLastPiece, type PieceReader } from './piece-reader.ts'
 import { isSecret } from './secrets.ts'
 
 export interface WalkOptions {
@@ -39,7 +40,7 @@ export interface WalkOptions {
   readonly signal: AbortSignal
 }
 
-function isUrl(path: string): boolean {
+export function isUrl(path: string): boolean {
   return /^https?:\/\//i.test(path)
 }
 
@@ -131,15 +132,15 @@ function* walk(top: string, options: WalkOptions): Generator<Entry> {
  * Checks that all paths exist, and adds up their sizes. It also checks that their names differ, because several paths
  * are added to a single directory.
  *
- * @param withSizes - pass false to skip the sizes, which saves a system call per file
- * @returns the total size of all files in bytes, excluding URLs and standard input. 0 if `withSizes` is false
+ * @param enoughBytes - once the sum exceeds this, further sizes are skipped, which saves a system call per file
+ * @returns the total size of the files in bytes, excluding URLs and standard input
  * @throws {CtlError} if a path does not exist, is a directory without `recursive`, or is neither a file, a directory
  *   nor a link
  */
 export async function measureSources(
   paths: readonly string[],
   options: WalkOptions,
-  withSizes = true
+  enoughBytes = Number.POSITIVE_INFINITY
 ): Promise<number> {
   const byName = new Map<string, string>()
   let [bytes, count] = [0, 0]
@@ -154,7 +155,7 @@ export async function measureSources(
     byName.set(name, path)
     if (isUrl(path) || isOpenFile(path)) continue
     for (const entry of walk(path, options)) {
-      if (withSizes && entry.kind.isFile()) bytes += statPath(entry.path).size
+      if (bytes <= enoughBytes && entry.kind.isFile()) bytes += statPath(entry.path).size
       if (++count % entriesPerTurn === 0) await setImmediate()
     }
   }
@@ -164,9 +165,14 @@ export async function measureSources(
 /**
  * Yields the parts of the upload for the given paths and URLs.
  *
+ * @param reader - for a consumer that copies the content as the importer does
  * @throws {CtlError} for the invalid paths that {@link measureSources} rejects, and if something cannot be read
  */
-export function* openSources(paths: readonly string[], options: WalkOptions): Generator<AddSource> {
+export function* openSources(
+  paths: readonly string[],
+  options: WalkOptions,
+  reader?: PieceReader
+): Generator<AddSource> {
   const small = new SmallFiles()
   for (const top of paths) {
     if (isUrl(top)) yield { path: nameOf(top), content: download(top, options.signal) }
@@ -174,11 +180,38 @@ export function* openSources(paths: readonly string[], options: WalkOptions): Ge
     else {
       for (const { path, name, kind } of walk(top, options)) {
         const entry = options.withStats === true ? { path: name, ...statOf(path) } : { path: name }
-        if (kind.isFile()) yield { ...entry, content: small.read(path) ?? readFile(path) }
+        if (kind.isFile() && reader !== undefined) yield* inPieces(entry, path, reader)
+        else if (kind.isFile()) yield { ...entry, content: small.read(path) ?? readFile(path) }
         else if (kind.isDirectory()) yield { ...entry, type: 'directory' }
         else yield { ...entry, type: 'symlink', content: readlinkSync(onDisk(path), 'buffer') }
       }
     }
+  }
+}
+
+/** Yields one file, which stays open until the next source is requested. */
+function* inPieces(entry: AddSource, path: string, reader: PieceReader): Generator<AddSource> {
+  const file = orReadError(path, () => openSync(onDisk(path), 'r'))
+  try {
+    const pieces = reader.pieces((buffer, at) =>
+      orReadError(path, () => readSync(file, buffer, at, buffer.length - at, null))
+    )
+    const first = pieces.next().value!
+    async function* all(): AsyncGenerator<Uint8Array> {
+      yield first
+      yield* pieces
+    }
+    yield { ...entry, content: isLastPiece(first) ? first : all() }
+  } finally {
+    closeSync(file)
+  }
+}
+
+export function orReadError<T>(path: string, call: () => T): T {
+  try {
+    return call()
+  } catch (error) {
+    throw readError(path, error)
   }
 }
 
@@ -189,13 +222,12 @@ export function splitTime(mtimeNs: bigint): { mtime: number; mtimeNsecs: number 
   return { mtime: Number((mtimeNs - fraction) / second), mtimeNsecs: Number(fraction) }
 }
 
+/** Converts a mode to the format of Go, which the importer takes. Go has setuid, setgid and sticky in other bits. */
+export const goModeOf = (mode: number): number => (mode & 0o777) | ((mode & 0o6000) << 12) | ((mode & 0o1000) << 11)
+
 function statOf(path: string): Pick<AddSource, 'mode' | 'mtime' | 'mtimeNsecs'> {
-  try {
-    const { mode, mtimeNs } = lstatSync(onDisk(path), { bigint: true })
-    return { mode: Number(mode), ...splitTime(mtimeNs) }
-  } catch (error) {
-    throw readError(path, error)
-  }
+  const { mode, mtimeNs } = orReadError(path, () => lstatSync(onDisk(path), { bigint: true }))
+  return { mode: Number(mode), ...splitTime(mtimeNs) }
 }
 
 const smallFileBytes = 256 * 1024
@@ -244,7 +276,7 @@ export const readError = (path: string, cause: unknown): CtlError =>
   new CtlError(`cannot read ${JSON.stringify(path)}: ${(cause as Error).message}`, { cause })
 
 /** Returns the name that a path or URL from the command line gets in the upload. */
-function nameOf(path: string): string {
+export function nameOf(path: string): string {
   // Resolve a path first, so that `.` and `a/..` get the name of the directory that they refer to.
   if (!isUrl(path)) {
     const name = basename(resolve(path))

@@ -105,6 +105,13 @@ export class RequestBudget {
   begin(name: string | undefined, response: ServerResponse): void {
     const request: Charged = response.req
     if (response.destroyed || request[SHARE] !== undefined) return
+    const share = this.open(name, response)
+    request[SHARE] = share
+    response.on('close', () => this.close(share))
+  }
+
+  /** Like `begin`, but the caller must `close` the share. Without a response, it is for work that spans requests. */
+  open(name: string | undefined, response?: ServerResponse): RequestShare {
     const account = name === undefined ? this.#operators : this.#accountOf(name)
     const bytes = name === undefined ? 0 : REQUEST_BYTES
     if (name !== undefined && account.shares.size >= MAX_REQUESTS)
@@ -115,7 +122,6 @@ export class RequestBudget {
       )
     if (name !== undefined && !this.#fits(account, bytes)) throw refusalOf(account)
     const share = new RequestShare(this, account, response)
-    request[SHARE] = share
     account.shares.add(share)
     if (name !== undefined || this.#accounts.size > 0) this.rightOfWay.begin(share)
     if (name !== undefined) {
@@ -124,12 +130,15 @@ export class RequestBudget {
       this.#timer ??= setInterval(() => this.#look(), LOOK_MS).unref()
     }
     this.count(share, bytes)
-    response.on('close', () => {
-      this.rightOfWay.end(share)
-      this.count(share, -share.bytes)
-      account.shares.delete(share)
-      if (account.shares.size === 0 && this.#accounts.get(account.name) === account) this.#accounts.delete(account.name)
-    })
+    return share
+  }
+
+  close(share: RequestShare): void {
+    const { account } = share
+    this.rightOfWay.end(share)
+    this.count(share, -share.bytes)
+    account.shares.delete(share)
+    if (account.shares.size === 0 && this.#accounts.get(account.name) === account) this.#accounts.delete(account.name)
   }
 
   #accountOf(name: string): Account {
@@ -191,7 +200,7 @@ export class RequestBudget {
     const accounts = [...this.#accounts.values()]
     if (accounts.length === 0) this.#timer = void clearInterval(this.#timer)
     for (const share of accounts.flatMap(({ shares }) => [...shares])) {
-      const unsent = UNSENT_FACTOR * share.response.writableLength
+      const unsent = UNSENT_FACTOR * (share.response?.writableLength ?? 0)
       this.count(share, unsent - share.unsentBytes)
       share.unsentBytes = unsent
     }
@@ -202,7 +211,7 @@ export class RequestBudget {
         if (this.#fits(account, 0)) break
         this.count(share, -share.bytes)
         account.shares.delete(share)
-        share.response.destroy()
+        share.response?.destroy()
       }
     }
   }
@@ -221,7 +230,7 @@ const refusalOf = ({ name, bytes }: Account): ApiError =>
 export class RequestShare implements RequestMemory {
   readonly #budget: RequestBudget
   readonly account: Account
-  readonly response: ServerResponse
+  readonly response: ServerResponse | undefined
   bytes = 0
   unsentBytes = 0
   readonly reserved: Set<Reservation> = new Set()
@@ -229,7 +238,7 @@ export class RequestShare implements RequestMemory {
   #uncounted = 0
   #worksUntilMs = 0
 
-  constructor(budget: RequestBudget, account: Account, response: ServerResponse) {
+  constructor(budget: RequestBudget, account: Account, response: ServerResponse | undefined) {
     this.#budget = budget
     this.account = account
     this.response = response
@@ -268,7 +277,7 @@ export class RequestShare implements RequestMemory {
 
   reserve(kind: Reservation, signal: AbortSignal): Promise<void> | undefined {
     if (this.account.name === '' || this.reserved.has(kind)) return undefined
-    const bodyBytes = kind === 'fastUpload' ? Number(this.response.req.headers['content-length']) : 0
+    const bodyBytes = kind === 'fastUpload' ? Number(this.response?.req.headers['content-length']) : 0
     return this.#wait(Math.min(RESERVED_BYTES[kind], bodyBytes || Infinity), signal, kind)
   }
 

@@ -46,3 +46,7 @@ export class IpfsTimeoutError extends IpfsUnavailableError {
  * operator to fix the credentials instead of failing.
  */
 export class IpfsDeniedError extends IpfsUnavailableError {}
+
+/** Creates the error for a request that needs a block that the deny list marks as erased. */
+export const erasedError = (cid: { toString(): string }): Error =>
+  new IpfsRequestError(`block ${cid} is erased, so this node does not store or fetch it`, 'denied')

@@ -142,7 +142,8 @@ describe('the IPFS proxy with the embedded node', () => {
       return bytes
     },
     putBlocks: async (added: AsyncIterable<{ cid: string; bytes: Uint8Array }>) => {
-      for await (const { cid, bytes } of added) blocks.set(blockKey(CID.parse(cid)), bytes)
+      for await (const some of added)
+        for (const { cid, bytes } of [some].flat()) blocks.set(blockKey(CID.parse(cid)), bytes)
       return { release: () => undefined }
     }
   } as unknown as IpfsConnector

@@ -11,7 +11,7 @@ import type {
   PinOptions,
   Shortfall
 } from '@quorate/client/api'
-import type { AddEntry, ImportOutput, IpfsBlock, PinRoot, RepoStat } from '@quorate/ipfs'
+import type { AddEntry, BlockStream, ImportOutput, IpfsBlock, PinRoot, RepoStat } from '@quorate/ipfs'
 import type { Allowance } from '@quorate/ipfs/dag'
 import type { OwnedUpload } from './owners.ts'
 import type { WarnOptions } from './pins.ts'
@@ -31,7 +31,7 @@ export interface ContentDifference {
   /** The root of the new version. It is known once `read` has ended. */
   readonly root: CidString
   /** Yields the new blocks. It fails unless they and the base together contain the whole new version. */
-  read(): AsyncIterable<IpfsBlock>
+  read(): BlockStream
   /** Reads a block of the base from another member, without storing it. */
   readonly elsewhere: NonNullable<CatCall['elsewhere']>
   /** The parts that were sent ahead. They are known once `read` has begun. */
@@ -42,8 +42,20 @@ export interface ContentDifference {
   readonly replacedBytes: number
 }
 
+/** An upload whose blocks the sender has built. As with a CAR file, nothing says that they form a complete DAG. */
+export interface EncodedUpload {
+  /** The name for the option `autoName`. */
+  readonly name: string
+  /** It is known once `read` has ended. */
+  readonly root: CidString
+  /** Yields the blocks, none of which is denied. It is called once the holders have been chosen. */
+  read(holders: readonly PeerIdString[]): BlockStream
+}
+
 export interface AddCall extends WarnOptions {
   /** If this is given, its blocks are stored, and the files of the upload are not read. */
+  readonly encoded?: EncodedUpload
+  /** Like `encoded`, for a new version of some content. */
   readonly difference?: ContentDifference
   /** Called with the size of each uploaded block. It is not called for a sharded upload. */
   readonly onBlock?: (bytes: number) => void

@@ -17,7 +17,7 @@ import type {
   SyncedVersion,
   TreeRollback
 } from '@quorate/client/api'
-import type { AddEntry, ImportOutput, IpfsBlock, TreeEdit, WriteOptions } from '@quorate/ipfs'
+import type { AddEntry, BlockStream, ImportOutput, TreeEdit, WriteOptions } from '@quorate/ipfs'
 import type { AddCall } from './content.ts'
 
 /** A version of a tree. The revision grows with every change, and is 0 for a tree that was never changed. */
@@ -66,7 +66,7 @@ export type EditsFor = (cid: CidString) => readonly TreeEdit[]
  */
 export interface TreeUpload extends Disposable {
   /** Stores blocks on this peer, and sends them to the holders. @throws {ApiError} `over-quota` or `content-denied` */
-  put(blocks: AsyncIterable<IpfsBlock>): Promise<void>
+  put(blocks: BlockStream): Promise<void>
   /**
    * Gives a DAG a temporary claim on the tree's holders, and waits for its copies. The claim lasts for a day, or until
    * `commit` releases it. The DAG must be complete on this peer. For an owner it is measured, and counts for the quota.

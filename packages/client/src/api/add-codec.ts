@@ -49,6 +49,24 @@ export const addedOutputsCodec: Codec<readonly AddedOutput[]> = s.documentOf(
   s.nullable(s.list(addedOutputCodec))
 )
 
+const openUpload = {
+  id: s.text,
+  /** The peers that get the blocks, and will hold the pin. */
+  allocations: s.strings(s.peerId)
+}
+/** An upload in parts that has just begun. */
+export interface OpenUpload extends s.Shape<typeof openUpload> {}
+export const openUploadCodec: Codec<OpenUpload> = s.object('the upload', openUpload)
+
+const uploadProgress = {
+  /** How many frames the peer has taken so far. */
+  frames: s.integer,
+  /** Only after the last part: the root, which is pinned and has its copies. */
+  root: s.optional(addedOutputCodec)
+}
+export interface UploadProgress extends s.Shape<typeof uploadProgress> {}
+export const uploadProgressCodec: Codec<UploadProgress> = s.object('the progress', uploadProgress)
+
 const repoGcKey = {
   /** The CID of the block. Undefined for an error that does not concern a single block. */
   key: s.nullable(s.unlessBlank(s.cid)),

@@ -27,10 +27,10 @@ export interface BlockFrame {
 
 const HEAD_BYTES = 6
 /**
- * Small frames are combined into chunks of this size. Content of at least half this size is passed on without being
- * copied.
+ * Small frames are combined into chunks that grow to this size, because each chunk costs a write. Content of at least
+ * half this size is passed on without being copied.
  */
-const PART_BYTES = 64 * 1024
+const PART_BYTES = 256 * 1024
 const NO_CID = new Uint8Array(0)
 const encoder = new TextEncoder()
 
@@ -41,6 +41,13 @@ function checkLengths(cidBytes: number, contentBytes: number): void {
     throw new DecodeError('a frame', `its CID has ${cidBytes} bytes, at most ${frameLimits.cidBytes} are allowed`)
   if (contentBytes > frameLimits.contentBytes)
     throw new DecodeError('a frame', `it has ${contentBytes} bytes, at most ${frameLimits.contentBytes} are allowed`)
+}
+
+/** Writes the two lengths with which a frame begins, and returns the position of its CID. */
+export function writeFrameHead(view: DataView, at: number, cidBytes: number, contentBytes: number | undefined): number {
+  view.setUint16(at, cidBytes)
+  view.setUint32(at + 2, contentBytes === undefined ? 0 : contentBytes + 1)
+  return at + HEAD_BYTES
 }
 
 /**
@@ -62,15 +69,14 @@ export async function* encodeFrames(
   for await (const { cid, bytes } of frames) {
     checkLengths(cid.length, bytes?.length ?? 0)
     const isLarge = bytes !== undefined && bytes.length >= PART_BYTES / 2
-    if (end + HEAD_BYTES + cid.length + (isLarge ? 0 : (bytes?.length ?? 0)) > buffer.length) {
+    const length = HEAD_BYTES + cid.length + (isLarge ? 0 : (bytes?.length ?? 0))
+    if (end + length > buffer.length) {
       if (end > start) yield buffer.subarray(start, end)
-      buffer = new Uint8Array(PART_BYTES)
+      buffer = new Uint8Array(Math.min(PART_BYTES, 4 * Math.max(buffer.length, length, 4096)))
       view = new DataView(buffer.buffer)
       start = end = 0
     }
-    view.setUint16(end, cid.length)
-    view.setUint32(end + 2, bytes === undefined ? 0 : bytes.length + 1)
-    buffer.set(cid, end + HEAD_BYTES)
+    buffer.set(cid, writeFrameHead(view, end, cid.length, bytes?.length))
     end += HEAD_BYTES + cid.length
     if (isLarge) {
       yield buffer.subarray(start, end)

@@ -105,6 +105,13 @@ const table = {
     message: 'no access token has this ID',
     pattern: /^no access token has the ID/
   },
+  'upload-not-found': {
+    status: 404,
+    retryable: false,
+    meaning:
+      'The peer has no upload in parts with this ID. It has expired, or was begun at another peer or before a restart.',
+    message: 'this peer has no upload with this ID'
+  },
   'owner-not-found': {
     status: 404,
     retryable: false,

@@ -18,6 +18,7 @@ import { peerRoutes } from './routes/peers.ts'
 import { pinRoutes } from './routes/pins.ts'
 import { syncRoutes } from './routes/sync.ts'
 import { tokenRoutes } from './routes/tokens.ts'
+import { uploadRoutes } from './routes/uploads.ts'
 
 /** The routes by name, in the order of the tables in `docs/reference/api-*.md`. */
 export const routes = {
@@ -33,7 +34,8 @@ export const routes = {
   ...backupRoutes,
   ...contentRoutes,
   ...fileRoutes,
-  ...syncRoutes
+  ...syncRoutes,
+  ...uploadRoutes
 }
 
 export type Routes = Readonly<typeof routes>

@@ -22,13 +22,16 @@ import { excludeFlags, readExclusions } from '../exclusions.ts'
 import { CtlError } from '../io.ts'
 import { layoutAdded, printable } from '../layout.ts'
 import { parseMtime } from '../moments.ts'
+import type { PieceReader } from '../piece-reader.ts'
 import { pinFlags, readPinFlags, readWaitTimeout, waitFlags, waitForCopies } from '../pin-flags.ts'
 import { openBar, type ProgressBar } from '../progress.ts'
 import { warnOfSecrets } from '../secrets.ts'
 import { SkippedFiles } from '../skipped-files.ts'
-import { isOpenFile, measureSources, openSources } from '../sources.ts'
+import { isOpenFile, isUrl, measureSources, nameOf, openSources } from '../sources.ts'
 
 const defaultHash = 'sha2-256'
+/** Up to this much content goes to the peer as it is. One request is then faster than loading the importer. */
+const ONE_REQUEST_BYTES = 512 * 1024
 
 const newerShapeFlags: Record<string, Options> = {
   inline: { type: 'boolean', describe: 'Put small blocks into their CIDs' },
@@ -216,7 +219,11 @@ export const command: Command = {
     }
     // Check all paths before the upload starts, so that a missing path does not leave an incomplete upload behind.
     const [skipped, secrets] = [new SkippedFiles(), []]
-    const totalBytes = await measureSources(args.operands, { ...walk, skipped, secrets }, showsProgress(args))
+    const totalBytes = await measureSources(
+      args.operands,
+      { ...walk, skipped, secrets },
+      showsProgress(args) ? undefined : ONE_REQUEST_BYTES
+    )
     // Scripts written for `ipfs-cluster-ctl` expect no such warning, so only a terminal gets it.
     if (context.io.stderrIsTty) await skipped.warn(context)
     if (options.onlyHash !== true) await warnOfSecrets(context, secrets)
@@ -224,12 +231,16 @@ export const command: Command = {
     let root: AddedOutput | undefined
     try {
       const { client, signal } = context
-      const sources = openSources(args.operands, walk)
+      const open = (reader?: PieceReader) => openSources(args.operands, walk, reader)
       const call = { signal, onUpload: (sentBytes: number) => bar?.update(sentBytes) }
       const print = (outputs: AsyncIterable<AddedOutput>) => printOutputs(args, context, outputs, bar)
-      root = await (toFiles === undefined
-        ? print(client.add(sources, options, call))
-        : onNewPeer(print(client.files.add(toFiles, sources, { ...options, parents: true }, call))))
+      if (toFiles !== undefined)
+        root = await onNewPeer(print(client.files.add(toFiles, open(), { ...options, parents: true }, call)))
+      else if (totalBytes > ONE_REQUEST_BYTES && mayUseParts(args, options)) {
+        const { addInParts } = await import('../sync/add-in-parts.ts')
+        const name = args.operands.map(nameOf).join(', ').slice(0, 256)
+        root = await print(addInParts(context, { open, options, name, onUpload: call.onUpload }))
+      } else root = await print(client.add(open(), options, call))
     } catch (cause) {
       if (!(cause instanceof BadRequestError && olderPeers.refusesNewerOptions(cause.message))) throw cause
       const given = Object.keys(newerFlags)
@@ -253,6 +264,17 @@ export const command: Command = {
     }
   }
 }
+
+/**
+ * Whether the command builds the blocks itself. It needs files that it can read again, in case the peer loses the
+ * upload. `--timeout` limits each request, so it needs the whole upload in one.
+ */
+const mayUseParts = (args: Arguments, { format, shard, onlyHash }: Partial<AddOptions>): boolean =>
+  format === 'unixfs' &&
+  !shard &&
+  !onlyHash &&
+  Number(args.text('timeout')) === 0 &&
+  !args.operands.some((path) => isUrl(path) || isOpenFile(path))
 
 const showsProgress = (args: Arguments): boolean =>
   args.has('progress') ? args.flag('progress') : !args.flag('quiet') && !args.flag('quieter')

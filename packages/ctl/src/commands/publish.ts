@@ -50,7 +50,7 @@ export const command: Command = {
     const walk = { recursive: true, hidden: args.flag('hidden'), excludes: await readExclusions(args), signal }
     const folder = siteFolder(args.operands[0] ?? '', walk)
     const [skipped, secrets] = [new SkippedFiles(), []]
-    const totalBytes = await measureSources([folder], { ...walk, skipped, secrets }, !quiet)
+    const totalBytes = await measureSources([folder], { ...walk, skipped, secrets }, quiet ? -1 : undefined)
     await skipped.warn(context)
     await warnOfSecrets(context, secrets)
     const bar = quiet ? undefined : await openBar(context, totalBytes)

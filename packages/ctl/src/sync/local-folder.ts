@@ -13,7 +13,8 @@ import { type loadEncoder, PbNode, unpackCid } from '@quorate/backup/blocks'
 import type { AddOptions } from '@quorate/client'
 import { decodeNode } from '../content/unixfs.ts'
 import { CtlError } from '../io.ts'
-import { onDisk, readError, splitTime } from '../sources.ts'
+import { isLastPiece, PieceReader } from '../piece-reader.ts'
+import { goModeOf, onDisk, orReadError, splitTime } from '../sources.ts'
 import {
   type Folder,
   folderOf,
@@ -47,7 +48,6 @@ export interface FolderBlocks extends Link {
 
 type Put = (block: Block) => Promise<void>
 
-const READ_BYTES = 1024 * 1024
 /** Reading is synchronous, so it pauses this often to let a signal or an answer of the peer arrive. */
 const TURN_MS = 20
 const UNKNOWN: Link = { cid: '', size: 0 }
@@ -82,8 +82,7 @@ export class LocalFolder {
   readonly #encoded = new Map<Folder, FolderBlocks>()
   /** The paths of the files whose CIDs must not be cached. */
   readonly #unsettled = new Set<string>()
-  /** All files share this buffer. They are read one at a time, and the encoder copies their bytes into its blocks. */
-  readonly #firstPiece = Buffer.allocUnsafe(READ_BYTES)
+  readonly #reader = new PieceReader()
   #hasNews = false
   #turnAtMs = 0
 
@@ -252,8 +251,7 @@ export class LocalFolder {
   /** Returns the mode and time to store with an entry. The mode has the format of Go, as in an upload. */
   #statOf({ stamps }: Folder, at: number) {
     const { mode, mtimeNs } = readStamp(stamps, at)
-    const inGo = (mode & 0o777) | ((mode & 0o6000) << 12) | ((mode & 0o1000) << 11)
-    return this.#encoder.storedStat(this.#options, mode === 0 ? {} : { mode: inGo, ...splitTime(mtimeNs) })
+    return this.#encoder.storedStat(this.#options, mode === 0 ? {} : { mode: goModeOf(mode), ...splitTime(mtimeNs) })
   }
 
   async #giveWay(): Promise<void> {
@@ -268,13 +266,7 @@ export class LocalFolder {
     await this.#giveWay()
     const path = folder.path + folder.names[at]
     const file = this.pathOf(folder, folder.names[at]!)
-    const attempt = <T>(call: () => T): T => {
-      try {
-        return call()
-      } catch (error) {
-        throw readError(path, error)
-      }
-    }
+    const attempt = <T>(call: () => T): T => orReadError(path, call)
     let cid = ''
     const emit = async ({ packedCid, bytes }: { packedCid?: string | undefined; bytes: Uint8Array }): Promise<void> => {
       cid = packedCid!
@@ -305,8 +297,15 @@ export class LocalFolder {
         await emit(block)
         size = node.dagBytes
       } else {
-        const pieces = this.#pieces(Number(before.size), (buffer) => attempt(() => readSync(handle, buffer)), put)
-        size = (await this.#writer.file(pieces, emit, () => {}, stat)).dagBytes
+        const pieces = this.#reader.pieces((buffer, from) => {
+          const count = attempt(() => readSync(handle, buffer, from, buffer.length - from, null))
+          if (put !== undefined) this.onProgress(count)
+          return count
+        })
+        const first = pieces.next().value!
+        const small = isLastPiece(first) ? this.#writer.smallFile(first, stat) : undefined
+        if (small !== undefined) await emit(small.block)
+        size = (small?.node ?? (await this.#writer.file(this.#inTurns(first, pieces), emit, () => {}, stat))).dagBytes
       }
       const after = new BigInt64Array(STAMP_LENGTH)
       setStamp(after, 0, statNow())
@@ -321,16 +320,10 @@ export class LocalFolder {
     }
   }
 
-  /** Reads a file to its end. `size` only chooses the buffers, because the file may be growing or shrinking. */
-  async *#pieces(size: number, read: (buffer: Buffer) => number, put: Put | undefined): AsyncGenerator<Uint8Array> {
-    for (let left = size; ; ) {
-      const buffer =
-        left === size ? this.#firstPiece : Buffer.allocUnsafe(left < 0 ? READ_BYTES : Math.min(left + 1, READ_BYTES))
-      const count = read(buffer)
-      if (count === 0) return
-      left -= count
-      if (put !== undefined) this.onProgress(count)
-      yield buffer.subarray(0, count)
+  async *#inTurns(first: Uint8Array, rest: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    yield first
+    for (const piece of rest) {
+      yield piece
       await this.#giveWay()
     }
   }

@@ -1,5 +1,5 @@
 /**
- * Runs the requests of `sync` and `publish` over a link that may break. It repeats a request whose connection has
+ * Runs the requests of `add`, `sync` and `publish` over a link that may break. It repeats a request whose connection has
  * failed, and notices a connection that has died silently.
  */
 

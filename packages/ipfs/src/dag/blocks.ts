@@ -22,7 +22,7 @@ export { isLeafCodec, linksOf } from './links.ts'
 export { PbNode } from './pb-node.ts'
 export { UnixFsBlock } from './unixfs-block.ts'
 
-/** Loads the encoder of files and folders. Only `sync` and `publish` need it, so other commands do not wait for it. */
+/** Loads the encoder of files and folders. Only the commands that upload need it, so others do not wait for it. */
 export const loadEncoder = () => import('../import/encoder.ts')
 
 /** Loads the editor of folders. Only a restore that leaves out erased files needs it. */

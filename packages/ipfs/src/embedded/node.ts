@@ -3,10 +3,10 @@
  * worker thread (`thread/worker.ts`), where `thread/calls.ts` routes each call of the connector to the part that does
  * the work:
  *
- * - `pinner.ts` for pins, and `uploads.ts` for uploads
- * - `block-loader.ts` and `block-writer.ts` for reading, fetching and storing blocks
+ * - `pinning/` for pins, and `receiving/` for uploads
+ * - `reading/` for reading and fetching single blocks
  * - `store/` for the disks and garbage collection
- * - `network.ts` for connections, and `routing/node-routing.ts` for provider records and names
+ * - `network/` for connections, `exchange/` for the protocols that move blocks, and `routing/` for providers and names
  */
 
 import { mkdirSync } from 'node:fs'
@@ -16,19 +16,21 @@ import { ballastFolderFor, FEW_MAPPED_TABLES, isDamage, keepReserve } from '@quo
 import { LevelDatastore } from 'datastore-level'
 import { DenyList } from '../deny/deny-list.ts'
 import { releaseTables } from '../deny/rule-table.ts'
-import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
+import { erasedError, IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
 import type { IpfsId, PinRoot } from '../types.ts'
-import { Bandwidth } from './bandwidth.ts'
-import { BlockLoader } from './block-loader.ts'
-import { BlockWriter, erasedError } from './block-writer.ts'
 import { ServedBlocks } from './exchange/served-blocks.ts'
-import { Fetches } from './fetches.ts'
 import type { EmbeddedNodeInit } from './init.ts'
-import { Network } from './network.ts'
-import { PinFetcher } from './pin-fetcher.ts'
-import { Pinner } from './pinner.ts'
-import { NodeRouting } from './routing/node-routing.ts'
-import { Searches } from './searches.ts'
+import { Network } from './network/network.ts'
+import { NodeRouting } from './network/node-routing.ts'
+import { Bandwidth } from './pinning/bandwidth.ts'
+import { PinFetcher } from './pinning/pin-fetcher.ts'
+import { Pinner } from './pinning/pinner.ts'
+import { BlockLoader } from './reading/block-loader.ts'
+import { Fetches } from './reading/fetches.ts'
+import { Searches } from './reading/searches.ts'
+import { BlockWriter } from './receiving/block-writer.ts'
+import { Receipts } from './receiving/receipts.ts'
+import { Uploads } from './receiving/uploads.ts'
 import { BlockStore } from './store/block-store.ts'
 import { Collector } from './store/collector.ts'
 import { type CountLimits, CountTables } from './store/count-tables.ts'
@@ -45,7 +47,6 @@ import { PinStore } from './store/pin-store.ts'
 import { RepoLimit, spaceOf } from './store/repo-limit.ts'
 import { Scrubber } from './store/scrubber.ts'
 import { Upkeep } from './store/upkeep.ts'
-import { Uploads } from './uploads.ts'
 
 /**
  * How long `start` waits for the startup check of the block store. If the check takes longer, it continues in the
@@ -202,8 +203,10 @@ export class EmbeddedNode {
       bandwidth: new Bandwidth(init.copyBytesPerSecond ?? 0),
       usefulWants: () => this.network.usefulWants
     })
+    const receipts = new Receipts({ ...shared, onReleased: () => this.collector.noteGarbage() })
     this.pinner = new Pinner({
       ...shared,
+      receipts,
       loader: this.loader,
       fetcher,
       tables: this.tables,
@@ -214,13 +217,12 @@ export class EmbeddedNode {
     })
     this.uploads = new Uploads({
       ...shared,
-      store: (cid, bytes, usesReserve) =>
-        usesReserve ? this.writer.storeAnyway(cid, bytes) : this.writer.store(cid, bytes),
-      pushTo: (...upload) => this.network.pushTo(...upload),
-      onReleased: () => this.collector.noteGarbage()
+      writer: this.writer,
+      receipts,
+      pushTo: (...upload) => this.network.pushTo(...upload)
     })
     this.fetches = new Fetches({
-      holds: this.uploads,
+      holds: receipts,
       supplyOf: (supply, signal) => this.network.supplyOf(supply, signal),
       read: this.loader.read
     })

@@ -4,11 +4,18 @@
  */
 
 import { threadTurns } from '@quorate/base'
-import { type BlockCopies, type IpfsBlock, type IpfsConnector, SMALL_UPLOAD } from '../connector.ts'
+import {
+  type BlockCopies,
+  type BlockStream,
+  blocksIn,
+  type IpfsBlock,
+  type IpfsConnector,
+  SMALL_UPLOAD
+} from '../connector.ts'
 import type { AddEntry, CidString, ImportOptions, ImportOutput } from '../types.ts'
 import { BlockQueue } from './block-queue.ts'
 import { AddError } from './errors.ts'
-import { type ImportCall, type ImportEvent, importFiles, isTopEntry } from './import-files.ts'
+import { type ImportCall, importFiles, isTopEntry } from './import-files.ts'
 
 /**
  * Maximum number of top-level entries in an upload. Each becomes a separate pin, and is kept in memory until the upload
@@ -25,7 +32,7 @@ export interface AddFilesInit extends ImportCall {
   readonly entries: AsyncIterable<AddEntry>
   readonly options: ImportOptions
   /** Blocks that the sender has encoded, to store in place of `entries`. The root is known after the last one. */
-  readonly encoded?: { read(): AsyncIterable<IpfsBlock>; readonly root: CidString } | undefined
+  readonly encoded?: { readonly blocks: BlockStream; root(): CidString } | undefined
   readonly connector: Pick<IpfsConnector, 'putBlocks'>
   readonly copyTo?: BlockCopies | undefined
   /**
@@ -105,13 +112,16 @@ export async function* addFiles({
         return { root: step.value, others: [...top], release }
       }
       if ('block' in step.value) {
-        if (++blocks % BLOCKS_PER_TURN === 0) await threadTurns.next()
-        const { block } = step.value
-        if (onBlock !== undefined) await onBlock(block)
-        bytes += block.bytes.length
+        const some = blocksIn(step.value.block)
+        for (const block of some) {
+          if (++blocks % BLOCKS_PER_TURN === 0) await threadTurns.next()
+          const admitting = onBlock?.(block)
+          if (admitting !== undefined) await admitting
+          bytes += block.bytes.length
+        }
         if (blocks > SMALL_UPLOAD.blocks || bytes > SMALL_UPLOAD.bytes) putting ??= putWhileReading()
         // `copySmall` may still need the bytes when they are stored, so they must not be moved to another thread.
-        await queue.push(putting === undefined ? { ...block, isTransferable: false } : block)
+        await queue.push(putting === undefined ? some.map((block) => ({ ...block, isTransferable: false })) : some)
       } else {
         const { output } = step.value
         if (isTopEntry(output)) top.add(output.cid!)
@@ -137,8 +147,10 @@ export async function* addFiles({
   }
 }
 
-async function* eventsOf(encoded: NonNullable<AddFilesInit['encoded']>): AsyncGenerator<ImportEvent, CidString> {
-  for await (const block of encoded.read()) yield { block }
-  yield { output: { name: '', cid: encoded.root, bytes: 0, size: 0 } }
-  return encoded.root
+async function* eventsOf(
+  encoded: NonNullable<AddFilesInit['encoded']>
+): AsyncGenerator<{ block: IpfsBlock | readonly IpfsBlock[] } | { output: ImportOutput }, CidString> {
+  for await (const block of encoded.blocks) yield { block }
+  yield { output: { name: '', cid: encoded.root(), bytes: 0, size: 0 } }
+  return encoded.root()
 }

@@ -20,6 +20,7 @@ import type {
   RepoStat,
   SearchTarget
 } from '../connector.ts'
+import { type BlockStream, blocksIn } from '../connector.ts'
 import { hashFunctionOf, matchesCid, parseCid, RAW, SHA2_256 } from '../dag/cids.ts'
 import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { isLeafCodec } from '../dag/links.ts'
@@ -405,7 +406,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     }
   }
 
-  async putBlocks(blocks: AsyncIterable<IpfsBlock>, options?: AbortOptions): Promise<{ release(): void }> {
+  async putBlocks(blocks: BlockStream, options?: AbortOptions): Promise<{ release(): void }> {
     return await this.#uploads.put(verified(blocks), options?.signal)
   }
 
@@ -539,12 +540,12 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   }
 }
 
-async function* verified(blocks: AsyncIterable<IpfsBlock>): AsyncGenerator<IpfsBlock> {
-  for await (const block of blocks) {
-    const cid = parseCid(block.cid)
-    if (block.isHashed !== true && !matchesCid(cid, block.bytes)) {
-      throw new IpfsRequestError(`the bytes that were given for block ${cid} do not hash to it`, 'corrupt')
+async function* verified(blocks: BlockStream): AsyncGenerator<IpfsBlock> {
+  for await (const item of blocks) {
+    for (const block of blocksIn(item)) {
+      if (block.isHashed !== true && !matchesCid(parseCid(block.cid), block.bytes))
+        throw new IpfsRequestError(`the bytes that were given for block ${block.cid} do not hash to it`, 'corrupt')
+      yield block
     }
-    yield block
   }
 }

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { IpfsBlock, IpfsConnector } from '../../src/connector.ts'
+import { type BlockStream, blocksIn, type IpfsBlock, type IpfsConnector } from '../../src/connector.ts'
 import { IpfsRequestError } from '../../src/errors.ts'
 import { addFiles } from '../../src/import/add-files.ts'
 import { archiveOf } from '../../src/kubo/car-batch.ts'
@@ -15,11 +15,11 @@ class FakeNode implements Pick<IpfsConnector, 'putBlocks'> {
   holds = 0
   failAfterBlocks = Number.POSITIVE_INFINITY
 
-  async putBlocks(source: AsyncIterable<IpfsBlock>, { signal }: { signal?: AbortSignal } = {}) {
-    for await (const block of source) {
+  async putBlocks(source: BlockStream, { signal }: { signal?: AbortSignal } = {}) {
+    for await (const some of source) {
       signal?.throwIfAborted()
       if (this.blocks.length >= this.failAfterBlocks) throw new IpfsRequestError('the disk is full', 'no-space')
-      this.blocks.push(block)
+      this.blocks.push(...blocksIn(some))
     }
     signal?.throwIfAborted()
     this.holds++

@@ -132,7 +132,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   async *#add(
     entries: AsyncIterable<AddEntry>,
     asked: AddOptions,
-    { onBlock: watch, pinRoot, handler, warn, difference, ...call }: AddCall
+    { onBlock: watch, pinRoot, handler, warn, difference, encoded, ...call }: AddCall
   ): AsyncIterable<AddedOutput> {
     if (asked.nocopy) throw new InvalidPinError('nocopy=true: content is always copied into the IPFS node')
     if (asked.onlyHash === true) return yield* hashOnly(inTurns(entries), asked, call)
@@ -140,7 +140,8 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     // The option `local` makes this peer the preferred holder.
     const options = asked.local ? { ...asked, userAllocations: [this.#init.id, ...asked.userAllocations] } : asked
     const { connector, copies, denyList } = this.#parts
-    const names = asked.autoName === true && asked.name === '' && pinRoot === undefined ? new TopNames() : undefined
+    const hasNoName = asked.autoName === true && asked.name === '' && pinRoot === undefined
+    const names = hasNoName ? new TopNames(encoded?.name) : undefined
     const files = inTurns(names?.watch(entries) ?? entries)
     /** If this is true, this peer's pinset may lack recent changes, and `#pinUpload` must allow for that. */
     const mayLag = (pinRoot ?? handler ?? difference) === undefined && this.#mayLag(options)
@@ -162,11 +163,13 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       return handler?.admit(block)
     }
     let offer: Disposable | undefined
-    const mayOffer = plan && connector.embedded && options.format !== 'car' && difference === undefined
+    const built = difference ?? encoded
+    const mayOffer = plan && connector.embedded && options.format !== 'car' && built === undefined
+    const allocations = plan?.holders ?? [this.#init.id]
     const added = addFiles({
       entries: files,
       options,
-      encoded: difference,
+      encoded: built && { blocks: built.read(allocations), root: () => built.root },
       connector,
       copyTo: plan?.copyTo,
       copySmall: mayOffer
@@ -179,7 +182,6 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       denyList,
       ...call
     })
-    const allocations = plan?.holders ?? [this.#init.id]
     let last: AddedOutput | undefined
     try {
       let step = await added.next()

@@ -73,7 +73,7 @@ export async function openServer(t: TestContext, level = SUPPORTED_LEVEL) {
   const connector = {
     putBlocks: async (source: AsyncIterable<IpfsBlock>) => {
       world.held++
-      for await (const { cid, bytes } of source) blocks.set(cid, bytes)
+      for await (const some of source) for (const { cid, bytes } of [some].flat()) blocks.set(cid, bytes)
       return { release: () => void world.held-- }
     },
     getBlock: async (cid: string) => blocks.get(cid) ?? Promise.reject(new Error(`no block ${cid}`))

@@ -19,7 +19,7 @@
 import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
 import type { CID } from 'multiformats/cid'
 import { blockKey } from '../../dag/cids.ts'
-import { BITSWAP_PROTOCOL, decodeBlocks, decodePresences, type Request } from './bitswap-frames.ts'
+import { BITSWAP_PROTOCOL, decodeBlocks, decodePresences, type Request } from '../transport/bitswap-frames.ts'
 import type { Interest } from './bitswap-reader.ts'
 import { WantSender } from './want-sender.ts'
 

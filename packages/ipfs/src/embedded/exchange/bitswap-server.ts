@@ -17,8 +17,8 @@ import { forwardTo, type SendLimit } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { MAX_BLOCK_BYTES } from '../../dag/cids.ts'
 import type { DenyList } from '../../deny/deny-list.ts'
+import { requestsOf, withholding } from '../transport/bitswap-frames.ts'
 import type { BitswapClient } from './bitswap-client.ts'
-import { requestsOf, withholding } from './bitswap-frames.ts'
 import { BitswapReader } from './bitswap-reader.ts'
 
 /**

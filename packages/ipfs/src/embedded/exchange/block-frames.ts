@@ -8,11 +8,14 @@
  *   the sender does not have the block.
  */
 
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
+import { unpackCid } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
 
 /** The maximum number of CIDs in a request. */
 export const MAX_CIDS = 256
+/** The maximum number of records in a message. A decoded record takes about 700 bytes, however small its block is. */
+export const MAX_RECORDS = 4096
 
 /**
  * A message of at least this size indicates a bulk transfer, for which opening a direct connection
@@ -28,6 +31,14 @@ export interface BlockRecord {
   readonly bytes: Uint8Array | undefined
 }
 
+/** A record as it has arrived. */
+export interface ReceivedRecord extends BlockRecord {
+  /** The CID in the encoding of `packCid`. */
+  readonly packedCid: string
+  /** The bytes of the whole record, with which it can be passed on. */
+  readonly parts: readonly Uint8Array[]
+}
+
 export function encodeCids(cids: readonly CID[]): Uint8Array {
   return Buffer.concat(cids.flatMap(({ bytes }) => [Uint8Array.of(bytes.length), bytes]))
 }
@@ -38,7 +49,7 @@ export function decodeCids(bytes: Uint8Array): CID[] {
   for (let at = 0; at < bytes.length; ) {
     const end = at + 1 + (bytes[at] as number)
     if (cids.length === MAX_CIDS) throw malformed(`more than ${MAX_CIDS} CIDs`)
-    cids.push(readCid(bytes, at + 1, end))
+    cids.push(readCid(packedCidAt(viewOf(bytes), at + 1, end)))
     at = end
   }
   return cids
@@ -63,7 +74,7 @@ export function encodeRelayed(nodes: readonly string[], cids: readonly CID[]): U
  *   CIDs
  */
 export function decodeRelayed(bytes: Uint8Array): { readonly nodes: string[]; readonly cids: CID[] } {
-  const message = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  const message = viewOf(bytes)
   const end = message.length < 4 ? Number.POSITIVE_INFINITY : 4 + message.readUInt32LE()
   if (end > message.length) throw malformed('a list of nodes that is longer than its message')
   const nodes = message.toString('latin1', 4, end).split(' ', MAX_RELAYED_NODES + 1)
@@ -85,18 +96,22 @@ export function encodeRecord({ cid, bytes }: BlockRecord): Uint8Array[] {
  *
  * @throws {IpfsRequestError} `bad-request` if the message is malformed
  */
-export function* decodeRecords(message: Uint8Array): Generator<BlockRecord> {
-  const view = new DataView(message.buffer, message.byteOffset, message.byteLength)
-  for (let at = 0; at < message.length; ) {
-    const cidEnd = at + 1 + (message[at] as number)
-    const cid = readCid(message, at + 1, cidEnd)
-    if (cidEnd + 4 > message.length) throw malformed('a record without a length')
-    const length = view.getUint32(cidEnd, true)
-    const start = cidEnd + 4
-    at = length === 0 ? start : start + length - 1
-    if (at > message.length) throw malformed('a block that is longer than its message')
-    yield { cid, bytes: length === 0 ? undefined : message.subarray(start, at) }
+export function decodeRecords(message: Uint8Array): ReceivedRecord[] {
+  const view = viewOf(message)
+  const records: ReceivedRecord[] = []
+  for (let at = 0, end = 0; at < view.length; at = end) {
+    const start = at + view[at]! + RECORD_HEAD_BYTES
+    const packedCid = packedCidAt(view, at + 1, start - 4)
+    const cid = readCid(packedCid)
+    if (start > view.length) throw malformed('a record without a length')
+    const length = view.readUInt32LE(start - 4)
+    end = start + Math.max(0, length - 1)
+    if (end > view.length) throw malformed('a block that is longer than its message')
+    const bytes = length === 0 ? undefined : message.subarray(start, end)
+    if (records.push({ cid, packedCid, bytes, parts: [message.subarray(at, end)] }) > MAX_RECORDS)
+      throw malformed(`more than ${MAX_RECORDS} blocks in one message`)
   }
+  return records
 }
 
 /**
@@ -106,11 +121,16 @@ export function* decodeRecords(message: Uint8Array): Generator<BlockRecord> {
 export const isAlone = ({ cid, bytes }: BlockRecord, message: Uint8Array): boolean =>
   cid.bytes.length + RECORD_HEAD_BYTES + (bytes?.length ?? 0) === message.length
 
-function readCid(bytes: Uint8Array, start: number, end: number): CID {
-  if (end > bytes.length) throw malformed('a CID that is longer than its message')
+const viewOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+
+function packedCidAt(message: Buffer, start: number, end: number): string {
+  if (end > message.length) throw malformed('a CID that is longer than its message')
+  return message.toString('latin1', start, end)
+}
+
+function readCid(packed: string): CID {
   try {
-    // The bytes are copied, because the message's buffer may be reused.
-    return CID.decode(new Uint8Array(bytes.subarray(start, end)))
+    return unpackCid(packed)
   } catch (cause) {
     throw malformed(`what is no CID: ${(cause as Error).message}`)
   }

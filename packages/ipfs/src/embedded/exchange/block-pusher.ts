@@ -11,11 +11,10 @@
 
 import { freeBytes, type Logger, Semaphore, Wakeup } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
-import type { CID } from 'multiformats/cid'
-import { packCid, unpackCid } from '../../dag/cids.ts'
-import type { DirectLinks } from '../direct/direct-links.ts'
+import { unpackCid } from '../../dag/cids.ts'
 import type { LocalBlocks } from './bitswap-server.ts'
-import { encodeRecord, encodeRelayed, encodeUploadId, MAX_CIDS, RECORD_HEAD_BYTES } from './block-frames.ts'
+import { encodeRecord, encodeRelayed, encodeUploadId, MAX_CIDS, type ReceivedRecord } from './block-frames.ts'
+import type { DirectLinks } from './direct/direct-links.ts'
 import { PushLead } from './push-lead.ts'
 import type { Uplink } from './uplink.ts'
 
@@ -65,17 +64,14 @@ interface QueuedBlock {
   /** The size of the block's record in a message, and the total size of the records before it in the upload. */
   readonly size: number
   readonly offset: number
-  /** The block's bytes in memory. Undefined if the block must be read from disk. */
-  readonly held: HeldBlock | undefined
+  /** The block's record in memory. Undefined if the block must be read from disk. */
+  readonly held: HeldRecord | undefined
 }
 
-interface HeldBlock {
-  readonly bytes: Uint8Array
-  /**
-   * A reference count of the queues and calls that need the bytes. The bytes are freed when the count reaches 0. If the
-   * caller of `add` keeps using the bytes, the count is infinite, so they are never freed here.
-   */
-  users: number
+interface HeldRecord {
+  readonly parts: readonly Uint8Array[]
+  /** The buffer that the record lies in, if it may be freed once the queues and calls that use it have finished. */
+  readonly batch: { readonly buffer: Uint8Array | undefined; users: number }
 }
 
 interface Target {
@@ -92,7 +88,7 @@ interface Target {
 
 export interface BlockPusherComponents {
   readonly rpc: RpcEndpoint
-  readonly direct: Pick<DirectLinks, 'put'>
+  readonly direct: Pick<DirectLinks, 'put'> & Partial<Pick<DirectLinks, 'opening'>>
   readonly uplink: Pick<Uplink, 'admit' | 'messageBytes'>
   readonly blocks: LocalBlocks
   readonly isTrusted: (node: string) => boolean
@@ -139,36 +135,38 @@ export class BlockPusher {
   }
 
   /**
-   * Queues a block for all target nodes. The block must already be stored on this node.
+   * Queues a batch for all target nodes. Its blocks must already be stored on this node.
    *
-   * @param isOwned - true if the caller will not use the bytes again, so that the pusher may free them
+   * @param buffer - the memory of the batch, if the caller will not use it again, so that the pusher may free it
    */
-  add(cid: CID, bytes: Uint8Array, isOwned = false): void {
-    const held = { bytes, users: isOwned ? 1 : Number.POSITIVE_INFINITY }
-    const packedCid = packCid(cid)
-    const [offset, size] = [this.#addedBytes, RECORD_HEAD_BYTES + cid.bytes.length + bytes.length]
-    this.#addedBytes += size
+  add(records: readonly ReceivedRecord[], buffer?: Uint8Array): void {
+    const batch = { buffer, users: 1 }
+    const queued = records.map(({ packedCid, parts }) => {
+      const [offset, size] = [this.#addedBytes, parts.reduce((sum, { length }) => sum + length, 0)]
+      this.#addedBytes += size
+      return { packedCid, size, offset, held: { parts, batch } }
+    })
     for (const target of this.#targets) {
       if (target.isGivenUp) continue
       const isHeld = target.heldBytes < HELD_BYTES && this.#components.held.bytes < ALL_HELD_BYTES
-      if (isHeld) {
-        this.#hold(target, weightOf(bytes))
-        held.users++
+      for (const block of queued) {
+        target.queue.push(isHeld ? block : { ...block, held: undefined })
+        if (isHeld) this.#hold(target, weightOf(block))
       }
-      target.queue.push({ packedCid, size, offset, held: isHeld ? held : undefined })
+      if (isHeld) batch.users += queued.length
       if (target.queue.length > MAX_BEHIND) this.#giveUp(target, 'its queue is full')
       else this.#send(target)
     }
-    release(held)
+    release({ parts: [], batch })
   }
 
   /**
-   * Sends a block that this node could not store. It bypasses the queues, which rely on the disk.
+   * Sends blocks of one batch that this node could not store. They bypass the queues, which rely on the disk.
    *
-   * @returns whether any node has taken the block
+   * @returns whether any node has taken them
    */
-  async deliver(cid: CID, bytes: Uint8Array): Promise<boolean> {
-    const parts = [this.#id, ...encodeRecord({ cid, bytes })]
+  async deliver(records: readonly ReceivedRecord[]): Promise<boolean> {
+    const parts = [this.#id, ...joined(records.flatMap((record) => record.parts))]
     const send = async (target: Target): Promise<void> => {
       if (target.isGivenUp) return
       await this.#components.uplink
@@ -302,7 +300,7 @@ export class BlockPusher {
     for (let bytes = 0; count < most && bytes < fullBytes; count++) {
       const { size, offset, held } = target.queue[count] as QueuedBlock
       if (count > 0 && (offset >= endOffset || bytes + size > MESSAGE_BYTES)) break
-      if (held !== undefined) this.#hold(target, -weightOf(held.bytes))
+      if (held !== undefined) this.#hold(target, -weightOf({ size }))
       bytes += size
     }
     return target.queue.splice(0, count)
@@ -311,14 +309,9 @@ export class BlockPusher {
   async #put(target: Target, queued: readonly QueuedBlock[]): Promise<void> {
     if (target.isGivenUp) return
     const { direct, rpc, uplink } = this.#components
-    const parts: Uint8Array[] = [this.#id]
-    const blocks = queued.flatMap(({ packedCid, held }) => {
-      const cid = unpackCid(packedCid)
-      const bytes = held?.bytes ?? this.#components.blocks.get(cid)
-      if (bytes === undefined) return []
-      parts.push(...encodeRecord({ cid, bytes }))
-      return held ?? { bytes, users: 1 }
-    })
+    const records = queued.map(({ packedCid, held }) => held ?? this.#read(packedCid))
+    const parts = [this.#id, ...joined(records.flatMap((record) => record.parts))]
+    await direct.opening?.(target.node)
     const sinceMs = performance.now()
     await uplink.admit(target.node, parts)
     if (target.isGivenUp) return
@@ -328,8 +321,14 @@ export class BlockPusher {
     // The buffers of the sent blocks are freed only after a send over a direct connection (plain TLS, without libp2p).
     // After a send over libp2p that would be unsafe, because libp2p may still reference the buffers when the response
     // arrives.
-    if (sending !== undefined) for (const block of blocks) release(block)
+    if (sending !== undefined) for (const record of records) release(record)
     this.#lead.onSent(target, sizeOf(queued), performance.now() - sinceMs)
+  }
+
+  #read(packedCid: string): HeldRecord {
+    const cid = unpackCid(packedCid)
+    const bytes = this.#components.blocks.get(cid)
+    return { parts: bytes === undefined ? [] : encodeRecord({ cid, bytes }), batch: { buffer: bytes, users: 1 } }
   }
 
   /** Tells a node to fetch blocks from `source`, and returns whether it has. Nodes up to release 0.20.0 refuse. */
@@ -368,11 +367,24 @@ export class BlockPusher {
   }
 }
 
-function release(block: HeldBlock): void {
-  if (--block.users === 0) freeBytes(block.bytes)
+function release({ batch }: HeldRecord): void {
+  if (--batch.users === 0 && batch.buffer !== undefined) freeBytes(batch.buffer)
 }
 
-const weightOf = (bytes: Uint8Array): number => Math.max(bytes.length, LEAST_BLOCK_BYTES)
+/** Joins the parts that follow each other in memory, so that a batch leaves in one write. */
+function joined(parts: readonly Uint8Array[]): Uint8Array[] {
+  const runs: Uint8Array[] = []
+  for (let start = 0, end = 0; start < parts.length; start = end) {
+    const { buffer, byteOffset } = parts[start]!
+    let length = 0
+    for (; parts[end]?.buffer === buffer && parts[end]!.byteOffset === byteOffset + length; end++)
+      length += parts[end]!.length
+    runs.push(new Uint8Array(buffer, byteOffset, length))
+  }
+  return runs
+}
+
+const weightOf = ({ size }: Pick<QueuedBlock, 'size'>): number => Math.max(size, LEAST_BLOCK_BYTES)
 
 const sizeOf = (blocks: readonly QueuedBlock[]): number => blocks.reduce((sum, { size }) => sum + size, 0)
 

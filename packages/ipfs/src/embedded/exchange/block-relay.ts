@@ -13,7 +13,7 @@ import { getOrCreate, Semaphore } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../../errors.ts'
-import { inBatches } from '../batches.ts'
+import { inBatches } from '../store/questions.ts'
 import { decodeRelayed, encodeCids, encodeRelayed, MAX_CIDS, MAX_RELAYED_NODES } from './block-frames.ts'
 import type { Uplink } from './uplink.ts'
 

@@ -9,8 +9,8 @@ import type { CID } from 'multiformats/cid'
 import { markOnlyUse } from '../../dag/block-buffers.ts'
 import { packCid } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
-import type { DirectLinks } from '../direct/direct-links.ts'
 import { BULK_BYTES, decodeRecords, encodeCids, isAlone, MAX_CIDS } from './block-frames.ts'
+import type { DirectLinks } from './direct/direct-links.ts'
 
 /**
  * Maximum number of concurrent read calls. The other node accepts 16 concurrent calls from this node. Fetching pins

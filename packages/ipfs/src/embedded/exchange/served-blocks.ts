@@ -5,7 +5,7 @@
 
 import type { CID } from 'multiformats/cid'
 import type { BlockStore } from '../store/block-store.ts'
-import { PackReader } from '../thread/pack-reader.ts'
+import { PackReader } from '../store/pack-reader.ts'
 
 export class ServedBlocks {
   readonly #blocks: BlockStore

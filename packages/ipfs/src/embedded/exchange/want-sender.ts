@@ -8,7 +8,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Connection, Stream } from '@libp2p/interface'
 import { asError } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import { BITSWAP_PROTOCOL, encodeWants, type Request } from './bitswap-frames.ts'
+import { BITSWAP_PROTOCOL, encodeWants, type Request } from '../transport/bitswap-frames.ts'
 
 const SEND_TIMEOUT_MS = 10_000
 const IDLE_MS = 2000

@@ -14,7 +14,7 @@ import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { asError, MalformedError } from '@quorate/base'
-import { bytesField, fieldsOf, fixed64Field, varintField } from '../protobuf.ts'
+import { bytesField, fieldsOf, fixed64Field, varintField } from '../transport/protobuf.ts'
 
 export const AUTONAT_V1 = '/libp2p/autonat/1.0.0'
 export const AUTONAT_V2 = '/libp2p/autonat/2/dial-request'

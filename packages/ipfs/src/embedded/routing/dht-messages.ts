@@ -5,7 +5,7 @@
  * @see https://github.com/libp2p/specs/blob/master/kad-dht/README.md#rpc-messages
  */
 
-import { bytesField, fieldsOf, valuesOf, varintField } from '../protobuf.ts'
+import { bytesField, fieldsOf, valuesOf, varintField } from '../transport/protobuf.ts'
 
 const TYPE = { putValue: 0, getValue: 1, addProvider: 2, getProviders: 3, findNode: 4 } as const
 const MESSAGE = { type: 1, key: 2, record: 3, closer: 8, providers: 9 } as const

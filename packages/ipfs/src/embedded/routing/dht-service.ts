@@ -6,7 +6,7 @@
  */
 
 import type { DialGuard } from '../transport/dial-guard.ts'
-import { AMINO_DHT_PROTOCOL } from './public-network.ts'
+import { AMINO_DHT_PROTOCOL } from '../transport/public-network.ts'
 
 /**
  * The tag that the library puts on the 20 servers closest to this node. It makes libp2p redial those servers whenever

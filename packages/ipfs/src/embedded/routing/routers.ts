@@ -14,8 +14,8 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { Backoff, orUndefined, Semaphore } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { BadAnswerError, type GuardedHttp, readBody } from '../transport/guarded-http.ts'
+import { INDEXER_URL } from '../transport/public-network.ts'
 import { reasonOf } from './provider-report.ts'
-import { INDEXER_URL } from './public-network.ts'
 
 /** Maximum size of a list of providers. The rest of a longer response is ignored. */
 const MAX_ANSWER_BYTES = 1024 * 1024

@@ -23,6 +23,8 @@ const TOTALS_KEY = '/totals'
 /** Upper estimate of the bytes that one change takes in the log of LevelDB. */
 const CHANGE_BYTES = 160
 const PAGE_ENTRIES = 512
+/** Reading up to this many entries one by one takes less time than a round trip to the thread pool. */
+const FEW_KEYS = 64
 /** Work on many small blocks fills the heap with garbage. The heap is checked after this many changes. */
 const CHANGES_PER_GARBAGE_CHECK = 4096
 const BINARY = { keyEncoding: 'view' } as const
@@ -122,12 +124,16 @@ export class BlockIndex {
     const database = this.#database
     const latest = new Map(changes.map((change) => [change.key, change.type === 'put' ? change.value : undefined]))
     const write = async (): Promise<void> => {
+      const keys = Array.from(latest.keys(), bytesOf)
+      const before =
+        keys.length > FEW_KEYS
+          ? await database.getMany<Uint8Array, Uint8Array>(keys, BINARY)
+          : keys.map((key) => database.getSync<Uint8Array, Uint8Array>(key, BINARY))
       const batch: { type: Change['type']; key: Uint8Array; value?: Uint8Array }[] = []
       let added = 0
-      for (const [text, value] of latest) {
-        const key = bytesOf(text)
-        const before = database.getSync<Uint8Array, Uint8Array>(key, BINARY)
-        added = (added + checksumOf(key, value) - checksumOf(key, before)) >>> 0
+      for (const value of latest.values()) {
+        const key = keys[batch.length]!
+        added = (added + checksumOf(key, value) - checksumOf(key, before[batch.length])) >>> 0
         batch.push(value === undefined ? { type: 'del', key } : { type: 'put', key, value })
       }
       batch.push({ type: 'put', key: bytesOf(TOTALS_KEY), value: encodeTotals(this.#sum + added, this.lastPack) })

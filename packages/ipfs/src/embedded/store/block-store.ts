@@ -320,12 +320,18 @@ export class BlockStore {
    * @returns false if the store already had the block
    */
   async put(cid: CID, bytes: Uint8Array, isCold = false): Promise<boolean> {
+    const isNew = this.add(cid, bytes, isCold)
+    if (isNew) await this.room()
+    return isNew
+  }
+
+  /** Like `put`, but does not wait. The caller must wait for `room` after each batch of blocks. */
+  add(cid: CID, bytes: Uint8Array, isCold = false): boolean {
     const key = blockKey(cid)
     this.pace.noteUse()
     if (this.sizeOf(cid, key) !== undefined) return false
     if (isCold) this.#next.blocks.coldBytes += bytes.length
     this.#add(key, bytes, cid)
-    await this.room()
     return true
   }
 

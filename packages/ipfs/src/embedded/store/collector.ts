@@ -9,7 +9,7 @@ import { COPY_SHARE } from './compaction.ts'
 import type { Garbage } from './garbage.ts'
 
 /** Garbage collection starts when the repository reaches this fraction of its size limit. Kubo has the same default. */
-const COLLECT_AT = 0.9
+export const COLLECT_AT = 0.9
 /**
  * If the repository is still nearly full after a collection, the next automatic collection waits until the repository
  * has grown by this fraction of its limit, or is completely full. This avoids frequent collections, each of which walks

@@ -121,6 +121,11 @@ export class Garbage {
       : { ...status, state: 'failing', detail: blocker }
   }
 
+  /** Whether a pass of a collection is marking or deleting blocks. */
+  get isCollecting(): boolean {
+    return this.#marks !== undefined
+  }
+
   /** Creates a set that spills into this node's temporary files. It protects nothing, and the caller disposes of it. */
   newSet(): LargeBlockSet {
     return new LargeBlockSet(new Scratch(this.#init.folder, this.#init.freeBytes))

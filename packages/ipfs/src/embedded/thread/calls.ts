@@ -19,8 +19,9 @@ import { DenyList, type DenyListData } from '../../deny/deny-list.ts'
 import type { NodeAddresses } from '../../network-features.ts'
 import type { CidString, MultiaddrString, PeerIdString, PinRoot } from '../../types.ts'
 import type { EmbeddedNode } from '../node.ts'
-import type { NodePinOptions } from '../pinner.ts'
-import type { UploadOptions } from '../uploads.ts'
+import type { NodePinOptions } from '../pinning/pinner.ts'
+import type { BlockBatch } from '../receiving/block-batches.ts'
+import type { UploadOptions } from '../receiving/uploads.ts'
 import type { Handler, ServedCall } from './channel.ts'
 
 /**
@@ -88,7 +89,7 @@ export const calls = {
   lacks: ({ node }, pins: readonly PinRoot[]) => node.gate.lacks(pins),
   compared: ({ onCompared, upload }: NodeCall<ComparisonLine>, id: number) => onCompared(id, upload),
   findNear: async ({ node }, cids: string) => (await node.loader.findNear(cids.split(' '))).join(' '),
-  putBlocks: ({ node, upload, id, signal }: NodeCall<IpfsBlock>, options: UploadOptions) =>
+  putBlocks: ({ node, upload, id, signal }: NodeCall<BlockBatch>, options: UploadOptions) =>
     node.uploads.put(upload, id, signal, options),
   release: async ({ node }, id: number) => node.uploads.end(id),
   getBlock: ({ node, signal }, cid: CidString, isLocal: boolean) => node.loader.getBlock(cid, isLocal, signal),

@@ -27,7 +27,6 @@ const CREDIT_BYTES = 1024 * 1024
 /** A chunk is sent when it reaches this size, or at the end of the event-loop turn. */
 const CHUNK_BYTES = 1024 * 1024
 const CHUNK_ITEMS = 512
-const SMALL_BLOCK_BYTES = 32 * 1024
 /** The estimated size of a stream item, excluding its payload bytes. */
 const ITEM_BYTES = 512
 
@@ -143,7 +142,7 @@ class StreamSender {
     this.#batch = []
     this.#batchBytes = 0
     const transfer: ArrayBuffer[] = []
-    const packed = this.#owned ? items.map((item) => pack(item, true, transfer)) : packTogether(items, transfer)
+    const packed = items.map((item) => pack(item, this.#owned, transfer))
     this.#port.postMessage({ type: 'chunk', id: this.#id, items: packed } satisfies Message, transfer)
   }
 }
@@ -163,27 +162,6 @@ function pack(item: unknown, owned: boolean, transfer: ArrayBuffer[]): unknown {
   const packed = mayMove ? bytes : new Uint8Array(bytes)
   transfer.push(packed.buffer as ArrayBuffer)
   return item instanceof Uint8Array ? packed : { ...(item as object), bytes: packed }
-}
-
-/**
- * Like `pack`, for a batch of items. Small blocks are copied into one shared buffer, because transferring a buffer
- * costs more than copying a small block.
- */
-function packTogether(items: readonly unknown[], transfer: ArrayBuffer[]): unknown[] {
-  const isSmall = (item: unknown): item is IpfsBlock => {
-    const bytes = (item as { bytes?: unknown } | null)?.bytes
-    return bytes instanceof Uint8Array && bytes.length < SMALL_BLOCK_BYTES
-  }
-  const buffer = new ArrayBuffer(items.reduce<number>((sum, item) => sum + (isSmall(item) ? item.bytes.length : 0), 0))
-  transfer.push(buffer)
-  let at = 0
-  return items.map((item) => {
-    if (!isSmall(item)) return pack(item, false, transfer)
-    const bytes = new Uint8Array(buffer, at, item.bytes.length)
-    bytes.set(item.bytes)
-    at += bytes.length
-    return { ...item, bytes }
-  })
 }
 
 /** Receives a stream. As items are consumed, it sends `credit` messages that allow the sender to continue. */

@@ -5,12 +5,13 @@
 
 import { randomUUID } from 'node:crypto'
 import { type AbortOptions, BoundedMap, errorMessage, type Logger, type WorkerStatus } from '@quorate/base'
-import type { EmbeddedFeatures, IpfsBlock, IpfsConnector, PutBlocksOptions } from '../../connector.ts'
+import type { BlockStream, EmbeddedFeatures, IpfsConnector, PutBlocksOptions } from '../../connector.ts'
 import { adoptBlock } from '../../dag/block-buffers.ts'
 import { blockKey, multihashKey, packCid } from '../../dag/cids.ts'
 import { assertMayUnpin, type ConnectorLimits, DEFAULT_LIMITS } from '../../limits.ts'
 import type { PinMode, PinRoot } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
+import { batchesOf } from '../receiving/block-batches.ts'
 import { type Calls, directCalls } from './calls.ts'
 import type { ArgumentsOf } from './channel.ts'
 import { NodeThread } from './node-thread.ts'
@@ -152,12 +153,12 @@ function directMethods(thread: NodeThread): DirectMethods {
 
 async function putBlocks(
   thread: NodeThread,
-  upload: AsyncIterable<IpfsBlock>,
+  blocks: BlockStream,
   options?: PutBlocksOptions
 ): Promise<{ release(): void }> {
   const { caller } = thread
   const { copyTo, whenFull, signal } = options ?? {}
-  const { id, result } = caller.call('putBlocks', [{ copyTo, whenFull }], { signal, upload })
+  const { id, result } = caller.call('putBlocks', [{ copyTo, whenFull }], { signal, upload: batchesOf(blocks) })
   const release = () => caller.tell('release', [id])
   try {
     await result

@@ -13,11 +13,11 @@ import type { DenyListData } from '../../deny/deny-list.ts'
 import { IpfsUnavailableError } from '../../errors.ts'
 import type { MultiaddrString, PinRoot } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
+import { PackReader } from '../store/pack-reader.ts'
 import type { Calls, ComparisonLine } from './calls.ts'
 import { type ArgumentsOf, Caller, type ItemOf, type Message, type OptionsOf, type ResultOf } from './channel.ts'
 import { GatheringPort } from './gathering-port.ts'
 import { newThread } from './new-thread.ts'
-import { PackReader } from './pack-reader.ts'
 import type { WorkerData, WorkerEvent } from './worker.ts'
 
 const FIRST_RESTART_PAUSE_MS = 500

@@ -13,11 +13,10 @@ import type { Connection, ConnectionGater, Libp2p, MultiaddrConnection, Stream, 
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { descriptorsFor, Semaphore } from '@quorate/base'
 import { hostOf } from '@quorate/wire/hosts'
-import { BITSWAP_PROTOCOL } from '../exchange/bitswap-frames.ts'
-import { AMINO_DHT_PROTOCOL } from '../routing/public-network.ts'
-import { peerOf } from '../swarm.ts'
 import { isPublicIp } from './address-guard.ts'
-import { networkOf } from './ip-network.ts'
+import { BITSWAP_PROTOCOL } from './bitswap-frames.ts'
+import { networkOf, peerOf } from './ip-network.ts'
+import { AMINO_DHT_PROTOCOL } from './public-network.ts'
 
 const LIMITS = {
   /** Maximum number of inbound connections from strangers. */

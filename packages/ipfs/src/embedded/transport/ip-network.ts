@@ -1,6 +1,12 @@
-/** Groups IP addresses into networks whose addresses probably belong to the same operator. */
+/** Reads from an address whose node it names, and which operator probably has it. */
 
 import { isIPv4 } from 'node:net'
+import type { Multiaddr } from '@multiformats/multiaddr'
+
+/** Returns the last peer ID in an address, or undefined if the address has none. */
+export function peerOf(address: Multiaddr): string | undefined {
+  return address.getComponents().findLast((component) => component.name === 'p2p')?.value
+}
 
 /**
  * Returns a key that identifies the network of an IP address: the first 24 bits of an IPv4 address, or the first 48

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { ByteReader } from '@quorate/base'
 import fc from 'fast-check'
 import { CID } from 'multiformats/cid'
-import { decodePresences, encodeWants, requestsOf } from '../../../src/embedded/exchange/bitswap-frames.ts'
+import { decodePresences, encodeWants, requestsOf } from '../../../src/embedded/transport/bitswap-frames.ts'
 import { randomBlock } from '../../blocks.ts'
 
 const cid = CID.parse(randomBlock().cid)

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { CID } from 'multiformats/cid'
 import { decodeRecords, UPLOAD_ID_BYTES } from '../../../src/embedded/exchange/block-frames.ts'
 import { BlockPusher, type BlockPusherComponents } from '../../../src/embedded/exchange/block-pusher.ts'
+import { batchesOf, recordsOf } from '../../../src/embedded/receiving/block-batches.ts'
 import { randomBlock } from '../../blocks.ts'
 
 /** A link that is never full. */
@@ -29,8 +29,8 @@ it('blocks wait until they fill a message, all calls are answered, or the upload
     ['a']
   )
   const add = async (count: number) => {
-    for (const { cid, bytes } of Array.from({ length: count }, () => randomBlock(256 * 1024))) {
-      pusher.add(CID.parse(cid), bytes)
+    for (const block of Array.from({ length: count }, () => randomBlock(256 * 1024))) {
+      pusher.add(recordsOf(block))
       await nextTurn()
     }
   }
@@ -62,7 +62,10 @@ it('frees a block of its own when all nodes have it by a direct connection, and 
   }
   const push = (nodes: string[], isOwned: boolean) => {
     const { cid, bytes } = randomBlock(256 * 1024)
-    new BlockPusher(parts as unknown as BlockPusherComponents, 1, nodes).add(CID.parse(cid), bytes, isOwned)
+    new BlockPusher(parts as unknown as BlockPusherComponents, 1, nodes).add(
+      recordsOf({ cid, bytes }),
+      isOwned ? bytes : undefined
+    )
     return bytes
   }
   const blocks = [push([], true), push(['fast', 'slow'], true), push(['fast', 'old'], true), push(['fast'], false)]
@@ -72,6 +75,32 @@ it('frees a block of its own when all nodes have it by a direct connection, and 
   slow.resolve()
   await nextTurn()
   assert.deepEqual(areFree(), [true, true, false, false])
+})
+
+it('passes a batch on as the same bytes, and frees it after the last node has it', async () => {
+  const blocks = Array.from({ length: 100 }, () => randomBlock(1000))
+  const [batch] = await Array.fromAsync(batchesOf(ReadableStream.from([blocks])))
+  const slow = Promise.withResolvers<void>()
+  const sent: Uint8Array[][] = []
+  const put = (node: string, parts: Uint8Array[]) =>
+    sent.push(parts) && node === 'slow' ? slow.promise : Promise.resolve()
+  const parts = { uplink, direct: { put }, isTrusted: () => false, held: { bytes: 0 } }
+  new BlockPusher(parts as unknown as BlockPusherComponents, 1, ['fast', 'slow']).add(recordsOf(batch!), batch!.bytes)
+  await nextTurn()
+  assert.equal(sent.length, 2)
+  for (const [_id, ...records] of sent) {
+    assert.deepEqual(
+      records.map(({ buffer }) => buffer === batch!.bytes.buffer),
+      [true]
+    )
+    assert.deepEqual(
+      decodeRecords(records[0]!).map(({ cid }) => String(cid)),
+      blocks.map(({ cid }) => cid)
+    )
+  }
+  slow.resolve()
+  await nextTurn()
+  assert.equal(batch!.bytes.length, 0)
 })
 
 it('limits tiny blocks by the memory that they take, in a message and in the queue', async () => {
@@ -84,7 +113,7 @@ it('limits tiny blocks by the memory that they take, in a message and in the que
   const parts = { rpc: { call }, uplink, direct: { put: () => undefined }, held }
   const pusher = new BlockPusher(parts as unknown as BlockPusherComponents, 1, ['a'])
   const { cid, bytes } = randomBlock(10)
-  for (let count = 0; count < 5000; count++) pusher.add(CID.parse(cid), bytes)
+  for (let count = 0; count < 5000; count++) pusher.add(recordsOf({ cid, bytes }))
   await nextTurn()
   assert.deepEqual(blockCounts, [1024, 1024, 1024, 1024])
   assert.equal(held.bytes, (5000 - 4096) * 1024)
@@ -98,7 +127,7 @@ it('ends an upload at a node only after its last message, which would otherwise 
   const parts = { rpc, uplink, direct, held: { bytes: 0 } }
   const pusher = new BlockPusher(parts as unknown as BlockPusherComponents, 1, ['fast', 'slow'])
   const { cid, bytes } = randomBlock(10)
-  pusher.add(CID.parse(cid), bytes)
+  pusher.add(recordsOf({ cid, bytes }))
   await nextTurn()
   pusher.end()
   assert.deepEqual(calls, ['end fast'])

@@ -16,13 +16,13 @@ import { CID } from 'multiformats/cid'
 import { until } from '../../../../base/test/until.ts'
 import type { IpfsBlock, SwarmRoles } from '../../../src/connector.ts'
 import { DenyList } from '../../../src/deny/deny-list.ts'
+import type { EmbeddedNode } from '../../../src/embedded/node.ts'
 import {
   BITSWAP_PROTOCOL,
   decodeBlocks,
   decodePresences,
   encodeWants
-} from '../../../src/embedded/exchange/bitswap-frames.ts'
-import type { EmbeddedNode } from '../../../src/embedded/node.ts'
+} from '../../../src/embedded/transport/bitswap-frames.ts'
 import { node as dagNode, randomBlock, randomDag, streamOf } from '../../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
 import { startNode } from '../store/churn.ts'

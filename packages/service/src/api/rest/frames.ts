@@ -1,7 +1,7 @@
 /** Reads and answers requests whose bodies are frames (`packages/client/src/api/block-frames.ts`). */
 
 import type { IncomingMessage } from 'node:http'
-import { freeBytes, threadTurns } from '@quorate/base'
+import { freeBytes, noteShortLived, threadTurns } from '@quorate/base'
 import {
   BadRequestError,
   type BlockFrame,
@@ -26,18 +26,34 @@ import {
 } from '@quorate/http'
 import { reserveMemory } from '@quorate/rules'
 
-export async function* readFrames(request: IncomingMessage, sender: Sender | undefined): AsyncGenerator<BlockFrame> {
+export type FrameGroups = AsyncIterable<readonly BlockFrame[]>
+
+/** A group ends with the chunk that gives it this many frames, because a tiny frame takes much memory once decoded. */
+const GROUP_FRAMES = 1024
+
+/** Yields together the frames that arrive in one turn of the event loop. */
+async function* readGroups(request: IncomingMessage, sender: Sender | undefined): FrameGroups {
   requireContentType(request, blockFramesType)
   try {
     const decoder = new FrameDecoder(freeBytes, Buffer.allocUnsafeSlow)
     for await (const chunks of threadTurns.pace(chunkGroups(request))) {
       checkStillAdmitted(sender)
-      for (const chunk of chunks) for (const frame of decoder.push(chunk)) yield frame
+      let frames: BlockFrame[] = []
+      for (const chunk of chunks) {
+        noteShortLived(chunk.length)
+        frames = frames.concat(decoder.push(chunk))
+        if (frames.length >= GROUP_FRAMES) yield frames.splice(0)
+      }
+      if (frames.length > 0) yield frames
     }
     decoder.end()
   } catch (error) {
     throw error instanceof DecodeError ? new BadRequestError(error.message, { cause: error }) : error
   }
+}
+
+export async function* readFrames(request: IncomingMessage, sender: Sender | undefined): AsyncGenerator<BlockFrame> {
+  for await (const frames of readGroups(request, sender)) yield* frames
 }
 
 /** The running requests to which their senders have given a random ID. */
@@ -49,27 +65,33 @@ export function isWorkingOn(id: string): boolean {
   return request !== undefined && (request.complete || request.readableLength > 0)
 }
 
-/** Registers a route that reads frames, and answers with one JSON object or with a short list of frames. */
+/**
+ * Registers a route that reads frames, and answers with one JSON object or with a short list of frames.
+ *
+ * @param reserves - false if the handler accounts for the memory of the frames itself
+ */
 export function framesRoute<P, Q, A extends BytesAnswer | ObjectAnswer<unknown>>(
   server: RouteServer,
   route: Route<P, Q, undefined, A>,
   handler: (
-    frames: AsyncIterable<BlockFrame>,
-    call: Call<P, Q, undefined>
-  ) => Promise<A extends ObjectAnswer<infer T> ? T : readonly BlockFrame[]>
+    frames: FrameGroups,
+    call: Call<P, Q, undefined>,
+    request: IncomingMessage
+  ) => Promise<A extends ObjectAnswer<infer T> ? T : readonly BlockFrame[]>,
+  { reserves = true } = {}
 ): void {
   server.raw(route, async (call, { raw: request }, reply) => {
     const { sender, signal } = call
     const answer: BytesAnswer | ObjectAnswer<unknown> = route.answer
-    async function* frames(): AsyncGenerator<BlockFrame> {
-      await reserveMemory(answer.kind === 'object' ? 'fastUpload' : 'upload', signal)
-      yield* readFrames(request, sender)
+    async function* frames(): FrameGroups {
+      if (reserves) await reserveMemory(answer.kind === 'object' ? 'fastUpload' : 'upload', signal)
+      yield* readGroups(request, sender)
       if (answer.kind === 'object') await confirmAdmitted(sender, signal)
     }
     const id = String(request.headers[syncRequestHeader.toLowerCase()] ?? '')
     if (id !== '') running.set(id, request)
     try {
-      const result = await handler(frames(), call)
+      const result = await handler(frames(), call, request)
       const [type, body] =
         answer.kind === 'object'
           ? ['application/json', Buffer.from(encodeLine(answer.codec, result))]

@@ -47,6 +47,7 @@ import { sizeRoutes } from './routes/sizes.ts'
 import { tokenRoutes, userTokenRoute } from './routes/tokens.ts'
 import { trashRoutes } from './routes/trash.ts'
 import { isUploadUrl, uploadUrlRoutes } from './routes/upload-urls.ts'
+import { uploadRoutes } from './routes/uploads.ts'
 
 /**
  * The paths that can be served before the pinset is available, each with the startup phase that it needs. A value of
@@ -182,6 +183,7 @@ function register(
   pinManyRoute(server, parts.peer)
   trashRoutes(server, parts.peer)
   addRoute(server, parts.peer)
+  uploadRoutes(server, parts, stopping)
   sizeRoutes(server, parts.peer)
   const reader = new ContentReader(parts, stopping)
   ipfsRoutes(server, parts.peer, parts, reader)

@@ -19,9 +19,13 @@ const asName = (text: string): string =>
 
 /** Collects the names of the top-level files and folders while an upload passes through. */
 export class TopNames {
-  #text = ''
+  #text: string
   #last = ''
   readonly #ofRoots = new Map<CidString, string>()
+
+  constructor(text = '') {
+    this.#text = text
+  }
 
   async *watch(entries: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
     for await (const entry of entries) {

@@ -32,9 +32,9 @@ import {
   matchesCid,
   NodeSet,
   PbNode,
-  packCid,
   parseCid,
-  RAW
+  RAW,
+  unpackCid
 } from '@quorate/ipfs/dag'
 import type { BlockReader } from '@quorate/ports'
 import { holdMemory, memoryBySignal, nextTurnOf, orBadRequest } from '@quorate/rules'
@@ -50,11 +50,15 @@ const STEPS_PER_TURN = 256
 const MAX_STEPS = 8 * syncLimits.blocks
 const MAX_NOTE_BYTES = 64 * 1024
 const NO_BYTES = new Uint8Array()
+const BACKSLASH = 0x5c
+const utf8 = new TextDecoder()
 /** The block reader refuses a seventeenth walk, so owners get only some of its slots. */
 const readsOfOwners = new FairSlots(6, 1)
 
+type Frame = SyncNote | { readonly cid: CID; readonly packedCid: string; readonly bytes: Uint8Array | undefined }
+
 export interface DifferenceInit {
-  readonly frames: AsyncIterable<BlockFrame>
+  readonly frames: AsyncIterable<readonly BlockFrame[]>
   readonly base: CidString | undefined
   /** Throws unless the sender has all of these parts. Without this function, a request must name no parts. */
   readonly checkParts?: (parts: readonly CidString[]) => Promise<void>
@@ -96,12 +100,14 @@ export class Difference {
   async open(): Promise<BlockFrame[]> {
     const { denyList, signal } = this.#init
     const wanted: CID[] = []
-    for await (const frame of this.#frames()) {
-      if (!('cid' in frame) || (frame.bytes?.length ?? 0) > 0)
-        throw new BadRequestError('this route takes only CIDs, and parts in the first frame')
-      if (frame.bytes === undefined) await this.#open(frame.cid)
-      else if (wanted.push(await this.#ifOld(frame.cid)) > OPENS_AT_ONCE)
-        throw new ApiError('too-large', `a request may ask for ${OPENS_AT_ONCE} blocks`)
+    for await (const frames of this.#frames()) {
+      for (const frame of frames) {
+        if (!('cid' in frame) || (frame.bytes?.length ?? 0) > 0)
+          throw new BadRequestError('this route takes only CIDs, and parts in the first frame')
+        if (frame.bytes === undefined) await this.#open(frame.cid)
+        else if (wanted.push(await this.#ifOld(frame.cid)) > OPENS_AT_ONCE)
+          throw new ApiError('too-large', `a request may ask for ${OPENS_AT_ONCE} blocks`)
+      }
     }
     const answers: BlockFrame[] = []
     let totalBytes = 0
@@ -124,31 +130,26 @@ export class Difference {
    * @throws {BadRequestError} if the difference is malformed
    * @throws {ApiError} `forbidden` if it links to content that the sender is not known to have
    */
-  async *read(): AsyncGenerator<IpfsBlock, void> {
-    const { denyList } = this.#init
+  async *read(): AsyncGenerator<readonly IpfsBlock[], void> {
     let file = ''
     let root: CidString | undefined
-    for await (const frame of this.#frames()) {
-      if (root !== undefined) throw new BadRequestError('a frame follows the text frame that names the root')
-      if (!('cid' in frame)) {
-        file = frame.file ?? file
-        root = frame.root
-        continue
+    for await (const frames of this.#frames()) {
+      const blocks: IpfsBlock[] = []
+      for (const frame of frames) {
+        if (root !== undefined) throw new BadRequestError('a frame follows the text frame that names the root')
+        if (!('cid' in frame)) {
+          file = frame.file ?? file
+          root = frame.root
+        } else if (frame.bytes === undefined) await this.#open(frame.cid)
+        else {
+          const { cid, packedCid, bytes } = frame
+          const node = this.#checked(cid, bytes, file)
+          if (node !== undefined && node.linkCount > 0) for (const link of linksOf(node)) await this.#link(link)
+          if (!this.#fresh.addBytes(cid.bytes)) throw new BadRequestError(`the block ${cid} was sent twice`)
+          blocks.push({ cid: cidText(cid), packedCid, bytes, isHashed: true, isTransferable: true })
+        }
       }
-      const { cid, bytes } = frame
-      if (bytes === undefined) {
-        await this.#open(cid)
-        continue
-      }
-      if (!matchesCid(cid, bytes)) throw new BadRequestError(`the bytes of the block ${cid} do not hash to it`)
-      if (denyList !== undefined && isDenied(denyList.get(), cid))
-        throw new DeniedBlockError(cid, file, Uint8Array.from(bytes))
-      const node = pbNodeOf(cid, bytes)
-      if (node === undefined && cid.code !== RAW)
-        throw new BadRequestError(`the block ${cid} is neither raw nor valid DAG-PB`)
-      for (const link of linksOf(node)) await this.#link(link)
-      if (!this.#fresh.addBytes(cid.bytes)) throw new BadRequestError(`the block ${cid} was sent twice`)
-      yield { cid: cidText(cid), packedCid: packCid(cid), bytes, isHashed: true, isTransferable: true }
+      if (blocks.length > 0) yield blocks
     }
     if (root === undefined) return void this.root
     await this.#link(parseCid(root).bytes)
@@ -160,43 +161,64 @@ export class Difference {
     for (const set of [this.#old, this.#opened, this.#fresh, this.#linked]) set.clear()
   }
 
-  /** Decodes the frames, and takes the parts from the first one. */
-  async *#frames(): AsyncGenerator<SyncNote | { readonly cid: CID; readonly bytes: Uint8Array | undefined }> {
+  /** Verifies a new block. Returns its decoded form, unless it is raw. */
+  #checked(cid: CID, bytes: Uint8Array, file: string): PbNode | undefined {
+    const { denyList } = this.#init
+    if (!matchesCid(cid, bytes)) throw new BadRequestError(`the bytes of the block ${cid} do not hash to it`)
+    if (denyList !== undefined && isDenied(denyList.get(), cid))
+      throw new DeniedBlockError(cid, file, Uint8Array.from(bytes))
+    const node = pbNodeOf(cid, bytes)
+    if (node !== undefined || cid.code === RAW) return node
+    throw new BadRequestError(`the block ${cid} is neither raw nor valid DAG-PB`)
+  }
+
+  /** Decodes the frames, and takes the parts from the first one. It lets others run between the groups that it yields. */
+  async *#frames(): AsyncGenerator<readonly Frame[]> {
     let isFirst = true
     let notes = 0
-    for await (const { cid, bytes } of this.#unspooled()) {
-      await this.#step()
-      notes = cid.length === 0 ? notes + 1 : 0
-      if (notes > 2) throw new BadRequestError('more than two text frames follow each other')
-      const frame = cid.length === 0 ? noteOf(bytes) : { cid: readCid(cid, CID.decode), bytes }
-      if ('cid' in frame || frame.parts === undefined) yield frame
-      else if (!isFirst || frame.root !== undefined)
-        throw new BadRequestError('parts must be named alone, in the first frame')
-      else await this.#useParts(frame.parts)
-      isFirst = false
+    for await (const group of this.#unspooled()) {
+      const frames: Frame[] = []
+      for (const { cid, bytes } of group) {
+        notes = cid.length === 0 ? notes + 1 : 0
+        if (notes > 2) throw new BadRequestError('more than two text frames follow each other')
+        const frame = cid.length === 0 ? noteOf(bytes) : { ...cidOf(cid), bytes }
+        if ('cid' in frame || frame.parts === undefined) frames.push(frame)
+        else if (!isFirst || frame.root !== undefined)
+          throw new BadRequestError('parts must be named alone, in the first frame')
+        else await this.#useParts(frame.parts)
+        isFirst = false
+        if (++this.#steps % STEPS_PER_TURN !== 0) continue
+        yield frames.splice(0)
+        await this.#giveWay()
+      }
+      yield frames
     }
   }
 
   /** Yields the frames of the body. After the note `spooled`, it names the blocks that contain the remaining frames. */
-  async *#unspooled(): AsyncGenerator<BlockFrame> {
+  async *#unspooled(): AsyncGenerator<readonly BlockFrame[]> {
     let decoder: FrameDecoder | undefined
     let count = 0
-    for await (const frame of this.#init.frames) {
-      if (decoder === undefined) {
-        if (frame.cid.length === 0 && noteOf(frame.bytes).spooled) decoder = new FrameDecoder()
-        else yield frame
-        continue
+    for await (const frames of this.#init.frames) {
+      const at = decoder ? -1 : frames.findIndex(isSpoolNote)
+      if (decoder === undefined) yield at < 0 ? frames : frames.slice(0, at)
+      if (at >= 0) decoder = new FrameDecoder()
+      for (const frame of decoder ? frames.slice(at + 1) : []) {
+        const piece = await this.#spooled(frame, count++)
+        yield orBadRequest('', () => decoder!.push(piece))
       }
-      const cid = await this.#ifOld(readCid(frame.cid, CID.decode))
-      const [piece] = await Array.fromAsync(this.#read([cid]), ({ bytes }) => bytes && Buffer.from(bytes))
-      if (piece === undefined) throw new ApiError('content-not-found', `no peer has the spooled block ${cid}`)
-      // The numbers keep a short request from naming the same large block again and again.
-      if (piece.length < 4 || piece.length > 4 + syncLimits.spoolBytes || piece.readUInt32BE() !== count)
-        throw new BadRequestError(`${cid} is not the spooled block number ${count}`)
-      count++
-      yield* orBadRequest('', () => decoder!.push(piece.subarray(4)))
     }
     orBadRequest('', () => decoder?.end())
+  }
+
+  async #spooled(frame: BlockFrame, count: number): Promise<Uint8Array> {
+    const cid = await this.#ifOld(readCid(frame.cid, CID.decode))
+    const [piece] = await Array.fromAsync(this.#read([cid]), ({ bytes }) => bytes && Buffer.from(bytes))
+    if (piece === undefined) throw new ApiError('content-not-found', `no peer has the spooled block ${cid}`)
+    // The numbers keep a short request from naming the same large block again and again.
+    if (piece.length < 4 || piece.length > 4 + syncLimits.spoolBytes || piece.readUInt32BE() !== count)
+      throw new BadRequestError(`${cid} is not the spooled block number ${count}`)
+    return piece.subarray(4)
   }
 
   async #useParts(parts: readonly CidString[]): Promise<void> {
@@ -277,9 +299,20 @@ export function readCid<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T):
   }
 }
 
+function cidOf(binary: Uint8Array): { readonly cid: CID; readonly packedCid: string } {
+  const packedCid = String.fromCharCode.apply(undefined, binary as never)
+  return { cid: readCid(binary, () => unpackCid(packedCid)), packedCid }
+}
+
+/** Nearly every note names a file, and is not decoded here. */
+const isSpoolNote = ({ cid, bytes = NO_BYTES }: BlockFrame): boolean =>
+  cid.length === 0 &&
+  (bytes.includes(BACKSLASH) || utf8.decode(bytes).includes('spooled')) &&
+  noteOf(bytes).spooled === true
+
 function noteOf(bytes: Uint8Array = NO_BYTES): SyncNote {
   if (bytes.length > MAX_NOTE_BYTES) throw new ApiError('too-large', `a text frame may have ${MAX_NOTE_BYTES} bytes`)
-  return orBadRequest('', () => syncNoteCodec.decode(parseJson(new TextDecoder().decode(bytes), 'a text frame')))
+  return orBadRequest('', () => syncNoteCodec.decode(parseJson(utf8.decode(bytes), 'a text frame')))
 }
 
 function pbNodeOf(cid: CID, bytes: Uint8Array): PbNode | undefined {

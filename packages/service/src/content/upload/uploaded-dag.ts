@@ -11,70 +11,20 @@ import type { AbortOptions } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import {
-  blockKey,
   inlineBytes,
   isLeafCodec,
-  linksOf,
   MultihashSet,
   mayHaveLinks,
   NodeSet,
+  OpenLinks,
   parseCid,
   walkDag
 } from '@quorate/ipfs/dag'
 import { AddError } from '@quorate/ipfs/import'
 import type { CID } from 'multiformats/cid'
 
-/**
- * Limits for the quick check of completeness in `OpenLinks`. It gives up if it has more than `MAX_NODES` nodes, which
- * take about 15 MB. It also gives up if the key of a node (its codec and hash) is longer than `MAX_KEY_LENGTH`.
- * Completeness is then checked by walking the DAG.
- */
+/** With more nodes than this, which take about 10 MB in `OpenLinks`, the DAG is walked instead. */
 const MAX_NODES = 100_000
-const MAX_KEY_LENGTH = 80
-/** It gives up for a larger block with links too, because the walk decodes that without stalling the thread. */
-const MAX_DECODED_BYTES = 512 * 1024
-
-const keyOf = (cid: CID): string => `${cid.code} ${blockKey(cid)}`
-
-/**
- * Counts the links whose target has not been uploaded yet. If the count is zero, the upload is complete and its DAGs do
- * not have to be walked.
- */
-class OpenLinks {
-  /** For each node, true if it has been uploaded, and false if it has only been linked to. */
-  readonly #nodes = new Map<string, boolean>()
-  #open = 0
-
-  /**
-   * Records an uploaded node and its links.
-   *
-   * @returns false if the count can no longer be relied on
-   */
-  add(cid: CID, bytes: Uint8Array): boolean {
-    const key = keyOf(cid)
-    const hasArrived = this.#nodes.get(key)
-    if (hasArrived === true) return true
-    if (hasArrived === false) this.#open--
-    this.#nodes.set(key, true)
-    if (bytes.length > MAX_DECODED_BYTES && mayHaveLinks(cid, bytes)) return false
-    try {
-      for (const link of linksOf(cid, bytes).map(keyOf)) {
-        if (this.#nodes.has(link)) continue
-        if (link.length > MAX_KEY_LENGTH) return false
-        this.#nodes.set(link, false)
-        this.#open++
-      }
-    } catch {
-      // The links cannot be decoded. If a pin needs this block, the walk of the DAG will report the error.
-      return false
-    }
-    return this.#nodes.size <= MAX_NODES && key.length <= MAX_KEY_LENGTH
-  }
-
-  provesComplete(root: CID): boolean {
-    return this.#open === 0 && this.#nodes.get(keyOf(root)) === true
-  }
-}
 
 /** Records the blocks of an upload as they arrive, in order to check afterwards that its DAGs are complete. */
 export class UploadedDag {
@@ -84,7 +34,7 @@ export class UploadedDag {
   #links: OpenLinks | undefined = new OpenLinks()
 
   add(cid: CID, bytes: Uint8Array): void {
-    if (this.#links?.add(cid, bytes) === false) this.#links = undefined
+    if (this.#links?.add(cid, bytes) !== true || this.#links.size > MAX_NODES) this.#links = undefined
     this.#blocks.add(cid)
     if (!isLeafCodec(cid) && !mayHaveLinks(cid, bytes)) this.#leaves.add(cid)
   }
@@ -110,7 +60,7 @@ export class UploadedDag {
     const lacks = (cid: CID): boolean => inlineBytes(cid) === undefined && !this.#blocks.has(cid)
     const isLeaf = (cid: CID): boolean => isLeafCodec(cid) || this.#leaves.has(cid)
     if (mode === 'direct' || isLeaf(root)) return lacks(root) ? root : undefined
-    if (this.#links?.provesComplete(root) === true) return undefined
+    if (this.#links?.completes(root) === true) return undefined
     const read = async (cid: CID, readSignal: AbortSignal): Promise<Uint8Array> =>
       inlineBytes(cid) ?? (await connector.getBlock(cid.toString(), { signal: readSignal }))
     let missing: CID | undefined

@@ -2,7 +2,14 @@
 
 import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
 import { ApiError, type CidString, defaultPinOptions, type PeerIdString } from '@quorate/client/api'
-import { type BlockCopies, type IpfsBlock, type IpfsConnector, SMALL_UPLOAD, sizeOfBlocks } from '@quorate/ipfs'
+import {
+  type BlockCopies,
+  type BlockStream,
+  type IpfsBlock,
+  type IpfsConnector,
+  SMALL_UPLOAD,
+  sizeOfBlocks
+} from '@quorate/ipfs'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { preparePin } from '../../pins/requests/pin-request.ts'
 import type { TreeRoots } from '../../state/trees/stored-tree.ts'
@@ -32,7 +39,7 @@ export class MissingCopiesError extends ApiError {
 export async function sendBlocks(
   { id, members, ipfsNodeOf }: Pick<PeerParts, 'id' | 'members' | 'ipfsNodeOf'>,
   connector: Pick<IpfsConnector, 'putBlocks'>,
-  blocks: AsyncIterable<IpfsBlock>,
+  blocks: BlockStream,
   { holders, minimum }: Placement,
   { isRemoval = false, ...call }: AbortOptions & { readonly isRemoval?: boolean }
 ): Promise<{ release(): void }> {

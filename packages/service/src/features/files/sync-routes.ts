@@ -1,12 +1,12 @@
 /** The REST routes under `/sync`, which replace a folder of a tree and receive only the blocks that differ. */
 
-import { ApiError, BadRequestError, type BlockFrame, type CidString, routes, syncLimits } from '@quorate/client/api'
+import { ApiError, BadRequestError, type CidString, routes, syncLimits } from '@quorate/client/api'
 import { type Call, type DeniedPathsComponents, peerFor, type RouteServer } from '@quorate/http'
 import { cidText, parseCid } from '@quorate/ipfs/dag'
 import { editInThread } from '@quorate/ipfs/edit'
 import type { ClusterPeer, FilesApi } from '@quorate/ports'
 import { LOST_TREE_ADVICE } from '@quorate/rules'
-import { framesRoute, isWorkingOn } from '../../api/rest/frames.ts'
+import { type FrameGroups, framesRoute, isWorkingOn } from '../../api/rest/frames.ts'
 import { Difference } from '../../content/upload/difference.ts'
 import { checkParts, keptOf, storePart } from '../../content/upload/parts.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
@@ -55,7 +55,7 @@ export function syncRoutes(
   }
 
   const differenceOf = (
-    frames: AsyncIterable<BlockFrame>,
+    frames: FrameGroups,
     { query: { base }, signal }: AnyCall<Target>,
     check: (parts: readonly CidString[]) => Promise<void>
   ) => new Difference({ frames, base, checkParts: check, blocks: peer.blocks, denyList, signal })

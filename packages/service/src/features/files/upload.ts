@@ -7,7 +7,7 @@
 import { randomUUID } from 'node:crypto'
 import { type AbortOptions, Deadline, fallbackOn, slicesOf } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
-import type { IpfsBlock, TreeEdit } from '@quorate/ipfs'
+import { type BlockStream, blocksIn, type TreeEdit } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
 import type { OwnedUpload, TreeUpload, TreeVersion } from '@quorate/ports'
 import { blockOf } from '../../content/upload/car-parts.ts'
@@ -64,17 +64,19 @@ export class Upload implements TreeUpload {
     this.#open.use(init.owned)
   }
 
-  async put(blocks: AsyncIterable<IpfsBlock>, call: AbortOptions = this.#init): Promise<void> {
+  async put(blocks: BlockStream, call: AbortOptions = this.#init): Promise<void> {
     const { owned } = this.#init
     const count = this.#count
     let failure: { readonly error: unknown } | undefined
-    async function* counted(): AsyncGenerator<IpfsBlock> {
+    async function* counted(): BlockStream {
       try {
-        for await (const block of blocks) {
-          await owned?.admit(block)
-          count.bytes += block.bytes.length
-          count.blocks++
-          yield block
+        for await (const item of blocks) {
+          for (const block of blocksIn(item)) {
+            if (owned !== undefined) await owned.admit(block)
+            count.bytes += block.bytes.length
+            count.blocks++
+          }
+          yield item
         }
       } catch (error) {
         failure = { error }
@@ -85,7 +87,7 @@ export class Upload implements TreeUpload {
     await this.#store(counted(), call).catch((error: unknown) => Promise.reject(failure ? failure.error : error))
   }
 
-  async #store(blocks: AsyncIterable<IpfsBlock>, { signal = this.#init.signal }: AbortOptions): Promise<void> {
+  async #store(blocks: BlockStream, { signal = this.#init.signal }: AbortOptions): Promise<void> {
     const held = await sendBlocks(this.#parts, this.#parts.refusing, blocks, this.#placement, { signal })
     if (this.#open.disposed) held.release()
     else this.#open.defer(() => held.release())

@@ -22,8 +22,8 @@ export class ArrivedBlocks {
   readonly #reached: MultihashSet | undefined
 
   /**
-   * @param isArchive - whether the upload is a CAR file. Only a CAR file can contain blocks that are not reachable from
-   *   its roots
+   * @param isArchive - whether the sender has built the blocks, as for a CAR file. Only then can some be unreachable
+   *   from the roots
    */
   constructor(isArchive: boolean) {
     this.#reached = isArchive ? new MultihashSet() : undefined

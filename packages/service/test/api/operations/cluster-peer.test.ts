@@ -566,7 +566,7 @@ describe('an upload', () => {
       connector: {
         putBlocks: async (blocks, options) => {
           assert.deepEqual(options?.copyTo, { nodes: ['b-ipfs', 'c-ipfs'], count: 1 })
-          for await (const { cid } of blocks) events.push(`put ${cid}`)
+          for await (const some of blocks) for (const { cid } of [some].flat()) events.push(`put ${cid}`)
           return { release: () => events.push('release') }
         }
       },

@@ -27,7 +27,7 @@ it('restores the pins of a request that contain no erased block, and stores no s
   const connector: RestorePinsComponents['connector'] = {
     getBlock: async (cid) => stored.get(cid)!,
     async putBlocks(given) {
-      for await (const { cid, bytes } of given) stored.set(cid, bytes)
+      for await (const some of given) for (const { cid, bytes } of [some].flat()) stored.set(cid, bytes)
       return { release: () => assert.deepEqual(refusals, []) }
     }
   }

@@ -2,7 +2,6 @@
 
 import {
   ApiError,
-  type BlockFrame,
   type CidString,
   defaultAddOptions,
   describeShortfall,
@@ -20,7 +19,7 @@ import {
 } from '@quorate/http'
 import type { ClusterPeer, TreeUpload, VersionsApi } from '@quorate/ports'
 import type { ContentReader } from '../../../api/rest/content-reader.ts'
-import { framesRoute } from '../../../api/rest/frames.ts'
+import { type FrameGroups, framesRoute } from '../../../api/rest/frames.ts'
 import { uploadRoute } from '../../../api/rest/routes/add.ts'
 import { Difference } from '../../../content/upload/difference.ts'
 import { checkParts, storePart } from '../../../content/upload/parts.ts'
@@ -54,7 +53,7 @@ export function versionRoutes(
 
   /** The base may be any version that the name keeps, so that a concurrent publication does not disturb this one. */
   async function targetOf(
-    frames: AsyncIterable<BlockFrame>,
+    frames: FrameGroups,
     call: Call<{ readonly name: string }, { readonly base: CidString | undefined }, unknown>
   ) {
     const { query, sender, signal } = call

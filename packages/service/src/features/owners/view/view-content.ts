@@ -16,7 +16,7 @@ import {
   type Shortfall
 } from '@quorate/client/api'
 import { type IpfsBlock, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
-import { inlineBytes, MultihashSet, mayHaveLinks, packCid, parseCid } from '@quorate/ipfs/dag'
+import { inlineBytes, MultihashSet, mayHaveLinks, packCid, parseCid, unpackCid } from '@quorate/ipfs/dag'
 import type { AddCall, ContentApi, OwnedContent, OwnerRequest, UploadHandler, UploadPinOptions } from '@quorate/ports'
 import { clusterClock, holdMemory, reserveMemory } from '@quorate/rules'
 import { worse } from '../../../content/upload/copies.ts'
@@ -202,12 +202,12 @@ class OwnerUpload implements UploadHandler {
     parts: OwnerViewComponents,
     room: Room,
     { noPin, format }: Pick<AddOptions, 'noPin' | 'format'>,
-    { pinRoot, signal, warn, difference }: AddCall
+    { pinRoot, signal, warn, difference, encoded }: AddCall
   ) {
     this.#parts = parts
     this.#room = room
     this.#isUnpinned = noPin
-    this.#arrived = new ArrivedBlocks(format === 'car')
+    this.#arrived = new ArrivedBlocks(format === 'car' || encoded !== undefined)
     this.#pinRoot = pinRoot
     this.#warn = warn
     this.#difference = difference
@@ -223,8 +223,8 @@ class OwnerUpload implements UploadHandler {
     return this.#room.owner.maxCopies
   }
 
-  async admit({ cid: text, bytes }: IpfsBlock): Promise<void> {
-    const cid = parseCid(text)
+  async admit({ cid: text, packedCid, bytes }: IpfsBlock): Promise<void> {
+    const cid = packedCid === undefined ? parseCid(text) : unpackCid(packedCid)
     if (inlineBytes(cid) !== undefined || !this.#blocks.add(cid)) return
     if (this.#blocks.size > MAX_BLOCKS)
       throw new ApiError('too-large', `an upload of an owner may have ${MAX_BLOCKS} blocks. Send it in parts`)

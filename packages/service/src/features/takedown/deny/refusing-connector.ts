@@ -5,7 +5,7 @@
 
 import { type AbortOptions, forwardTo } from '@quorate/base'
 import { type CidString, formatContentPath, parseContentPath } from '@quorate/client/api'
-import type { DagFetch, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
+import { type BlockStream, blocksIn, type DagFetch, type IpfsConnector } from '@quorate/ipfs'
 import {
   DeniedBlockError,
   type DenyListSource,
@@ -29,10 +29,10 @@ export function refusingConnector(connector: IpfsConnector, source: DenyListSour
       return await node.getBlock(cid, options)
     }
 
-  async function* allowed(blocks: AsyncIterable<IpfsBlock>): AsyncGenerator<IpfsBlock> {
-    for await (const block of blocks) {
-      refuseDenied(source, block.cid)
-      yield block
+  async function* allowed(blocks: BlockStream): BlockStream {
+    for await (const item of blocks) {
+      for (const { cid } of blocksIn(item)) refuseDenied(source, cid)
+      yield item
     }
   }
 

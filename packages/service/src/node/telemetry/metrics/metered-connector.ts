@@ -4,7 +4,7 @@
  */
 
 import { forwardTo } from '@quorate/base'
-import type { AnnounceStatus, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
+import { type AnnounceStatus, type BlockStream, blocksIn, type IpfsConnector, sizeOfBlocks } from '@quorate/ipfs'
 
 /** Totals of the requests to the IPFS node since the peer started. */
 export interface IpfsCounts {
@@ -24,11 +24,11 @@ export interface IpfsCounts {
  */
 export function meterConnector(connector: IpfsConnector): { connector: IpfsConnector; counts: () => IpfsCounts } {
   const counts = { pins: 0, pinErrors: 0, puts: 0, putErrors: 0, blocks: 0, blockBytes: 0 }
-  async function* counted(blocks: AsyncIterable<IpfsBlock>): AsyncGenerator<IpfsBlock> {
-    for await (const block of blocks) {
-      counts.blocks++
-      counts.blockBytes += block.bytes.length
-      yield block
+  async function* counted(blocks: BlockStream): BlockStream {
+    for await (const item of blocks) {
+      counts.blocks += blocksIn(item).length
+      counts.blockBytes += sizeOfBlocks(blocksIn(item))
+      yield item
     }
   }
   return {

@@ -10,7 +10,7 @@ import { ByteReader, ByteWriter } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { hashFunctionOf, MAX_BLOCK_BYTES } from '../../dag/cids.ts'
-import { bytesField, fieldsOf, valuesOf, varintField } from '../protobuf.ts'
+import { bytesField, fieldsOf, valuesOf, varintField } from './protobuf.ts'
 
 export const BITSWAP_PROTOCOL = '/ipfs/bitswap/1.2.0'
 

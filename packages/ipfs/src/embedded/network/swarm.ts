@@ -11,7 +11,8 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { backoffMs, errorMessage, getOrCreate, type Logger, untilAborted, Wakeup } from '@quorate/base'
 import { hostOf } from '@quorate/wire/hosts'
-import type { SwarmRoles } from '../connector.ts'
+import type { SwarmRoles } from '../../connector.ts'
+import { peerOf } from '../transport/ip-network.ts'
 
 const FIRST_PAUSE_MS = 250
 const LONGEST_PAUSE_MS = 30_000
@@ -222,11 +223,6 @@ export class Swarm {
       link.isSilent = true
     }
   }
-}
-
-/** Returns the last peer ID in an address, or undefined if the address has none. */
-export function peerOf(address: Multiaddr): string | undefined {
-  return address.getComponents().findLast((component) => component.name === 'p2p')?.value
 }
 
 function addByPeer(peers: Map<string, Multiaddr[]>, addresses: readonly string[], self: string, logger: Logger): void {

@@ -4,8 +4,8 @@
  * buffer from a pool of reusable buffers.
  */
 
-import { takeBlockBuffer } from '../../dag/block-buffers.ts'
-import { malformed } from '../exchange/block-frames.ts'
+import { takeBlockBuffer } from '../../../dag/block-buffers.ts'
+import { malformed } from '../block-frames.ts'
 
 /** The frame types. The response to a `call` is any number of `item` frames, followed by `end` or `failure`. */
 export const FRAME = { call: 1, item: 2, end: 3, failure: 4 } as const

@@ -8,8 +8,8 @@
 
 import type { Socket } from 'node:net'
 import { asError, errorMessage, Wakeup } from '@quorate/base'
-import { IpfsRequestError } from '../../errors.ts'
-import { malformed } from '../exchange/block-frames.ts'
+import { IpfsRequestError } from '../../../errors.ts'
+import { malformed } from '../block-frames.ts'
 import { encodeHeader, FRAME, type Frame, FrameReader } from './frame-reader.ts'
 
 /** Maximum number of concurrent calls in each direction. */

@@ -9,9 +9,9 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import { Deadline, errorMessage } from '@quorate/base'
 import { withoutPeerId } from '@quorate/wire/hosts'
-import { IpfsRequestError } from '../errors.ts'
-import type { NodeAddresses, NodeConnection, NodeDescription } from '../network-features.ts'
-import type { DialGuard } from './transport/dial-guard.ts'
+import { IpfsRequestError } from '../../errors.ts'
+import type { NodeAddresses, NodeConnection, NodeDescription } from '../../network-features.ts'
+import type { DialGuard } from '../transport/dial-guard.ts'
 
 const DIAL_TIMEOUT_MS = 15_000
 /**

@@ -5,17 +5,17 @@
 
 import { errorCode, type Logger } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import { isOnlyUse, LARGE_BLOCK_BYTES } from '../dag/block-buffers.ts'
-import { assertHashKnown, builtInBytes, parseCid, rawCidOf } from '../dag/cids.ts'
-import { IpfsRequestError } from '../errors.ts'
-import type { CidString } from '../types.ts'
-import type { BlockWriter } from './block-writer.ts'
-import type { AskStrangers } from './exchange/exchange.ts'
-import type { ServedBlocks } from './exchange/served-blocks.ts'
-import type { Network } from './network.ts'
-import type { BlockStore } from './store/block-store.ts'
-import type { Garbage } from './store/garbage.ts'
-import type { Place } from './store/pack-format.ts'
+import { isOnlyUse, LARGE_BLOCK_BYTES } from '../../dag/block-buffers.ts'
+import { assertHashKnown, builtInBytes, parseCid, rawCidOf } from '../../dag/cids.ts'
+import { IpfsRequestError } from '../../errors.ts'
+import type { CidString } from '../../types.ts'
+import type { AskStrangers } from '../exchange/exchange.ts'
+import type { ServedBlocks } from '../exchange/served-blocks.ts'
+import type { Network } from '../network/network.ts'
+import type { BlockWriter } from '../receiving/block-writer.ts'
+import type { BlockStore } from '../store/block-store.ts'
+import type { Garbage } from '../store/garbage.ts'
+import type { Place } from '../store/pack-format.ts'
 
 /** How long a garbage collection waits for a missing or damaged pinned block to be fetched. */
 const RESTORE_TIMEOUT_MS = 30_000

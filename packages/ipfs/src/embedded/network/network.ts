@@ -22,41 +22,43 @@ import { createRpc, type RpcEndpoint } from '@quorate/wire'
 import { connectedPeers, TlsIdentity } from '@quorate/wire/hosts'
 import { createLibp2p } from 'libp2p'
 import type { CID } from 'multiformats/cid'
-import type { PublicStatus, SwarmRoles } from '../connector.ts'
-import { returnBlock } from '../dag/block-buffers.ts'
-import { MAX_BLOCK_BYTES } from '../dag/cids.ts'
-import { DenyList } from '../deny/deny-list.ts'
-import { DeniedBlockError, isDenied } from '../deny/read-guard.ts'
-import { IpfsRequestError } from '../errors.ts'
-import { addressInUse } from '../foreign-errors.ts'
-import { ANNOUNCE, DirectLinks, type DirectLinksComponents } from './direct/direct-links.ts'
-import { SharedPort } from './direct/shared-port.ts'
-import { BitswapClient } from './exchange/bitswap-client.ts'
-import { BitswapServer, type LocalBlocks } from './exchange/bitswap-server.ts'
-import { BlockClient, CALL_BYTES } from './exchange/block-client.ts'
-import { BlockPusher } from './exchange/block-pusher.ts'
-import { relayBlocks } from './exchange/block-relay.ts'
-import { type AnswerGet, serveBlocks } from './exchange/block-server.ts'
-import { type AskStrangers, Exchange } from './exchange/exchange.ts'
-import { sourceAudience, strangerAudience } from './exchange/private-audiences.ts'
-import { type BlockSink, PushedBlocks } from './exchange/pushed-blocks.ts'
-import { RemoteReader } from './exchange/remote-reader.ts'
-import type { ServedBlocks } from './exchange/served-blocks.ts'
-import { Uplink } from './exchange/uplink.ts'
-import { loadOrCreateIdentity } from './identity.ts'
-import type { EmbeddedNodeInit } from './init.ts'
+import type { PublicStatus, SwarmRoles } from '../../connector.ts'
+import { returnBlock } from '../../dag/block-buffers.ts'
+import { MAX_BLOCK_BYTES } from '../../dag/cids.ts'
+import { DenyList } from '../../deny/deny-list.ts'
+import { DeniedBlockError, isDenied } from '../../deny/read-guard.ts'
+import { IpfsRequestError } from '../../errors.ts'
+import { addressInUse } from '../../foreign-errors.ts'
+import { BitswapClient } from '../exchange/bitswap-client.ts'
+import { BitswapServer, type LocalBlocks } from '../exchange/bitswap-server.ts'
+import { BlockClient, CALL_BYTES } from '../exchange/block-client.ts'
+import { BlockPusher } from '../exchange/block-pusher.ts'
+import { relayBlocks } from '../exchange/block-relay.ts'
+import { type AnswerGet, serveBlocks } from '../exchange/block-server.ts'
+import { ANNOUNCE, DirectLinks, type DirectLinksComponents } from '../exchange/direct/direct-links.ts'
+import { SharedPort } from '../exchange/direct/shared-port.ts'
+import { type AskStrangers, Exchange } from '../exchange/exchange.ts'
+import { sourceAudience, strangerAudience } from '../exchange/private-audiences.ts'
+import { RemoteReader } from '../exchange/remote-reader.ts'
+import type { ServedBlocks } from '../exchange/served-blocks.ts'
+import { Uplink } from '../exchange/uplink.ts'
+import { loadOrCreateIdentity } from '../identity.ts'
+import type { EmbeddedNodeInit } from '../init.ts'
+import { AutoNat } from '../reach/autonat.ts'
+import { PublicAddresses } from '../reach/public-addresses.ts'
+import { PushedBlocks } from '../receiving/pushed-blocks.ts'
+import type { Uploads } from '../receiving/uploads.ts'
+import { DhtClient } from '../routing/dht-client.ts'
+import type { PublicRouting } from '../routing/public-routing.ts'
+import { AddressGuard } from '../transport/address-guard.ts'
+import { ConnectionLimits } from '../transport/connection-limits.ts'
+import { DialGuard } from '../transport/dial-guard.ts'
+import { peerOf } from '../transport/ip-network.ts'
+import { AMINO_DHT_PROTOCOL } from '../transport/public-network.ts'
+import { TrafficMeter } from '../transport/traffic-meter.ts'
 import { type HostInit, hostOptions, strangerOptions } from './network-config.ts'
 import { NodeDirectory } from './node-directory.ts'
-import { AutoNat } from './reach/autonat.ts'
-import { PublicAddresses } from './reach/public-addresses.ts'
-import { DhtClient } from './routing/dht-client.ts'
-import { AMINO_DHT_PROTOCOL } from './routing/public-network.ts'
-import type { PublicRouting } from './routing/public-routing.ts'
-import { peerOf, Swarm } from './swarm.ts'
-import { AddressGuard } from './transport/address-guard.ts'
-import { ConnectionLimits } from './transport/connection-limits.ts'
-import { DialGuard } from './transport/dial-guard.ts'
-import { TrafficMeter } from './transport/traffic-meter.ts'
+import { Swarm } from './swarm.ts'
 
 /** Maximum number of a pin's origins that the node connects to. */
 const MAX_ORIGINS = 10
@@ -90,7 +92,7 @@ const READING_CALLS = ['get', 'has', ANNOUNCE]
 export interface NetworkComponents {
   readonly blocks: LocalBlocks & { room(): Promise<void> }
   readonly served: ServedBlocks
-  readonly uploads: BlockSink
+  readonly uploads: Uploads
   /** Returns the deny list. Blocks on that list are served only to trusted nodes and unfiltered readers. */
   readonly denyList: () => DenyList
   readonly sendLimit: SendLimit
@@ -307,7 +309,7 @@ export class Network {
     }
     const libp2p = await createLibp2p(await hostOptions(hostInit))
     const routing = isPublic
-      ? new (await import('./routing/public-routing.ts')).PublicRouting(libp2p, addresses, init)
+      ? new (await import('../routing/public-routing.ts')).PublicRouting(libp2p, addresses, init)
       : undefined
     const host = { limits, port, identity: new TlsIdentity(privateKey) }
     const publicParts = routing && { routing, addresses, dials, hostInit }

@@ -11,27 +11,28 @@
 
 import { Deadline, invariant, limitGarbageInSteps } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import type { IpfsPinOptions, PinCheck, PinProgress } from '../connector.ts'
-import { assertHashKnown, builtInBytes, parseCid } from '../dag/cids.ts'
-import { checkDag, requirePin } from '../dag/dag-check.ts'
-import { assertCodecKnown, isLeafCodec } from '../dag/links.ts'
-import type { NodeSet } from '../dag/multihash-set.ts'
-import { IpfsRequestError } from '../errors.ts'
-import type { CidString, MultiaddrString, PinRoot } from '../types.ts'
-import type { BlockLoader } from './block-loader.ts'
+import type { IpfsPinOptions, PinCheck, PinProgress } from '../../connector.ts'
+import { assertHashKnown, builtInBytes, parseCid } from '../../dag/cids.ts'
+import { checkDag, requirePin } from '../../dag/dag-check.ts'
+import { assertCodecKnown, isLeafCodec } from '../../dag/links.ts'
+import type { NodeSet } from '../../dag/multihash-set.ts'
+import { IpfsRequestError } from '../../errors.ts'
+import type { CidString, MultiaddrString, PinRoot } from '../../types.ts'
+import type { Network } from '../network/network.ts'
+import type { BlockLoader } from '../reading/block-loader.ts'
+import type { Receipts } from '../receiving/receipts.ts'
+import { StaleTableError } from '../store/block-counts.ts'
+import type { Change } from '../store/block-index.ts'
+import type { BlockStore } from '../store/block-store.ts'
+import type { Collector } from '../store/collector.ts'
+import type { CountTables, TableHint, TableMove } from '../store/count-tables.ts'
+import { despiteBusyDisks } from '../store/disk-io.ts'
+import type { Garbage } from '../store/garbage.ts'
+import type { IndexRebuild } from '../store/index-rebuild.ts'
+import { isComplete } from '../store/pin-audit.ts'
+import { type PinLine, type PinStore, pinLine, type StoredPin } from '../store/pin-store.ts'
 import { type FetchControl, LineageTurns } from './lineage-turns.ts'
-import type { Network } from './network.ts'
-import { NOT_SMALL, type PinFetcher } from './pin-fetcher.ts'
-import { StaleTableError } from './store/block-counts.ts'
-import type { Change } from './store/block-index.ts'
-import type { BlockStore } from './store/block-store.ts'
-import type { Collector } from './store/collector.ts'
-import type { CountTables, TableHint, TableMove } from './store/count-tables.ts'
-import { despiteBusyDisks } from './store/disk-io.ts'
-import type { Garbage } from './store/garbage.ts'
-import type { IndexRebuild } from './store/index-rebuild.ts'
-import { isComplete } from './store/pin-audit.ts'
-import { type PinLine, type PinStore, pinLine, type StoredPin } from './store/pin-store.ts'
+import { type FetchedDag, NOT_SMALL, type PinFetcher } from './pin-fetcher.ts'
 
 /** `pinSmall` gives up on the DAGs that it has not fetched after this time. */
 const SMALL_PINS_MS = 3000
@@ -53,6 +54,7 @@ export interface PinnerComponents {
   readonly collector: Collector
   readonly loader: BlockLoader
   readonly fetcher: PinFetcher
+  readonly receipts: Receipts
   readonly rebuild: IndexRebuild
   readonly network: () => Network
   /**
@@ -164,7 +166,7 @@ export class Pinner {
     wanted: AbortSignal,
     move?: TableMove
   ): Promise<void> {
-    const { blocks, pins, garbage, loader, fetcher, rebuild } = this.#parts
+    const { blocks, pins, garbage, loader, fetcher, receipts, rebuild } = this.#parts
     const { cid } = pin
     const { signal, onRequest } = control
     const { mark: since, losses } = blocks
@@ -191,7 +193,11 @@ export class Pinner {
         },
         { blocks, pinnedAtMs: options.pinnedAtMs, onWait: (isWaiting) => report({ isWaiting }) }
       )
-      const { bytes, added } = await fetcher.fetchAll(pin, fetch, signal, report, move, isSmall)
+      // A table of reference counts needs the walk, because that counts the links.
+      const received = move === undefined && pin.mode === 'recursive' ? receipts.totalsOf(cid) : undefined
+      if (received !== undefined) report({ blocks: received.blocks, unreadBlocks: received.blocks })
+      const { bytes, added }: FetchedDag =
+        received ?? (await fetcher.fetchAll(pin, fetch, signal, report, move, isSmall))
       signal.throwIfAborted()
       const isRootHere = blocks.has(cid) || builtInBytes(cid) !== undefined
       const isExplained = blocks.losses !== losses || blocks.mark !== since

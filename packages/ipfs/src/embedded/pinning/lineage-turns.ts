@@ -10,7 +10,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { BoundedMap, backoffMs, untilAborted } from '@quorate/base'
-import type { PinProgress } from '../connector.ts'
+import type { PinProgress } from '../../connector.ts'
 
 /**
  * A fetch gives way when it has waited this long for a block. The time doubles whenever that happens again in a row, or

@@ -5,16 +5,15 @@
  */
 
 import type { CID } from 'multiformats/cid'
-import { parseCid } from '../dag/cids.ts'
-import { IpfsUnavailableError } from '../errors.ts'
-import type { CidString, MultiaddrString } from '../types.ts'
-import type { AskStrangers } from './exchange/exchange.ts'
-import type { PinSupply, PinSupplyInit } from './network.ts'
-import type { Hold } from './store/garbage.ts'
-import type { Uploads } from './uploads.ts'
+import { parseCid } from '../../dag/cids.ts'
+import { IpfsUnavailableError } from '../../errors.ts'
+import type { CidString, MultiaddrString } from '../../types.ts'
+import type { AskStrangers } from '../exchange/exchange.ts'
+import type { PinSupply, PinSupplyInit } from '../network/network.ts'
+import type { Receipt, Receipts } from '../receiving/receipts.ts'
 
 export interface FetchesComponents {
-  readonly holds: Pick<Uploads, 'hold' | 'release'>
+  readonly holds: Pick<Receipts, 'open' | 'close'>
   readonly supplyOf: (init: PinSupplyInit, signal: AbortSignal) => PinSupply
   /** Reads a block from disk. If the block is not there, fetches it from other nodes and stores it. */
   readonly read: (cid: CID, signal: AbortSignal, ask: AskStrangers) => Promise<Uint8Array>
@@ -22,7 +21,7 @@ export interface FetchesComponents {
 
 export class Fetches {
   readonly #parts: FetchesComponents
-  readonly #open = new Map<string, { hold: Hold; supply: PinSupply; ended: AbortController }>()
+  readonly #open = new Map<string, { hold: Receipt; supply: PinSupply; ended: AbortController }>()
 
   constructor(components: FetchesComponents) {
     this.#parts = components
@@ -31,7 +30,7 @@ export class Fetches {
   open(id: string, root: CidString, origins: readonly MultiaddrString[]): void {
     const ended = new AbortController()
     const init = { root: parseCid(root), origins, originTrust: 'stranger', isStoredBefore: false } as const
-    this.#open.set(id, { supply: this.#parts.supplyOf(init, ended.signal), hold: this.#parts.holds.hold(), ended })
+    this.#open.set(id, { supply: this.#parts.supplyOf(init, ended.signal), hold: this.#parts.holds.open(), ended })
   }
 
   async getBlock(id: string, text: CidString, signal: AbortSignal): Promise<Uint8Array> {
@@ -48,6 +47,6 @@ export class Fetches {
     this.#open.delete(id)
     fetch.ended.abort()
     fetch.supply[Symbol.dispose]()
-    this.#parts.holds.release(fetch.hold)
+    this.#parts.holds.close(fetch.hold)
   }
 }

@@ -8,21 +8,21 @@
 
 import type { Logger } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import type { PinProgress } from '../connector.ts'
-import { returnPiece } from '../dag/block-buffers.ts'
-import { assertHashKnown, inlineBytes } from '../dag/cids.ts'
-import { CONCURRENT_VISITS, walkDag } from '../dag/dag-walk.ts'
-import { assertCodecKnown, isLeafCodec, mayHaveLinks } from '../dag/links.ts'
-import { NodeSet } from '../dag/multihash-set.ts'
-import type { ReadBlock } from '../dag/unixfs.ts'
+import type { PinProgress } from '../../connector.ts'
+import { returnPiece } from '../../dag/block-buffers.ts'
+import { assertHashKnown, inlineBytes } from '../../dag/cids.ts'
+import { CONCURRENT_VISITS, walkDag } from '../../dag/dag-walk.ts'
+import { assertCodecKnown, isLeafCodec, mayHaveLinks } from '../../dag/links.ts'
+import { NodeSet } from '../../dag/multihash-set.ts'
+import type { ReadBlock } from '../../dag/unixfs.ts'
+import { type BlockCounts, StaleTableError } from '../store/block-counts.ts'
+import type { BlockStore } from '../store/block-store.ts'
+import type { TableMove } from '../store/count-tables.ts'
+import type { Garbage } from '../store/garbage.ts'
+import { SizeCount } from '../store/pin-sizes.ts'
+import type { StoredPin } from '../store/pin-store.ts'
+import { SharedLinks } from '../store/shared-links.ts'
 import type { Bandwidth } from './bandwidth.ts'
-import { type BlockCounts, StaleTableError } from './store/block-counts.ts'
-import type { BlockStore } from './store/block-store.ts'
-import type { TableMove } from './store/count-tables.ts'
-import type { Garbage } from './store/garbage.ts'
-import { SizeCount } from './store/pin-sizes.ts'
-import type { StoredPin } from './store/pin-store.ts'
-import { SharedLinks } from './store/shared-links.ts'
 
 /**
  * Maximum number of blocks that all pins together request at a time. The running pins divide this number among
@@ -48,7 +48,7 @@ export interface FetchedDag {
   /** The size of the pin. */
   readonly bytes: number
   /** The DAG nodes that the previous version did not have. Undefined if there is no such version, or they are many. */
-  readonly added: NodeSet | undefined
+  readonly added?: NodeSet | undefined
 }
 
 export interface PinFetcherComponents {

@@ -13,9 +13,9 @@ import { promisify } from 'node:util'
 import { getOrCreate, Lock } from '@quorate/base'
 import { markShared, takeBlockBuffer } from '../../dag/block-buffers.ts'
 import { ByteCache } from '../../dag/byte-cache.ts'
-import { inBatches } from '../batches.ts'
-import { checksumOf } from '../store/checksum.ts'
-import { type PlaceOnDisk as Place, packPath } from '../store/pack-files.ts'
+import { checksumOf } from './checksum.ts'
+import { type PlaceOnDisk as Place, packPath } from './pack-files.ts'
+import { inBatches } from './questions.ts'
 
 /**
  * Maximum number of concurrent reads. Writes to the consensus log use the same thread pool. The limit is well below the

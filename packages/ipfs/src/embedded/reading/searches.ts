@@ -3,12 +3,12 @@
  * block. Created by `node.ts`.
  */
 
-import type { SearchTarget } from '../connector.ts'
-import { IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
-import { DagSearch } from '../search/dag-search.ts'
-import type { CidString, PinRoot } from '../types.ts'
-import type { BlockStore } from './store/block-store.ts'
-import type { Upkeep } from './store/upkeep.ts'
+import type { SearchTarget } from '../../connector.ts'
+import { IpfsRequestError, IpfsUnavailableError } from '../../errors.ts'
+import { DagSearch } from '../../search/dag-search.ts'
+import type { CidString, PinRoot } from '../../types.ts'
+import type { BlockStore } from '../store/block-store.ts'
+import type { Upkeep } from '../store/upkeep.ts'
 
 /** How long a search waits for a running check of the block store to finish. */
 const CHECK_MS = 60_000

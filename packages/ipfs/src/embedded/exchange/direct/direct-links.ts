@@ -13,8 +13,8 @@ import type { TLSSocket } from 'node:tls'
 import { BoundedMap, errorMessage, type Logger } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { TlsIdentity } from '@quorate/wire/hosts'
-import { MAX_BLOCK_BYTES } from '../../dag/cids.ts'
-import { IpfsRequestError } from '../../errors.ts'
+import { MAX_BLOCK_BYTES } from '../../../dag/cids.ts'
+import { IpfsRequestError } from '../../../errors.ts'
 import { type Answer, DirectLink, type Parts } from './direct-link.ts'
 import type { SharedPort } from './shared-port.ts'
 
@@ -29,6 +29,7 @@ const MAX_MESSAGE_BYTES = MAX_BLOCK_BYTES + 2048
 const MAX_REQUEST_BYTES = 64 * 1024
 const READ_BYTES = 64 * 1024
 const CONNECT_MS = 5000
+const OPENING_MS = 100
 /**
  * The idle timeout. The end that dialled closes the connection after this long without any traffic, and the other end
  * after twice as long.
@@ -70,6 +71,7 @@ export class DirectLinks {
    * announcement.
    */
   readonly #expected = new Map<string, NodeJS.Timeout>()
+  readonly #opening = new Map<string, PromiseWithResolvers<void>>()
   readonly #handshakes = new Set<AbortController>()
   #isStopped = false
 
@@ -80,6 +82,10 @@ export class DirectLinks {
         throw new IpfsRequestError(`this node has ${MAX_LINKS} direct connections`)
       this.#forget(peer)
       this.#expected.set(peer, setTimeout(() => this.#forget(peer), CONNECT_MS).unref())
+      if (!this.#opening.has(peer)) {
+        this.#opening.set(peer, Promise.withResolvers())
+        setTimeout(() => this.#endOpening(peer), OPENING_MS).unref()
+      }
       components.port.take = (socket) => void this.#accept(socket)
       return new Uint8Array(0)
     })
@@ -103,6 +109,14 @@ export class DirectLinks {
   put(node: string, message: Parts): Promise<unknown> | undefined {
     const link = this.#accepted.get(node)
     return link?.hasRoom === true ? drain(link.call(message)) : undefined
+  }
+
+  /**
+   * Returns a promise if a node has just announced a connection. It resolves when the connection is open, or soon in any
+   * case. Until then, blocks over libp2p would only slow down the handshake, and cost several times as much.
+   */
+  opening(node: string): Promise<void> | undefined {
+    return this.#opening.get(node)?.promise
   }
 
   /** Resolves when a node has received the blocks that were sent over its direct connection, if it has one. */
@@ -135,6 +149,11 @@ export class DirectLinks {
     for (const handshake of this.#handshakes) handshake.abort()
     for (const node of [...this.#expected.keys()]) this.#forget(node)
     for (const node of [...this.#dialled.keys(), ...this.#accepted.keys()]) this.onDisconnected(node)
+  }
+
+  #endOpening(node: string): void {
+    this.#opening.get(node)?.resolve()
+    this.#opening.delete(node)
   }
 
   #pause(node: string): void {
@@ -207,6 +226,7 @@ export class DirectLinks {
       const read = (chunk: Buffer): void => void (link.read(chunk) || socket.pause())
       socket.on('data', read)
       read(first)
+      this.#endOpening(node)
     }).catch((error: unknown) => logger.debug({ error: errorMessage(error) }, 'refused a direct connection'))
   }
 

@@ -20,12 +20,12 @@ import { boundedYamux, fastNoise, tls } from '@quorate/wire'
 import { DialOrder, finishSlowHandshakes, INBOUND_HANDSHAKE_MS, offered } from '@quorate/wire/hosts'
 import { announceListenAddresses } from '@quorate/wire/library-patches'
 import type { Libp2pOptions } from 'libp2p'
-import type { SharedPort } from './direct/shared-port.ts'
-import type { EmbeddedNodeInit } from './init.ts'
-import { dhtService } from './routing/dht-service.ts'
-import type { ConnectionLimits } from './transport/connection-limits.ts'
-import type { DialGuard } from './transport/dial-guard.ts'
-import { webSockets } from './transport/web-sockets.ts'
+import type { SharedPort } from '../exchange/direct/shared-port.ts'
+import type { EmbeddedNodeInit } from '../init.ts'
+import { dhtService } from '../routing/dht-service.ts'
+import type { ConnectionLimits } from '../transport/connection-limits.ts'
+import type { DialGuard } from '../transport/dial-guard.ts'
+import { webSockets } from '../transport/web-sockets.ts'
 
 /**
  * The value for libp2p's own connection limits, high enough that they are never reached. `ConnectionLimits` applies

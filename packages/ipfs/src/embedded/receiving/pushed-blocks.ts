@@ -8,44 +8,26 @@
 
 import { getOrCreate } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
-import type { CID } from 'multiformats/cid'
 import { returnPiece } from '../../dag/block-buffers.ts'
+import { packCid } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
-import type { Hold } from '../store/garbage.ts'
-import { BULK_BYTES, decodeRecords, decodeRelayed, readUploadId, UPLOAD_ID_BYTES } from './block-frames.ts'
-import type { RemoteReader } from './remote-reader.ts'
+import { BULK_BYTES, decodeRecords, decodeRelayed, readUploadId, UPLOAD_ID_BYTES } from '../exchange/block-frames.ts'
+import type { RemoteReader } from '../exchange/remote-reader.ts'
+import type { Receipt } from './receipts.ts'
+import type { Uploads } from './uploads.ts'
 
 /** Maximum number of concurrent uploads from one sending node. */
 const MAX_UPLOADS = 64
 /** An upload expires if no message arrives for it for this long. */
 const SILENCE_MS = 120_000
 
-export interface KeepOptions {
-  /** True if this process computed the CID from the bytes. */
-  readonly isHashed?: boolean | undefined
-  /** Stores the block even if the repository or its disk is full. */
-  readonly usesReserve?: boolean
-}
-
-/** Stores the received blocks. A `Hold` protects a set of blocks from garbage collection until it is released. */
-export interface BlockSink {
-  hold(): Hold
-  /**
-   * Verifies a block, stores it, and adds it to the hold.
-   *
-   * @throws {IpfsRequestError} if the bytes do not match the CID or there is no space
-   */
-  keep(cid: CID, bytes: Uint8Array, hold: Hold, options?: KeepOptions): Promise<void>
-  release(hold: Hold): void
-}
-
 interface Upload {
-  readonly hold: Hold
+  readonly receipt: Receipt
   readonly silence: NodeJS.Timeout
 }
 
 export class PushedBlocks {
-  readonly #sink: BlockSink
+  readonly #sink: Uploads
   readonly #uploads = new Map<string, Map<number, Upload>>()
 
   /**
@@ -53,7 +35,7 @@ export class PushedBlocks {
    *   without libp2p) can be opened for its further blocks
    * @param readFrom - reads blocks from a node to which the sender has already pushed them
    */
-  constructor(rpc: RpcEndpoint, sink: BlockSink, onBulk: (peer: string) => void, readFrom: RemoteReader['read']) {
+  constructor(rpc: RpcEndpoint, sink: Uploads, onBulk: (peer: string) => void, readFrom: RemoteReader['read']) {
     this.#sink = sink
     rpc.handle('put', async (request, { peer }) => {
       if (request.length >= BULK_BYTES) onBulk(peer)
@@ -61,16 +43,16 @@ export class PushedBlocks {
       return new Uint8Array(0)
     })
     rpc.handle('put-reserved', async (request, { peer }) => {
-      await this.put(peer, request, { usesReserve: true })
+      await this.put(peer, request, true)
       return new Uint8Array(0)
     })
     rpc.handle('pull', async (request, { peer, signal }) => {
       const { nodes, cids } = decodeRelayed(request.subarray(UPLOAD_ID_BYTES))
-      const { hold } = this.#upload(peer, readUploadId(request))
+      const { receipt } = this.#upload(peer, readUploadId(request))
       let missing = cids.length
       for await (const { at, bytes } of readFrom(nodes[0]!, cids, signal)) {
         signal.throwIfAborted()
-        await sink.keep(cids[at]!, bytes, hold)
+        await sink.keep([{ cid: cids[at]!, packedCid: packCid(cids[at]!), bytes }], receipt)
         returnPiece(bytes)
         missing--
       }
@@ -86,11 +68,9 @@ export class PushedBlocks {
   /**
    * Stores the blocks in one message. No reference to `message` is kept, so the caller may reuse its buffer afterwards.
    */
-  async put(peer: string, message: Uint8Array, options?: KeepOptions): Promise<void> {
-    const { hold } = this.#upload(peer, readUploadId(message))
-    for (const { cid, bytes } of decodeRecords(message.subarray(UPLOAD_ID_BYTES))) {
-      if (bytes !== undefined) await this.#sink.keep(cid, bytes, hold, options)
-    }
+  async put(peer: string, message: Uint8Array, usesReserve = false): Promise<void> {
+    const { receipt } = this.#upload(peer, readUploadId(message))
+    await this.#sink.keep(decodeRecords(message.subarray(UPLOAD_ID_BYTES)), receipt, { usesReserve, isCopy: true })
   }
 
   stop(): void {
@@ -104,7 +84,7 @@ export class PushedBlocks {
       if (uploads.size >= MAX_UPLOADS) {
         throw new IpfsRequestError(`node ${peer} already has ${uploads.size} uploads on this node`, 'failed')
       }
-      upload = { hold: this.#sink.hold(), silence: setTimeout(() => this.#end(peer, id), SILENCE_MS) }
+      upload = { receipt: this.#sink.receipts.open(), silence: setTimeout(() => this.#end(peer, id), SILENCE_MS) }
       uploads.set(id, upload)
     }
     upload.silence.refresh()
@@ -116,7 +96,7 @@ export class PushedBlocks {
     const upload = uploads?.get(id)
     if (uploads === undefined || upload === undefined) return
     clearTimeout(upload.silence)
-    this.#sink.release(upload.hold)
+    this.#sink.receipts.close(upload.receipt)
     uploads.delete(id)
     if (uploads.size === 0) this.#uploads.delete(peer)
   }

@@ -15,13 +15,13 @@ import { IpfsRequestError } from '../../errors.ts'
 import type { NodeAddresses } from '../../network-features.ts'
 import type { CidString } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
-import type { Network } from '../network.ts'
+import { AnnouncedContent } from '../routing/announced-content.ts'
+import { Announcer } from '../routing/announcer.ts'
+import { provide } from '../routing/provide.ts'
+import { loadSweep, saveSweep } from '../routing/sweep-store.ts'
 import type { BlockStore } from '../store/block-store.ts'
 import type { PinStore } from '../store/pin-store.ts'
-import { AnnouncedContent } from './announced-content.ts'
-import { Announcer } from './announcer.ts'
-import { provide } from './provide.ts'
-import { loadSweep, saveSweep } from './sweep-store.ts'
+import type { Network } from './network.ts'
 
 export interface NodeRoutingComponents {
   readonly database: LevelDatastore

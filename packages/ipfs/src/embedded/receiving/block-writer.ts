@@ -6,13 +6,13 @@
 import { errorCode } from '@quorate/base'
 import { withRoom } from '@quorate/base/disk'
 import type { CID } from 'multiformats/cid'
-import type { RepoStat } from '../connector.ts'
-import type { DenyList } from '../deny/deny-list.ts'
-import { IpfsRequestError } from '../errors.ts'
-import type { BlockStore } from './store/block-store.ts'
-import type { Collector } from './store/collector.ts'
-import type { Garbage } from './store/garbage.ts'
-import type { RepoLimit } from './store/repo-limit.ts'
+import type { RepoStat } from '../../connector.ts'
+import type { DenyList } from '../../deny/deny-list.ts'
+import { erasedError, IpfsRequestError } from '../../errors.ts'
+import type { BlockStore } from '../store/block-store.ts'
+import { COLLECT_AT, type Collector } from '../store/collector.ts'
+import type { Garbage } from '../store/garbage.ts'
+import type { RepoLimit } from '../store/repo-limit.ts'
 
 export interface BlockWriterComponents {
   readonly blocks: BlockStore
@@ -25,10 +25,6 @@ export interface BlockWriterComponents {
   /** Called after each write, also if the block already existed. */
   readonly onStored: (cid: CID, bytes: Uint8Array) => void
 }
-
-/** Creates the error for a request that needs a block that the deny list marks as erased. */
-export const erasedError = (cid: CID): Error =>
-  new IpfsRequestError(`block ${cid} is erased, so this node does not store or fetch it`, 'denied')
 
 export class BlockWriter {
   readonly #parts: BlockWriterComponents
@@ -48,6 +44,12 @@ export class BlockWriter {
 
   assertNotErased(cid: CID): void {
     if (this.isErased(cid)) throw erasedError(cid)
+  }
+
+  /** Whether the repository is so far from its limit that this block needs no garbage collection. */
+  hasRoomFor(data: Uint8Array): boolean {
+    const { bytes } = this.#parts.blocks
+    return bytes + data.byteLength <= COLLECT_AT * this.#parts.limit.bytes(bytes)
   }
 
   /**
@@ -102,12 +104,19 @@ export class BlockWriter {
 
   /** Like `store`, but ignores the size limit of the repository. */
   async put(cid: CID, data: Uint8Array, isCold: boolean): Promise<boolean> {
+    const isNew = this.add(cid, data, isCold)
+    if (isNew) await this.#parts.blocks.room()
+    return isNew
+  }
+
+  /** Like `put`, for one block of a batch. After the batch, the caller must wait for `BlockStore.room`. */
+  add(cid: CID, data: Uint8Array, isCold: boolean): boolean {
     this.assertNotErased(cid)
     // `touch` protects the block from a garbage collection that is already running. A collection that starts later
     // keeps the block by walking the DAG of its pin, but it can only walk through blocks that are stored. There must be
-    // no `await` between `touch` and `put`, or a collection could start in that gap.
+    // no `await` between `touch` and `add`, or a collection could start in that gap.
     this.#parts.garbage.touch(cid)
-    const isNew = await this.#parts.blocks.put(cid, data, isCold)
+    const isNew = this.#parts.blocks.add(cid, data, isCold)
     this.#parts.onStored(cid, data)
     return isNew
   }

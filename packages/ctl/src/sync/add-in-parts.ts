@@ -1,0 +1,116 @@
+/**
+ * Builds the blocks for `add`, and sends them in parts (`part-sender.ts`). The peer keeps such an upload only in memory.
+ * If it has lost it, the files are read again from their beginning.
+ */
+
+import { crc32 } from 'node:zlib'
+import { loadEncoder } from '@quorate/backup/blocks'
+import { errorCode, orUndefined } from '@quorate/base'
+import {
+  type AddedOutput,
+  type AddOptions,
+  type AddSource,
+  ApiError,
+  addDefaultsOf,
+  BadRequestError,
+  defaultPinOptions,
+  type QuorateClient,
+  routes
+} from '@quorate/client'
+import { PieceReader } from '../piece-reader.ts'
+import { goModeOf } from '../sources.ts'
+import type { Encoder } from './local-folder.ts'
+import { PartSender } from './part-sender.ts'
+import type { SyncContext } from './requests.ts'
+
+const MAX_BEGINNINGS = 3
+const NO_BYTES = new Uint8Array(0)
+
+type AddContext = SyncContext & { readonly client: Pick<QuorateClient, 'add' | 'uploads'> }
+type Entry = Parameters<Encoder['importFiles']>[0] extends AsyncIterable<infer One> ? One : never
+
+export interface AddRequest {
+  /** Reads the files. It may be called more than once. */
+  readonly open: (reader?: PieceReader) => Iterable<AddSource>
+  readonly options: Partial<AddOptions>
+  /** The name that the option `autoName` gives the pin. */
+  readonly name: string
+  readonly onUpload: (sentBytes: number) => void
+}
+
+/** Has the same results as `QuorateClient.add`, which it uses if the peer takes no parts. */
+export async function* addInParts(context: AddContext, request: AddRequest): AsyncGenerator<AddedOutput> {
+  // A checksum of each line that was yielded, so that a new beginning does not repeat it.
+  const shown: number[] = []
+  let at = 0
+  for await (const output of attempts(context, request)) {
+    if (output === 'again') at = 0
+    else if (output.cid !== undefined) {
+      const sum = crc32(output.cid + output.name)
+      if (shown[at] !== sum) yield output
+      shown[at++] = sum
+    }
+  }
+}
+
+async function* attempts(context: AddContext, request: AddRequest): AsyncGenerator<AddedOutput | 'again'> {
+  const { client, signal } = context
+  const { open, name, onUpload } = request
+  const encoder = await loadEncoder()
+  // The options take the way of a request, so that they give the CIDs that a peer would compute. A peer also reports
+  // those that are invalid.
+  const options = orUndefined(() => {
+    const { query } = routes.add
+    const read = query.read(query.write({ ...addDefaultsOf(request.options.profile), ...request.options }))
+    return new encoder.UnixfsWriter(read) && { ...read, progress: false }
+  })
+  for (let count = 0; options !== undefined && count < MAX_BEGINNINGS; count++) {
+    const { local, noPin, autoName } = options
+    const pin = { ...defaultPinOptions, ...request.options }
+    const query = { pin, local, noPin, defaultName: autoName ? name : undefined }
+    const upload = await client.uploads.begin(query, { signal }).catch((error: unknown) => {
+      // Older peers, IPFS Cluster and proxies refuse in different ways. Any real cause refuses the whole upload too.
+      if (!(error instanceof ApiError) || error.status >= 500) throw error
+    })
+    if (upload === undefined) break
+    const parts = new PartSender(
+      context,
+      upload.id,
+      encoder.importFiles(entriesOf(open(new PieceReader()), onUpload), options, { signal })
+    )
+    try {
+      for await (const output of parts.send()) yield { ...output, allocations: upload.allocations }
+      return
+    } catch (error) {
+      if (error instanceof encoder.AddError) throw new BadRequestError(error.message, { cause: error })
+      if (errorCode(error) !== 'upload-not-found') throw error
+    }
+    yield 'again'
+    // No connection has failed, so the peer has not restarted. A load balancer has sent the part to another peer.
+    if (!parts.wasInterrupted) break
+  }
+  yield* client.add(open(), request.options, { signal, onUpload })
+}
+
+async function* entriesOf(sources: Iterable<AddSource>, onRead: (bytes: number) => void): AsyncGenerator<Entry> {
+  let total = 0
+  async function* counted(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const piece of content) {
+      total += piece.length
+      onRead(total)
+      yield piece
+    }
+  }
+  for (const { path, type = 'file', content = NO_BYTES, mode, mtime, mtimeNsecs } of sources) {
+    const stat = mode === undefined ? undefined : { mode: goModeOf(mode), mtime, mtimeNsecs }
+    if (content instanceof Uint8Array) {
+      total += content.length
+      onRead(total)
+      yield { path, type, stat, bytes: content, content: only(content) }
+    } else yield { path, type, stat, content: counted(content as AsyncIterable<Uint8Array>) }
+  }
+}
+
+async function* only(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield bytes
+}

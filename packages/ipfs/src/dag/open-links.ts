@@ -1,0 +1,67 @@
+/**
+ * Notes the links of blocks while they arrive, in any order. That shows whether they form a complete DAG, without
+ * reading any of them again. A caller that gets no proof here must walk the DAG.
+ */
+
+import type { CID } from 'multiformats/cid'
+import { DAG_PB, packCid } from './cids.ts'
+import { isLeafCodec, packedLinksOf } from './links.ts'
+import { isOnlyData } from './pb-links.ts'
+
+/** A longer CID contains its block, which never arrives. */
+const MAX_CID_BYTES = 80
+/** The links of a larger block are left to the walk, which decodes them without stalling the thread. */
+const MAX_DECODED_BYTES = 512 * 1024
+const [ARRIVED, LINKED] = [1, 2]
+
+export class OpenLinks {
+  /** The flags of each node, by its exact CID. An entry takes about 100 bytes. */
+  readonly #nodes = new Map<string, number>()
+  /** The numbers of nodes that have only the flag `LINKED`, and of those that have only `ARRIVED`. */
+  #missing = 0
+  #roots = 0
+
+  get size(): number {
+    return this.#nodes.size
+  }
+
+  /**
+   * Records a verified block and its links.
+   *
+   * @returns false if its links are unknown. This object proves nothing from then on, and must be dropped
+   */
+  add(cid: CID, bytes: Uint8Array, packedCid = packCid(cid)): boolean {
+    const flags = this.#nodes.get(packedCid) ?? 0
+    if (flags & ARRIVED) return true
+    this.#nodes.set(packedCid, flags | ARRIVED)
+    if (flags === LINKED) this.#missing--
+    else this.#roots++
+    if (packedCid.length > MAX_CID_BYTES) return false
+    if (isLeafCodec(cid) || (cid.code === DAG_PB && isOnlyData(bytes))) return true
+    try {
+      return bytes.length <= MAX_DECODED_BYTES && packedLinksOf(cid, bytes).every((link) => this.#link(link))
+    } catch {
+      // If a pin needs this block, its walk reports the error.
+      return false
+    }
+  }
+
+  #link(packedCid: string): boolean {
+    const flags = this.#nodes.get(packedCid) ?? 0
+    if (flags & LINKED) return true
+    this.#nodes.set(packedCid, flags | LINKED)
+    if (flags === ARRIVED) this.#roots--
+    else this.#missing++
+    return packedCid.length <= MAX_CID_BYTES
+  }
+
+  /** Whether every block below this root has arrived. */
+  completes(root: CID): boolean {
+    return this.#missing === 0 && this.#nodes.has(packCid(root))
+  }
+
+  /** Whether the blocks that have arrived are exactly the DAG of this root. That follows because links form no circle. */
+  isDagOf(root: CID): boolean {
+    return this.#missing === 0 && this.#roots === 1 && this.#nodes.get(packCid(root)) === ARRIVED
+  }
+}
