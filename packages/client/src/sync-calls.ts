@@ -1,4 +1,4 @@
-/** The methods of `QuorateClient.differences` and `QuorateClient.uploads`, whose callers build the blocks themselves. */
+/** The methods of `QuorateClient.differences` and `QuorateClient.uploads`, whose callers build the blocks. */
 
 import { readObjectAnswer } from './answers.ts'
 import { type OpenUpload, type UploadProgress, uploadProgressCodec } from './api/add-codec.ts'
@@ -127,8 +127,8 @@ export class DifferenceCalls {
 }
 
 /**
- * The requests with which `quorate-ctl add` sends blocks in parts, as "Uploading in parts" in the manual of the HTTP API
- * describes. A peer older than release 0.23.0 refuses them.
+ * The requests with which `quorate-ctl add` sends blocks in parts, as "Uploading in parts" in the manual of the HTTP
+ * API describes. A peer older than release 0.23.0 refuses them.
  */
 export class UploadCalls {
   readonly #send: Requester

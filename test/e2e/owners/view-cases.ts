@@ -54,6 +54,9 @@ export const cases: Readonly<Record<string, Case>> = {
   ownOwner: () => ['/owner'],
   events: () => ['/events', '/events?types=stats'],
   add: () => [upload('/add?name=mine', 'of everybody')],
+  beginUpload: () => ['/add/uploads?local=true'],
+  uploadPart: () => [difference('/add/uploads/unknown', {})],
+  cancelUpload: () => ['/add/uploads/unknown'],
   uploadUrl: () => [json('/upload-urls', { owner: 'bob' })],
   upload: (_target, uploadPath) => [
     { path: `${uploadPath}?name=mine&cid-version=1&raw-leaves=true`, body: 'of everybody' },

@@ -113,6 +113,11 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   shards: { options: ['shard'], weight: ({ peers }) => (peers ? 2 : 3) },
   shardPins: { operations: ['touch-shard'], options: ['shard', 'rm', 'direct'] },
   uploads: { operations: ['add-no-pin', 'pin'], options: ['car', 'local', 'on', 'no-pin'] },
+  partedUploads: {
+    operations: ['add-cancelled', 'add', 'add'],
+    options: ['parted', 'on', 'under-gc'],
+    weight: () => 2
+  },
   pins: { operations: ['pin', 'pin', 'pin-import'], options: ['direct', 'merge'] },
   marks: { operations: ['pin', 'pin-import'], options: ['mark', 'merge'] },
   expiry: {

@@ -1,6 +1,15 @@
 /** Adding, pinning, protecting and removing. */
 
-import type { AddedOutput, AddOptions, AddSource, QuorateClient } from '@quorate/client'
+import { errorCode } from '@quorate/base'
+import {
+  type AddedOutput,
+  type AddOptions,
+  type AddSource,
+  defaultPinOptions,
+  encodeFrames,
+  type QuorateClient
+} from '@quorate/client'
+import { CID } from 'multiformats/cid'
 import { archive, collect } from '../../../packages/ipfs/test/blocks.ts'
 import { holdersToKeep, isObtainable, untilStored, watchUpload } from '../copies.ts'
 import type { Block } from '../items.ts'
@@ -35,6 +44,39 @@ export async function upload(client: QuorateClient, entry: Entry, options: Parti
   return added.at(-1)!
 }
 
+/** Uploads as `quorate-ctl add` does. The second part repeats the end of the first, as after a broken connection. */
+export async function uploadInParts(
+  client: QuorateClient,
+  { item }: Entry,
+  options: Partial<AddOptions>,
+  isCancelled = false
+): Promise<AddedOutput | undefined> {
+  const frames = item.blocks.toReversed().map(({ cid, bytes }) => ({ cid: CID.parse(cid).bytes, bytes }))
+  const [pin, from] = [{ ...defaultPinOptions, ...options }, frames.length >> 1]
+  const { id } = await client.uploads.begin({
+    pin,
+    local: options.local === true,
+    noPin: false,
+    defaultName: undefined
+  })
+  try {
+    await client.uploads.send({ id, from: 0 }, encodeFrames(frames.slice(0, from + 1)))
+    const { root } = await client.uploads.send(
+      { id, from, root: isCancelled ? undefined : item.cid },
+      encodeFrames(frames.slice(from))
+    )
+    demand(isCancelled || root?.cid === item.cid, 'wrong-cid', `${item.name} was added as ${root?.cid}`)
+    return root
+  } catch (error) {
+    // The peer has restarted.
+    if (errorCode(error) === 'upload-not-found')
+      return await uploadInParts(client, { item } as Entry, options, isCancelled)
+    throw error
+  } finally {
+    await client.uploads.cancel(id).catch(() => undefined)
+  }
+}
+
 /** Sends a request about a pin that does not exist, which must be refused. @returns false if the pin may exist */
 async function sendInVain(world: World, entry: Entry, args: Args, send: () => Promise<unknown>): Promise<boolean> {
   // A caller that has repeated its request after a fault takes the refusal for a success.
@@ -50,7 +92,16 @@ export const pinOperations: Operations = {
   add: {
     usesClaims: true,
     args: { item: ITEM, at: PEER },
-    options: { ...PIN_OPTIONS, shard: FLAG, car: FLAG, local: FLAG, 'if-new': FLAG, ...UNDER_GC, ...FULL },
+    options: {
+      ...PIN_OPTIONS,
+      shard: FLAG,
+      car: FLAG,
+      parted: FLAG,
+      local: FLAG,
+      'if-new': FLAG,
+      ...UNDER_GC,
+      ...FULL
+    },
     async run(world, args) {
       const entry = await world.entry(args.item)
       // Adding again repairs content and replaces options, which would hide many faults if it were frequent.
@@ -64,7 +115,8 @@ export const pinOperations: Operations = {
       // Options may contradict the pin that exists. Content that an owner has in one piece stays so.
       const mayRefuse =
         entry.mayBePinned || (args.shard !== undefined && entry.isOwned) || lacksPeers(world, entry, claim)
-      const send = () => upload(world.cluster.client(args.at), entry, { ...options, ...how })
+      const sending = args.parted && !args.shard ? uploadInParts : upload
+      const send = async () => (await sending(world.cluster.client(args.at), entry, { ...options, ...how }))!
       if (await world.request(mayRefuse, () => (world.isCollecting ? watchUpload(world, entry, send) : send()))) {
         entry.claim('operator', claim)
         entry.store(ALL)
@@ -78,6 +130,18 @@ export const pinOperations: Operations = {
     async run(world, args) {
       const entry = await world.entry(args.item)
       await world.request(true, () => upload(world.cluster.client(args.at), entry, { noPin: true }))
+      return true
+    }
+  },
+
+  /** The model does not change, so the blocks must not be kept, and must not take those of other content with them. */
+  'add-cancelled': {
+    args: { item: ITEM, at: PEER },
+    options: COPIES,
+    async run(world, args) {
+      const entry = await world.entry(args.item)
+      const { options } = pinOptions(world, args)
+      await world.request(true, () => uploadInParts(world.cluster.client(args.at), entry, options, true))
       return true
     }
   },

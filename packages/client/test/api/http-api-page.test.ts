@@ -8,6 +8,8 @@ import { assertPrinted } from './printed-page.ts'
 
 /** For each parameter, a value with a different meaning than the default. */
 const samples: Readonly<Record<string, string>> = {
+  'uploadPart from': '3',
+  'uploadPart root': 'bafkqaaa',
   type: 'rsa',
   size: '4096',
   ttl: '5m',

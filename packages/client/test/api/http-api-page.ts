@@ -52,7 +52,7 @@ export const pages: readonly Page[] = [
       '`limit` of `/sizes/largest`': `${count(sizeLimits.largest)} pins`
     }
   },
-  { file: 'api-add.md', paths: /^\/add$/ },
+  { file: 'api-add.md', paths: /^\/add\b/ },
   {
     file: 'api-content.md',
     paths: /^\/(?:ip[fn]s\/\*|ls$|download\b)/,

@@ -1,6 +1,6 @@
 /**
- * Builds the blocks for `add`, and sends them in parts (`part-sender.ts`). The peer keeps such an upload only in memory.
- * If it has lost it, the files are read again from their beginning.
+ * Builds the blocks for `add`, and sends them in parts (`part-sender.ts`). The peer keeps such an upload only in
+ * memory. If it has lost it, the files are read again from their beginning.
  */
 
 import { crc32 } from 'node:zlib'

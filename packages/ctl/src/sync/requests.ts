@@ -1,6 +1,6 @@
 /**
- * Runs the requests of `add`, `sync` and `publish` over a link that may break. It repeats a request whose connection has
- * failed, and notices a connection that has died silently.
+ * Runs the requests of `add`, `sync` and `publish` over a link that may break. It repeats a request whose
+ * connection has failed, and notices a connection that has died silently.
  */
 
 import { randomUUID } from 'node:crypto'

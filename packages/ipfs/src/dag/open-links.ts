@@ -60,7 +60,7 @@ export class OpenLinks {
     return this.#missing === 0 && this.#nodes.has(packCid(root))
   }
 
-  /** Whether the blocks that have arrived are exactly the DAG of this root. That follows because links form no circle. */
+  /** Whether the blocks are exactly the DAG of this root. Links form no circle, so an only root reaches them all. */
   isDagOf(root: CID): boolean {
     return this.#missing === 0 && this.#roots === 1 && this.#nodes.get(packCid(root)) === ARRIVED
   }

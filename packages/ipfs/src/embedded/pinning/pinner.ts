@@ -196,8 +196,8 @@ export class Pinner {
       // A table of reference counts needs the walk, because that counts the links.
       const received = move === undefined && pin.mode === 'recursive' ? receipts.totalsOf(cid) : undefined
       if (received !== undefined) report({ blocks: received.blocks, unreadBlocks: received.blocks })
-      const { bytes, added }: FetchedDag =
-        received ?? (await fetcher.fetchAll(pin, fetch, signal, report, move, isSmall))
+      const { bytes, added }: FetchedDag = await (received ??
+        fetcher.fetchAll(pin, fetch, signal, report, move, isSmall))
       signal.throwIfAborted()
       const isRootHere = blocks.has(cid) || builtInBytes(cid) !== undefined
       const isExplained = blocks.losses !== losses || blocks.mark !== since

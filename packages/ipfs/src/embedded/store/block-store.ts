@@ -47,6 +47,7 @@ import { PackWriter } from './pack-writer.ts'
 import { SegmentPool } from './segment-pool.ts'
 import { type SweptBlocks, sweep } from './sweep.ts'
 import { WipeList } from './wipe-list.ts'
+import { WrittenLists } from './written-lists.ts'
 
 /** When a pack reaches this size, further blocks are written to a new pack. */
 const MAX_PACK_BYTES = 64 * 1024 * 1024
@@ -146,6 +147,7 @@ export class BlockStore {
   readonly tables: PackTables
   readonly origin: PackOrigin
   readonly pace = new Pace()
+  readonly written = new WrittenLists()
   readonly #database: LevelDatastore['db']
   readonly #onStuck: BlockStoreInit['onStuck']
   readonly #onLoss: BlockStoreInit['onLoss']
@@ -506,6 +508,7 @@ export class BlockStore {
 
   #lose(): void {
     this.#losses++
+    this.written.clear()
     this.#next.notes.push({ type: 'put', key: LOSS_KEY, value: Uint8Array.of(1) })
     this.#gather()
     this.#onRemoval?.()
@@ -700,9 +703,13 @@ export class BlockStore {
     })
     this.packs.setSize(pack.number, pack.bytes)
     group.isInPack = true
-    const changes = Array.from(group.blocks.places, ([key, place]) =>
-      placeChange(key, { ...place, pack: pack.number, offset: start + place.offset })
-    )
+    const entries = Array.from(group.blocks.places, ([key, { offset, bytes, checksum }]) => ({
+      key,
+      place: { pack: pack.number, offset: start + offset, bytes, checksum },
+      leaf: this.leaves.takenCodecOf(key)
+    }))
+    this.written.add(pack.number, start, pack.bytes, entries)
+    const changes = entries.map(({ key, place }) => placeChange(key, place))
     changes.push(packChange(pack.number, pack.bytes))
     return changes
   }

@@ -79,6 +79,11 @@ export class LeafNotes {
     return value?.length === 2 ? value[0]! | (value[1]! << 8) : undefined
   }
 
+  /** Like `codecOf`, for a block of the group that is being written. It does not read the index. */
+  takenCodecOf(key: string): number | undefined {
+    return this.#last.get(key)
+  }
+
   /**
    * Adds a note for a stored block if the block is a leaf and has no note yet.
    *

@@ -118,6 +118,22 @@ async function sealPack(
     return freeBytes >= FREE_BYTES + bytes && repoSizeBytes + bytes <= storageMaxBytes * FULL_SHARE
   }
   if (!hasRoom(0)) return false
+  const written = blocks.written.take(pack, start)
+  const { list, damaged } = written ? { list: written, damaged: 0 } : await scan(blocks, pack, isOld, turn)
+  const record = await blocks.tables.encode(list, start)
+  list.clear()
+  if (!blocks.packs.sizes.has(pack)) return true
+  if (damaged > 0 || blocks.losses !== losses || blocks.packs.sizes.get(pack) !== start) return false
+  return hasRoom(record.length) && (await append(blocks, pack, start, record))
+}
+
+/** Lists a pack from its records, and counts the damaged blocks that this reveals. */
+async function scan(
+  blocks: BlockStore,
+  pack: number,
+  isOld: boolean,
+  turn: Turn
+): Promise<{ list: PackList; damaged: number }> {
   const records = await listRecords(blocks, pack, turn)
   const damaged = isOld ? await noteLeaves(blocks, records, turn) : 0
   const list = new PackList(pack)
@@ -128,11 +144,7 @@ async function sealPack(
   }
   // With small blocks, each of the two lists and the record is half as large as the pack.
   records.clear()
-  const record = await blocks.tables.encode(list, start)
-  list.clear()
-  if (!blocks.packs.sizes.has(pack)) return true
-  if (damaged > 0 || blocks.losses !== losses || blocks.packs.sizes.get(pack) !== start) return false
-  return hasRoom(record.length) && (await append(blocks, pack, start, record))
+  return { list, damaged }
 }
 
 /**

@@ -174,8 +174,8 @@ describe('Caller and Answerer', () => {
     assert.deepEqual(
       seen.map((bytes) => [bytes.length, bytes.buffer.byteLength, bytes[0]]),
       [
-        [10, 20, 1],
-        [10, 20, 2]
+        [10, 10, 1],
+        [10, 10, 2]
       ]
     )
   })

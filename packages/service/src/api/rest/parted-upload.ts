@@ -67,11 +67,11 @@ export class PartedUpload {
     signal.addEventListener('abort', () => this.#queue.fail(signal.reason))
     const outputs = withRootWarning((warn) => content.add(ReadableStream.from([]), options, { signal, warn, encoded }))
     this.holders = holders.promise
-    this.result = Array.fromAsync(outputs).then((all) => all.at(-1)!)
-    this.result.catch((error: unknown) => {
-      this.#queue.fail(error)
-      holders.reject(error)
-    })
+    this.result = Array.fromAsync(outputs).then(
+      (all) => all.at(-1) ?? Promise.reject(new Error('the upload has no root'))
+    )
+    this.result.catch((error: unknown) => this.#queue.fail(error))
+    this.result.then(({ allocations }) => holders.resolve(allocations), holders.reject)
   }
 
   /**

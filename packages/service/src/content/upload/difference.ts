@@ -172,7 +172,7 @@ export class Difference {
     throw new BadRequestError(`the block ${cid} is neither raw nor valid DAG-PB`)
   }
 
-  /** Decodes the frames, and takes the parts from the first one. It lets others run between the groups that it yields. */
+  /** Decodes the frames, and takes the parts from the first one. Others can run between two groups. */
   async *#frames(): AsyncGenerator<readonly Frame[]> {
     let isFirst = true
     let notes = 0

@@ -112,8 +112,8 @@ export class DirectLinks {
   }
 
   /**
-   * Returns a promise if a node has just announced a connection. It resolves when the connection is open, or soon in any
-   * case. Until then, blocks over libp2p would only slow down the handshake, and cost several times as much.
+   * Returns a promise if a node has just announced a connection. It resolves when that is open, or soon in any case.
+   * Until then, blocks over libp2p would only slow down the handshake, and cost several times as much.
    */
   opening(node: string): Promise<void> | undefined {
     return this.#opening.get(node)?.promise
