@@ -198,6 +198,8 @@ describe('an upload in parts', () => {
       await assert.rejects(first({ ...frameOf(block), bytes: randomBytes(100) }), /do not hash to it/)
       await assert.rejects(first(frameOf(block), 3), /begins after frame 3, but the upload has only 0/)
       await assert.rejects(first({ cid: Uint8Array.of(9, 9), bytes: block.bytes }), /"0909", which are not a CID/)
+      const long = Uint8Array.of(0x12, 100, ...randomBytes(100))
+      await assert.rejects(first({ cid: long, bytes: block.bytes }), /which are not a CID/)
       await assert.rejects(first({ ...frameOf(block), bytes: undefined }), /frame 1 has no content/)
       await assert.rejects(client.allocation(block.cid), { code: 'pin-not-found' })
       const answer = await fetch(`${api}/add/uploads?shard=true`, { method: 'POST' })
@@ -223,7 +225,7 @@ describe('an upload in parts', () => {
     it('limits the uploads of one owner, and not those of the others', async () => {
       const eve = await ownerClient('eve')
       for (let count = 0; count < 32; count++) await eve.uploads.begin(query)
-      await assert.rejects(eve.uploads.begin(query), { code: 'rate-limited' })
+      await assert.rejects(eve.uploads.begin(query), { code: 'too-many-streams' })
       const { client } = peers[0]!
       await client.uploads.cancel((await client.uploads.begin(query)).id)
     })

@@ -3,6 +3,7 @@
  * file, because it converts to base 58 one byte and one digit at a time.
  */
 
+import { base32 } from 'multiformats/bases/base32'
 import type { CID } from 'multiformats/cid'
 
 const LETTERS = Buffer.from('123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz')
@@ -28,6 +29,8 @@ export function cidText(cid: CID): string {
 
 function encode(cid: CID): string {
   const { bytes } = cid
+  // `toString` would remember each text in a weak map, which grows large with a million blocks.
+  if (cid.version === 1) return base32.encode(bytes)
   if (bytes.length !== VERSION_0_BYTES || bytes[0] !== 0x12 || bytes[1] !== 0x20) return cid.toString()
   for (let at = 0; at < words.length; at++) words[at] = (bytes[2 * at]! << 8) | bytes[2 * at + 1]!
   for (let left = VERSION_0_DIGITS; left > 0; ) {

@@ -4,7 +4,6 @@
  */
 
 import { type AbortOptions, MalformedError, orUndefined } from '@quorate/base'
-import { base32 } from 'multiformats/bases/base32'
 import { CarReader } from '../dag/car.ts'
 import { cidText } from '../dag/cid-text.ts'
 import { packCid } from '../dag/cids.ts'
@@ -57,8 +56,7 @@ async function* importArchive(
     if (block === undefined) break
     const { cid, bytes: data } = block
     bytes += data.length
-    // `toString` would remember each text in a weak map, which grows large with a million blocks.
-    const text = cid.version === 1 ? base32.encode(cid.bytes) : cidText(cid)
+    const text = cidText(cid)
     if (sizes.has(text)) sizes.set(text, orUndefined(() => new UnixFsBlock(cid, data).size) ?? 0)
     yield { block: { cid: text, packedCid: packCid(cid), bytes: data } }
   }

@@ -36,6 +36,7 @@ export interface PartedUploadInit {
 
 /** The memory of a decoded frame, in addition to its content. */
 const FRAME_BYTES = 256
+const VERSION_0_BYTES = 34
 
 export class PartedUpload {
   /** Resolves once the upload takes blocks. */
@@ -85,9 +86,9 @@ export class PartedUpload {
       throw new BadRequestError(`this part begins after frame ${from}, but the upload has only ${this.frames}`)
     let position = from
     for await (const group of groups) {
-      await this.#init.pace(group.reduce((sum, { bytes }) => sum + FRAME_BYTES + (bytes?.length ?? 0), 0))
       signal.throwIfAborted()
       await untilAborted(this.#queue.room(), signal)
+      await this.#init.pace(group.reduce((sum, { bytes }) => sum + FRAME_BYTES + (bytes?.length ?? 0), 0))
       signal.throwIfAborted()
       const unseen = group.slice(this.frames - position)
       position += group.length
@@ -140,7 +141,10 @@ export class PartedUpload {
 
 function cidOfFrame(packedCid: string): CID {
   try {
-    return unpackCid(packedCid)
+    const cid = unpackCid(packedCid)
+    // A longer one cannot be right, and writing it in base 58 would take milliseconds.
+    if (cid.version === 0 && packedCid.length > VERSION_0_BYTES) throw new Error('it is too long')
+    return cid
   } catch (cause) {
     const hex = Buffer.from(packedCid.slice(0, 40), 'latin1').toString('hex')
     throw new BadRequestError(`a frame has the bytes "${hex}", which are not a CID`, { cause })

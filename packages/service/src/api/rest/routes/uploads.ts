@@ -2,10 +2,18 @@
 
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
-import { BoundedMap, untilAborted } from '@quorate/base'
-import { ApiError, defaultAddOptions, routes, UnauthorizedError, type UploadProgress } from '@quorate/client/api'
+import { BoundedMap, errorMessage, untilAborted } from '@quorate/base'
+import {
+  ApiError,
+  defaultAddOptions,
+  type ErrorCode,
+  routes,
+  UnauthorizedError,
+  type UploadProgress
+} from '@quorate/client/api'
 import {
   type Call,
+  codeOf,
   pacerOf,
   peerFor,
   type RouteServer,
@@ -26,6 +34,12 @@ const IDLE_MS = 120_000
 const MAX_UPLOADS = 32
 /** The outcomes of this many ended uploads are kept, for callers that have missed the answer. */
 const MAX_ENDED = 1024
+
+/** What remains of an upload. It must not refer to any block, as the upload's own error may. */
+interface Ended {
+  readonly sender: string
+  readonly outcome: UploadProgress | { readonly code: ErrorCode; readonly message: string }
+}
 
 interface Entry {
   readonly upload: PartedUpload
@@ -54,10 +68,10 @@ const notFound = (id: string): ApiError =>
 
 export function uploadRoutes(server: RouteServer, parts: UploadRoutesComponents, stopping: AbortSignal): void {
   const running = new Map<string, Entry>()
-  const ended = new BoundedMap<string, Entry>(MAX_ENDED)
+  const ended = new BoundedMap<string, Ended>(MAX_ENDED)
 
   function entryOf({ params: { id }, sender }: Call<{ readonly id: string }, unknown, undefined>): Entry {
-    const entry = running.get(id) ?? ended.get(id)
+    const entry = running.get(id)
     if (entry?.sender !== keyOf(sender)) throw notFound(id)
     return entry
   }
@@ -73,7 +87,7 @@ export function uploadRoutes(server: RouteServer, parts: UploadRoutesComponents,
     // The blocks of a command that was killed would otherwise take up the quota that its next run needs.
     if (owner !== undefined) for (const [id, entry] of siblings()) if (entry.isBroken) await cancel(id, entry)
     if (siblings().length >= MAX_UPLOADS)
-      throw new ApiError('rate-limited', `${MAX_UPLOADS} uploads in parts are running already`, { retryAfterMs: 1000 })
+      throw new ApiError('too-many-streams', `${MAX_UPLOADS} uploads in parts are running already. Use POST /add`)
     const [id, ending] = [randomUUID(), new AbortController()]
     const signal = AbortSignal.any([ending.signal, stopping, ...(parts.start ? [parts.start.interrupted()] : [])])
     const share = requestBudget.open(owner && `the owner ${owner}`)
@@ -90,14 +104,17 @@ export function uploadRoutes(server: RouteServer, parts: UploadRoutesComponents,
     const idle = setTimeout(() => entry.request ?? cancel(id, entry), IDLE_MS).unref()
     const entry: Entry = { upload, owner, sender: keyOf(sender), ending, idle }
     running.set(id, entry)
-    const forget = (): void => {
+    const forget = (outcome: Ended['outcome']): void => {
       ending.abort(notFound(id))
       clearTimeout(idle)
       requestBudget.close(share)
       running.delete(id)
-      ended.set(id, entry)
+      ended.set(id, { sender: entry.sender, outcome })
     }
-    upload.result.then(forget, forget)
+    upload.result.then(
+      (root) => forget({ frames: upload.frames, root }),
+      (error: unknown) => forget({ code: codeOf(error), message: errorMessage(error) })
+    )
     try {
       return { id, allocations: await untilAborted(upload.holders, own) }
     } catch (error) {
@@ -106,12 +123,25 @@ export function uploadRoutes(server: RouteServer, parts: UploadRoutesComponents,
     }
   })
 
+  /** Answers for an upload that has ended. An error is reported once, so that a caller that tries again begins anew. */
+  function repeat({ params: { id }, query }: PartCall, { outcome }: Ended): UploadProgress {
+    if ('code' in outcome) {
+      ended.delete(id)
+      throw new ApiError(outcome.code, outcome.message)
+    }
+    if (outcome.root?.cid !== query.root) throw notFound(id)
+    return outcome
+  }
+
   async function takePart(frames: FrameGroups, call: PartCall, raw: IncomingMessage): Promise<UploadProgress> {
+    const { id } = call.params
+    const past = ended.get(id)
+    if (past?.sender === keyOf(call.sender)) return repeat(call, past)
     const entry = entryOf(call)
     const { upload, ending, idle } = entry
     // The sender has given up the earlier request, although its connection may still look alive here.
     entry.request?.replaced.abort()
-    entry.request?.raw.socket.destroy()
+    entry.request?.raw.destroy()
     const request = { raw, replaced: new AbortController() }
     const signal = AbortSignal.any([call.signal, request.replaced.signal])
     Object.assign(entry, { request, isBroken: false })
@@ -123,6 +153,7 @@ export function uploadRoutes(server: RouteServer, parts: UploadRoutesComponents,
       const refusal = refusalOr(error, call.signal)
       if (refusal instanceof UnauthorizedError) ending.abort(refusal)
       if (entry.request === request) entry.isBroken = raw.socket.destroyed
+      if (!raw.socket.destroyed && 'code' in (ended.get(id)?.outcome ?? {})) ended.delete(id)
       throw refusal
     } finally {
       if (entry.request === request) entry.request = undefined
