@@ -123,7 +123,7 @@ export function uploadRoutes(server: RouteServer, parts: UploadRoutesComponents,
     }
   })
 
-  /** Answers for an upload that has ended. An error is reported once, so that a caller that tries again begins anew. */
+  /** Answers for an upload that has ended. An error is reported once, so that a caller that retries starts over. */
   function repeat({ params: { id }, query }: PartCall, { outcome }: Ended): UploadProgress {
     if ('code' in outcome) {
       ended.delete(id)
