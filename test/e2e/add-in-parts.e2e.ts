@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import * as fs from 'node:fs'
-import { createServer, type IncomingMessage, request } from 'node:http'
+import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -47,12 +47,13 @@ describe('an upload in parts', () => {
   before(async () => {
     folder = open.use(fs.mkdtempDisposableSync(join(tmpdir(), 'quorate-parts-'))).path
     peers = open.adopt(await bootstrapCluster(3), cleanUp)
-    const server = createServer(async (incoming, response) => {
+    const serve = async (incoming: IncomingMessage, response: ServerResponse) => {
       const answer = await pass(incoming).catch(() => undefined)
       if (typeof answer === 'object') answer.pipe(response.writeHead(answer.statusCode!, answer.headers))
       else if (answer === undefined) response.destroy()
       else response.writeHead(answer).end('refused')
-    })
+    }
+    const server = createServer((incoming, response) => void serve(incoming, response))
     await once(open.use(server).listen(0, '127.0.0.1'), 'listening')
     proxy = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   })

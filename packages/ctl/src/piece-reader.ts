@@ -13,14 +13,14 @@ export class PieceReader {
   /**
    * Yields the content of one file. Only the last piece is short. It stays valid until the next file is read.
    *
-   * @param read - reads the next bytes into a buffer, from an offset in it, and returns their number
+   * @param read - reads the next bytes into a buffer, and returns their number
    */
-  *pieces(read: (buffer: Buffer, at: number) => number): Generator<Uint8Array, undefined> {
+  *pieces(read: (buffer: Buffer) => number): Generator<Uint8Array, undefined> {
     for (let count = 0; ; count++) {
       this.#buffers[count % PIECES] ??= Buffer.allocUnsafeSlow(PIECE_BYTES)
       const buffer = this.#buffers[count % PIECES]!
       let length = 0
-      for (let more = 1; more > 0 && length < PIECE_BYTES; length += more) more = read(buffer, length)
+      for (let more = 1; more > 0 && length < PIECE_BYTES; length += more) more = read(buffer.subarray(length))
       yield buffer.subarray(0, length)
       if (length < PIECE_BYTES) return
     }

@@ -193,9 +193,7 @@ export function* openSources(
 function* inPieces(entry: AddSource, path: string, reader: PieceReader): Generator<AddSource> {
   const file = orReadError(path, () => openSync(onDisk(path), 'r'))
   try {
-    const pieces = reader.pieces((buffer, at) =>
-      orReadError(path, () => readSync(file, buffer, at, buffer.length - at, null))
-    )
+    const pieces = reader.pieces((buffer) => orReadError(path, () => readSync(file, buffer)))
     const first = pieces.next().value!
     async function* all(): AsyncGenerator<Uint8Array> {
       yield first

@@ -297,8 +297,8 @@ export class LocalFolder {
         await emit(block)
         size = node.dagBytes
       } else {
-        const pieces = this.#reader.pieces((buffer, from) => {
-          const count = attempt(() => readSync(handle, buffer, from, buffer.length - from, null))
+        const pieces = this.#reader.pieces((buffer) => {
+          const count = attempt(() => readSync(handle, buffer))
           if (put !== undefined) this.onProgress(count)
           return count
         })

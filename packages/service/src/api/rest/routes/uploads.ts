@@ -101,7 +101,7 @@ export function uploadRoutes(server: RouteServer, parts: UploadRoutesComponents,
       pace: pacerOf(share, signal),
       signal
     })
-    const idle = setTimeout(() => entry.request ?? cancel(id, entry), IDLE_MS).unref()
+    const idle = setTimeout(() => void (entry.request ?? cancel(id, entry)), IDLE_MS).unref()
     const entry: Entry = { upload, owner, sender: keyOf(sender), ending, idle }
     running.set(id, entry)
     const forget = (outcome: Ended['outcome']): void => {
