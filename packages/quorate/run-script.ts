@@ -22,7 +22,7 @@ export function runScript(name: string, base = import.meta.url): Promise<void> {
   const source = fs.readFileSync(filename)
   const folder = getCompileCacheDir()
   const file = folder === undefined ? undefined : `${folder}/${name}-${crc32(filename).toString(16)}`
-  // V8 refuses the cache of another version, but it would run a damaged one, or that of another script of the same length.
+  // V8 refuses another version's cache, but would run a damaged cache, or the cache of another script of equal length.
   const sourceChecksum = crc32(source)
   const cachedData = file === undefined ? undefined : readCache(file, sourceChecksum)
   const script = new Script(source.toString('latin1'), { filename, ...(cachedData && { cachedData }) })

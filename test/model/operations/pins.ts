@@ -134,7 +134,7 @@ export const pinOperations: Operations = {
     }
   },
 
-  /** The model does not change, so the blocks must not be kept, and must not take those of other content with them. */
+  /** A cancelled upload changes nothing: its new blocks become garbage, and blocks that other content needs stay. */
   'add-cancelled': {
     args: { item: ITEM, at: PEER },
     options: COPIES,

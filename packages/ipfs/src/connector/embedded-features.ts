@@ -52,7 +52,7 @@ export interface EmbeddedFeatures {
    */
   hasStored?(cid: CID, options?: AbortOptions): Promise<boolean>
   /**
-   * Returns those of the blocks that are stored intact on this node, in the order of `cids`. Neighbouring blocks may
+   * Returns each requested block that is stored intact on this node, in the order of `cids`. Neighbouring blocks may
    * share a buffer. For a block that is undefined in the result, the caller should fall back to `getBlock`.
    */
   readStored(cids: readonly CID[], options?: AbortOptions): Promise<readonly (Uint8Array | undefined)[]>

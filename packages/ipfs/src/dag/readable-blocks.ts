@@ -63,7 +63,7 @@ export function readableBlocks(
 ): BlockSource {
   const { embedded } = connector
   let skipCount = 0
-  /** Reads those of the blocks that are on the local disk, and charges them to the request. */
+  /** Reads the requested blocks that are on the local disk, and charges them to the request. */
   const readStored = async (cids: readonly CID[]): Promise<readonly (Uint8Array | undefined)[]> => {
     if (cids.some((cid) => builtInBytes(cid) !== undefined || guard?.denies(cid))) return []
     const found = await embedded!.readStored(cids, { signal })
