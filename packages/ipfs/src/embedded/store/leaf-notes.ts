@@ -16,6 +16,8 @@ import { isOnlyData } from '../../dag/pb-links.ts'
 import type { BlockIndex, Change } from './block-index.ts'
 
 const PREFIX = '/leaf/'
+/** A larger document is not decoded for the sake of a note, because that can take thirty times its size in memory. */
+const MAX_DECODED_BYTES = 256 * 1024
 
 /**
  * Returns the codec to record in a block's leaf note, or undefined if the block needs no note. Without a CID, only the
@@ -26,7 +28,8 @@ const PREFIX = '/leaf/'
  */
 function leafCodecOf(bytes: Uint8Array, cid?: CID): number | undefined {
   if (isOnlyData(bytes)) return DAG_PB
-  return cid === undefined || bytes.length === 0 || isLeafCodec(cid) || mayHaveLinks(cid, bytes) ? undefined : cid.code
+  if (cid === undefined || bytes.length === 0 || bytes.length > MAX_DECODED_BYTES) return undefined
+  return isLeafCodec(cid) || mayHaveLinks(cid, bytes) ? undefined : cid.code
 }
 
 /**
