@@ -29,7 +29,7 @@ function bytesOf(cid: string): Uint8Array {
   if (bytes === undefined) throw new Error(`nobody has ${cid}`)
   return new Uint8Array(bytes)
 }
-ipfs.network.exchange.want = async (cid) => bytesOf(cid.toString())
+ipfs.network.exchange.want = async (cid, _signal, take) => take(bytesOf(cid.toString()))
 
 function offer(one: IpfsBlock): IpfsBlock {
   made.set(blockKey(parseCid(one.cid)), one.bytes)

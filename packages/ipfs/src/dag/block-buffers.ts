@@ -4,11 +4,11 @@
  *
  * A *piece* is a view of a block or of a part of it. In a download, `pack-reader.ts` takes a buffer from the pool,
  * `unixfs-content.ts` marks the piece that is the only reference to that buffer, and the gateway returns the piece
- * after sending it. `block-server.ts` marks and returns the blocks that it sends to other nodes, and `direct/` takes
- * buffers for the blocks that it receives. A buffer that is never returned is simply garbage collected.
+ * after sending it. `block-server.ts` returns the blocks that it sends to other nodes, and `block-requests.ts` the
+ * batches that it has received. A buffer that is never returned is simply garbage collected.
  */
 
-import { freeBytes, getOrCreate } from '@quorate/base'
+import { freeBytes } from '@quorate/base'
 
 /** A block of at least this size counts as large. A download that reads a large block probably reads many more. */
 export const LARGE_BLOCK_BYTES = 128 * 1024
@@ -22,8 +22,8 @@ const IDLE_MS = 10_000
 const taken = new WeakMap<ArrayBufferLike, Uint8Array | undefined>()
 /** The buffers in `taken` that came from another thread. They are freed instead of being reused. */
 const adopted = new WeakSet<ArrayBufferLike>()
-/** The buffers that are ready for reuse, by their size. */
-const spare = new Map<number, ArrayBufferLike[]>()
+/** The buffers that are ready for reuse, oldest first. */
+const spare: ArrayBufferLike[] = []
 let spareBytes = 0
 let isMapping = false
 let idle: NodeJS.Timeout | undefined
@@ -41,8 +41,10 @@ export function mapBlockBuffers(isOn: boolean): void {
 export function takeBlockBuffer(bytes: number): Buffer {
   if (bytes < STEP_BYTES) return Buffer.allocUnsafeSlow(bytes)
   const size = Math.ceil(bytes / STEP_BYTES) * STEP_BYTES
-  const used = spare.get(size)?.pop()
-  if (used !== undefined) spareBytes -= size
+  // Batches have any size, so a buffer that is a little larger will do.
+  const at = spare.findLastIndex(({ byteLength }) => byteLength >= size && byteLength <= 1.5 * size)
+  const [used] = at < 0 ? [] : spare.splice(at, 1)
+  spareBytes -= used?.byteLength ?? 0
   const buffer =
     used ?? (isMapping ? new ArrayBuffer(size, { maxByteLength: size }) : Buffer.allocUnsafeSlow(size).buffer)
   taken.set(buffer, undefined)
@@ -75,6 +77,14 @@ export function markShared(block: Uint8Array): void {
   taken.delete(block.buffer)
 }
 
+/** Returns a copy of a block that has its buffer to itself. */
+export function copyOfBlock(block: Uint8Array): Uint8Array {
+  const copy = takeBlockBuffer(block.length)
+  copy.set(block)
+  markOnlyUse(copy)
+  return copy
+}
+
 /**
  * Returns the buffer of a block to the pool. The caller must have the only reference to it. This is `markOnlyUse`
  * followed by `returnPiece`.
@@ -97,13 +107,13 @@ export function returnPiece(piece: Uint8Array): void {
 }
 
 function keepSpare(buffer: ArrayBufferLike): void {
-  if (spareBytes + buffer.byteLength > MAX_SPARE_BYTES) dropSpare()
-  getOrCreate(spare, buffer.byteLength, () => []).push(buffer)
+  spare.push(buffer)
   spareBytes += buffer.byteLength
+  while (spareBytes > MAX_SPARE_BYTES) spareBytes -= spare.shift()!.byteLength
   idle = idle?.refresh() ?? setTimeout(dropSpare, IDLE_MS).unref()
 }
 
 function dropSpare(): void {
-  spare.clear()
+  spare.length = 0
   spareBytes = 0
 }

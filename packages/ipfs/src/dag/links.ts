@@ -41,6 +41,10 @@ export function isLeafCodec(cid: Pick<CID, 'code'>): boolean {
   return LEAF_CODECS.has(cid.code)
 }
 
+/** Whether a block is raw or the chunk of a file, which shows without decoding it. */
+export const isPlainLeaf = (cid: CID, bytes: Uint8Array): boolean =>
+  isLeafCodec(cid) || (cid.code === DAG_PB && isOnlyData(bytes))
+
 /**
  * Returns the links of a block, in the order in which they appear.
  *

@@ -4,9 +4,8 @@
  */
 
 import type { CID } from 'multiformats/cid'
-import { DAG_PB, packCid } from './cids.ts'
-import { isLeafCodec, packedLinksOf } from './links.ts'
-import { isOnlyData } from './pb-links.ts'
+import { packCid } from './cids.ts'
+import { isPlainLeaf, packedLinksOf } from './links.ts'
 
 /** A longer CID contains its block, which never arrives. */
 const MAX_CID_BYTES = 80
@@ -37,7 +36,7 @@ export class OpenLinks {
     if (flags === LINKED) this.#missing--
     else this.#roots++
     if (packedCid.length > MAX_CID_BYTES) return false
-    if (isLeafCodec(cid) || (cid.code === DAG_PB && isOnlyData(bytes))) return true
+    if (isPlainLeaf(cid, bytes)) return true
     try {
       return bytes.length <= MAX_DECODED_BYTES && packedLinksOf(cid, bytes).every((link) => this.#link(link))
     } catch {

@@ -142,7 +142,7 @@ export class EmbeddedNode {
           return noteLostPins(init.folder)
         },
         rebuild: this.#rebuild,
-        onFound: (cid) => this.#network?.exchange.found(cid, () => this.blocks.get(cid)),
+        onFound: (cid) => this.#network?.exchange.stored(cid, () => this.blocks.get(cid)),
         onChecked: () => this.#endWaitsForStored(),
         onPinsLost: () => embedder.onPinsLost(),
         settleDuplicates: () => this.disks.settleDuplicates(),
@@ -192,7 +192,7 @@ export class EmbeddedNode {
       ...shared,
       folder: init.folder,
       limit: new RepoLimit(init.storageMaxBytes, () => spaceOf(init.folder), this.disks),
-      onStored: (cid, bytes) => this.network.exchange.stored(cid, bytes)
+      onStored: (cid, bytes) => this.network.exchange.stored(cid, () => bytes)
     })
     this.loader = new BlockLoader({ ...shared, served: this.#served, writer: this.writer })
     this.routing = new NodeRouting({ ...shared, database: this.#database }, init)
@@ -358,7 +358,7 @@ export class EmbeddedNode {
     const exchange = this.#network?.exchange
     for (const cid of exchange?.wanted() ?? []) {
       const bytes = await this.blocks.read(cid, this.#stopped.signal)
-      if (bytes !== undefined) exchange?.stored(cid, bytes)
+      if (bytes !== undefined) exchange?.stored(cid, () => bytes)
     }
   }
 }

@@ -16,6 +16,7 @@
  */
 
 import type { CID } from 'multiformats/cid'
+import { blockKey } from '../../dag/cids.ts'
 import { inBatches, type Question } from '../store/questions.ts'
 import { AheadBlocks } from './ahead-blocks.ts'
 import { encodeCids, MAX_CIDS } from './block-frames.ts'
@@ -91,11 +92,10 @@ export class BlockClient {
    * should be asked instead. That is the case if no source has the block, or if no source answers in time. After such a
    * timeout, the block may still arrive later. Never rejects.
    *
-   * @param signal - aborts when the block is no longer wanted
-   * @param maySkip - whether the caller will ask again. Sources are not asked by bitswap, so a retry must reach them
    * @param caller - the same object for all blocks of one pin or read. Callers take turns at a busy source
+   * @param maySkip - whether the caller will ask again. Sources are not asked by bitswap, so a retry must reach them
    */
-  async ask(cid: CID, signal: AbortSignal, maySkip = false, caller: object = signal): Promise<void> {
+  async ask(cid: CID, caller: object, maySkip = false): Promise<void> {
     const ahead = this.#ahead.take(cid)
     if (ahead !== undefined) {
       this.#components.onBlock(cid, ahead)
@@ -105,7 +105,9 @@ export class BlockClient {
     if (sources.length === 0) return
     if (maySkip && this.#shared.missesInRow >= MISSES && this.hasOthers() && this.#shared.missesInRow++ % MISSES !== 0)
       return
-    const get = (source: BlockSource): Promise<boolean> => source.get(cid, signal, caller)
+    const key = blockKey(cid)
+    const isWanted = (): boolean => this.#components.isWanted(key)
+    const get = (source: BlockSource): Promise<boolean> => source.get(cid, key, caller)
     const likely = this.#likely.choose((source) => sources.includes(source) || isRelayed(source))
     if (likely !== undefined) {
       if (this.#likely.beginLocating(likely)) this.#locateMore(cid, likely, sources)
@@ -114,13 +116,13 @@ export class BlockClient {
     // The first source lacked the block or was too slow. Try another source that had the previous blocks, before asking
     // all sources which of them has this block. That query could select the slow source again.
     const next = this.#likely.choose((source) => source !== likely && sources.includes(source) && isUsable(source))
-    if (next !== undefined && !signal.aborted && (await get(next))) return
+    if (next !== undefined && isWanted() && (await get(next))) return
     const others = sources.filter((source) => source !== likely && source !== next)
-    const located = signal.aborted || others.length < 2 ? others[0] : await this.#findConnected(cid)
-    if (typeof located === 'object' && !signal.aborted && (await get(located))) return
-    const distant = signal.aborted ? undefined : await this.#findRelayed(cid)
-    if (typeof distant === 'object' && !signal.aborted && (await get(distant))) return
-    if (!signal.aborted) this.#shared.missesInRow++
+    const located = !isWanted() || others.length < 2 ? others[0] : await this.#findConnected(cid)
+    if (typeof located === 'object' && isWanted() && (await get(located))) return
+    const distant = isWanted() ? await this.#findRelayed(cid) : undefined
+    if (typeof distant === 'object' && isWanted() && (await get(distant))) return
+    if (isWanted()) this.#shared.missesInRow++
   }
 
   /**

@@ -1,19 +1,25 @@
 /**
  * Encodes and decodes the messages of the block protocol, which transfers blocks between nodes that know each other.
- * These are pure functions, used by both `block-client.ts` and `block-server.ts`.
+ * These are pure functions, used by both `block-requests.ts` and `block-server.ts`.
  *
  * - In a list of CIDs, each entry consists of the length of the CID (1 byte) and the CID.
- * - In a list of records, each entry describes one block. It consists of the length of the CID (1 byte), the CID, the
- *   length of the block plus one (4 bytes, little endian), and the block. A value of 0 in the 4-byte field means that
- *   the sender does not have the block.
+ * - A list of records is a *batch*. Each record consists of the length of the CID (1 byte), the CID, the length of the
+ *   block plus one (4 bytes, little endian), and the block. A value of 0 in the 4-byte field means that the sender does
+ *   not have the block.
+ * - A `get` is a list of CIDs. The first one is an identity CID that contains the *terms*: the limit in bytes (4 bytes,
+ *   little endian), and 1 byte that is 1 if descendants are wanted. Releases up to 0.23.0 pass it on as a relay, report
+ *   it as missing, and do not send it.
  */
 
 import type { CID } from 'multiformats/cid'
-import { unpackCid } from '../../dag/cids.ts'
+import { IDENTITY, inlineBytes, RAW, unpackCid } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
 
 /** The maximum number of CIDs in a request. */
 export const MAX_CIDS = 256
+/** The maximum number of blocks that a `get` asks for, beside its terms. */
+export const MAX_WANTED = MAX_CIDS - 1
+const TERMS_BYTES = 5
 /** The maximum number of records in a message. A decoded record takes about 700 bytes, however small its block is. */
 export const MAX_RECORDS = 4096
 
@@ -53,6 +59,27 @@ export function decodeCids(bytes: Uint8Array): CID[] {
     at = end
   }
   return cids
+}
+
+export interface GetTerms {
+  /** The response ends with the block that reaches this size. The caller must ask again for the blocks after it. */
+  readonly limitBytes: number
+  /** Whether the response may continue with blocks below the requested ones. */
+  readonly withBelow: boolean
+}
+
+export function withTerms({ limitBytes, withBelow }: GetTerms, cids: readonly CID[]): CID[] {
+  const head = Buffer.from([1, RAW, IDENTITY, TERMS_BYTES, 0, 0, 0, 0, Number(withBelow)])
+  head.writeUInt32LE(Math.ceil(limitBytes), 4)
+  return [unpackCid(head.toString('latin1')), ...cids]
+}
+
+/** @throws like `decodeCids` */
+export function decodeGet(request: Uint8Array): GetTerms & { readonly cids: CID[] } {
+  const cids = decodeCids(request)
+  const terms = cids[0] && inlineBytes(cids[0])
+  if (terms?.length !== TERMS_BYTES) return { cids, limitBytes: Number.POSITIVE_INFINITY, withBelow: true }
+  return { cids: cids.slice(1), limitBytes: viewOf(terms).readUInt32LE(), withBelow: terms[4] === 1 }
 }
 
 /** The maximum number of nodes in a request that a relay passes on. */
@@ -113,13 +140,6 @@ export function decodeRecords(message: Uint8Array): ReceivedRecord[] {
   }
   return records
 }
-
-/**
- * Whether this record is the only one in its message. Only then may the receiver of the block reuse the message's
- * buffer.
- */
-export const isAlone = ({ cid, bytes }: BlockRecord, message: Uint8Array): boolean =>
-  cid.bytes.length + RECORD_HEAD_BYTES + (bytes?.length ?? 0) === message.length
 
 const viewOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 

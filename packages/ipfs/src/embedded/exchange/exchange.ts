@@ -5,12 +5,11 @@
  * request to the sources is retried from time to time.
  *
  * All callers that want the same block share one entry. The entry is completed when the block arrives by any route,
- * including an upload.
+ * including an upload. A block that the sources deliver at once needs no signal, listener or timer of its own.
  */
 
 import { backoffMs, getOrCreate, pause } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import { markOnlyUse } from '../../dag/block-buffers.ts'
 import { blockKey, matchesCid } from '../../dag/cids.ts'
 import { IpfsUnavailableError } from '../../errors.ts'
 
@@ -21,11 +20,9 @@ import { IpfsUnavailableError } from '../../errors.ts'
 const FIRST_SOURCES_PAUSE_MS = 125
 const LONGEST_SOURCES_PAUSE_MS = 30_000
 
-/**
- * The abort reason for a finished request. It is created once, because every request ends with it, and creating an
- * error takes as long as processing a small block.
- */
+/** These two are created once, because creating an error takes as long as processing a small block. */
 const ENDED = new DOMException('the block is not wanted any more', 'AbortError')
+const NOT_AT_HAND = new Error('no source has sent the block at the first request')
 
 const NO_BYTES = new Uint8Array(0)
 
@@ -36,11 +33,8 @@ const NO_BYTES = new Uint8Array(0)
 export type AskStrangers = (cid: CID, signal: AbortSignal) => Promise<void> | void
 
 export interface ExchangeComponents {
-  /**
-   * Requests a block from the sources. Resolves after `stored` or `received` was called with the block, or as soon as
-   * other nodes should be asked instead. With `maySkip`, sources that probably lack the block need not be asked yet.
-   */
-  readonly askSources: (cid: CID, signal: AbortSignal, maySkip?: boolean, caller?: object) => Promise<void>
+  /** See `BlockClient.ask`. */
+  readonly askSources: (cid: CID, caller: object, maySkip?: boolean) => Promise<void>
   /**
    * Called once for each block that the first `askSources` call did not deliver. The signal aborts when the block is no
    * longer wanted.
@@ -50,26 +44,34 @@ export interface ExchangeComponents {
   readonly onStored: (cid: CID) => void
 }
 
+/** Who is asked for a block that the sources do not deliver. With `nobody`, the request then fails. */
+export type Fallback = AskStrangers | 'nobody' | undefined
+
 interface Want {
   readonly cid: CID
+  readonly key: string
   /** The signal of the first request, which all blocks of a DAG walk share. */
-  readonly caller: object
-  /**
-   * The callbacks to run if the first request to the sources does not deliver the block. Undefined after that has
-   * happened.
-   */
-  onMissed: (() => void)[] | undefined
-  readonly waiting: Set<{ readonly resolve: (bytes: Uint8Array) => void; readonly reject: (error: unknown) => void }>
-  /** Aborted when the block is no longer wanted. */
-  readonly ended: AbortController
+  readonly caller: AbortSignal
+  readonly waiters: Set<Waiter>
+  isAsked: boolean
+  /** Set once the sources have not delivered the block, and aborted when the block is no longer wanted. */
+  missed: AbortController | undefined
+}
+
+interface Waiter {
+  readonly want: Want
+  readonly signal: AbortSignal
+  readonly fallback: Fallback
+  readonly onBlock: (bytes: Uint8Array) => void
+  readonly reject: (error: unknown) => void
+  supplying: AbortController | undefined
 }
 
 export class Exchange {
   readonly #components: ExchangeComponents
   readonly #wants = new Map<string, Want>()
-  /** The running calls of `askOnce`, each with its block once that has arrived. */
-  readonly #tries = new Map<string, { asked?: Promise<void>; bytes?: Uint8Array }>()
-  readonly #stopped = new AbortController()
+  readonly #bySignal = new Map<AbortSignal, Set<Waiter>>()
+  #stopped: Error | undefined
   /** The running pauses before the sources are asked again, keyed by their duration in ms. */
   readonly #pauses = new Map<number, Promise<unknown>>()
 
@@ -78,105 +80,40 @@ export class Exchange {
   }
 
   stop(): void {
-    this.#stopped.abort(new IpfsUnavailableError('the IPFS node is stopping'))
-    for (const { ended, waiting } of this.#wants.values()) {
-      ended.abort(ENDED)
-      for (const { reject } of waiting) reject(this.#stopped.signal.reason)
-    }
-    this.#wants.clear()
+    this.#stopped = new IpfsUnavailableError('the IPFS node is stopping')
+    for (const cid of this.wanted()) this.fail(cid, this.#stopped)
   }
 
   /**
    * Fetches and verifies a block. There is no timeout: it waits until the block arrives or the signal aborts.
    *
-   * @param supply - requests the block from strangers. It is called only if the sources do not deliver the block
+   * @param take - gets the block while its batch is being processed, and returns the result. It must copy what it keeps
    */
-  async want(cid: CID, signal: AbortSignal, supply?: AskStrangers): Promise<Uint8Array> {
-    signal.throwIfAborted()
-    this.#stopped.signal.throwIfAborted()
-    // The empty block, which an empty file has, is never requested, because Kubo would not send it.
-    if (matchesCid(cid, NO_BYTES)) return NO_BYTES
-    const key = blockKey(cid)
-    const running = this.#wants.get(key)
-    const want: Want = running ?? {
-      cid,
-      caller: signal,
-      onMissed: [],
-      waiting: new Set(),
-      ended: new AbortController()
-    }
-    const { waiting, ended } = want
-    const waiter = Promise.withResolvers<Uint8Array>()
-    const stopWaiting = () => waiter.reject(signal.reason)
-    waiting.add(waiter)
-    signal.addEventListener('abort', stopWaiting)
-    let supplying: AbortController | undefined
-    if (supply !== undefined) {
-      const askStrangers = (): void => {
-        if (!waiting.has(waiter)) return
-        supplying = new AbortController()
-        void supply(cid, supplying.signal)
-      }
-      if (want.onMissed === undefined) askStrangers()
-      else want.onMissed.push(askStrangers)
-    }
-    if (running === undefined) {
-      this.#wants.set(key, want)
-      // The waiter must be registered before this call, because the block may arrive synchronously.
-      void this.#ask(want)
-    }
-    try {
-      return await waiter.promise
-    } finally {
-      signal.removeEventListener('abort', stopWaiting)
-      waiting.delete(waiter)
-      supplying?.abort(ENDED)
-      if (waiting.size === 0) {
-        ended.abort(ENDED)
-        if (this.#wants.get(key) === want) this.#wants.delete(key)
-      }
-    }
+  want<T>(cid: CID, signal: AbortSignal, take: (bytes: Uint8Array) => T, fallback?: Fallback): Promise<T> {
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted()
+      if (this.#stopped !== undefined) throw this.#stopped
+      // The empty block, which an empty file has, is never requested, because Kubo would not send it.
+      if (matchesCid(cid, NO_BYTES)) return resolve(take(NO_BYTES))
+      const key = blockKey(cid)
+      const create = (): Want => ({ cid, key, caller: signal, waiters: new Set(), isAsked: false, missed: undefined })
+      const want = getOrCreate(this.#wants, key, create)
+      const onBlock = (bytes: Uint8Array): void => resolve(take(bytes))
+      const waiter: Waiter = { want, signal, fallback, onBlock, reject, supplying: undefined }
+      // The waiter must be registered before the sources are asked, because the block may arrive synchronously.
+      want.waiters.add(waiter)
+      if (!this.#bySignal.has(signal)) signal.addEventListener('abort', this.#onAbort)
+      getOrCreate(this.#bySignal, signal, () => new Set()).add(waiter)
+      if (fallback === 'nobody')
+        void this.#components.askSources(cid, signal).then(() => this.#reject(waiter, NOT_AT_HAND))
+      else if (want.missed !== undefined) supply(waiter)
+      else if (!want.isAsked) void this.#ask(want)
+    })
   }
 
-  /** Asks only the sources for a block, and only once. Resolves to undefined if they do not deliver it. */
-  async askOnce(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    signal.throwIfAborted()
-    this.#stopped.signal.throwIfAborted()
-    const key = blockKey(cid)
-    const attempt = this.#tries.get(key) ?? {}
-    // The attempt must be registered before the request, because the block may arrive synchronously.
-    this.#tries.set(key, attempt)
-    attempt.asked ??= this.#components.askSources(cid, signal)
-    await attempt.asked
-    this.#tries.delete(key)
-    return attempt.bytes
-  }
-
-  /**
-   * Requests the missing blocks from the sources immediately, without waiting for the next retry. Call this when a
-   * source has connected.
-   */
-  askSourcesNow(): void {
-    for (const { cid, caller, ended, onMissed } of [...this.#wants.values()]) {
-      if (onMissed === undefined) void this.#components.askSources(cid, ended.signal, false, caller)
-    }
-  }
-
-  /** Must be called when a verified block has arrived from another node. */
-  received(cid: CID, bytes: Uint8Array): void {
-    const key = blockKey(cid)
-    const attempt = this.#tries.get(key)
-    // The only caller of `want` may free the buffer, so the two cannot share it.
-    if (attempt !== undefined) attempt.bytes = this.#wants.has(key) ? new Uint8Array(bytes) : bytes
-    this.#settle(key, bytes)
-  }
-
-  /** Must be called when a block was stored on this node. Completes all pending requests for the block. */
-  stored(cid: CID, bytes: Uint8Array | undefined): void {
-    // The bytes are copied, because an upload frees the buffers of its blocks.
-    if (this.#wants.size > 0 && bytes !== undefined && this.#wants.has(blockKey(cid)))
-      this.#settle(blockKey(cid), new Uint8Array(bytes))
-    this.#components.onStored(cid)
+  /** @param key - the `blockKey` of a block */
+  isWanted(key: string): boolean {
+    return this.#wants.has(key)
   }
 
   /** Returns the CIDs of the blocks that pending requests are waiting for. */
@@ -184,37 +121,73 @@ export class Exchange {
     return Array.from(this.#wants.values(), ({ cid }) => cid)
   }
 
+  /**
+   * Requests the missing blocks from the sources immediately, without waiting for the next retry. Call this when a
+   * source has connected.
+   */
+  askSourcesNow(): void {
+    for (const { cid, caller, missed } of [...this.#wants.values()])
+      if (missed !== undefined) void this.#components.askSources(cid, caller)
+  }
+
+  /** Must be called when a verified block has arrived from another node. No reference to the bytes is kept. */
+  received(cid: CID, bytes: Uint8Array): void {
+    const want = this.#wants.size === 0 ? undefined : this.#wants.get(blockKey(cid))
+    // All waiters leave first, because one that stores the block calls `stored`.
+    for (const waiter of [...(want?.waiters ?? [])].filter((one) => this.#leave(one))) {
+      try {
+        waiter.onBlock(bytes)
+      } catch (error) {
+        waiter.reject(error)
+      }
+    }
+  }
+
+  /** Must be called when a block was stored or found on this node. `read` is called only if the block is wanted. */
+  stored(cid: CID, read: () => Uint8Array | undefined): void {
+    const bytes = this.#wants.size > 0 && this.#wants.has(blockKey(cid)) ? read() : undefined
+    if (bytes !== undefined) this.received(cid, bytes)
+    this.#components.onStored(cid)
+  }
+
   /** Rejects all pending requests for a block with this error. */
   fail(cid: CID, error: Error): void {
-    for (const { reject } of this.#wants.get(blockKey(cid))?.waiting ?? []) reject(error)
+    for (const waiter of this.#wants.get(blockKey(cid))?.waiters ?? []) this.#reject(waiter, error)
   }
 
-  /**
-   * Like `stored`, for a block whose bytes are not in memory. `read` is called only if a request is waiting for the
-   * block.
-   */
-  found(cid: CID, read: () => Uint8Array | undefined): void {
-    this.stored(cid, this.#wants.has(blockKey(cid)) ? read() : undefined)
+  readonly #onAbort = ({ target }: Event): void => {
+    for (const waiter of this.#bySignal.get(target as AbortSignal) ?? []) this.#reject(waiter, waiter.signal.reason)
   }
 
-  #settle(key: string, bytes: Uint8Array): void {
-    const want = this.#wants.get(key)
-    if (want === undefined) return
-    this.#wants.delete(key)
-    want.ended.abort(ENDED)
-    if (want.waiting.size === 1) markOnlyUse(bytes)
-    for (const { resolve } of want.waiting) resolve(bytes)
+  #reject(waiter: Waiter, error: unknown): void {
+    if (this.#leave(waiter)) waiter.reject(error)
   }
 
-  /**
-   * Keeps asking the sources for a block, because a source that lacked it or did not answer in time may be able to send
-   * it later. Stops after the current pause once the signal has aborted. Never rejects.
-   */
-  async #askSourcesAgain({ cid, caller, ended: { signal } }: Want): Promise<void> {
+  /** Ends what was begun for a waiter. Returns false if it has left already. */
+  #leave(waiter: Waiter): boolean {
+    const { want, signal } = waiter
+    if (!want.waiters.delete(waiter)) return false
+    const siblings = this.#bySignal.get(signal)!
+    siblings.delete(waiter)
+    if (siblings.size === 0 && this.#bySignal.delete(signal)) signal.removeEventListener('abort', this.#onAbort)
+    if (want.waiters.size === 0 && this.#wants.delete(want.key)) want.missed?.abort(ENDED)
+    waiter.supplying?.abort(ENDED)
+    return true
+  }
+
+  /** Asks the sources, then the strangers, and then the sources again until the block arrives. Never rejects. */
+  async #ask(want: Want): Promise<void> {
+    const { cid, caller, waiters } = want
+    want.isAsked = true
+    await this.#components.askSources(cid, caller, true)
+    if (waiters.size === 0) return
+    want.missed = new AbortController()
+    for (const waiter of waiters) supply(waiter)
+    if (waiters.size > 0) this.#components.onMissed(cid, want.missed.signal)
     for (let count = 0; ; count++) {
       await this.#sharedPause(backoffMs(FIRST_SOURCES_PAUSE_MS, LONGEST_SOURCES_PAUSE_MS, count))
-      if (signal.aborted) return
-      await this.#components.askSources(cid, signal, false, caller)
+      if (waiters.size === 0) return
+      await this.#components.askSources(cid, caller)
     }
   }
 
@@ -227,14 +200,10 @@ export class Exchange {
       pause(pauseMs - (performance.now() % pauseMs), undefined, { ref: false }).then(() => this.#pauses.delete(pauseMs))
     )
   }
+}
 
-  async #ask(want: Want): Promise<void> {
-    const { cid, ended } = want
-    await this.#components.askSources(cid, ended.signal, true, want.caller)
-    if (ended.signal.aborted) return
-    for (const onMissed of want.onMissed ?? []) onMissed()
-    want.onMissed = undefined
-    this.#components.onMissed(cid, ended.signal)
-    await this.#askSourcesAgain(want)
-  }
+function supply(waiter: Waiter): void {
+  if (typeof waiter.fallback !== 'function') return
+  waiter.supplying = new AbortController()
+  void waiter.fallback(waiter.want.cid, waiter.supplying.signal)
 }

@@ -12,31 +12,30 @@ const BUSY_BLOCKS = 16
 const SLOW_PAUSE_MS = 10_000
 
 interface SourceLoad {
-  /** The blocks that are waiting to be requested from the source. */
-  readonly queue: { readonly size: number }
-  /** The blocks that were requested and have not arrived. */
-  readonly inFlight: { readonly size: number }
+  /** The number of blocks that wait to be requested from the source, or have been requested and have not arrived. */
+  readonly pending: number
+  readonly isGathering: boolean
 }
-
-const pendingAt = ({ queue, inFlight }: SourceLoad): number => queue.size + inFlight.size
 
 export class LikelySources<Source extends SourceLoad> {
   readonly #all = new Set<Source>()
   readonly #slowUntilMs = new WeakMap<Source, number>()
   #locatedAtMs = Number.NEGATIVE_INFINITY
 
-  /** Returns the usable likely source with the fewest pending blocks. */
+  /** Returns the usable likely source that is gathering a request, or else the one with the fewest pending blocks. */
   choose(isUsable: (source: Source) => boolean): Source | undefined {
     let best: Source | undefined
     for (const source of this.#all) {
-      if (isUsable(source) && (best === undefined || pendingAt(source) < pendingAt(best))) best = source
+      if (!isUsable(source)) continue
+      if (source.isGathering) return source
+      if (best === undefined || source.pending < best.pending) best = source
     }
     return best
   }
 
   /** Whether another likely source is idle, and could take over the pending blocks of `source`. */
   hasIdleBeside(source: Source, isUsable: (source: Source) => boolean): boolean {
-    return this.#all.has(source) && [...this.#all].some((other) => pendingAt(other) === 0 && isUsable(other))
+    return this.#all.has(source) && [...this.#all].some((other) => other.pending === 0 && isUsable(other))
   }
 
   /**
@@ -44,7 +43,7 @@ export class LikelySources<Source extends SourceLoad> {
    * busy, and at most once in `LOCATE_INTERVAL_MS`.
    */
   beginLocating(chosen: Source): boolean {
-    if (pendingAt(chosen) < BUSY_BLOCKS || performance.now() - this.#locatedAtMs < LOCATE_INTERVAL_MS) return false
+    if (chosen.pending < BUSY_BLOCKS || performance.now() - this.#locatedAtMs < LOCATE_INTERVAL_MS) return false
     this.#locatedAtMs = performance.now()
     return true
   }

@@ -5,7 +5,16 @@
 
 import type { CID } from 'multiformats/cid'
 import type { BlockStore } from '../store/block-store.ts'
+import type { PlaceOnDisk } from '../store/pack-files.ts'
 import { PackReader } from '../store/pack-reader.ts'
+
+export interface ServedBlock {
+  readonly cid: CID
+  /** The size of the block. Undefined if it is missing. */
+  readonly bytes?: number | undefined
+  /** Undefined also if the block is not written to disk yet. */
+  readonly place?: PlaceOnDisk | undefined
+}
 
 export class ServedBlocks {
   readonly #blocks: BlockStore
@@ -16,30 +25,23 @@ export class ServedBlocks {
     this.#packs = new PackReader(blocks.packs.folder)
   }
 
-  has(cid: CID): boolean {
-    return this.#blocks.has(cid)
+  find(cid: CID): ServedBlock {
+    const place = this.#blocks.locate(cid)
+    return { cid, place, bytes: place?.bytes ?? this.#blocks.sizeOf(cid) }
   }
 
   /**
-   * Returns the size of a block, or undefined if the block is missing. The size normally comes from the index. The
-   * block itself is read only if it is not written to disk yet, or was unreadable before.
+   * Reads blocks, of which neighbours share a buffer. The result is undefined for a block that `find` has not found, or
+   * that is damaged. If a read fails, it is repeated through the block store, which detects and reports lost blocks.
    */
-  sizeOf(cid: CID): number | undefined {
-    return this.#blocks.locate(cid)?.bytes ?? this.#blocks.get(cid)?.length
-  }
-
-  /**
-   * Reads several blocks. The result is undefined for a block that is missing or damaged. Any block that the fast path
-   * does not deliver is read through the block store, because the store detects and reports lost blocks.
-   */
-  async readAll(cids: readonly CID[], signal: AbortSignal): Promise<(Uint8Array | undefined)[]> {
+  async readAll(wanted: readonly ServedBlock[], signal: AbortSignal): Promise<(Uint8Array | undefined)[]> {
     this.#blocks.pace.noteUse()
-    const places = cids.map((cid) => this.#blocks.locate(cid))
-    const found = await this.#packs.readAll(places.filter((place) => place !== undefined))
+    const found = await this.#packs.readAll(wanted.flatMap(({ place }) => place ?? []))
     signal.throwIfAborted()
-    return await Promise.all(
-      cids.map(async (cid, at) => found.get(places[at]!) ?? (await this.#blocks.read(cid, signal)))
-    )
+    const all: (Uint8Array | undefined)[] = []
+    for (const { cid, bytes, place } of wanted)
+      all.push(found.get(place!) ?? (bytes === undefined ? undefined : await this.#blocks.read(cid, signal)))
+    return all
   }
 
   close(): void {

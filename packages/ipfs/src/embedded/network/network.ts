@@ -34,13 +34,13 @@ import { BitswapServer, type LocalBlocks } from '../exchange/bitswap-server.ts'
 import { BlockClient } from '../exchange/block-client.ts'
 import { BlockPusher } from '../exchange/block-pusher.ts'
 import { relayBlocks } from '../exchange/block-relay.ts'
+import { BlockRequests } from '../exchange/block-requests.ts'
 import { type AnswerGet, serveBlocks } from '../exchange/block-server.ts'
 import { CALL_BYTES } from '../exchange/block-source.ts'
 import { ANNOUNCE, DirectLinks, type DirectLinksComponents } from '../exchange/direct/direct-links.ts'
 import { SharedPort } from '../exchange/direct/shared-port.ts'
 import { type AskStrangers, Exchange } from '../exchange/exchange.ts'
 import { sourceAudience, strangerAudience } from '../exchange/private-audiences.ts'
-import { RemoteReader } from '../exchange/remote-reader.ts'
 import type { ServedBlocks } from '../exchange/served-blocks.ts'
 import { Uplink } from '../exchange/uplink.ts'
 import { loadOrCreateIdentity } from '../identity.ts'
@@ -151,7 +151,7 @@ export class Network {
   readonly #bitswap: BitswapClient
   readonly #bitswapServer: BitswapServer
   readonly #pushed: PushedBlocks
-  readonly #reader: RemoteReader
+  readonly #requests: BlockRequests
   readonly #heldForPeers = { bytes: 0 }
   readonly #components: NetworkComponents
   readonly #limits: ConnectionLimits
@@ -189,11 +189,13 @@ export class Network {
     this.#uplink = new Uplink(probe, components.sendLimit)
     this.#direct = this.#createDirect(forDirect, serveBlocks(this.#rpc, components.served, deniedTo, this.#uplink))
     relayBlocks(this.#rpc, (node) => swarm.isTrusted(node) && swarm.isConnected(node), this.#uplink)
-    this.#pushed = new PushedBlocks(this.#rpc, uploads, (node) => this.#direct.prepare(node), this.readFrom.bind(this))
-    this.#reader = new RemoteReader(this.#rpc, this.#direct)
+    this.#requests = new BlockRequests(this.#rpc, this.#direct)
+    const pull: BlockRequests['getAll'] = (node, ...rest) => this.#requests.getAll(this.#ifSource(node), ...rest)
+    this.#pushed = new PushedBlocks(this.#rpc, uploads, (node) => this.#direct.prepare(node), pull)
     this.#client = new BlockClient({
       rpc: this.#rpc,
-      direct: this.#direct,
+      requests: this.#requests,
+      isWanted: (key) => this.exchange.isWanted(key),
       sources: () => swarm.connectedSources(),
       relays: () => swarm.connectedRelays(),
       isTrusted: (node) => swarm.isTrusted(node),
@@ -460,9 +462,13 @@ export class Network {
   /**
    * Implements `EmbeddedFeatures.readFrom`: reads blocks from one connected source, without verifying or storing them.
    */
-  readFrom(node: string, cids: readonly CID[], signal: AbortSignal): ReturnType<RemoteReader['read']> {
+  readFrom(node: string, cids: readonly CID[], signal: AbortSignal): ReturnType<BlockRequests['read']> {
+    return this.#requests.read(this.#ifSource(node), cids, signal)
+  }
+
+  #ifSource(node: string): string {
     if (!this.#swarm.connectedSources().includes(node)) throw new IpfsRequestError(`node ${node} is not connected`)
-    return this.#reader.read(node, cids, signal)
+    return node
   }
 
   /**

@@ -9,12 +9,12 @@
 import type { Logger } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import type { PinProgress } from '../../connector.ts'
-import { returnPiece } from '../../dag/block-buffers.ts'
 import { assertHashKnown, inlineBytes } from '../../dag/cids.ts'
 import { CONCURRENT_VISITS, walkDag } from '../../dag/dag-walk.ts'
 import { assertCodecKnown, isLeafCodec, mayHaveLinks } from '../../dag/links.ts'
 import { NodeSet } from '../../dag/multihash-set.ts'
 import type { ReadBlock } from '../../dag/unixfs.ts'
+import type { FetchedBlock } from '../reading/block-loader.ts'
 import { type BlockCounts, StaleTableError } from '../store/block-counts.ts'
 import type { BlockStore } from '../store/block-store.ts'
 import type { TableMove } from '../store/count-tables.ts'
@@ -41,8 +41,10 @@ const EVERY_LINK = { add: () => true }
  * links, and may request only few blocks at a time.
  */
 const SMALL = { blocks: 32, bytes: 1024 * 1024, linkBytes: 2048, wants: 2 }
-/** Ends the fetch of a DAG that is not small, or not at hand. It is created once, because creating an error is slow. */
-export const NOT_SMALL = new Error('the DAG needs an ordinary pin')
+/** Ends the fetch of a DAG that is not small. It is created once, because creating an error is slow. */
+const NOT_SMALL = new Error('the DAG needs an ordinary pin')
+
+export type FetchBlock = (cid: CID, signal: AbortSignal) => Promise<FetchedBlock>
 
 export interface FetchedDag {
   /** The size of the pin. */
@@ -90,13 +92,13 @@ export class PinFetcher {
    */
   async fetchAll(
     { cid: root, mode }: StoredPin,
-    fetch: ReadBlock,
+    fetch: FetchBlock,
     signal: AbortSignal,
     onProgress: (progress: PinProgress) => void,
     move?: Pick<TableMove, 'counts' | 'from'>,
     isSmall = false
   ): Promise<FetchedDag> {
-    const { bandwidth } = this.#components
+    const { blocks: store, bandwidth, logger } = this.#components
     const counts = move?.counts
     using counted = this.#components.garbage.newSet()
     const size = counts ?? new SizeCount(counted)
@@ -134,32 +136,24 @@ export class PinFetcher {
       assertHashKnown(cid)
       assertCodecKnown(cid)
       this.#components.garbage.touch(cid)
-      let data: Uint8Array | undefined
-      let isFetched = false
-      const storedBytes = this.#components.blocks.sizeOf(cid)
-      const isHere = storedBytes !== undefined
-      const isLeaf = isHere && this.#components.blocks.leaves.isLeaf(cid)
+      let blockBytes = store.sizeOf(cid)
+      const isLeaf = blockBytes !== undefined && store.leaves.isLeaf(cid)
       if (isLeaf) unreadBlocks++
-      if (isHere && !isLeaf) data = await this.#components.blocks.read(cid, visitSignal)
-      if (data === undefined && !isLeaf) {
-        if (isHere)
-          this.#components.logger.warn({ cid: cid.toString() }, 'a block on disk is damaged and is fetched again')
-        data = await fetch(cid, visitSignal)
-        bytes += data.byteLength
-        isFetched = true
+      let data = blockBytes === undefined || isLeaf ? undefined : await store.read(cid, visitSignal)
+      const isMissing = data === undefined && !isLeaf
+      if (isMissing) {
+        if (blockBytes !== undefined)
+          logger.warn({ cid: cid.toString() }, 'a block on disk is damaged and is fetched again')
+        ;({ size: blockBytes, bytes: data } = await fetch(cid, visitSignal))
+        bytes += blockBytes
       }
-      size.add(cid, data?.byteLength ?? storedBytes!)
+      size.add(cid, blockBytes!)
       blocks++
       if (!isSmall) reporting ??= setTimeout(report, PROGRESS_INTERVAL_MS)
       if (data !== undefined && shared !== undefined) await shared.before(cid, data)
-      if (data === undefined || !(isFetched || isSmall)) return data
-      const { length } = data
-      const hasLinks = mayHaveLinks(cid, data)
-      if (isSmall && hasLinks && length > SMALL.linkBytes) throw NOT_SMALL
-      if (!isFetched) return data
-      if (!hasLinks) returnPiece(data)
-      await bandwidth.spend(length, visitSignal)
-      return hasLinks ? data : undefined
+      if (isSmall && data !== undefined && data.length > SMALL.linkBytes && mayHaveLinks(cid, data)) throw NOT_SMALL
+      if (isMissing && this.isThrottled) await bandwidth.spend(blockBytes!, visitSignal)
+      return data
     }
     // Small DAGs are not counted, because hundreds of them would leave a large DAG with one request at a time.
     if (!isSmall) this.#fetching++

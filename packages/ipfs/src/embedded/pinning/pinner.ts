@@ -32,7 +32,7 @@ import type { IndexRebuild } from '../store/index-rebuild.ts'
 import { isComplete } from '../store/pin-audit.ts'
 import { type PinLine, type PinStore, pinLine, type StoredPin } from '../store/pin-store.ts'
 import { type FetchControl, LineageTurns } from './lineage-turns.ts'
-import { type FetchedDag, NOT_SMALL, type PinFetcher } from './pin-fetcher.ts'
+import type { FetchBlock, FetchedDag, PinFetcher } from './pin-fetcher.ts'
 
 /** `pinSmall` gives up on the DAGs that it has not fetched after this time. */
 const SMALL_PINS_MS = 3000
@@ -182,17 +182,18 @@ export class Pinner {
       const onReport = (providerReport: string): void => report({ providerReport })
       const wish = { root: cid, origins, isStoredBefore: isRepair || isAtRemote, onReport }
       using supply = isSmall ? undefined : this.#parts.network().supplyOf(wish, signal)
-      const fetch = rebuild.before(
-        (block, fetchSignal) => {
-          if (supply === undefined)
-            return loader.fetchFromSources(block, fetchSignal).then((data) => data ?? Promise.reject(NOT_SMALL))
-          onRequest?.(1)
-          return loader
-            .fetch(block, fetchSignal, isRepair ? 'repair' : 'pin', supply.ask)
-            .finally(() => onRequest?.(-1))
-        },
-        { blocks, pinnedAtMs: options.pinnedAtMs, onWait: (isWaiting) => report({ isWaiting }) }
-      )
+      const waiting = { blocks, pinnedAtMs: options.pinnedAtMs, onWait: (isWaiting: boolean) => report({ isWaiting }) }
+      const fetch: FetchBlock = async (block, fetchSignal) => {
+        const finding = rebuild.find(block, fetchSignal, waiting)
+        const found = finding && (await finding)
+        if (found !== undefined) return { size: found.length, bytes: found }
+        onRequest?.(1)
+        try {
+          return await loader.fetch(block, fetchSignal, isRepair ? 'repair' : 'pin', supply?.ask ?? 'nobody')
+        } finally {
+          onRequest?.(-1)
+        }
+      }
       // A table of reference counts needs the walk, because that counts the links.
       const received = move === undefined && pin.mode === 'recursive' ? receipts.totalsOf(cid) : undefined
       if (received !== undefined) report({ blocks: received.blocks, unreadBlocks: received.blocks })

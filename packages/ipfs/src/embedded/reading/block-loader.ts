@@ -5,11 +5,12 @@
 
 import { errorCode, type Logger } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import { isOnlyUse, LARGE_BLOCK_BYTES } from '../../dag/block-buffers.ts'
+import { copyOfBlock, LARGE_BLOCK_BYTES } from '../../dag/block-buffers.ts'
 import { assertHashKnown, builtInBytes, parseCid, rawCidOf } from '../../dag/cids.ts'
+import { isPlainLeaf } from '../../dag/links.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import type { CidString } from '../../types.ts'
-import type { AskStrangers } from '../exchange/exchange.ts'
+import type { AskStrangers, Fallback } from '../exchange/exchange.ts'
 import type { ServedBlocks } from '../exchange/served-blocks.ts'
 import type { Network } from '../network/network.ts'
 import type { BlockWriter } from '../receiving/block-writer.ts'
@@ -29,6 +30,12 @@ export interface BlockLoaderComponents {
   readonly writer: BlockWriter
   readonly network: () => Network
   readonly logger: Logger
+}
+
+/** A block that was fetched. A pin does not get the bytes of a plain leaf. */
+export interface FetchedBlock {
+  readonly size: number
+  readonly bytes: Uint8Array | undefined
 }
 
 export class BlockLoader {
@@ -64,12 +71,10 @@ export class BlockLoader {
     // If the configuration lists disks, `blocks.read` hands each read to another thread and waits for it, so only one
     // read runs at a time. `served.readAll` is used instead, because it runs several reads at once in the thread pool.
     const [found] =
-      blocks.packs.listed.length > 0 ? await served.readAll([cid], signal) : [await blocks.read(cid, signal)]
-    if (found !== undefined) return found
-    const fetched = await this.fetch(cid, signal, 'read', supply)
-    // The buffer of the result may be transferred to the main thread, which makes it unusable in this thread. The block
-    // is therefore copied if other requests have received the same buffer, or if the buffer also contains other blocks.
-    return isOnlyUse(fetched) ? fetched : new Uint8Array(fetched)
+      blocks.packs.listed.length > 0
+        ? await served.readAll([served.find(cid)], signal)
+        : [await blocks.read(cid, signal)]
+    return found ?? (await this.fetch(cid, signal, 'read', supply)).bytes!
   }
 
   /**
@@ -83,32 +88,34 @@ export class BlockLoader {
     cid: CID,
     signal: AbortSignal,
     purpose: 'read' | 'pin' | 'repair',
-    supply?: AskStrangers
-  ): Promise<Uint8Array> {
-    const { writer } = this.#parts
+    supply?: Fallback
+  ): Promise<FetchedBlock> {
+    const { blocks, writer } = this.#parts
     const isRepair = purpose === 'repair'
     writer.assertNotErased(cid)
     const network = this.#parts.network()
     const ask = supply ?? network.supplyOfReads
+    let isStored = false
+    const isCold = (size: number): boolean => purpose !== 'read' || size >= LARGE_BLOCK_BYTES
+    // The block goes from its batch straight into the store, unless it must wait for a collection to make room.
+    const take = (lent: Uint8Array): FetchedBlock => {
+      isStored = isRepair || writer.hasRoomFor(lent)
+      if (isStored) writer.add(cid, lent, isCold(lent.length))
+      const isNeeded = !isStored || purpose !== 'pin' || !isPlainLeaf(cid, lent)
+      return { size: lent.length, bytes: isNeeded ? copyOfBlock(lent) : undefined }
+    }
     // A pin stores the empty folder like any other block, so that nodes that do not know it can fetch it from here.
     const known = builtInBytes(cid)
-    const data = known ?? (await network.exchange.want(cid, signal, isRepair ? ask : network.unlessDenied(ask)))
-    const isCold = purpose === 'pin' || data.length >= LARGE_BLOCK_BYTES
+    const fallback = isRepair || ask === 'nobody' ? ask : network.unlessDenied(ask)
+    const block = known === undefined ? await network.exchange.want(cid, signal, take, fallback) : take(known)
     try {
-      if (isRepair) await writer.put(cid, data, true)
-      else await (known === undefined ? writer.store(cid, data, isCold) : writer.storeAnyway(cid, data))
+      if (isStored) await blocks.room()
+      else await (known ? writer.storeAnyway(cid, known) : writer.store(cid, block.bytes!, isCold(block.size)))
     } catch (error) {
       // A plain read stores the block only as a cache, so it also works on a full node.
       if (purpose !== 'read' || supply !== undefined || errorCode(error) !== 'no-space') throw error
     }
-    return data
-  }
-
-  /** Like `fetch` for a pin, but resolves to undefined if the sources do not deliver the block at the first request. */
-  async fetchFromSources(cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    const data = builtInBytes(cid) ?? (await this.#parts.network().exchange.askOnce(cid, signal))
-    if (data !== undefined) await this.#parts.writer.store(cid, data, true)
-    return data
+    return block
   }
 
   /** Fetches a pinned block that a garbage collection has found to be missing or damaged. */
@@ -118,7 +125,7 @@ export class BlockLoader {
       this.#parts.network().peers().length === 0 ? RESTORE_ALONE_TIMEOUT_MS : RESTORE_TIMEOUT_MS
     )
     try {
-      return await this.fetch(cid, AbortSignal.any([signal, timeout]), 'repair')
+      return (await this.fetch(cid, AbortSignal.any([signal, timeout]), 'repair')).bytes!
     } catch (cause) {
       signal.throwIfAborted()
       throw new IpfsRequestError(`pinned block ${cid} is missing here, and no other node sends it`, 'corrupt', {

@@ -8,11 +8,9 @@
 
 import { getOrCreate } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
-import { returnPiece } from '../../dag/block-buffers.ts'
-import { packCid } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import { BULK_BYTES, decodeRecords, decodeRelayed, readUploadId, UPLOAD_ID_BYTES } from '../exchange/block-frames.ts'
-import type { RemoteReader } from '../exchange/remote-reader.ts'
+import type { BlockRequests } from '../exchange/block-requests.ts'
 import type { Receipt } from './receipts.ts'
 import type { Uploads } from './uploads.ts'
 
@@ -33,9 +31,9 @@ export class PushedBlocks {
   /**
    * @param onBulk - called when a node has sent a large message over libp2p, so that a direct connection (plain TLS,
    *   without libp2p) can be opened for its further blocks
-   * @param readFrom - reads blocks from a node to which the sender has already pushed them
+   * @param pull - reads blocks from a node to which the sender has already pushed them
    */
-  constructor(rpc: RpcEndpoint, sink: Uploads, onBulk: (peer: string) => void, readFrom: RemoteReader['read']) {
+  constructor(rpc: RpcEndpoint, sink: Uploads, onBulk: (peer: string) => void, pull: BlockRequests['getAll']) {
     this.#sink = sink
     rpc.handle('put', async (request, { peer }) => {
       if (request.length >= BULK_BYTES) onBulk(peer)
@@ -49,14 +47,12 @@ export class PushedBlocks {
     rpc.handle('pull', async (request, { peer, signal }) => {
       const { nodes, cids } = decodeRelayed(request.subarray(UPLOAD_ID_BYTES))
       const { receipt } = this.#upload(peer, readUploadId(request))
-      let missing = cids.length
-      for await (const { at, bytes } of readFrom(nodes[0]!, cids, signal)) {
+      for await (const batch of pull(nodes[0]!, cids, signal)) {
         signal.throwIfAborted()
-        await sink.keep([{ cid: cids[at]!, packedCid: packCid(cids[at]!), bytes }], receipt)
-        returnPiece(bytes)
-        missing--
+        await sink.keep(batch, receipt)
+        const missing = batch.find(({ bytes }) => bytes === undefined)
+        if (missing) throw new IpfsRequestError(`node ${nodes[0]} lacks the block ${missing.cid}`, 'not-found')
       }
-      if (missing > 0) throw new IpfsRequestError(`node ${nodes[0]} lacks ${missing} of the blocks`, 'not-found')
       return new Uint8Array(0)
     })
     rpc.handle('end', (request, { peer }) => {

@@ -120,7 +120,7 @@ export class Uploads {
    * @throws {IpfsRequestError} if a block does not match its CID or is erased, or if there is no room for it
    */
   async keep(
-    records: readonly Omit<ReceivedRecord, 'parts'>[],
+    records: readonly ReceivedRecord[],
     receipt: Receipt,
     { isHashed, usesReserve = false, isCopy = false, ifFull }: KeepOptions = {}
   ): Promise<void> {

@@ -27,6 +27,8 @@ const PAGE_ENTRIES = 512
 const FEW_KEYS = 64
 /** Work on many small blocks fills the heap with garbage. The heap is checked after this many changes. */
 const CHANGES_PER_GARBAGE_CHECK = 4096
+/** More new blocks than this rarely wait to be written. */
+const MAX_ABSENT_KEYS = 16_384
 const BINARY = { keyEncoding: 'view' } as const
 
 /** A change of the index. Keys are latin1 strings. */
@@ -80,6 +82,8 @@ export class BlockIndex {
   /** The value of `lastPack` that was read from disk when the index was opened. */
   lastPackAtStart = 0
   readonly #database: LevelDatastore['db']
+  /** Keys of locations that were not found. A new block is looked up once, and not again to store and to write it. */
+  readonly #absent = new Set<string>()
   #sum = 0
   #uncheckedChanges = 0
 
@@ -104,8 +108,12 @@ export class BlockIndex {
    * @param key - the `blockKey` of the block
    */
   place(key: string): Place | undefined {
-    const value = this.get(PLACE_PREFIX + key)
-    return value === undefined ? undefined : decodePlace(value)
+    const placeKey = PLACE_PREFIX + key
+    const value = this.#absent.has(placeKey) ? undefined : this.get(placeKey)
+    if (value !== undefined) return decodePlace(value)
+    if (this.#absent.size >= MAX_ABSENT_KEYS) this.#absent.clear()
+    this.#absent.add(placeKey)
+    return undefined
   }
 
   /**
@@ -124,23 +132,26 @@ export class BlockIndex {
     const database = this.#database
     const latest = new Map(changes.map((change) => [change.key, change.type === 'put' ? change.value : undefined]))
     const write = async (): Promise<void> => {
-      const keys = Array.from(latest.keys(), bytesOf)
+      const batch = Array.from(latest, ([text, value]) => ({ type: value ? 'put' : 'del', key: bytesOf(text), value }))
+      const keys = latest
+        .keys()
+        .flatMap((text, at) => (this.#absent.has(text) ? [] : [batch[at]!.key]))
+        .toArray()
       const before =
         keys.length > FEW_KEYS
           ? await database.getMany<Uint8Array, Uint8Array>(keys, BINARY)
           : keys.map((key) => database.getSync<Uint8Array, Uint8Array>(key, BINARY))
-      const batch: { type: Change['type']; key: Uint8Array; value?: Uint8Array }[] = []
-      let added = 0
-      for (const value of latest.values()) {
-        const key = keys[batch.length]!
-        added = (added + checksumOf(key, value) - checksumOf(key, before[batch.length])) >>> 0
-        batch.push(value === undefined ? { type: 'del', key } : { type: 'put', key, value })
-      }
+      const sumOf = (sum: number, key: Uint8Array, value?: Uint8Array): number => (sum + checksumOf(key, value)) >>> 0
+      const added =
+        batch.reduce((sum, { key, value }) => sumOf(sum, key, value), 0) -
+        keys.reduce((sum, key, at) => sumOf(sum, key, before[at]), 0)
       batch.push({ type: 'put', key: bytesOf(TOTALS_KEY), value: encodeTotals(this.#sum + added, this.lastPack) })
       await database.batch(batch as never, { ...BINARY, sync: true })
       this.#sum = (this.#sum + added) >>> 0
     }
-    await writeSafely(database, (latest.size + 1) * CHANGE_BYTES, write)
+    await writeSafely(database, (latest.size + 1) * CHANGE_BYTES, write).finally(() => {
+      for (const key of latest.keys()) this.#absent.delete(key)
+    })
     await flushDriveCache(database.location)
     this.#uncheckedChanges += latest.size
     if (this.#uncheckedChanges < CHANGES_PER_GARBAGE_CHECK) return

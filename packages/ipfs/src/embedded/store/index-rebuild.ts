@@ -7,7 +7,6 @@
 import { Activity, pauseOrThrow } from '@quorate/base'
 import type { LevelDatastore } from 'datastore-level'
 import type { CID } from 'multiformats/cid'
-import type { ReadBlock } from '../../dag/unixfs.ts'
 import type { BlockStore } from './block-store.ts'
 
 /** Index key that marks an unfinished rebuild. It is deleted when the rebuild is complete. */
@@ -59,22 +58,20 @@ export class IndexRebuild {
   }
 
   /**
-   * Wraps `fetch` so that it first waits until the rebuild has found the block or has ended. A pin that was created
-   * after the rebuild began does not wait.
+   * Waits until the rebuild has found a block or has ended. It returns undefined, instead of a promise, if no rebuild is
+   * running or the pin was created after it began.
    */
-  before(fetch: ReadBlock, { blocks, pinnedAtMs = 0, onWait }: WaitingPin): ReadBlock {
+  find(cid: CID, signal: AbortSignal, { blocks, pinnedAtMs = 0, onWait }: WaitingPin) {
     const mayFind = (): boolean => this.#sinceMs !== undefined && pinnedAtMs < this.#sinceMs
-    const find = async (cid: CID, signal: AbortSignal): Promise<Uint8Array> => {
+    const find = async (): Promise<Uint8Array | undefined> => {
       onWait(true)
       for (;;) {
         const bytes = await blocks.read(cid, signal)
         if (bytes !== undefined) return bytes
-        if (!mayFind()) break
+        if (!mayFind()) return void onWait(false)
         await pauseOrThrow(POLL_MS, signal)
       }
-      onWait(false)
-      return await fetch(cid, signal)
     }
-    return (cid, signal) => (mayFind() ? find : fetch)(cid, signal)
+    return mayFind() ? find() : undefined
   }
 }

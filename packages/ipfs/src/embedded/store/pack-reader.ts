@@ -11,7 +11,7 @@
 import { close, open, read } from 'node:fs'
 import { promisify } from 'node:util'
 import { getOrCreate, Lock } from '@quorate/base'
-import { markShared, takeBlockBuffer } from '../../dag/block-buffers.ts'
+import { takeBlockBuffer } from '../../dag/block-buffers.ts'
 import { ByteCache } from '../../dag/byte-cache.ts'
 import { checksumOf } from './checksum.ts'
 import { type PlaceOnDisk as Place, packPath } from './pack-files.ts'
@@ -133,7 +133,7 @@ export class PackReader {
    * result is undefined for each block that is unreadable or damaged.
    */
   async readAll(places: readonly Place[]): Promise<ReadonlyMap<Place, Uint8Array | undefined>> {
-    return (await this.#waitFor(() => this.#readRuns(places, undefined, markShared), undefined)) ?? new Map()
+    return (await this.#waitFor(() => this.#readRuns(places), undefined)) ?? new Map()
   }
 
   /** Closes all packs. A pack that is being read is closed when its reads have finished. */
@@ -177,18 +177,12 @@ export class PackReader {
     return place
   }
 
-  /** @param onShared - called with each buffer that holds several blocks */
-  async #readRuns(
-    places: readonly Place[],
-    signal: AbortSignal | undefined,
-    onShared?: (data: Uint8Array) => void
-  ): Promise<Map<Place, Uint8Array | undefined>> {
+  async #readRuns(places: readonly Place[], signal?: AbortSignal): Promise<Map<Place, Uint8Array | undefined>> {
     const found = new Map<Place, Uint8Array | undefined>()
     const read = async (blocks: readonly Place[]): Promise<void> => {
       const [first, last] = [blocks[0]!, blocks.at(-1)!]
       const run = first === last ? first : { ...first, bytes: last.offset + last.bytes - first.offset }
       const data = await this.#readInTurn(run, signal)
-      if (data !== undefined && blocks.length > 1) onShared?.(data)
       // The blocks are views into one buffer, which also contains the unrequested bytes between them. If those gaps
       // make up most of the buffer, the blocks are copied so that the buffer can be freed. Otherwise another node could
       // occupy much memory here by requesting tiny blocks.

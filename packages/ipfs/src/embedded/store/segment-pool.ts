@@ -8,7 +8,7 @@
 
 export const SEGMENT_BYTES = 1024 * 1024
 /** Number of segments in a slab. One slab is a little larger than the amount that `BlockStore` usually buffers. */
-const SLAB_SEGMENTS = 39
+const SLAB_SEGMENTS = 48
 /** The slab is released after this long without a write. */
 const IDLE_MS = 10_000
 

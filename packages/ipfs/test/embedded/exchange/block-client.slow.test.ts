@@ -14,11 +14,13 @@ import { createLibp2p } from 'libp2p'
 import { CID } from 'multiformats/cid'
 import {
   decodeCids,
+  decodeGet,
   decodeRecords,
   encodeCids,
   encodeRecord,
   encodeRelayed,
-  encodeUploadId
+  encodeUploadId,
+  withTerms
 } from '../../../src/embedded/exchange/block-frames.ts'
 import type { EmbeddedNode } from '../../../src/embedded/node.ts'
 import { collect, type Dag, node, randomBlock, randomDag, streamOf } from '../../blocks.ts'
@@ -97,7 +99,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
     const trusted = await other({
       get: (request) => {
         requests++
-        const cids = decodeCids(request)
+        const { cids } = decodeGet(request)
         asked.push(...cids.map(String))
         return Buffer.concat(cids.flatMap((cid) => encodeRecord({ cid, bytes: blocks.get(cid.toString()) })))
       }
@@ -108,28 +110,53 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
     assert.ok(requests < 250, `${requests} requests`)
   })
 
-  it('fetches a small pin while a slow source still owes many blocks of a large one', async () => {
-    const leaves = Array.from({ length: 300 }, () => randomBlock())
-    const [root, small] = [node(leaves), randomBlock()]
-    const blocks = new Map([root, small, ...leaves].map(({ cid, bytes }) => [cid, bytes]))
+  it('fetches a small pin after few bytes of a large one, whose blocks are larger than those before', async () => {
+    const [tiny, small] = [randomDag(200, 10), randomBlock()]
+    const leaves = Array.from({ length: 300 }, () => randomBlock(256 * 1024))
+    const root = node(leaves)
+    const blocks = new Map([root, small, ...tiny.blocks, ...leaves].map(({ cid, bytes }) => [cid, bytes]))
     const isBusy = Promise.withResolvers<void>()
-    let hasSentSmall = false
+    let [sentBytes, sentBeforeSmall] = [0, 0]
+    let link = Promise.resolve()
     const slow = await other({
-      async *get(request, { signal }) {
-        const cids = decodeCids(request)
-        hasSentSmall ||= cids.map(String).includes(small.cid)
-        // The source keeps sending empty records, so that the client does not treat it as unresponsive.
-        for (let count = 0; !hasSentSmall && String(cids[0]) !== root.cid; count++) {
-          if (count === 30) isBusy.resolve()
-          await setTimeout(50, undefined, { signal })
-          yield Buffer.concat(encodeRecord({ cid: CID.parse(root.cid), bytes: undefined }))
+      async *get(request) {
+        let { cids, limitBytes } = decodeGet(request)
+        for (const cid of cids.values().filter(() => limitBytes > 0)) {
+          const bytes = blocks.get(String(cid))!
+          limitBytes -= bytes.length
+          // The requests share one link, which serves them in the order of their arrival.
+          if (bytes.length > 100_000 || String(cid) === small.cid) await (link = link.then(() => setTimeout(5)))
+          if ((sentBytes += bytes.length) > 1e6) isBusy.resolve()
+          if (String(cid) === small.cid) sentBeforeSmall = sentBytes
+          yield Buffer.concat(encodeRecord({ cid, bytes }))
         }
-        yield Buffer.concat(cids.flatMap((cid) => encodeRecord({ cid, bytes: blocks.get(String(cid)) })))
       }
     })
     await ipfs.network.connectSwarm([slow.address], patience())
+    await pin(tiny.root)
     await Promise.all([pin(root.cid), isBusy.promise.then(() => pin(small.cid))])
-    assert.ok(hasSentSmall)
+    assert.ok(sentBeforeSmall < 25e6, `${sentBeforeSmall} bytes were sent before the small pin`)
+  })
+
+  it('answers with one batch up to the limit, and with descendants only on request', async () => {
+    const leaves = Array.from({ length: 10 }, () => node([randomBlock(10)]))
+    const [root, absent] = [node(leaves), randomBlock()]
+    await ipfs.uploads.put(streamOf([...leaves, root]), 1, never)
+    const trusted = await other()
+    await ipfs.network.connectSwarm([trusted.address], patience())
+    const get = async (blocks: readonly { cid: string }[], limitBytes: number, withBelow = false) => {
+      const cids = blocks.map(({ cid }) => CID.parse(cid))
+      const request = encodeCids(withTerms({ limitBytes, withBelow }, cids))
+      const batches = await Array.fromAsync(trusted.rpc.stream(ipfs.id().addresses[0]!, 'get', request))
+      return batches.map((batch) => decodeRecords(batch).map(({ cid, bytes }) => bytes && String(cid)))
+    }
+    const cidsOf = (blocks: readonly { cid: string }[]) => blocks.map(({ cid }) => cid)
+    const recordBytes = Buffer.concat(encodeRecord({ ...leaves[0]!, cid: CID.parse(leaves[0]!.cid) })).length
+    assert.deepEqual(await get(leaves, 1), [cidsOf(leaves.slice(0, 1))])
+    assert.deepEqual(await get(leaves, 3 * recordBytes + 1), [cidsOf(leaves.slice(0, 4))])
+    assert.deepEqual(await get(leaves, 0), [])
+    assert.deepEqual(await get([absent, root], 1e6), [[undefined, root.cid]])
+    assert.deepEqual(await get([root], 1e6, true), [cidsOf([root, ...leaves])])
   })
 
   /** Each source sends one block in a message, after its pause. @returns how many blocks each has sent when the pin is complete */
@@ -143,7 +170,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
       return other({
         has: (request) => Uint8Array.from(decodeCids(request), () => 1),
         async *get(request, { signal }) {
-          for (const cid of decodeCids(request)) {
+          for (const cid of decodeGet(request).cids) {
             turn = turn.then(() => setTimeout(pauseMs, undefined, { signal }).catch(() => undefined))
             await turn
             counts[at]!++
@@ -208,7 +235,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
     await ipfs.network.connectSwarm([...source, (await other()).address], patience())
     for (const { cid } of blocks) {
       for (let misses = 0; misses < 17; misses++)
-        assert.equal(await ipfs.network.exchange.askOnce(CID.parse(randomBlock().cid), never), undefined)
+        await assert.rejects(ipfs.network.exchange.want(CID.parse(randomBlock().cid), never, String, 'nobody'))
       await pin(cid)
     }
   })
@@ -345,7 +372,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
     const [good, bad, absent] = [randomBlock(), randomBlock(), randomBlock()]
     const source = await other({
       async *get(request) {
-        for (const cid of decodeCids(request))
+        for (const cid of decodeGet(request).cids)
           yield Buffer.concat(encodeRecord({ cid, bytes: String(cid) === absent.cid ? undefined : good.bytes }))
       }
     })

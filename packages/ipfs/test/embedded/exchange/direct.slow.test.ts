@@ -16,14 +16,14 @@ import { createRpc, type RpcEndpoint } from '@quorate/wire'
 import { TlsIdentity } from '@quorate/wire/hosts'
 import { createLibp2p } from 'libp2p'
 import { CID } from 'multiformats/cid'
-import { isOnlyUse, takeBlockBuffer } from '../../../src/dag/block-buffers.ts'
+import { takeBlockBuffer } from '../../../src/dag/block-buffers.ts'
 import { parseCid } from '../../../src/dag/cids.ts'
-import { decodeCids, encodeRecord } from '../../../src/embedded/exchange/block-frames.ts'
+import { decodeGet, encodeRecord } from '../../../src/embedded/exchange/block-frames.ts'
+import { BlockRequests } from '../../../src/embedded/exchange/block-requests.ts'
 import { type Answer, DirectLink } from '../../../src/embedded/exchange/direct/direct-link.ts'
 import { DirectLinks } from '../../../src/embedded/exchange/direct/direct-links.ts'
 import { encodeHeader, FRAME, FrameReader } from '../../../src/embedded/exchange/direct/frame-reader.ts'
 import { SharedPort } from '../../../src/embedded/exchange/direct/shared-port.ts'
-import { RemoteReader } from '../../../src/embedded/exchange/remote-reader.ts'
 import { Bandwidth } from '../../../src/embedded/pinning/bandwidth.ts'
 import { node, randomBlock, streamOf } from '../../blocks.ts'
 import { temporaryFolder } from '../embedded-node.ts'
@@ -241,42 +241,49 @@ it('ends an optional call when its signal aborts, and when the link is silent', 
   await assert.rejects(link.call([], never).next(), /is silent/)
 })
 
-it('reads over libp2p what a direct connection has not brought, and all of a long list', async () => {
-  const cids = Array.from({ length: 33 }, () => parseCid(randomBlock(10).cid))
-  const recordOf = (cid: CID) => Buffer.concat(encodeRecord({ cid, bytes: cid.bytes }))
+const recordOf = (cid: CID) => Buffer.concat(encodeRecord({ cid, bytes: cid.bytes }))
+const readAll = (requests: BlockRequests, cids: CID[]) =>
+  Array.fromAsync(requests.read('node', cids, never), ({ at, bytes }) => [at, CID.decode(bytes)].join())
+
+it('reads over libp2p what a direct connection has not brought, and asks again after each limit', async () => {
+  const cids = Array.from({ length: 300 }, () => parseCid(randomBlock(10).cid))
   const overLibp2p: number[] = []
   async function* stream(_node: string, _method: string, request: Uint8Array) {
-    overLibp2p.push(decodeCids(request).length)
-    yield* decodeCids(request).map(recordOf)
+    overLibp2p.push(decodeGet(request).cids.length)
+    yield* decodeGet(request).cids.slice(0, 200).map(recordOf)
   }
   async function* get(_node: string, request: Uint8Array) {
-    yield recordOf(decodeCids(request)[0]!)
+    yield recordOf(decodeGet(request).cids[0]!)
     throw new Error('it is closed')
   }
-  const reader = new RemoteReader({ stream } as never, { get, prepare() {} })
-  for (const asked of [cids.slice(0, 1), [cids[0]!, ...cids.slice(0, 3)], cids]) {
-    const read = await Array.fromAsync(reader.read('node', asked, never), ({ at, bytes }) => [at, CID.decode(bytes)])
-    assert.deepEqual(read.join(), [...asked.entries()].join())
-  }
-  assert.deepEqual(overLibp2p, [2, 33])
+  const requests = new BlockRequests({ stream } as never, { get, prepare() {} })
+  for (const asked of [cids.slice(0, 1), [cids[0]!, ...cids.slice(0, 3)], cids])
+    assert.deepEqual(await readAll(requests, asked), [...asked.entries()].map(String))
+  assert.deepEqual(overLibp2p, [2, 255, 99])
 })
 
-it('lets the memory of a message leave the thread only with its single block', async () => {
-  const [a, b] = [0, 1].map(() => parseCid(randomBlock(10).cid)) as [CID, CID]
-  async function* get(_node: string, request: Uint8Array) {
-    const records = Buffer.concat(
-      decodeCids(request).flatMap((cid) => encodeRecord({ cid, bytes: randomBytes(50_000) }))
-    )
-    yield takeBlockBuffer(records.length).fill(records)
+it('gives up on a node that answers only for other blocks', async () => {
+  const [asked, other] = [0, 1].map(() => parseCid(randomBlock(10).cid)) as [CID, CID]
+  const stream = () => ReadableStream.from([recordOf(other)])
+  const requests = new BlockRequests({ stream } as never, { get: stream, prepare() {} })
+  await assert.rejects(readAll(requests, [asked]), /has not answered for 1 blocks/)
+})
+
+it('gives each reader a block that stays whole when the memory of its batch is used again', async () => {
+  const cids = [0, 1].map(() => parseCid(randomBlock(10).cid))
+  async function* get() {
+    for (const [at, cid] of cids.entries()) {
+      const record = Buffer.concat(encodeRecord({ cid, bytes: Buffer.alloc(50_000, at) }))
+      yield takeBlockBuffer(record.length).fill(record)
+    }
   }
-  const reader = new RemoteReader({} as never, { get, prepare() {} })
-  const mayLeave = (cids: CID[]) => Array.fromAsync(reader.read('node', cids, never), ({ bytes }) => isOnlyUse(bytes))
-  assert.deepEqual(await mayLeave([a]), [true])
-  for (const cids of [
-    [a, b],
-    [a, a]
-  ])
-    assert.deepEqual(await mayLeave(cids), [false, false])
+  const requests = new BlockRequests({} as never, { get, prepare() {} })
+  const read = await Array.fromAsync(requests.read('node', [cids[0]!, ...cids], never), ({ bytes }) => bytes)
+  assert.deepEqual(
+    read,
+    [0, 0, 1].map((fill) => Buffer.alloc(50_000, fill))
+  )
+  assert.equal(new Set(read.map(({ buffer }) => buffer)).size, 3)
 })
 
 it('reads the same frames however the bytes are cut', () => {

@@ -55,9 +55,9 @@ class Holder {
       this.reads++
       return get(cid)
     }
-    network.exchange.want = async (cid, signal) => {
+    network.exchange.want = async (cid, signal, take) => {
       await this.beforeSend(cid.toString(), signal)
-      return new Uint8Array(this.#made.get(blockKey(cid))!)
+      return take(this.#made.get(blockKey(cid))!)
     }
   }
 

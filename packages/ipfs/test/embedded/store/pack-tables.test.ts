@@ -135,9 +135,8 @@ describe('a pack with a table', { timeout: 120_000 }, () => {
     const rebuild = new IndexRebuild()
     assert.equal(await rebuild.open(blocks, database), true)
     const fetched: string[] = []
-    const fetch = async (cid: CID) => Uint8Array.of(fetched.push(cid.toString()))
-    const read = ({ cid }: IpfsBlock, pinnedAtMs: number) =>
-      rebuild.before(fetch, { blocks, pinnedAtMs, onWait: () => undefined })(CID.parse(cid), never)
+    const read = async ({ cid }: IpfsBlock, pinnedAtMs: number) =>
+      (await rebuild.find(CID.parse(cid), never, { blocks, pinnedAtMs, onWait: () => undefined })) ?? fetched.push(cid)
     const [missing, recent] = [randomBlock(), randomBlock()]
     const waiting = [read(small, 1), read(missing, 1)]
     await read(recent, Number.POSITIVE_INFINITY)

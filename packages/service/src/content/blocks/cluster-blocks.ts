@@ -44,7 +44,7 @@ const INDIRECT_MS = 10_000
 /**
  * Maximum number of concurrent reads over the embedded node's direct connections to other members' IPFS nodes. The
  * limit applies once to downloads, and once to all other purposes together. The node allows five such reads in total
- * (`remote-reader.ts`), so at least one always remains for the other group.
+ * (`block-requests.ts`), so at least one always remains for the other group.
  */
 const DIRECT_READS = 4
 /** Maximum number of blocks that this peer reads ahead from its disk, for all requests of other members together. */

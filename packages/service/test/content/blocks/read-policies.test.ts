@@ -68,7 +68,7 @@ describe('the policies of the block reader', { timeout: 20_000 }, () => {
     })
 
     it(`leave a ${other} a call of the embedded node while a ${busy} wants them all`, async () => {
-      // As in `remote-reader.ts`.
+      // As in `block-requests.ts`.
       const calls = new Semaphore(5)
       const answered = Promise.withResolvers<void>()
       async function* readFrom(_node: string, cids: readonly CID[]) {
