@@ -16,6 +16,7 @@ import {
   type BlockFrame,
   type DifferenceTarget,
   defaultAddOptions,
+  decodeFrames,
   encodeFrames,
   textFrame
 } from '@quorate/client'
@@ -31,12 +32,13 @@ import { Difference } from '../../packages/service/src/content/upload/difference
 import { until } from '../e2e/support/daemon.ts'
 
 /** Groups of several sizes, so that their borders fall between all kinds of frames. */
-async function* groupsOf<T>(frames: Iterable<T> | AsyncIterable<T>) {
-  const all = await Array.fromAsync(frames)
+async function* groupsOf(frames: Frames) {
+  const all = (await Array.fromAsync(decodeFrames(ReadableStream.from(await bodyOf(frames))))).flat()
   for (let size = 1; all.length > 0; size = (size % 7) + 1) yield all.splice(0, size)
 }
 
-type Frames = Iterable<BlockFrame> | AsyncIterable<BlockFrame>
+type Frames = Parameters<typeof encodeFrames>[0]
+const bodyOf = (frames: Frames) => Array.fromAsync(encodeFrames(frames), (chunk) => Uint8Array.from(chunk))
 
 const scratch = fs.mkdtempSync(join(tmpdir(), 'quorate-sync-'))
 after(() => fs.rmSync(scratch, { recursive: true }))
@@ -107,8 +109,8 @@ class Destination {
   }
 
   async store(base: string | undefined, frames: Frames): Promise<Difference> {
-    const all = await Array.fromAsync(frames)
-    if (Buffer.concat(await Array.fromAsync(encodeFrames(all))).length > this.maxRequestBytes)
+    const all = await bodyOf(frames)
+    if (Buffer.concat(all).length > this.maxRequestBytes)
       throw new ApiError('too-large', 'the proxy refuses it')
     const difference = this.differenceOf(base, all)
     for (const { cid, bytes } of (await Array.fromAsync(difference.read())).flat()) {

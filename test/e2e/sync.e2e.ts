@@ -82,7 +82,7 @@ it('publishes only the changes with a token that is limited to the name', async 
     const args = ['--token', token, '--debug', 'publish', '-q', '--keep', '1', '--name', 'www', site]
     const { stdout, stderr } = await run(commandAt(at), args)
     assert.equal(stdout.trim(), await hashOf(site, '--cid-version', '1'), stderr)
-    assert.deepEqual([stderr.includes('/www/upload'), stderr.includes('/difference/upload')], [at === 0, at > 0])
+    assert.deepEqual([stderr.includes('/www/upload'), stderr.includes('/difference/upload')], [false, true])
   }
   const refused = await run(commandAt(0), ['--token', token, 'sync', '--dry-run', site, '/a/mirror'], { env })
   assert.match(refused.stdout + refused.stderr, /may only/)

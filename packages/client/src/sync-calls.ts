@@ -17,7 +17,8 @@ import {
 import type { Payload } from './payloads.ts'
 import type { AbortOptions, Requester } from './requester.ts'
 
-type Frames = readonly BlockFrame[] | AsyncIterable<BlockFrame>
+/** A `Uint8Array` contains frames that are encoded already. */
+type Frames = readonly BlockFrame[] | AsyncIterable<BlockFrame | Uint8Array>
 
 /** The folder that a difference replaces, and the CID that the caller expects it to have. */
 export type DifferenceTarget = { readonly base: string | undefined } & (
@@ -44,15 +45,8 @@ export interface DifferenceOptions extends AbortOptions {
 /** Returns the last arguments of `Requester.exchange`. */
 function sending(frames: Frames, options: DifferenceOptions): [AbortOptions, Payload, Record<string, string>] {
   const again = () => encodeFrames(frames)
-  return sendingEncoded({ stream: again(), ...(Array.isArray(frames) && { again }) }, options)
-}
-
-function sendingEncoded(
-  body: Pick<Payload, 'stream' | 'again'>,
-  options: DifferenceOptions
-): ReturnType<typeof sending> {
   const { id, onProgress: onSent } = options
-  const payload = { ...body, contentType: blockFramesType, onSent }
+  const payload = { stream: again(), ...(Array.isArray(frames) && { again }), contentType: blockFramesType, onSent }
   return [options, payload, id === undefined ? {} : { [syncRequestHeader]: id }]
 }
 
@@ -141,17 +135,14 @@ export class UploadCalls {
     return await this.#send.object(routes.beginUpload, {}, query, options)
   }
 
-  /**
-   * @param part - `from` is the number of frames before these. `root` makes this the last part
-   * @param stream - encoded frames, for example from `encodeFrames`
-   */
+  /** @param part - `from` is the number of frames before these. `root` makes this the last part */
   async send(
     part: { readonly id: string; readonly from: number; readonly root?: string | undefined },
-    stream: AsyncIterable<Uint8Array>,
+    frames: Frames,
     options: DifferenceOptions = {}
   ): Promise<UploadProgress> {
     const query = { from: part.from, root: part.root }
-    const exchange = await this.#send.exchange(routes.uploadPart, part, query, ...sendingEncoded({ stream }, options))
+    const exchange = await this.#send.exchange(routes.uploadPart, part, query, ...sending(frames, options))
     return await readObjectAnswer(exchange, uploadProgressCodec)
   }
 

@@ -51,13 +51,14 @@ export function writeFrameHead(view: DataView, at: number, cidBytes: number, con
 }
 
 /**
- * Encodes frames as a stream of chunks. Large content is yielded as a chunk of its own, without being copied.
+ * Encodes frames as a stream of chunks. Large content is yielded as a chunk of its own, without being copied. So
+ * is a `Uint8Array` among the frames, which must contain whole encoded frames.
  *
  * @param onCopied - called with each small content buffer after it has been copied, so that the caller can free it
  * @throws {DecodeError} if a frame exceeds `frameLimits`
  */
 export async function* encodeFrames(
-  frames: Iterable<BlockFrame> | AsyncIterable<BlockFrame>,
+  frames: Iterable<BlockFrame | Uint8Array> | AsyncIterable<BlockFrame | Uint8Array>,
   onCopied?: (bytes: Uint8Array) => void
 ): AsyncGenerator<Uint8Array> {
   let buffer = new Uint8Array(0)
@@ -66,7 +67,14 @@ export async function* encodeFrames(
    * The bytes of `buffer` before `start` have been yielded. The bytes from `start` to `end` are still to be yielded.
    */
   let [start, end] = [0, 0]
-  for await (const { cid, bytes } of frames) {
+  for await (const frame of frames) {
+    if (frame instanceof Uint8Array) {
+      if (end > start) yield buffer.subarray(start, end)
+      start = end
+      yield frame
+      continue
+    }
+    const { cid, bytes } = frame
     checkLengths(cid.length, bytes?.length ?? 0)
     const isLarge = bytes !== undefined && bytes.length >= PART_BYTES / 2
     const length = HEAD_BYTES + cid.length + (isLarge ? 0 : (bytes?.length ?? 0))

@@ -1,5 +1,5 @@
 /**
- * Builds the blocks for `add`, and sends them in parts (`part-sender.ts`). The peer keeps such an upload only in
+ * Builds the blocks for `add`, and sends them in parts (`uploader.ts`). The peer keeps such an upload only in
  * memory. If it has lost it, the files are read again from their beginning.
  */
 
@@ -14,16 +14,19 @@ import {
   addDefaultsOf,
   BadRequestError,
   defaultPinOptions,
+  type OpenUpload,
   type QuorateClient,
   routes
 } from '@quorate/client'
 import { PieceReader } from '../piece-reader.ts'
 import { goModeOf } from '../sources.ts'
 import type { Encoder } from './local-folder.ts'
-import { PartSender } from './part-sender.ts'
-import type { SyncContext } from './requests.ts'
+import { Requests, type SyncContext } from './requests.ts'
+import { type Item, SAFE_BYTES, Uploader } from './uploader.ts'
 
 const MAX_BEGINNINGS = 3
+const PART_BYTES = { first: SAFE_BYTES, most: 16 * 1024 * 1024 } as const
+const CANCEL_MS = 2000
 const NO_BYTES = new Uint8Array(0)
 
 type AddContext = SyncContext & { readonly client: Pick<QuorateClient, 'add' | 'uploads'> }
@@ -73,23 +76,65 @@ async function* attempts(context: AddContext, request: AddRequest): AsyncGenerat
       if (!(error instanceof ApiError) || (error.status >= 500 && error.code !== 'too-many-streams')) throw error
     })
     if (upload === undefined) break
-    const parts = new PartSender(
-      context,
-      upload.id,
-      encoder.importFiles(entriesOf(open(new PieceReader()), onUpload), options, { signal })
-    )
+    const requests = new Requests(context)
+    const events = encoder.importFiles(entriesOf(open(new PieceReader()), onUpload), options, { signal })
     try {
-      for await (const output of parts.send()) yield { ...output, allocations: upload.allocations }
-      return
+      return yield* sendParts(client, requests, upload, events)
     } catch (error) {
       if (error instanceof encoder.AddError) throw new BadRequestError(error.message, { cause: error })
       if (errorCode(error) !== 'upload-not-found') throw error
     }
     yield 'again'
     // No connection has failed, so the peer has not restarted. A load balancer has sent the part to another peer.
-    if (!parts.wasInterrupted) break
+    if (!requests.hasRepeated) break
   }
   yield* client.add(open(), request.options, { signal, onUpload })
+}
+
+/** Yields each line once the peer has its blocks, and the root once that is pinned. */
+async function* sendParts(
+  { uploads }: AddContext['client'],
+  requests: Requests,
+  { id, allocations }: OpenUpload,
+  events: ReturnType<Encoder['importFiles']>
+): AsyncGenerator<AddedOutput> {
+  /** A text frame has the name for the blocks before it. The last line is that of the root. */
+  async function* items(): AsyncGenerator<Item<AddedOutput | undefined>> {
+    for await (const event of events)
+      yield 'block' in event
+        ? { cid: event.block.packedCid!, bytes: event.block.bytes, value: undefined }
+        : { cid: '', bytes: Buffer.from(event.output.name), value: { ...event.output, allocations } }
+  }
+  const uploader = new Uploader(items(), PART_BYTES)
+  let from = 0
+  let last: AddedOutput | undefined
+  let isPinned = false
+  try {
+    while (!uploader.isAllRead || uploader.items.length > 0) {
+      const values = await requests.run(async (options, failures) => {
+        try {
+          return (await uploader.send((part) => uploads.send({ id, from }, uploader.frames(part), options))).values
+        } catch (error) {
+          // The peer takes nothing of a request that is too large.
+          if (!uploader.lower(error, failures + 1)) throw error
+          return []
+        }
+      })
+      from += values.length
+      for (const output of values.filter((value) => value !== undefined)) {
+        if (last !== undefined) yield last
+        last = output
+      }
+    }
+    const end = { id, from, root: last!.cid }
+    const { shortfall, warning } = (await requests.run((options) => uploads.send(end, [], options))).root!
+    isPinned = true
+    yield { ...last!, ...(shortfall && { shortfall }), ...(warning && { warning }) }
+  } finally {
+    // The command's own signal may be the reason for this.
+    if (!isPinned) await uploads.cancel(id, { signal: AbortSignal.timeout(CANCEL_MS) }).catch(() => undefined)
+    await events.return('')
+  }
 }
 
 async function* entriesOf(sources: Iterable<AddSource>, onRead: (bytes: number) => void): AsyncGenerator<Entry> {

@@ -12,7 +12,7 @@
 
 import { hash } from 'node:crypto'
 import { DAG_PB, PbNode, RAW, unpackCid } from '@quorate/backup/blocks'
-import { errorCode, freeBytes } from '@quorate/base'
+import { errorCode } from '@quorate/base'
 import { formatBytes } from '@quorate/base/format-bytes'
 import {
   ApiError,
@@ -23,21 +23,22 @@ import {
   encodeFrames,
   parseCid,
   type StoredDifference,
-  syncLimits,
-  TransportError
+  syncLimits
 } from '@quorate/client'
 import { CID } from 'multiformats/cid'
 import { errorMessage } from '../io.ts'
 import type { Block, Encoder, LocalFolder } from './local-folder.ts'
 import { frameOf, noteFrame, PreviousVersion } from './previous-version.ts'
 import { isTooLarge, type Requests } from './requests.ts'
+import { type Item, type Part, Uploader } from './uploader.ts'
 
 /** The size of the first parts. A later part has a quarter of the bytes before it, up to the limit of a request. */
 const PART_BYTES = 16 * 1024 * 1024
-/** The limit of a request at first, after connections that were cut, and after any number of refusals. */
-const REQUEST_BYTES = { first: 64 * 1024 * 1024, cut: 600 * 1024, least: 64 * 1024 } as const
+const REQUEST_BYTES = { first: 64 * 1024 * 1024, most: 64 * 1024 * 1024 } as const
 /** Keeps the block that links to the leaves of a part below the limit of a block, with any hash function. */
 const PART_BLOCKS = 14_000
+/** The size of a link from a part to a leaf, in addition to its CID. */
+const LINK_BYTES = 24
 /** Begins the name of a link from a part to another part. */
 const MERGED = 'part'
 /** After these refusals of a part, the rest goes into the last request. Older peers cause most of them. */
@@ -71,8 +72,11 @@ export interface DifferenceInit {
 const packText = (cid: string): string => Buffer.from(CID.parse(parseCid(cid)).bytes).toString('latin1')
 export const textOf = (cid: string): string => unpackCid(cid).toString()
 
-/** What a leaf adds to a part, with its frame, its link and the name of its file. */
-const costOf = ({ cid, bytes, file = '' }: Block): number => bytes.length + 2 * cid.length + file.length + 48
+/** What remains of a leaf once it is encoded. `isNamed` is true if the name of its file precedes it. */
+type Leaf = Omit<Block, 'bytes'> & { readonly size: number; readonly isNamed: boolean }
+type Frames = AsyncIterable<BlockFrame | Uint8Array>
+
+const nameOf = (file = ''): BlockFrame => noteFrame({ file: file.toWellFormed() })
 const lengthOf = ({ cid, bytes }: BlockFrame): number => 6 + cid.length + (bytes?.length ?? 0)
 
 export class Difference {
@@ -87,17 +91,13 @@ export class Difference {
   readonly #merged: string[] = []
   readonly #sent = new Set<string>()
   readonly #source = this.#leaves()
-  /** The leaves that have been read, until the peer has accepted them. */
-  #ahead: Block[] = []
+  readonly #uploader = new Uploader(this.#source, REQUEST_BYTES)
   /** The blocks with links that the last request must have, children first. */
   readonly #inner: Block[] = []
-  #spool: readonly Block[] | undefined
-  #limit: number = REQUEST_BYTES.first
-  /** How much of the current request has left. */
-  #requestBytes = 0
+  /** The CIDs of the pieces of the last request, if it is spooled. */
+  #spool: readonly string[] | undefined
   /** Why the peer takes no further parts. */
   #refusal: unknown
-  #readFailure: unknown
   #canRepeat = true
   #isVerified = false
 
@@ -155,20 +155,12 @@ export class Difference {
 
   /** Lowers the limit after a request that was too large. It throws any other error. */
   #adapt(error: unknown, failures: number): undefined {
-    // If a file cannot be read, the request only reports that it was cut off.
-    if (this.#readFailure !== undefined) throw this.#readFailure
-    const tried = Math.min(this.#limit, this.#requestBytes)
-    // A proxy may close the connection before its refusal has arrived.
-    if (failures > 0 && error instanceof TransportError && tried > REQUEST_BYTES.cut)
-      this.#limit = Math.max(tried / 3, REQUEST_BYTES.cut)
+    const { part } = this.#uploader
+    if (this.#uploader.lower(error, failures) && this.#refusal === undefined) return
     if (!isTooLarge(error)) throw error
     if (errorCode(this.#refusal) === 'over-quota') throw this.#refusal
-    if (this.#refusal === undefined && this.#limit > REQUEST_BYTES.least) {
-      this.#limit = Math.max(0.7 * tried, REQUEST_BYTES.least)
-      return
-    }
     const why = this.#refusal ? `the peer takes no smaller parts: ${errorMessage(this.#refusal)}` : 'it cannot be split'
-    const size = formatBytes(this.#requestBytes, 'si')
+    const size = formatBytes(part.bytes + part.otherBytes, 'si')
     throw new ApiError('too-large', `a request of ${size} was refused (${errorMessage(error)}), and ${why}`)
   }
 
@@ -176,24 +168,26 @@ export class Difference {
   async #sendNext(options: DifferenceOptions): Promise<StoredDifference | undefined> {
     const { requests, target, partBytes = PART_BYTES, lastBytes = partBytes / 4 } = this.#init
     if (!this.#canRepeat) throw new ApiError('file-changed', 'the upload was interrupted, and must start over')
-    const few = await Array.fromAsync(this.#upTo(Math.min(lastBytes, this.#limit)))
-    const isAllRead = (await this.#leafAt(few.length)) === undefined
+    const uploader = this.#uploader
+    const fewBytes = Math.min(lastBytes, uploader.limit)
+    await uploader.readBeyond(fewBytes)
+    const isAllRead = uploader.isAllRead && (uploader.items.length < 2 || uploader.bytes <= fewBytes)
     const takesParts = this.#refusal === undefined
     if (this.#spool !== undefined && !takesParts) throw this.#refusal
-    if (takesParts && (!isAllRead || (this.#spool && few.length > 0))) return await this.#sendPart(options)
+    if (takesParts && (!isAllRead || (this.#spool && uploader.bytes > 0))) return await this.#sendPart(options)
     if (isAllRead) this.#dropUnlinked()
     if (takesParts && this.#spool === undefined) {
       const closing = await Array.fromAsync(this.#closingFrames())
-      const bytes = [...this.#ahead.map(costOf), ...closing.map(lengthOf)].reduce((sum, one) => sum + one, 0)
-      if (bytes > this.#limit) {
-        if (this.#ahead.length > 0) return await this.#sendPart(options)
-        this.#spool = await spoolOf(closing)
-        this.#ahead = [...this.#spool]
+      if (closing.reduce((sum, frame) => sum + lengthOf(frame), uploader.bytes) > uploader.limit) {
+        if (uploader.bytes > 0) return await this.#sendPart(options)
+        const pieces = await spoolOf(closing)
+        this.#spool = pieces.map(({ cid }) => cid)
+        uploader.append(pieces.map((piece) => itemOf(piece, false)))
         return undefined
       }
     }
     this.#canRepeat = isAllRead
-    return await this.#counted(this.#lastFrames(), (frames) => requests.calls.send(target, frames, options))
+    return await this.#request(this.#lastFrames.bind(this), (frames) => requests.calls.send(target, frames, options))
   }
 
   async #sendPart(options: DifferenceOptions): Promise<undefined> {
@@ -204,9 +198,8 @@ export class Difference {
         const some = this.#parts.slice(-syncLimits.parts / 2)
         await this.#replace(some, some.map(packText), options)
       } else {
-        const leaves = this.#upTo(Math.min(this.#limit, Math.max(partBytes, this.sentBytes / 4)))
-        const count = await this.#replace([], [], options, leaves)
-        for (const { bytes } of this.#ahead.splice(0, count)) freeBytes(bytes)
+        const most = Math.min(this.#uploader.limit, Math.max(partBytes, this.sentBytes / 4))
+        await this.#replace([], [], options, most)
       }
     } catch (error) {
       if (!(error instanceof ApiError && NO_PARTS.includes(error.code)) || error.reason === 'starting') throw error
@@ -214,98 +207,76 @@ export class Difference {
     }
   }
 
-  /** Sends a part with `leaves`, or with links to the parts `merged`, in place of `old`. Counts its links. */
-  async #replace(
-    old: readonly string[],
-    merged: readonly string[],
-    options: DifferenceOptions,
-    leaves?: AsyncIterable<Block>
-  ): Promise<number> {
+  /** Sends a part in place of `old`. It has links to the parts `merged`, or leaves of up to `leafBytes`. */
+  async #replace(old: readonly string[], merged: readonly string[], options: DifferenceOptions, leafBytes = 0) {
     const { requests, target, encoder, save } = this.#init
     const parts = this.#parts
     const numbered = (at: number): string => String(at).padStart(5, '0')
     const links = merged.map((packedCid, at) => ({ name: MERGED + numbered(at), packedCid, dagBytes: 0 }))
-    async function* frames(): AsyncGenerator<BlockFrame> {
+    const uploader = this.#uploader
+    const linkBytes = LINK_BYTES + (uploader.items[0]?.value.cid.length ?? 0)
+    const fits = (bytes: number, count: number) => count <= PART_BLOCKS && bytes + count * linkBytes <= leafBytes
+    async function* frames(part: Part): Frames {
       if (old.length > 0) yield noteFrame({ parts: old })
-      yield* framesOf(leaves ?? [], ({ cid, bytes }) =>
-        links.push({ name: numbered(links.length), packedCid: cid, dagBytes: bytes.length })
-      )
+      if (leafBytes > 0) yield* leafFrames(uploader, part, fits)
+      for (const { value } of uploader.items.slice(0, part.count))
+        links.push({ name: numbered(links.length), packedCid: value.cid, dagBytes: value.size })
       const { packedCid, bytes, cid: root } = new encoder.UnixfsWriter(defaultAddOptions).listOf(links)
       // Record the part before the peer can accept it, so that a kill leaves no part that the next run does not know.
       await save?.([...parts, root])
       yield* framesOf([{ cid: packedCid!, bytes }])
       yield noteFrame({ root })
     }
-    const { cid } = await this.#counted(frames(), (body) => requests.calls.part(body, { ...options, target }))
+    const { cid } = await this.#request(frames, (body) => requests.calls.part(body, { ...options, target }))
     this.previous.addPart(
       packText(cid),
       links.map((link) => link.packedCid)
     )
     this.#merged.push(...merged)
     this.#parts = old.length === 0 ? [...parts, cid] : [cid, ...parts.filter((part) => !old.includes(part))]
-    return links.length
   }
 
-  async #counted<T>(
-    frames: AsyncIterable<BlockFrame>,
-    send: (frames: AsyncIterable<BlockFrame>) => Promise<T>
-  ): Promise<T> {
-    let [length, blocks, bytes] = [0, 0, 0]
+  /** Sends one request, and counts its blocks if it succeeds. */
+  async #request<T>(frames: (part: Part) => Frames, send: (frames: Frames) => Promise<T>): Promise<T> {
     const { onProgress } = this.#init.requests
-    async function* counting(): AsyncGenerator<BlockFrame> {
-      for await (const frame of frames) {
+    const sizes: number[] = []
+    async function* counting(part: Part): Frames {
+      for await (const frame of frames(part)) {
         onProgress()
-        length += lengthOf(frame)
-        if (frame.cid.length > 0 && frame.bytes !== undefined)
-          [blocks, bytes] = [blocks + 1, bytes + frame.bytes.length]
+        if ('cid' in frame) part.otherBytes += lengthOf(frame)
+        if ('cid' in frame && frame.cid.length > 0 && frame.bytes !== undefined) sizes.push(frame.bytes.length)
         yield frame
       }
     }
-    const answer = await send(counting()).finally(() => (this.#requestBytes = length))
-    this.sentBlocks += blocks
-    this.sentBytes += bytes
+    const { answer, values } = await this.#uploader.send((part) => send(counting(part)))
+    this.#count([...sizes, ...values.map(({ size }) => size)])
     return answer
   }
 
-  /** Returns a leaf of `#ahead`, and reads it if it is the next one. */
-  async #leafAt(at: number): Promise<Block | undefined> {
-    if (at < this.#ahead.length) return this.#ahead[at]
-    try {
-      const { value } = await this.#source.next()
-      if (value) this.#ahead.push(value)
-    } catch (error) {
-      this.#readFailure = error
-    }
-    if (this.#readFailure !== undefined) throw this.#readFailure
-    return this.#ahead[at]
-  }
-
-  /** Yields the next leaves that fit into a size, and at least one. */
-  async *#upTo(limit: number): AsyncGenerator<Block> {
-    for (let [at, bytes] = [0, 0]; at < PART_BLOCKS; at++) {
-      const leaf = await this.#leafAt(at)
-      if (leaf === undefined || (at > 0 && bytes + costOf(leaf) > limit)) return
-      bytes += costOf(leaf)
-      yield leaf
-    }
+  #count(sizes: readonly number[]): void {
+    this.sentBlocks += sizes.length
+    for (const size of sizes) this.sentBytes += size
   }
 
   /** Yields the leaves that must be sent, and collects the other such blocks in `#inner`. */
-  async *#leaves(): AsyncGenerator<Block, void> {
+  async *#leaves(): AsyncGenerator<Item<Leaf>, void> {
     const { local, encoder } = this.#init
     const { previous } = this
     // Any folder may contain a block that `verify` has found to be lost, so then nothing can be skipped.
     const skips = !this.#isVerified || previous.lost.size === 0
     const has = (cid: string): boolean => this.#sent.has(cid) || (skips && previous.has(cid))
-    yield* encoder.handOff<Block, void>((emit) =>
+    let named: string | undefined
+    yield* encoder.handOff<Item<Leaf>, void>((emit) =>
       local.send(has, async (block) => {
         const links = linksOf(block)
         // The peer refuses a block to which no other new block links. So the parent of a new block is always sent.
         if (this.#sent.has(block.cid) || (previous.has(block.cid) && !links.some((link) => this.#sent.has(link))))
           return
         this.#sent.add(block.cid)
-        if (links.length > 0) this.#inner.push(block)
-        else await emit(block)
+        if (links.length > 0) return void this.#inner.push(block)
+        const item = itemOf(block, block.file !== named)
+        named = block.file
+        await emit(item)
       })
     )
   }
@@ -318,19 +289,29 @@ export class Difference {
     for (const block of this.#inner.toReversed())
       if (linked.has(block.cid)) for (const link of linksOf(block)) linked.add(link)
     for (const block of this.#inner.splice(0)) if (linked.has(block.cid)) this.#inner.push(block)
-    this.#ahead = this.#ahead.filter(({ cid }) => linked.has(cid))
+    this.#uploader.keep(({ cid }) => linked.has(cid))
   }
 
-  async *#lastFrames(): AsyncGenerator<BlockFrame> {
+  async *#lastFrames(part: Part): Frames {
+    const uploader = this.#uploader
     yield noteFrame({ parts: this.#parts })
-    if (this.#canRepeat) yield* framesOf([...this.#ahead])
-    else while (await this.#leafAt(0)) yield* framesOf(this.#ahead.splice(0))
+    if (this.#canRepeat) yield* leafFrames(uploader, part, () => true)
+    // The peer takes no parts, so the leaves pass through the buffer while this request is running.
+    for (
+      const some = { ...part };
+      !this.#canRepeat && !part.isOver && uploader.bytes > 0;
+      some.count = some.bytes = 0
+    ) {
+      for await (const bytes of uploader.frames(some, (total) => total <= PART_BYTES)) yield Buffer.from(bytes)
+      part.otherBytes += some.bytes
+      this.#count(uploader.items.slice(0, some.count).map(({ value }) => value.size))
+      uploader.keep((_leaf, at) => at >= some.count)
+    }
     if (this.#spool === undefined) yield* this.#closingFrames()
     else {
-      const pieces = this.#spool.map(({ cid }) => cid)
-      for (const cid of this.previous.pathsTo([...this.#merged, ...pieces])) yield frameOf(cid)
+      for (const cid of this.previous.pathsTo([...this.#merged, ...this.#spool])) yield frameOf(cid)
       yield noteFrame({ spooled: true })
-      for (const cid of pieces) yield frameOf(cid)
+      for (const cid of this.#spool) yield frameOf(cid)
     }
     // The peer acts only on a body that has ended.
     this.#init.beforeSwitch?.()
@@ -344,18 +325,25 @@ export class Difference {
   }
 }
 
-async function* framesOf(
-  blocks: Iterable<Block> | AsyncIterable<Block>,
-  onBlock?: (block: Block) => void
-): AsyncGenerator<BlockFrame> {
+function* framesOf(blocks: Iterable<Block>): Generator<BlockFrame> {
   let named: string | undefined
-  for await (const block of blocks) {
-    const { cid, bytes, file = '' } = block
-    if (file !== named) yield noteFrame({ file: file.toWellFormed() })
+  for (const { cid, bytes, file = '' } of blocks) {
+    if (file !== named) yield nameOf(file)
     named = file
-    onBlock?.(block)
     yield frameOf(cid, bytes)
   }
+}
+
+function itemOf({ bytes, ...leaf }: Block, isNamed: boolean): Item<Leaf> {
+  const text = isNamed ? nameOf(leaf.file).bytes : undefined
+  return { cid: leaf.cid, bytes, text, value: { ...leaf, size: bytes.length, isNamed } }
+}
+
+/** A request that begins within a file names it again, for the message about a denied block. */
+async function* leafFrames(uploader: Uploader<Leaf>, ...some: Parameters<Uploader<Leaf>['frames']>): Frames {
+  const first = uploader.items[0]?.value
+  if (first?.isNamed === false) yield nameOf(first.file)
+  yield* uploader.frames(...some)
 }
 
 /** Cuts encoded frames into raw blocks, each of which begins with its number. */

@@ -36,6 +36,8 @@ function mayPass(error: unknown): boolean {
 
 export class Requests {
   readonly calls: SyncContext['client']['differences']
+  /** Whether any request has been repeated. */
+  hasRepeated = false
   readonly #context: SyncContext
   #silentAsks = 0
 
@@ -76,6 +78,7 @@ export class Requests {
         })
       } catch (error) {
         if (!mayPass(error) || ++failures >= attempts) throw error
+        this.hasRepeated = true
         if (errorCode(error) !== 'rate-limited') await warn(`${printable(errorMessage(error))}. Trying again`)
         const askedMs = error instanceof ApiError ? (error.retryAfterMs ?? 0) : 0
         await pauseOrThrow(Math.max(askedMs, backoffMs(FIRST_PAUSE_MS, LONGEST_PAUSE_MS, failures - 1)), signal)

@@ -1,20 +1,19 @@
 /** Uploads a folder as a pending version of a name, for `publish`. */
 
-import { errorCode } from '@quorate/base'
-import { ApiError, defaultAddOptions, type PinOptions, TransportError } from '@quorate/client'
+import { ApiError, defaultAddOptions, type PinOptions } from '@quorate/client'
 import type { Context } from '../context.ts'
 import type { ProgressBar } from '../progress.ts'
-import { measureSources, openSources, type WalkOptions } from '../sources.ts'
+import { openSources, type WalkOptions } from '../sources.ts'
 import { compare } from './compare.ts'
 import { Difference } from './difference.ts'
-import { isTooLarge, Requests } from './requests.ts'
+import { Requests } from './requests.ts'
 import { openFolder, send } from './sync-folder.ts'
 
 /** Less than this travels in one request. Parts go to the holders of the tree, which need not keep the version. */
 const SINGLE_REQUEST_BYTES = 48 * 1024 * 1024
 
 /**
- * The errors after which the whole folder is uploaded. An older peer does not know the routes, and says `forbidden` to
+ * The errors after which all blocks are sent, or else the files. An older peer does not know the routes, and says `forbidden` to
  * a token that is limited to names. The others mean that the current version or a part is gone or incomplete.
  */
 const NEEDS_WHOLE: readonly unknown[] = [
@@ -45,22 +44,13 @@ export async function uploadVersion(context: Context, request: VersionRequest): 
   const versions = (await client.versions.list(name, { signal }).catch(orWhole))?.versions ?? []
   const base = (versions.find(({ isCurrent }) => isCurrent) ?? versions[0])?.cid
   let cid = base && (await sendDifference(context, request, base).catch(orWhole))
+  cid ??= await sendDifference(context, request, undefined).catch(orWhole)
   if (cid !== undefined) return cid
-  const isLarge = (await measureSources([source], walk)) > SINGLE_REQUEST_BYTES
-  if (isLarge) cid = await sendDifference(context, request, undefined).catch(orWhole)
-  if (cid !== undefined) return cid
-  try {
-    const call = { signal, onUpload: (sentBytes: number) => bar?.update(sentBytes) }
-    const add = { ...pin, recursive: true, cidVersion: 1 } as const
-    for await (const output of client.versions.upload(name, openSources([source], walk), add, call))
-      cid = output.cid ?? cid
-    return cid ?? ''
-  } catch (error) {
-    // A proxy may also close the connection of a request that is too large.
-    const isCut = error instanceof TransportError && errorCode(error) !== 'timeout'
-    if (isLarge || !(isCut || isTooLarge(error))) throw error
-    return (await sendDifference(context, request, undefined).catch(orWhole)) ?? Promise.reject(error)
-  }
+  const call = { signal, onUpload: (sentBytes: number) => bar?.update(sentBytes) }
+  const add = { ...pin, recursive: true, cidVersion: 1 } as const
+  for await (const output of client.versions.upload(name, openSources([source], walk), add, call))
+    cid = output.cid ?? cid
+  return cid ?? ''
 }
 
 /** Sends what `base` lacks. Returns undefined if the version gets too few copies, because the base may be damaged. */

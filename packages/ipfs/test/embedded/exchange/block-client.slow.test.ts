@@ -125,8 +125,10 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
           const bytes = blocks.get(String(cid))!
           limitBytes -= bytes.length
           // The requests share one link, which serves them in the order of their arrival.
-          if (bytes.length > 100_000 || String(cid) === small.cid) await (link = link.then(() => setTimeout(5)))
-          if ((sentBytes += bytes.length) > 1e6) isBusy.resolve()
+          if (bytes.length > 100_000) link = link.then(() => setTimeout(5))
+          await link
+          sentBytes += bytes.length
+          if (sentBytes > 1e6) isBusy.resolve()
           if (String(cid) === small.cid) sentBeforeSmall = sentBytes
           yield Buffer.concat(encodeRecord({ cid, bytes }))
         }
