@@ -4,7 +4,7 @@
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
-import { type AbortOptions, BoundedMap, CallGroups, errorMessage, fallbackOn, type Logger } from '@quorate/base'
+import { type AbortOptions, BoundedMap, CallGroups, errorMessage, fallbackOn, type Logger, orUndefined } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type {
@@ -20,7 +20,7 @@ import type {
   RepoStat,
   SearchTarget
 } from '../connector.ts'
-import { type BlockStream, blocksIn } from '../connector.ts'
+import { type BlockStream, blocksIn, sizeOfBlocks } from '../connector.ts'
 import { hashFunctionOf, matchesCid, parseCid, RAW, SHA2_256 } from '../dag/cids.ts'
 import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { isLeafCodec } from '../dag/links.ts'
@@ -40,7 +40,7 @@ import { publicOrigins } from './public-origins.ts'
 import { type KuboCall, KuboRpc, MAX_ARGUMENT_BYTES, MAX_ARGUMENTS } from './rpc.ts'
 import { SharedPins } from './shared-pins.ts'
 import { updatePin } from './update-pin.ts'
-import { UploadPins } from './upload-pins.ts'
+import { onlyLeafOf, SHARED_BYTES, UploadPins } from './upload-pins.ts'
 
 /** Maximum number of a pin's origins that Kubo is told to connect to. */
 const MAX_ORIGINS = 10
@@ -114,6 +114,11 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     },
     { maxItems: MAX_ARGUMENTS, maxBytes: MAX_ARGUMENT_BYTES, bytesOf: ({ length }) => length }
   )
+  /** Stores the blocks that come with concurrent pins in one call. The result is false if that has failed. */
+  readonly #imports = new CallGroups<readonly IpfsBlock[], boolean>(
+    (all, signal) => this.#import(all().flat(), undefined, signal).then(() => true, () => false),
+    { maxItems: MAX_ARGUMENTS, maxBytes: SHARED_BYTES, bytesOf: sizeOfBlocks }
+  )
   /** When the empty block was last stored (`performance.now()`), keyed by the code of its hash function. */
   readonly #emptyStoredMs = new Map<number, number>()
   #swarm: readonly MultiaddrString[] = []
@@ -131,6 +136,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     this.sizes = new KuboSizes({ rpc: this.#rpc, pinLsCid: (cid, options) => this.pinLsCid(cid, options) })
     this.#uploads = new UploadPins({
       store: (blocks, root, signal) => this.#import(blocks, root, signal),
+      lacks: (cid, signal) => this.#shared.lacks(cid, signal),
       unpin: (roots) => this.#unpin(roots),
       hasPassed: init.hasPassed,
       logger: init.logger
@@ -166,26 +172,28 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   // --- pins ----------------------------------------------------------------------------------------------------------
 
   async pin(cid: CidString, options: IpfsPinOptions): Promise<void> {
-    await this.#pin(cid, options)
-    this.sizes.onPinned({ cid, mode: options.mode })
+    const { signal, mode, updateFrom, blocks: offered = [] } = options
+    const root = parseCid(cid)
+    let leaf = this.#uploads.leafOf(cid)
+    const isNew = leaf?.isNew ?? (await this.#shared.lacks(cid, signal))
+    if (isNew || !(await this.#hasPin(cid, options))) {
+      // These blocks only save a fetch, so they need no protection from a collection.
+      const blocks = offered.filter((block) => orUndefined(() => matchesCid(parseCid(block.cid), block.bytes)))
+      if (blocks.length > 0 && (await this.#imports.add(blocks, signal))) leaf = onlyLeafOf(blocks)
+      const isShared = leaf?.cid === cid && mode === 'recursive' && updateFrom === undefined
+      // The pin is checked after a failure, because a shared call may have created some of its pins before it failed.
+      const isPinned = isShared && ((await this.#shared.pinLeaf(cid, signal)) || (await this.#hasPin(cid, options)))
+      if (!isPinned) await this.#pin(cid, root, options)
+    }
+    this.sizes.onPinned({ cid, mode }, leaf?.cid === cid ? leaf.size : undefined)
   }
 
   measurePins(folder: string, pins: HeldPins): PinMeasuring {
     return this.sizes.worker(folder, pins)
   }
 
-  async #pin(cid: CidString, options: IpfsPinOptions): Promise<void> {
-    const root = parseCid(cid)
-    const { signal, mode, origins = [] } = options
-    const isUploaded = this.#uploads.hasLeaf(cid)
-    if (isUploaded || !(await this.#shared.lacks(cid, signal))) {
-      if (await this.#hasPin(cid, options)) return
-    }
-    if (isUploaded && mode === 'recursive' && options.updateFrom === undefined) {
-      // The pin is checked after a failure, because a call that was shared with other pins may have created some of its
-      // pins before it failed.
-      if ((await this.#shared.pinLeaf(cid, signal)) || (await this.#hasPin(cid, options))) return
-    }
+  async #pin(cid: CidString, root: CID, options: IpfsPinOptions): Promise<void> {
+    const { signal, origins = [] } = options
     for (const origin of origins.slice(0, MAX_ORIGINS)) this.#connect(origin, signal).catch(() => undefined)
     // Kubo cannot fetch an empty block from another node, so a pin of a directory with an empty file would wait
     // forever. The connector stores that block itself.

@@ -5,7 +5,7 @@
  */
 
 import { rm } from 'node:fs/promises'
-import { type AbortOptions, pauseOrThrow } from '@quorate/base'
+import { BoundedMap, type AbortOptions, pauseOrThrow } from '@quorate/base'
 import { isDamage } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import type { HeldPins, IpfsConnector, LargestQuery, PinMeasuring, PinSizes } from '../connector.ts'
@@ -35,6 +35,8 @@ export class KuboSizes implements PinSizes {
   readonly #parts: KuboSizesComponents
   #open: { readonly database: LevelDatastore; readonly table: SizeTable } | undefined
   #worker: SizeWorker | undefined
+  /** The sizes of new pins of a single block, which need no call to Kubo. */
+  readonly #known = new BoundedMap<CidString, number>(4096)
   #pinnedAtMs = Number.NEGATIVE_INFINITY
   #workedMs = 0
 
@@ -82,13 +84,16 @@ export class KuboSizes implements PinSizes {
     }
   }
 
-  onPinned(pin: PinRoot): void {
+  /** @param bytes - the size of the pin, if the caller knows it */
+  onPinned(pin: PinRoot, bytes?: number): void {
+    if (bytes !== undefined) this.#known.set(pin.cid, bytes)
     this.#pinnedAtMs = performance.now()
     this.#worker?.add(sizeIdOf(pin))
   }
 
   /** Removes the cached size of a pin. Errors are ignored, because a leftover size does no harm. */
   async onUnpinned(cid: CidString): Promise<void> {
+    this.#known.delete(cid)
     const changes = (['recursive', 'direct'] as const).map((mode) => deleteSize(sizeIdOf({ cid, mode })))
     await this.#open?.database.db.batch(changes).catch(() => undefined)
   }
@@ -117,6 +122,8 @@ export class KuboSizes implements PinSizes {
   async #measure(id: string, signal: AbortSignal): Promise<number | undefined> {
     const { cid: root, mode } = pinOfSizeId(id)
     const cid = root.toString()
+    const known = this.#known.get(cid)
+    if (this.#known.delete(cid)) return known
     const beganMs = performance.now()
     const pinned = await this.#parts.pinLsCid(cid, { signal })
     if (pinned !== 'recursive' && pinned !== mode) return undefined

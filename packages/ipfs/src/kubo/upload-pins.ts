@@ -17,7 +17,7 @@ import { inBatches, uploadTime, withRoot } from './car-batch.ts'
  * limit is smaller than a full batch, so only the final batch of an upload can be shared, when that upload is nearly
  * complete.
  */
-const SHARED_BYTES = 1024 * 1024
+export const SHARED_BYTES = 1024 * 1024
 const SHARED_UPLOADS = 64
 /**
  * The size that is added to each block when it is counted against `SHARED_BYTES`. This limits a shared root to 4,096
@@ -37,10 +37,19 @@ const INTERRUPTED_UPLOAD_MS = 24 * 3_600_000
 export interface UploadPinsComponents {
   /** Stores the blocks, and pins `root` before a garbage collection can begin. */
   readonly store: (blocks: readonly IpfsBlock[], root: CidString, signal: AbortSignal | undefined) => Promise<void>
+  /** See `SharedPins.lacks`. */
+  readonly lacks: (cid: CidString, signal: AbortSignal | undefined) => Promise<boolean>
   readonly unpin: (roots: readonly CidString[]) => Promise<void>
   /** See `KuboConnectorInit.hasPassed`. */
   readonly hasPassed?: ((timeMs: number) => boolean) | undefined
   readonly logger: Logger
+}
+
+/** An upload of a single block without links. If it `isNew`, Kubo lacked the block, and so has no pin of it. */
+export interface UploadedLeaf {
+  readonly cid: CidString
+  readonly size: number
+  isNew: boolean
 }
 
 interface Batch {
@@ -55,11 +64,8 @@ export class UploadPins {
   readonly #uploadCounts = new Map<CidString, number>()
   /** The temporary pins that no upload needs any more, and that have yet to be removed from Kubo. */
   readonly #unneeded = new Set<CidString>()
-  /**
-   * The uploads that are stored and not released yet. If an upload consists of a single block without links, `leaf` is
-   * the CID of that block.
-   */
-  readonly #stored = new Set<{ readonly leaf: CidString | undefined }>()
+  /** The uploads that are stored and not released yet. */
+  readonly #stored = new Set<{ readonly leaf: UploadedLeaf | undefined }>()
   #removalTimer: NodeJS.Timeout | undefined
   readonly #removing = new Lock()
   /**
@@ -86,10 +92,11 @@ export class UploadPins {
    */
   async put(source: AsyncIterable<IpfsBlock>, signal: AbortSignal | undefined): Promise<{ release(): void }> {
     const pins: CidString[] = []
-    let leaf: CidString | undefined
+    let leaf: UploadedLeaf | undefined
     try {
       for await (const blocks of inBatches(source)) {
         leaf = pins.length === 0 ? onlyLeafOf(blocks) : undefined
+        if (leaf !== undefined) leaf.isNew = await this.#components.lacks(leaf.cid, signal)
         const isStored = await this.#groups.add({ blocks, pins }, signal)
         if (!isStored) await this.#store([{ blocks, pins }], signal)
       }
@@ -120,10 +127,12 @@ export class UploadPins {
     await this.#components.store(blocks, root, signal)
   }
 
-  /** Whether an upload that is not released yet consists of just this block, and the block has no links. */
-  hasLeaf(cid: CidString): boolean {
-    for (const { leaf } of this.#stored) if (leaf === cid) return true
-    return false
+  /** Finds an upload that is not released yet. Only the first caller is told that it is new, since it will pin it. */
+  leafOf(cid: CidString): UploadedLeaf | undefined {
+    const leaves = [...this.#stored].flatMap(({ leaf }) => (leaf?.cid === cid ? leaf : []))
+    const found = leaves[0] && { ...leaves[0] }
+    for (const leaf of leaves) leaf.isNew = false
+    return found
   }
 
   /**
@@ -201,7 +210,7 @@ export class UploadPins {
   }
 }
 
-function onlyLeafOf(blocks: readonly IpfsBlock[]): CidString | undefined {
+export function onlyLeafOf(blocks: readonly IpfsBlock[]): UploadedLeaf | undefined {
   const { cid, bytes } = blocks[0]!
-  return blocks.length === 1 && !mayHaveLinks(parseCid(cid), bytes) ? cid : undefined
+  return blocks.length === 1 && !mayHaveLinks(parseCid(cid), bytes) ? { cid, size: bytes.length, isNew: false } : undefined
 }

@@ -23,6 +23,7 @@ describe('UploadPins', () => {
     pins = new Map()
     whileStoring = () => undefined
     uploads = new UploadPins({
+      lacks: async (cid) => cid === first.cid,
       async store(blocks, root, signal) {
         whileStoring()
         signal?.throwIfAborted()
@@ -65,9 +66,11 @@ describe('UploadPins', () => {
   it('knows the uploads of one block without links, until they are released', async () => {
     const parent = node([second])
     const [upload] = await Promise.all([put(first), put(parent)])
-    assert.deepEqual([uploads.hasLeaf(first.cid), uploads.hasLeaf(parent.cid)], [true, false])
+    const leaf = { cid: first.cid, size: first.bytes.length, isNew: true }
+    assert.deepEqual([uploads.leafOf(first.cid), uploads.leafOf(parent.cid)], [leaf, undefined])
+    assert.equal(uploads.leafOf(first.cid)?.isNew, false)
     upload.release()
-    assert.equal(uploads.hasLeaf(first.cid), false)
+    assert.equal(uploads.leafOf(first.cid), undefined)
   })
 
   it('gives a large upload its own pin', async () => {

@@ -164,7 +164,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     }
     let offer: Disposable | undefined
     const built = difference ?? encoded
-    const mayOffer = plan && connector.embedded && options.format !== 'car' && built === undefined
+    const mayOffer = plan && options.format !== 'car' && built === undefined
     const allocations = plan?.holders ?? [this.#init.id]
     const added = addFiles({
       entries: files,
