@@ -15,8 +15,8 @@ import {
   ApiError,
   type BlockFrame,
   type DifferenceTarget,
-  defaultAddOptions,
   decodeFrames,
+  defaultAddOptions,
   encodeFrames,
   textFrame
 } from '@quorate/client'
@@ -110,8 +110,7 @@ class Destination {
 
   async store(base: string | undefined, frames: Frames): Promise<Difference> {
     const all = await bodyOf(frames)
-    if (Buffer.concat(all).length > this.maxRequestBytes)
-      throw new ApiError('too-large', 'the proxy refuses it')
+    if (Buffer.concat(all).length > this.maxRequestBytes) throw new ApiError('too-large', 'the proxy refuses it')
     const difference = this.differenceOf(base, all)
     for (const { cid, bytes } of (await Array.fromAsync(difference.read())).flat()) {
       // The command frees its buffers once they are sent, so keep a copy, as a real peer does.

@@ -4,7 +4,15 @@
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
-import { type AbortOptions, BoundedMap, CallGroups, errorMessage, fallbackOn, type Logger, orUndefined } from '@quorate/base'
+import {
+  type AbortOptions,
+  BoundedMap,
+  CallGroups,
+  errorMessage,
+  fallbackOn,
+  type Logger,
+  orUndefined
+} from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type {
@@ -116,7 +124,11 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   )
   /** Stores the blocks that come with concurrent pins in one call. The result is false if that has failed. */
   readonly #imports = new CallGroups<readonly IpfsBlock[], boolean>(
-    (all, signal) => this.#import(all().flat(), undefined, signal).then(() => true, () => false),
+    (all, signal) =>
+      this.#import(all().flat(), undefined, signal).then(
+        () => true,
+        () => false
+      ),
     { maxItems: MAX_ARGUMENTS, maxBytes: SHARED_BYTES, bytesOf: sizeOfBlocks }
   )
   /** When the empty block was last stored (`performance.now()`), keyed by the code of its hash function. */

@@ -5,7 +5,7 @@
  */
 
 import { rm } from 'node:fs/promises'
-import { BoundedMap, type AbortOptions, pauseOrThrow } from '@quorate/base'
+import { type AbortOptions, BoundedMap, pauseOrThrow } from '@quorate/base'
 import { isDamage } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import type { HeldPins, IpfsConnector, LargestQuery, PinMeasuring, PinSizes } from '../connector.ts'

@@ -212,5 +212,7 @@ export class UploadPins {
 
 export function onlyLeafOf(blocks: readonly IpfsBlock[]): UploadedLeaf | undefined {
   const { cid, bytes } = blocks[0]!
-  return blocks.length === 1 && !mayHaveLinks(parseCid(cid), bytes) ? { cid, size: bytes.length, isNew: false } : undefined
+  return blocks.length === 1 && !mayHaveLinks(parseCid(cid), bytes)
+    ? { cid, size: bytes.length, isNew: false }
+    : undefined
 }

@@ -1,0 +1,63 @@
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { ApiError, FrameDecoder, TransportError } from '@quorate/client'
+import fc from 'fast-check'
+import { SAFE_BYTES, Uploader } from '../src/sync/uploader.ts'
+
+const SIZES = { first: SAFE_BYTES, most: 16 * 1024 * 1024 }
+
+async function* itemsOf(sizes: readonly number[]) {
+  for (const [at, size] of sizes.entries()) yield { cid: `cid${at}`, bytes: Buffer.alloc(size, at), value: at }
+}
+
+it('delivers every item once and in order, whatever a proxy refuses or cuts', async () => {
+  const sizes = fc.array(fc.oneof(fc.nat(100), fc.nat(150_000)), { maxLength: 60, size: 'max' })
+  const proxy = fc.integer({ min: 200_000, max: 3_000_000 })
+  const property = fc.asyncProperty(sizes, proxy, fc.array(fc.boolean()), async (sizes, proxyBytes, cuts) => {
+    const uploader = new Uploader(itemsOf(sizes), SIZES)
+    const taken: string[] = []
+    for (let failures = 0; !uploader.isAllRead || uploader.items.length > 0; ) {
+      try {
+        const { answer, values } = await uploader.send(async (part) => {
+          const body = Buffer.concat(await Array.fromAsync(uploader.frames(part)))
+          if (body.length > proxyBytes) throw new ApiError('too-large', 'refused')
+          if (cuts.pop()) throw new TransportError('broken-off', 'cut')
+          return new FrameDecoder().push(body)
+        })
+        for (const [at, { cid, bytes }] of answer.entries()) {
+          assert.ok(Buffer.alloc(sizes[values[at]!]!, values[at]).equals(bytes!))
+          taken.push(Buffer.from(cid).toString())
+        }
+        failures = 0
+      } catch (error) {
+        if (!uploader.lower(error, failures++) && !(error instanceof TransportError)) throw error
+      }
+    }
+    assert.deepEqual(
+      taken,
+      Array.from(sizes.keys(), (at) => `cid${at}`)
+    )
+  })
+  await fc.assert(property, { numRuns: 40, seed: 114 })
+})
+
+it('stops lowering its limit if a single block is refused', async () => {
+  const uploader = new Uploader(itemsOf([500_000, 500_000]), SIZES)
+  const refused = new ApiError('too-large', 'refused')
+  let attempts = 0
+  do
+    await uploader
+      .send((part) => Array.fromAsync(uploader.frames(part)).then(() => Promise.reject(refused)))
+      .catch(() => {})
+  while (++attempts < 20 && uploader.lower(refused, 0))
+  assert.equal(attempts, 4)
+})
+
+it('reports a file that cannot be read, instead of the request that it has cut off', async () => {
+  const uploader = new Uploader({ next: () => Promise.reject(new Error('unreadable')) }, SIZES)
+  const cutOff = () => Promise.reject(new TransportError('broken-off', 'cut'))
+  await assert.rejects(
+    uploader.send((part) => Array.fromAsync(uploader.frames(part)).catch(cutOff)),
+    /unreadable/
+  )
+})
