@@ -13,8 +13,9 @@ import { openFolder, send } from './sync-folder.ts'
 const SINGLE_REQUEST_BYTES = 48 * 1024 * 1024
 
 /**
- * The errors after which all blocks are sent, or else the files. An older peer does not know the routes, and says `forbidden` to
- * a token that is limited to names. The others mean that the current version or a part is gone or incomplete.
+ * After these errors, the command sends all blocks instead of a difference, and then the files instead of blocks. An
+ * older peer does not know the routes, and says `forbidden` to a token that is limited to names. The others mean that
+ * the current version or a part is gone or incomplete.
  */
 const NEEDS_WHOLE: readonly unknown[] = [
   'route-not-found',

@@ -125,7 +125,7 @@ export class Uploader<T> {
    * Lowers the limit if a request may have failed for its size. A proxy may close the connection before its refusal has
    * arrived.
    *
-   * @param failures - how many attempts in a row may have failed for their size. With 0, a cut connection changes nothing
+   * @param failures - the number of earlier failures in a row. With 0, a cut connection changes nothing
    * @returns true if the request was refused as too large, and the next one will be smaller
    */
   lower(error: unknown, failures: number): boolean {

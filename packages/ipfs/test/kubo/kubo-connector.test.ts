@@ -193,7 +193,7 @@ describe('createKuboConnector', () => {
       logger: quiet,
       unpinDisable: true
     })
-    const { release } = await connector.putBlocks(streamOf([randomBlock()]))
+    const { release } = await connector.putBlocks(streamOf([randomBlock(), randomBlock()]))
     assert.deepEqual(requests, ['/api/v0/dag/import?pin-roots=true'])
     release()
     await collect(connector.repoGc())
@@ -274,7 +274,7 @@ describe('createKuboConnector', () => {
     })
     await connector.putBlocks(streamOf([leaf]))
     await connector.pin(leaf.cid, { mode: 'recursive' })
-    assert.deepEqual(requests, ['dag/import 0', 'pin/ls 1', 'pin/add 1', 'pin/ls 1', 'pin/add 1'])
+    assert.deepEqual(requests, ['refs 1', 'dag/import 0', 'pin/ls 1', 'pin/add 1', 'pin/ls 1', 'pin/add 1'])
     await connector.stop()
   })
 

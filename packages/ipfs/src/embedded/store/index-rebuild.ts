@@ -58,8 +58,8 @@ export class IndexRebuild {
   }
 
   /**
-   * Waits until the rebuild has found a block or has ended. It returns undefined, instead of a promise, if no rebuild is
-   * running or the pin was created after it began.
+   * Waits until the rebuild has found a block or has ended. It returns undefined, instead of a promise, if no rebuild
+   * is running or the pin was created after it began.
    */
   find(cid: CID, signal: AbortSignal, { blocks, pinnedAtMs = 0, onWait }: WaitingPin) {
     const mayFind = (): boolean => this.#sinceMs !== undefined && pinnedAtMs < this.#sinceMs

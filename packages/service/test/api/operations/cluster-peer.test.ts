@@ -579,7 +579,8 @@ describe('an upload', () => {
       events.push(`b ${status}`)
       return infoOf(cidA, id, { status })
     }
-    const [made] = await collect(peer.content.add(listOf(file), { ...defaultAddOptions, name: 'n' }))
+    const tooLargeForOffer = { ...file, content: listOf(Buffer.alloc(200_000)) }
+    const [made] = await collect(peer.content.add(listOf(tooLargeForOffer), { ...defaultAddOptions, name: 'n' }))
     const expected = [`put ${made?.cid}`, `pin ${made?.cid}`, 'b unpinned', 'b pinning', 'b pinned', 'release']
     assert.deepEqual(events, expected)
   })
