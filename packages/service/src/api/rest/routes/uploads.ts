@@ -90,7 +90,8 @@ export function uploadRoutes(server: RouteServer, parts: UploadRoutesComponents,
       throw new ApiError('too-many-streams', `${MAX_UPLOADS} uploads in parts are running already. Use POST /add`)
     const [id, ending] = [randomUUID(), new AbortController()]
     const signal = AbortSignal.any([ending.signal, stopping, ...(parts.start ? [parts.start.interrupted()] : [])])
-    const share = requestBudget.open(owner && `the owner ${owner}`)
+    // With another account than its requests have, the upload would pause to let its own parts pass.
+    const share = requestBudget.open(memoryBySignal.get(own)?.account.name || undefined)
     memoryBySignal.set(signal, share)
     const { pin, local, noPin, defaultName } = query
     const upload = new PartedUpload({
