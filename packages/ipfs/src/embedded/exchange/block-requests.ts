@@ -47,12 +47,14 @@ export interface GetOptions extends GetTerms {
 /** The blocks of a batch are not verified. Their memory is used again once the caller asks for the next batch. */
 type Batches = AsyncGenerator<readonly ReceivedRecord[]>
 
+type Direct = Pick<DirectLinks, 'get' | 'isOpen' | 'prepare'>
+
 export class BlockRequests {
   readonly #rpc: RpcEndpoint
-  readonly #direct: Pick<DirectLinks, 'get' | 'prepare'>
+  readonly #direct: Direct
   readonly #reads = new Semaphore(CONCURRENT_READS)
 
-  constructor(rpc: RpcEndpoint, direct: Pick<DirectLinks, 'get' | 'prepare'>) {
+  constructor(rpc: RpcEndpoint, direct: Direct) {
     this.#rpc = rpc
     this.#direct = direct
   }
@@ -77,8 +79,8 @@ export class BlockRequests {
     const open = new Map(cids.map((cid) => [packCid(cid), cid]))
     using held = new DisposableStack()
     held.defer(await this.#reads.acquire())
-    for (let isIndirect = false; open.size > 0; ) {
-      const before = open.size
+    for (let hasDirectFailed = false; open.size > 0; ) {
+      const [before, isIndirect] = [open.size, hasDirectFailed || !this.#direct.isOpen(node)]
       try {
         const some = open.values().take(MAX_WANTED).toArray()
         for await (const batch of this.get(node, some, { ...READ_TERMS, isIndirect, signal }))
@@ -86,7 +88,7 @@ export class BlockRequests {
         if (open.size === before) throw new IpfsRequestError(`node ${node} has not answered for ${before} blocks`)
       } catch (error) {
         if (isIndirect || signal.aborted) throw error
-        isIndirect = true
+        hasDirectFailed = true
       }
     }
   }

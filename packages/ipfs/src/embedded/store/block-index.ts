@@ -29,6 +29,8 @@ const FEW_KEYS = 64
 const CHANGES_PER_GARBAGE_CHECK = 4096
 /** More new blocks than this rarely wait to be written. */
 const MAX_ABSENT_KEYS = 16_384
+/** Anybody can ask for a longer multihash, but no supported hash function gives one. */
+const MAX_HASH_BYTES = 72
 const BINARY = { keyEncoding: 'view' } as const
 
 /** A change of the index. Keys are latin1 strings. */
@@ -112,7 +114,7 @@ export class BlockIndex {
     const value = this.#absent.has(placeKey) ? undefined : this.get(placeKey)
     if (value !== undefined) return decodePlace(value)
     if (this.#absent.size >= MAX_ABSENT_KEYS) this.#absent.clear()
-    this.#absent.add(placeKey)
+    if (key.length <= MAX_HASH_BYTES) this.#absent.add(placeKey)
     return undefined
   }
 

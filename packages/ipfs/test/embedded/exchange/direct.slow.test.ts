@@ -256,7 +256,7 @@ it('reads over libp2p what a direct connection has not brought, and asks again a
     yield recordOf(decodeGet(request).cids[0]!)
     throw new Error('it is closed')
   }
-  const requests = new BlockRequests({ stream } as never, { get, prepare() {} })
+  const requests = new BlockRequests({ stream } as never, { get, isOpen: () => true, prepare() {} })
   for (const asked of [cids.slice(0, 1), [cids[0]!, ...cids.slice(0, 3)], cids])
     assert.deepEqual(await readAll(requests, asked), [...asked.entries()].map(String))
   assert.deepEqual(overLibp2p, [2, 255, 99])
@@ -265,7 +265,7 @@ it('reads over libp2p what a direct connection has not brought, and asks again a
 it('gives up on a node that answers only for other blocks', async () => {
   const [asked, other] = [0, 1].map(() => parseCid(randomBlock(10).cid)) as [CID, CID]
   const stream = () => ReadableStream.from([recordOf(other)])
-  const requests = new BlockRequests({ stream } as never, { get: stream, prepare() {} })
+  const requests = new BlockRequests({ stream } as never, { get: stream, isOpen: () => true, prepare() {} })
   await assert.rejects(readAll(requests, [asked]), /has not answered for 1 blocks/)
 })
 
@@ -277,7 +277,7 @@ it('gives each reader a block that stays whole when the memory of its batch is u
       yield takeBlockBuffer(record.length).fill(record)
     }
   }
-  const requests = new BlockRequests({} as never, { get, prepare() {} })
+  const requests = new BlockRequests({} as never, { get, isOpen: () => true, prepare() {} })
   const read = await Array.fromAsync(requests.read('node', [cids[0]!, ...cids], never), ({ bytes }) => bytes)
   assert.deepEqual(
     read,

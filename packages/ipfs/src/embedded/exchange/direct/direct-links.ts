@@ -91,6 +91,10 @@ export class DirectLinks {
     })
   }
 
+  isOpen(node: string): boolean {
+    return this.#dialled.has(node)
+  }
+
   /**
    * Requests a list of CIDs from a node over its direct connection, and returns the messages of the response. Returns
    * undefined if no direct connection is available, in which case the caller must use libp2p.
