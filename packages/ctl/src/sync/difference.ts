@@ -219,6 +219,8 @@ export class Difference {
     async function* frames(part: Part): Frames {
       if (old.length > 0) yield noteFrame({ parts: old })
       if (leafBytes > 0) yield* leafFrames(uploader, part, fits)
+      // A request that has failed must not overwrite the record of the next one.
+      if (part.isOver) return
       for (const { value } of uploader.items.slice(0, part.count))
         links.push({ name: numbered(links.length), packedCid: value.cid, dagBytes: value.size })
       const { packedCid, bytes, cid: root } = new encoder.UnixfsWriter(defaultAddOptions).listOf(links)

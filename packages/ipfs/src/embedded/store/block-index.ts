@@ -27,9 +27,9 @@ const PAGE_ENTRIES = 512
 const FEW_KEYS = 64
 /** Work on many small blocks fills the heap with garbage. The heap is checked after this many changes. */
 const CHANGES_PER_GARBAGE_CHECK = 4096
-/** More new blocks than this rarely wait to be written. */
+/** The limit of `#absent`. It is more than the number of new blocks that usually wait to be written. */
 const MAX_ABSENT_KEYS = 16_384
-/** Anybody can ask for a longer multihash, but no supported hash function gives one. */
+/** No supported hash function has a longer multihash. Longer keys come from requests, and are not remembered. */
 const MAX_HASH_BYTES = 72
 const BINARY = { keyEncoding: 'view' } as const
 
