@@ -18,7 +18,11 @@ import type { Payload } from './payloads.ts'
 import type { AbortOptions, Requester } from './requester.ts'
 
 /** A `Uint8Array` contains frames that are encoded already. */
-type Frames = readonly BlockFrame[] | AsyncIterable<BlockFrame | Uint8Array>
+type Frames =
+  | readonly BlockFrame[]
+  | AsyncIterable<BlockFrame>
+  | AsyncIterable<Uint8Array>
+  | AsyncIterable<BlockFrame | Uint8Array>
 
 /** The folder that a difference replaces, and the CID that the caller expects it to have. */
 export type DifferenceTarget = { readonly base: string | undefined } & (

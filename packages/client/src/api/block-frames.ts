@@ -58,7 +58,11 @@ export function writeFrameHead(view: DataView, at: number, cidBytes: number, con
  * @throws {DecodeError} if a frame exceeds `frameLimits`
  */
 export async function* encodeFrames(
-  frames: Iterable<BlockFrame | Uint8Array> | AsyncIterable<BlockFrame | Uint8Array>,
+  frames:
+    | Iterable<BlockFrame>
+    | AsyncIterable<BlockFrame>
+    | Iterable<Uint8Array>
+    | AsyncIterable<BlockFrame | Uint8Array>,
   onCopied?: (bytes: Uint8Array) => void
 ): AsyncGenerator<Uint8Array> {
   let buffer = new Uint8Array(0)
