@@ -98,7 +98,7 @@ async function* sendParts(
   { id, allocations }: OpenUpload,
   events: ReturnType<Encoder['importFiles']>
 ): AsyncGenerator<AddedOutput> {
-  /** A text frame has the name for the blocks before it. The last line is that of the root. */
+  /** A text frame names the file of the blocks before it. The last line of output describes the root. */
   async function* items(): AsyncGenerator<Item<AddedOutput | undefined>> {
     for await (const event of events)
       yield 'block' in event

@@ -44,7 +44,7 @@ export interface ExchangeComponents {
   readonly onStored: (cid: CID) => void
 }
 
-/** Who is asked for a block that the sources do not deliver. With `nobody`, the request then fails. */
+/** Requests a block that the sources do not deliver. With the value `nobody`, the request fails instead. */
 export type Fallback = AskStrangers | 'nobody' | undefined
 
 interface Want {
