@@ -51,8 +51,8 @@ export function writeFrameHead(view: DataView, at: number, cidBytes: number, con
 }
 
 /**
- * Encodes frames as a stream of chunks. Large content is yielded as a chunk of its own, without being copied. So
- * is a `Uint8Array` among the frames, which must contain whole encoded frames.
+ * Encodes frames as a stream of chunks. Large content is yielded as a chunk of its own, without being copied.
+ * An item that is a `Uint8Array` must contain whole encoded frames, and is passed on unchanged.
  *
  * @param onCopied - called with each small content buffer after it has been copied, so that the caller can free it
  * @throws {DecodeError} if a frame exceeds `frameLimits`
