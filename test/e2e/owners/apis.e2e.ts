@@ -283,8 +283,14 @@ for (const where of places) {
       await assert.rejects(owner.rpc('pin/add', [scene.theirs]), /1 pin/)
       await owner.rpc('pin/update', [scene.shared, scene.theirs])
       const absent = absentCid()
-      await assert.rejects(owner.rpc('pin/update', [scene.theirs, absent], { timeout: '300ms' }), /deadline exceeded/)
-      await untilRequest(owner, absent, 'queued')
+      // On a busy machine the deadline can pass before the request is committed, which cancels it.
+      let ms = 150
+      await until('the request has outlived its deadline', async () => {
+        ms *= 2
+        const update = owner.rpc('pin/update', [scene.theirs, absent], { timeout: `${ms}ms` })
+        await assert.rejects(update, /deadline exceeded/)
+        return (await owner.pinning('GET', `/pins/${absent}`)).body.status === 'queued'
+      })
       assert.deepEqual(await pinsOf(owner), [scene.theirs])
       await owner.rpc('pin/rm', [absent])
       assert.deepEqual(await requestsOf(owner), [scene.theirs])
