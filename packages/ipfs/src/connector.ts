@@ -4,7 +4,7 @@
  */
 
 import type { AbortOptions, Startable } from '@quorate/base'
-import type { BlockStream, IpfsBlock, PutBlocksOptions } from './connector/blocks.ts'
+import type { BlockStream, PutBlocksOptions } from './connector/blocks.ts'
 import type { EmbeddedFeatures } from './connector/embedded-features.ts'
 import type { BlockSearch, RepoGcOptions, SearchTarget } from './connector/removal.ts'
 import type { HeldPins, PinMeasuring, PinSizes } from './connector/sizes.ts'
@@ -13,6 +13,7 @@ import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot
 
 export * from './connector/blocks.ts'
 export type * from './connector/embedded-features.ts'
+export * from './connector/leases.ts'
 export type * from './connector/public-status.ts'
 export type * from './connector/removal.ts'
 export type * from './connector/sizes.ts'
@@ -62,15 +63,6 @@ export interface IpfsPinOptions extends AbortOptions {
    * version that it has fetched. Like `updateFrom`, this is a hint: a wrong value only costs time.
    */
   readonly lineage?: string | undefined
-  /**
-   * Blocks of the DAG that the caller has at hand. The embedded node verifies and stores them before it fetches any.
-   */
-  readonly blocks?: readonly IpfsBlock[] | undefined
-  /**
-   * Only for the embedded node: makes the DAG complete and durable, but writes no pin. The caller must keep later
-   * garbage collections from deleting it.
-   */
-  readonly isOnlyCopy?: boolean | undefined
   /**
    * Called when the pin makes progress. Pinning has no timeout of its own, so the caller must cancel a pin that has
    * stalled.

@@ -183,11 +183,22 @@ export interface PinCall extends RemovalOptions, WarnOptions {
   readonly replaces?: CidString | undefined
 }
 
+/** A *fence* limits how long a write may rely on the leases of its holders (decision 0100). */
+export interface Fences {
+  /** Returns the fence for a write that is about to be copied. Undefined while a server does not know leases. */
+  next(call: AbortOptions): Promise<number | undefined>
+  /** Returns the last fence that the cluster had passed when this peer's latest write committed, or a later one. */
+  passed(call: AbortOptions): Promise<number>
+  /** Gives the writes with this fence a moment to commit, and then makes the cluster pass it. */
+  pass(fence: number, call: AbortOptions): Promise<void>
+}
+
 /**
  * Reads and changes the pinset of the cluster. The implementation for a server is
  * `service/src/pins/requests/local-pins.ts`.
  */
 export interface Pins extends PinsetReader {
+  readonly fences?: Fences | undefined
   /**
    * Validates, allocates and commits a pin. Resolves with the pin once reads on this node reflect it.
    *

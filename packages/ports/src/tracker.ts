@@ -6,7 +6,6 @@
 
 import type { AbortOptions, Startable } from '@quorate/base'
 import type { CidString, PinInfo, PinInfoShort, StatusCounts, TrackerStatus } from '@quorate/client/api'
-import type { IpfsBlock } from '@quorate/ipfs'
 import type { PageOptions, PinRecord, PinsetChange } from './pins.ts'
 
 /** An entry in one peer's list of copies: the encoded pin, and the status of its copy on that peer. */
@@ -65,11 +64,6 @@ export interface PinTracker extends Startable {
   onChange(change: PinsetChange): void
   /** Returns the status of this peer's copy of a pin. The status is `unpinned` if the CID is not in the pinset. */
   status(cid: CidString, options?: StatusOptions): Promise<CopyStatus>
-  /**
-   * Provides the blocks for pins that are about to be committed, and waits briefly for those pins. An answer is true
-   * if this peer has completed its copy. False says nothing about the copy.
-   */
-  offer(offers: readonly { readonly cid: CidString; readonly blocks: readonly IpfsBlock[] }[]): Promise<boolean[]>
   /**
    * Yields the status of every copy, or only of the copies whose status is in `filter`. Pins that are being removed are
    * included.

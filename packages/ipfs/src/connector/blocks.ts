@@ -32,7 +32,7 @@ export interface BlockCopies {
   readonly count: number
 }
 
-/** An upload is *small* if its blocks stay within these limits. They can then be passed to `pin` as `blocks`. */
+/** An upload is *small* if its blocks stay within these limits. Its holders then get a lease on it. */
 export const SMALL_UPLOAD = { blocks: 32, bytes: 128 * 1024 } as const
 
 export const sizeOfBlocks = (blocks: readonly Pick<IpfsBlock, 'bytes'>[]): number =>

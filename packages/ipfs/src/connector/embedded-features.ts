@@ -5,7 +5,7 @@ import type { CID } from 'multiformats/cid'
 import type { DenyList } from '../deny/deny-list.ts'
 import type { NetworkFeatures } from '../network-features.ts'
 import type { CidString, PeerIdString, PinMode, PinRoot } from '../types.ts'
-import type { IpfsBlock } from './blocks.ts'
+import type { LeaseFeatures } from './leases.ts'
 import type { AnnounceStatus, PublicStatus } from './public-status.ts'
 import type { BlockRemoval, BlockSearch, Discard, SearchTarget, WipeOptions, WipeResult } from './removal.ts'
 import type { LinkCounts } from './sizes.ts'
@@ -26,11 +26,19 @@ export interface Embedder {
   ): AsyncIterable<readonly PinRoot[]>
   /** Called when the node may have lost pins. */
   onPinsLost(): void
+  /**
+   * Called before the node grants a lease, unless the embedder has not yet seen an empty list of leases since the last
+   * call. The embedder must end the leases. Without this method, the node grants none.
+   *
+   * @returns the text for `StoredLease.pinnedFor`
+   */
+  onLease?(): Promise<string>
 }
 
 /** Operations that only the embedded node supports. */
 export interface EmbeddedFeatures {
   readonly network?: NetworkFeatures
+  readonly leases?: LeaseFeatures
   /** Counts the stored blocks. This reads the whole index. */
   countBlocks?(options?: AbortOptions): Promise<number>
   /** Returns the state of each configured disk. */
@@ -119,10 +127,7 @@ export interface EmbeddedFeatures {
    * and returns within seconds. The outcome is undefined for a DAG that it has not pinned, for example because the DAG
    * is large or a block is missing. It is `fetched` if every block was fetched or read, and `pinned` otherwise.
    */
-  pinSmall?(
-    cids: readonly CidString[],
-    options?: AbortOptions & { readonly blocks?: readonly IpfsBlock[] | undefined }
-  ): Promise<readonly ('fetched' | 'pinned' | undefined)[]>
+  pinSmall?(cids: readonly CidString[], options?: AbortOptions): Promise<readonly ('fetched' | 'pinned' | undefined)[]>
   /** Returns the CIDs whose root block is stored on this node or on one of its sources. */
   findNear(cids: readonly CidString[], options?: AbortOptions): Promise<readonly CidString[]>
   /**

@@ -23,6 +23,7 @@ import type { EmbeddedNodeInit } from './init.ts'
 import { Network } from './network/network.ts'
 import { NodeRouting } from './network/node-routing.ts'
 import { Bandwidth } from './pinning/bandwidth.ts'
+import { Leasing } from './pinning/leasing.ts'
 import { PinFetcher } from './pinning/pin-fetcher.ts'
 import { Pinner } from './pinning/pinner.ts'
 import { BlockLoader } from './reading/block-loader.ts'
@@ -40,6 +41,7 @@ import { Disks } from './store/disks.ts'
 import { noteLostPins } from './store/folder-notes.ts'
 import { Garbage } from './store/garbage.ts'
 import { IndexRebuild } from './store/index-rebuild.ts'
+import { LeaseStore } from './store/lease-store.ts'
 import { noteDamagedIndex, openIndex } from './store/open-index.ts'
 import { PackSealer } from './store/pack-sealer.ts'
 import { StoredSizes } from './store/pin-sizes.ts'
@@ -69,6 +71,8 @@ export interface NodeEmbedder {
   missingPins(signal: AbortSignal): AsyncIterable<PinRoot>
   /** Called when some pins have lost blocks. From then on, the node reports those pins as not pinned. */
   onPinsLost(): void
+  /** See `Embedder.onLease`. Resolves to undefined if the node must not grant leases now. */
+  onLease?(): Promise<string | undefined>
   /** Called when a block was deleted, lost or moved. */
   onRemoval?(): void
   /**
@@ -95,6 +99,8 @@ export class EmbeddedNode {
   readonly collector: Collector
   readonly disks: Disks
   readonly uploads: Uploads
+  readonly leases: LeaseStore
+  readonly leasing: Leasing
   readonly #init: EmbeddedNodeInit
   readonly #logger: Logger
   readonly #embedder: NodeEmbedder
@@ -131,6 +137,7 @@ export class EmbeddedNode {
     const { blocks, pins } = this
     const denyList = (): DenyList => this.#denyList
     const network = (): Network => this.network
+    this.leases = new LeaseStore({ database: this.#database, pins, onLease: async () => await embedder.onLease?.() })
     this.sizes = new StoredSizes({ database: this.#database, blocks, pins })
     this.#upkeep = new Upkeep(
       {
@@ -167,6 +174,7 @@ export class EmbeddedNode {
       {
         blocks,
         gate: this.gate,
+        leases: this.leases,
         isErased: (cid) => this.writer.isErased(cid),
         beforeDeletion: () => this.tables.beforeDeletion(),
         restore: (cid, signal) => this.loader.restore(cid, signal)
@@ -207,6 +215,7 @@ export class EmbeddedNode {
     this.pinner = new Pinner({
       ...shared,
       receipts,
+      leases: this.leases,
       loader: this.loader,
       fetcher,
       tables: this.tables,
@@ -221,6 +230,7 @@ export class EmbeddedNode {
       receipts,
       pushTo: (...upload) => this.network.pushTo(...upload)
     })
+    this.leasing = new Leasing({ uploads: this.uploads, pinner: this.pinner, network, stopped: this.#stopped.signal })
     this.fetches = new Fetches({
       holds: receipts,
       supplyOf: (supply, signal) => this.network.supplyOf(supply, signal),
@@ -239,6 +249,7 @@ export class EmbeddedNode {
       this.blocks.open()
       if (await this.#rebuild.open(this.blocks, this.#database)) await noteLostPins(folder)
       await this.pins.open()
+      await this.leases.open()
       await this.disks.start(this.#init.disks ?? [])
       await this.tables.open()
       this.#upkeep.start(() => {
@@ -252,6 +263,7 @@ export class EmbeddedNode {
           blocks: this.blocks,
           served: this.#served,
           uploads: this.uploads,
+          answerLease: (request) => this.leasing.answer(request),
           denyList: () => this.#denyList,
           sendLimit: new SendLimit(this.#init.sendLimit),
           logger: this.#logger

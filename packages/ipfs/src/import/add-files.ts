@@ -36,8 +36,8 @@ export interface AddFilesInit extends ImportCall {
   readonly connector: Pick<IpfsConnector, 'putBlocks'>
   readonly copyTo?: BlockCopies | undefined
   /**
-   * Called with all blocks of a small upload that has one root, just before they are stored. If it returns true, the
-   * caller takes care of the copies, and `copyTo` is not used.
+   * Called with all blocks of a small upload that has one root, before any is stored. If it returns true, the
+   * caller has stored them and their copies.
    */
   readonly copySmall?: ((root: CidString, blocks: readonly IpfsBlock[]) => Promise<boolean>) | undefined
   /**
@@ -83,15 +83,15 @@ export async function* addFiles({
 }: AddFilesInit): AsyncGenerator<ImportOutput, AddedFiles> {
   const queue = new BlockQueue()
   let abandoned: AbortController | undefined
-  const put = (putSignal: AbortSignal | undefined, to: BlockCopies | undefined) => {
-    const stored = connector.putBlocks(queue, { ...(putSignal && { signal: putSignal }), ...(to && { copyTo: to }) })
+  const put = (putSignal: AbortSignal | undefined) => {
+    const stored = connector.putBlocks(queue, { ...(putSignal && { signal: putSignal }), ...(copyTo && { copyTo }) })
     // If storing fails, nothing empties the queue any more. Fail the queue, or `queue.push` below would wait forever.
     stored.catch((error) => queue.fail(error))
     return stored
   }
   const putWhileReading = () => {
     abandoned = new AbortController()
-    return put(signal === undefined ? abandoned.signal : AbortSignal.any([signal, abandoned.signal]), copyTo)
+    return put(signal === undefined ? abandoned.signal : AbortSignal.any([signal, abandoned.signal]))
   }
   // As long as the upload may turn out to be small, its blocks only wait in the queue.
   let putting = copySmall === undefined ? putWhileReading() : undefined
@@ -106,8 +106,9 @@ export async function* addFiles({
       if (step.done === true) {
         queue.end()
         top.delete(step.value)
-        putting ??= put(signal, top.size === 0 && (await copySmall?.(step.value, queue.blocks)) ? undefined : copyTo)
-        const { release } = await putting
+        const isStored = putting === undefined && top.size === 0 && (await copySmall?.(step.value, queue.blocks))
+        if (!isStored) putting ??= put(signal)
+        const { release } = (await putting) ?? { release: () => undefined }
         finished = true
         return { root: step.value, others: [...top], release }
       }
@@ -120,8 +121,7 @@ export async function* addFiles({
           bytes += block.bytes.length
         }
         if (blocks > SMALL_UPLOAD.blocks || bytes > SMALL_UPLOAD.bytes) putting ??= putWhileReading()
-        // `copySmall` may still need the bytes when they are stored, so they must not be moved to another thread.
-        await queue.push(putting === undefined ? some.map((block) => ({ ...block, isTransferable: false })) : some)
+        await queue.push(some)
       } else {
         const { output } = step.value
         if (isTopEntry(output)) top.add(output.cid!)

@@ -4,15 +4,7 @@
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
-import {
-  type AbortOptions,
-  BoundedMap,
-  CallGroups,
-  errorMessage,
-  fallbackOn,
-  type Logger,
-  orUndefined
-} from '@quorate/base'
+import { type AbortOptions, BoundedMap, CallGroups, errorMessage, fallbackOn, type Logger } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import type {
@@ -28,7 +20,7 @@ import type {
   RepoStat,
   SearchTarget
 } from '../connector.ts'
-import { type BlockStream, blocksIn, sizeOfBlocks } from '../connector.ts'
+import { type BlockStream, blocksIn } from '../connector.ts'
 import { hashFunctionOf, matchesCid, parseCid, RAW, SHA2_256 } from '../dag/cids.ts'
 import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { isLeafCodec } from '../dag/links.ts'
@@ -48,7 +40,7 @@ import { publicOrigins } from './public-origins.ts'
 import { type KuboCall, KuboRpc, MAX_ARGUMENT_BYTES, MAX_ARGUMENTS } from './rpc.ts'
 import { SharedPins } from './shared-pins.ts'
 import { updatePin } from './update-pin.ts'
-import { onlyLeafOf, SHARED_BYTES, UploadPins } from './upload-pins.ts'
+import { UploadPins } from './upload-pins.ts'
 
 /** Maximum number of a pin's origins that Kubo is told to connect to. */
 const MAX_ORIGINS = 10
@@ -122,15 +114,6 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     },
     { maxItems: MAX_ARGUMENTS, maxBytes: MAX_ARGUMENT_BYTES, bytesOf: ({ length }) => length }
   )
-  /** Stores the blocks that come with concurrent pins in one call. The result is false if that has failed. */
-  readonly #imports = new CallGroups<readonly IpfsBlock[], boolean>(
-    (all, signal) =>
-      this.#import(all().flat(), undefined, signal).then(
-        () => true,
-        () => false
-      ),
-    { maxItems: MAX_ARGUMENTS, maxBytes: SHARED_BYTES, bytesOf: sizeOfBlocks }
-  )
   /** When the empty block was last stored (`performance.now()`), keyed by the code of its hash function. */
   readonly #emptyStoredMs = new Map<number, number>()
   #swarm: readonly MultiaddrString[] = []
@@ -184,14 +167,11 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
   // --- pins ----------------------------------------------------------------------------------------------------------
 
   async pin(cid: CidString, options: IpfsPinOptions): Promise<void> {
-    const { signal, mode, updateFrom, blocks: offered = [] } = options
+    const { signal, mode, updateFrom } = options
     const root = parseCid(cid)
-    let leaf = this.#uploads.leafOf(cid)
+    const leaf = this.#uploads.leafOf(cid)
     const isNew = leaf?.isNew ?? (await this.#shared.lacks(cid, signal))
     if (isNew || !(await this.#hasPin(cid, options))) {
-      // These blocks only save a fetch, so they need no protection from a collection.
-      const blocks = offered.filter((block) => orUndefined(() => matchesCid(parseCid(block.cid), block.bytes)))
-      if (blocks.length > 0 && (await this.#imports.add(blocks, signal))) leaf = onlyLeafOf(blocks)
       const isShared = leaf?.cid === cid && mode === 'recursive' && updateFrom === undefined
       // The pin is checked after a failure, because a shared call may have created some of its pins before it failed.
       const isPinned = isShared && ((await this.#shared.pinLeaf(cid, signal)) || (await this.#hasPin(cid, options)))

@@ -17,7 +17,7 @@ import { inBatches, uploadTime, withRoot } from './car-batch.ts'
  * limit is smaller than a full batch, so only the final batch of an upload can be shared, when that upload is nearly
  * complete.
  */
-export const SHARED_BYTES = 1024 * 1024
+const SHARED_BYTES = 1024 * 1024
 const SHARED_UPLOADS = 64
 /**
  * The size that is added to each block when it is counted against `SHARED_BYTES`. This limits a shared root to 4,096
@@ -210,7 +210,7 @@ export class UploadPins {
   }
 }
 
-export function onlyLeafOf(blocks: readonly IpfsBlock[]): UploadedLeaf | undefined {
+function onlyLeafOf(blocks: readonly IpfsBlock[]): UploadedLeaf | undefined {
   const { cid, bytes } = blocks[0]!
   return blocks.length === 1 && !mayHaveLinks(parseCid(cid), bytes)
     ? { cid, size: bytes.length, isNew: false }

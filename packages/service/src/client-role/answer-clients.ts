@@ -60,6 +60,7 @@ export function answerClients(components: AnswerClientsComponents, self: PeerIdS
   answerTokens(components)
   const { rpc, pins, trash, servers, peer } = components
   answer(rpcMethods.claims, pins, checks)
+  answer(rpcMethods.fences, pins.fences!, checks)
   answer(rpcMethods.trash, trash, checks)
   answer(rpcMethods.servers, servers, rpc)
   answer(rpcMethods.placement, peer.peers, rpc)
@@ -182,9 +183,14 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
     const page = await pins.scan({ ...query, after: query.after, statuses: undefined }, { signal })
     return { pins: page.pins.map(encodePin), next: page.next }
   })
-  handle(rpcMethods.pins.plan, async ({ options }, { peer }) => {
+  handle(rpcMethods.pins.plan, async ({ options }, { peer, signal }) => {
     const { replicationFactorMin, replicationFactorMax, allocations } = await pins.plan(options, { receiver: peer })
-    return { replicationFactorMin, replicationFactorMax, allocations: [...allocations] }
+    return {
+      replicationFactorMin,
+      replicationFactorMax,
+      allocations: [...allocations],
+      fence: await pins.fences?.next({ signal })
+    }
   })
   handle(rpcMethods.pins.pin, async ({ cid, options, stamp, again, replaces, by }, { peer, signal }) => {
     const { warnings, warn } = collectWarnings()

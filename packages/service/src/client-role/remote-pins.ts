@@ -7,6 +7,7 @@ import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import type { CidString, Pin, PinOptions, PinPage, PinSearch, Replacement } from '@quorate/client/api'
 import type {
   ClaimOptions,
+  Fences,
   KeptLookUp,
   PageOptions,
   PinCall,
@@ -39,6 +40,9 @@ const FOLLOWED_INTERVAL_MS = 100
 export class RemotePins implements Pins {
   readonly claims: Pins['claims']
   readonly protect: Pins['protect']
+  readonly fences: Fences
+  /** The fence from the last plan of an upload. An earlier fence is safe, because the cluster only passes it sooner. */
+  #fence: number | undefined
   readonly #parts: ServerCalls
   readonly #changes: Pick<ChangeFeed, 'follow'>
 
@@ -49,6 +53,7 @@ export class RemotePins implements Pins {
     const relayed = relay(rpcMethods.claims, calls)
     this.claims = relayed.claims
     this.protect = relayed.protect
+    this.fences = { ...relay(rpcMethods.fences, calls), next: async () => this.#fence }
   }
 
   async get(cid: CidString, call: AbortOptions = {}): Promise<Pin | undefined> {
@@ -159,7 +164,13 @@ export class RemotePins implements Pins {
 
   async plan(options: PinOptions, call: AbortOptions = {}): Promise<Pin> {
     const { link, seen } = this.#parts
-    const planned = await link.call('plan a pin', methods.plan, () => ({ options, after: seen.index }), call)
+    const { fence, ...planned } = await link.call(
+      'plan a pin',
+      methods.plan,
+      () => ({ options, after: seen.index }),
+      call
+    )
+    this.#fence = fence
     return {
       ...options,
       ...planned,

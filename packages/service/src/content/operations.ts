@@ -162,9 +162,9 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       watch?.(block.bytes.length)
       return handler?.admit(block)
     }
-    let offer: Disposable | undefined
+    let leased: Disposable | undefined
     const built = difference ?? encoded
-    const mayOffer = plan && options.format !== 'car' && built === undefined
+    const mayLease = plan && connector.embedded && options.format !== 'car' && built === undefined
     const allocations = plan?.holders ?? [this.#init.id]
     const added = addFiles({
       entries: files,
@@ -172,10 +172,10 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       encoded: built && { blocks: built.read(allocations), root: () => built.root },
       connector,
       copyTo: plan?.copyTo,
-      copySmall: mayOffer
+      copySmall: mayLease
         ? async (root, blocks) => {
-            offer = await copies.offers.sendInGroup(root, blocks, plan.holders)
-            return offer !== undefined
+            leased = await copies.lease(root, blocks, plan, call)
+            return leased !== undefined
           }
         : undefined,
       onBlock,
@@ -202,7 +202,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       }
       if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
     } finally {
-      offer?.[Symbol.dispose]()
+      leased?.[Symbol.dispose]()
       await added.return?.(undefined as never)
     }
   }

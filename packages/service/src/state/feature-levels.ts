@@ -21,7 +21,8 @@ export const FEATURE_LEVELS = {
   foundingId: 10,
   trees: 11,
   lastVersions: 12,
-  syncHistory: 13
+  syncHistory: 13,
+  leases: 14
 } as const
 
 /**
@@ -46,4 +47,4 @@ export const RETENTION_IS_OFF =
 export const DENIALS_ARE_OFF = 'content cannot be denied yet: upgrade all servers, and start those that are down'
 
 /** The highest feature level that this release supports. */
-export const SUPPORTED_LEVEL = 13
+export const SUPPORTED_LEVEL = 14

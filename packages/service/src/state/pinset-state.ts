@@ -24,6 +24,7 @@ import { type Command, SessionTable, type StateMachine, type StateSnapshot, Stor
 import { decodeTokenRecord } from './access/access-token.ts'
 import { decodePeerRecord, type PeerRecord } from './access/peer-record.ts'
 import { TokenTable } from './access/token-table.ts'
+import { decodeFence, FENCE_KEY } from './log/fence.ts'
 import type { OpResult } from './log/ops.ts'
 import { PinBatch } from './log/pin-batch.ts'
 import { decodeOperation } from './log/read-op.ts'
@@ -134,6 +135,8 @@ export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecord
   series(): ReadonlyMap<string, Series>
   /** Returns the records of all trees by ID. The map is updated in place, and each change produces a new record. */
   trees(): StoredTrees
+  /** See `log/fence.ts`. */
+  fence(): number
   /** Returns the pin of the current root of the tree with this lineage (`marks.ts`), if there is such a tree. */
   latestRoot(lineage: string): Promise<Pin | undefined>
   /** Returns the record of the tree with this lineage, if there is such a tree. */
@@ -234,6 +237,7 @@ class LevelPinsetState implements PinsetState {
   #tokens = TokenTable.empty
   #names: StoredNames = new Map()
   #series: ReadonlyMap<string, Series> = new Map()
+  #fence: Uint8Array | undefined
   #trees = new Map<string, StoredTree>()
   /** The ID of each tree, by the lineage of its root. */
   #lineages = new Map<string, string>()
@@ -265,6 +269,10 @@ class LevelPinsetState implements PinsetState {
 
   series(): ReadonlyMap<string, Series> {
     return this.#series
+  }
+
+  fence(): number {
+    return decodeFence(this.#fence)
   }
 
   trees(): StoredTrees {
@@ -325,6 +333,7 @@ class LevelPinsetState implements PinsetState {
     const names = await readAll(NAME_PREFIX, decodeName)
     const series = await readAll(SERIES_PREFIX, decodeSeries)
     this.#series = new Map(series.map((one) => [one.id, one]))
+    this.#fence = await readKey(this.#store.store, FENCE_KEY)
     const trees = await readAll(TREE_PREFIX, decodeTree)
     this.#trees = new Map(trees.map((tree) => [tree.id, tree]))
     this.#lineages = new Map(trees.map(({ id }) => [lineageFor(id, false), id]))
@@ -534,13 +543,15 @@ class LevelPinsetState implements PinsetState {
       this.#series,
       this.owners.all,
       this.denials.all,
-      this.#trees
+      this.#trees,
+      this.#fence
     )
     await batch.load(store, operations)
     const results = operations.map((operation, position) => batch.apply(commands[position]!.index, operation))
     const { pins, digest } = batch
     await store.write(batch.writes(), { appliedIndex: throughIndex, pinCount: pins.pinCount, digest })
     this.#peers = batch.peers
+    this.#fence = batch.fence
     this.#setTokens(batch.tokens)
     this.#series = pins.series
     for (const [id, tree] of pins.trees.changed) {

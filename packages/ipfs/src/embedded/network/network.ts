@@ -81,7 +81,7 @@ const BLOCKS_PROTOCOL = '/quorate/blocks/1'
 const BLOCKS_LIMITS = {
   // A message contains one block of the maximum size, or several smaller ones.
   maxMessageBytes: MAX_BLOCK_BYTES + 1024,
-  maxCalls: 16,
+  maxCalls: 20,
   windowBytes: CALL_BYTES,
   streamWindowBytes: 8 * 1024 * 1024,
   maxQueuedBytes: 8 * 1024 * 1024
@@ -94,6 +94,7 @@ export interface NetworkComponents {
   readonly blocks: LocalBlocks & { room(): Promise<void> }
   readonly served: ServedBlocks
   readonly uploads: Uploads
+  readonly answerLease: (request: Uint8Array) => Promise<Uint8Array>
   /** Returns the deny list. Blocks on that list are served only to trusted nodes and unfiltered readers. */
   readonly denyList: () => DenyList
   readonly sendLimit: SendLimit
@@ -192,6 +193,7 @@ export class Network {
     this.#requests = new BlockRequests(this.#rpc, this.#direct)
     const pull: BlockRequests['getAll'] = (node, ...rest) => this.#requests.getAll(this.#ifSource(node), ...rest)
     this.#pushed = new PushedBlocks(this.#rpc, uploads, (node) => this.#direct.prepare(node), pull)
+    this.#rpc.handle('lease', components.answerLease)
     this.#client = new BlockClient({
       rpc: this.#rpc,
       requests: this.#requests,
@@ -464,6 +466,16 @@ export class Network {
    */
   readFrom(node: string, cids: readonly CID[], signal: AbortSignal): ReturnType<BlockRequests['read']> {
     return this.#requests.read(this.#ifSource(node), cids, signal)
+  }
+
+  /** Makes the call `lease` to a connected source (`pinning/leasing.ts`). */
+  async askLease(node: string, parts: readonly Uint8Array[], signal: AbortSignal): Promise<Uint8Array> {
+    await this.#uplink.admit(this.#ifSource(node), parts, signal)
+    return await this.#rpc.call(node, 'lease', parts, { signal })
+  }
+
+  roundTripMs(node: string): number {
+    return this.#rpc.roundTripMs(node)
   }
 
   #ifSource(node: string): string {

@@ -11,7 +11,7 @@
 
 import { Deadline, invariant, limitGarbageInSteps } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import type { IpfsPinOptions, PinCheck, PinProgress } from '../../connector.ts'
+import type { IpfsPinOptions, Lease, LeaseEnd, PinCheck, PinProgress } from '../../connector.ts'
 import { assertHashKnown, builtInBytes, parseCid } from '../../dag/cids.ts'
 import { checkDag, requirePin } from '../../dag/dag-check.ts'
 import { assertCodecKnown, isLeafCodec } from '../../dag/links.ts'
@@ -29,6 +29,7 @@ import type { CountTables, TableHint, TableMove } from '../store/count-tables.ts
 import { despiteBusyDisks } from '../store/disk-io.ts'
 import type { Garbage } from '../store/garbage.ts'
 import type { IndexRebuild } from '../store/index-rebuild.ts'
+import type { LeaseStore } from '../store/lease-store.ts'
 import { isComplete } from '../store/pin-audit.ts'
 import { type PinLine, type PinStore, pinLine, type StoredPin } from '../store/pin-store.ts'
 import { type FetchControl, LineageTurns } from './lineage-turns.ts'
@@ -38,15 +39,19 @@ import type { FetchBlock, FetchedDag, PinFetcher } from './pin-fetcher.ts'
 const SMALL_PINS_MS = 3000
 
 /** The fields of `IpfsPinOptions` that can be sent to the node's worker thread. */
-export interface NodePinOptions
-  extends TableHint,
-    Pick<IpfsPinOptions, 'mode' | 'isAtRemote' | 'pinnedAtMs' | 'blocks' | 'isOnlyCopy'> {
+export interface NodePinOptions extends TableHint, Pick<IpfsPinOptions, 'mode' | 'isAtRemote' | 'pinnedAtMs'> {
   readonly origins?: readonly MultiaddrString[] | undefined
   /** Set by `pinSmall`. The pin then fails if the DAG is large, or if the sources do not deliver a block at once. */
   readonly isSmall?: boolean
 }
 
+interface PinRequest extends NodePinOptions {
+  /** Set for a lease. It gets the size of the pin, and returns a change to write together with the pin. */
+  readonly withLease?: (bytes: number) => Change
+}
+
 export interface PinnerComponents {
+  readonly leases: LeaseStore
   readonly blocks: BlockStore
   readonly pins: PinStore
   readonly tables: CountTables
@@ -83,7 +88,7 @@ export class Pinner {
    */
   async pin(
     cidString: CidString,
-    options: NodePinOptions,
+    options: PinRequest,
     signal: AbortSignal,
     onProgress: (progress: PinProgress) => void
   ): Promise<void> {
@@ -92,9 +97,9 @@ export class Pinner {
     assertHashKnown(cid)
     if (options.mode === 'recursive') assertCodecKnown(cid)
     // If the CID is already pinned, its DAG need not be walked again. The exception is when the store has lost blocks
-    // and has not yet found out which pins needed them, because this pin could be one of those. A copy without a pin
-    // cannot rely on a pin either, which may be about to end.
-    if (!blocks.hasLoss && !options.isOnlyCopy && pins.get(cid) === options.mode) {
+    // and has not yet found out which pins needed them, because this pin could be one of those. A lease cannot rely
+    // on a pin either, which may be about to end.
+    if (!blocks.hasLoss && options.withLease === undefined && pins.get(cid) === options.mode) {
       // An earlier `unpin` of this CID may have been interrupted while its deletion was still waiting to be written.
       // Wait for all pending writes, and then check that the pin still exists.
       await blocks.commit().catch(() => undefined)
@@ -112,6 +117,26 @@ export class Pinner {
       if (isDone) return
     }
     await this.#fetchAndWrite(pin, options, { signal, report: nextReport() }, signal)
+  }
+
+  /** Pins a root under a lease, and returns its size. It fails if the sources do not deliver a missing block at once. */
+  async lease(lease: Lease, signal: AbortSignal): Promise<number | undefined> {
+    const begin = await this.#parts.leases.prepare(lease)
+    let size: number | undefined
+    const withLease = (bytes: number): Change => {
+      size = bytes
+      return begin()
+    }
+    await this.pin(lease.cid, { mode: 'recursive', lineage: lease.lineage || undefined, withLease }, signal, () => {})
+    return size
+  }
+
+  /** Implements `LeaseFeatures.end`. */
+  async endLeases(ends: readonly LeaseEnd[]): Promise<void> {
+    const { leases, blocks, tables, collector } = this.#parts
+    await leases.end(ends, (changes) => blocks.commit(changes))
+    for (const { cid, unpins } of ends) if (unpins) tables.unpinned(parseCid(cid))
+    collector.noteGarbage()
   }
 
   /** Implements `EmbeddedFeatures.pinSmall`. The pins share requests and syncs simply because they run together. */
@@ -142,7 +167,7 @@ export class Pinner {
   /** Pins with the help of a table of reference counts. Returns false if the whole DAG must be walked instead. */
   async #pinByDifference(
     pin: StoredPin,
-    options: NodePinOptions,
+    options: PinRequest,
     control: FetchControl,
     wanted: AbortSignal
   ): Promise<boolean> {
@@ -161,7 +186,7 @@ export class Pinner {
   /** @param wanted - aborts when the pin is cancelled. A fetch that continues after that only moves the table. */
   async #fetchAndWrite(
     pin: StoredPin,
-    options: NodePinOptions,
+    options: PinRequest,
     control: FetchControl,
     wanted: AbortSignal,
     move?: TableMove
@@ -172,7 +197,7 @@ export class Pinner {
     const { mark: since, losses } = blocks
     let isWritten = false
     await garbage.whilePinning(pin, async () => {
-      const { origins = [], isAtRemote = false, isSmall = false } = options
+      const { origins = [], isAtRemote = false, isSmall = false, withLease } = options
       const isRepair = pins.isIncomplete(cid)
       let progress: PinProgress = { blocks: 0, bytes: 0 }
       const report = (change: Partial<PinProgress>): void => {
@@ -181,7 +206,7 @@ export class Pinner {
       }
       const onReport = (providerReport: string): void => report({ providerReport })
       const wish = { root: cid, origins, isStoredBefore: isRepair || isAtRemote, onReport }
-      using supply = isSmall ? undefined : this.#parts.network().supplyOf(wish, signal)
+      using supply = isSmall || withLease ? undefined : this.#parts.network().supplyOf(wish, signal)
       const waiting = { blocks, pinnedAtMs: options.pinnedAtMs, onWait: (isWaiting: boolean) => report({ isWaiting }) }
       const fetch: FetchBlock = async (block, fetchSignal) => {
         const finding = rebuild.find(block, fetchSignal, waiting)
@@ -207,20 +232,21 @@ export class Pinner {
       const write = (changes: readonly Change[]): Promise<void> => {
         // The blocks of a cancelled version are announced too, because the next version will skip them.
         this.#parts.onFetched(pin, added)
-        isWritten = !wanted.aborted && !options.isOnlyCopy
+        isWritten = !wanted.aborted
         // A direct pin replaces a recursive one.
         if (pin.mode === 'direct') this.#beforeEnd(cid)
-        return isWritten ? pins.put(cid, pin.mode, since, bytes, changes) : blocks.commit(changes, since)
+        if (!isWritten) return blocks.commit(changes, since)
+        return pins.put(cid, pin.mode, since, bytes, withLease ? [...changes, withLease(bytes)] : changes)
       }
       await (move === undefined ? write([]) : move.finish(write))
       checkSynced()
     })
-    if (!isWritten && !options.isOnlyCopy) return
+    if (!isWritten) return
     // When the store loses a block, it checks all stored pins for completeness. A pin that is still being fetched is
     // not stored yet, so that check misses it. If a block was lost during the fetch, this pin is therefore checked
     // here.
     if (blocks.losses !== losses && !(await isComplete(blocks, pin, this.#parts.stopped))) {
-      if (isWritten) await pins.markIncomplete(cid)
+      await pins.markIncomplete(cid)
       throw new IpfsRequestError(`a block of ${cid} was lost on this disk while it was being pinned`, 'corrupt')
     }
   }

@@ -30,13 +30,13 @@ export async function* batchesOf(source: BlockStream): AsyncGenerator<BlockBatch
   }
   fill().catch((error: unknown) => queue.fail(error))
   try {
-    for await (const blocks of queue) yield* join(blocks)
+    for await (const blocks of queue) yield* joinBlocks(blocks)
   } finally {
     queue.fail(ENDED)
   }
 }
 
-function join(blocks: readonly IpfsBlock[]): BlockBatch[] {
+export function joinBlocks(blocks: readonly IpfsBlock[]): BlockBatch[] {
   const cids = blocks.map(packedCidOf)
   const isAlone = (at: number): boolean =>
     blocks[at]!.bytes.length >= LARGE_BLOCK_BYTES || cids[at]!.length > MAX_CID_BYTES

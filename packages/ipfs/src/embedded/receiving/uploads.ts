@@ -5,7 +5,7 @@
 
 import { errorCode } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import type { BlockCopies, IpfsBlock, PutBlocksOptions } from '../../connector.ts'
+import type { BlockCopies, PutBlocksOptions } from '../../connector.ts'
 import { LARGE_BLOCK_BYTES } from '../../dag/block-buffers.ts'
 import { inlineBytes, MAX_BLOCK_BYTES } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
@@ -163,21 +163,6 @@ export class Uploads {
     const { blocks, writer } = this.#parts
     const store = (): Promise<boolean> => (usesReserve ? writer.storeAnyway(cid, bytes) : writer.store(cid, bytes))
     if (!(await store()) && (await despiteBusyDisks(() => blocks.verify(cid))) !== 'intact') await store()
-  }
-
-  /**
-   * Stores the blocks that were sent along with a pin, and protects them while `pin` runs. A block that cannot be
-   * stored is left out, so that the pin fetches it or fails in the usual way.
-   */
-  async before<T>(blocks: readonly IpfsBlock[], pin: () => Promise<T>): Promise<T> {
-    if (blocks.length === 0) return await pin()
-    const receipt = this.receipts.open()
-    try {
-      await Promise.try(() => this.keep(blocks.flatMap(recordsOf), receipt)).catch(() => undefined)
-      return await pin()
-    } finally {
-      this.receipts.close(receipt)
-    }
   }
 
   end(uploadId: number): void {

@@ -31,8 +31,8 @@
  *
  * The permit allows a block to be deleted if all of these conditions are met:
  *
- * 6. **No pin reaches the block.** This covers the node's own pins, the wanted pins, and the pins that are being
- *    fetched.
+ * 6. **No pin reaches the block.** This covers the node's own pins, the wanted pins, the leases, and the pins that are
+ *    being fetched.
  * 7. **The block is not in use.** No upload protects it, and it has not been requested or stored since the pass began.
  * 8. **No disk has disappeared or returned** since the pass began.
  *
@@ -71,7 +71,7 @@ export interface Survey {
    * @throws if the stage is `finished`, and a block with links can be neither read nor fetched
    */
   mark(pin: StoredPin, stage: PinStage): Promise<void>
-  /** The pins that are being fetched, and the earlier versions on whose blocks such pins may rely. */
+  /** The leases, the pins that are being fetched, and the earlier versions on whose blocks such pins may rely. */
   running(): readonly StoredPin[]
   /**
    * True if, since the pass began, the block has not been marked as needed, has not been requested, and has not been

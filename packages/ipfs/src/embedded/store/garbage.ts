@@ -3,7 +3,7 @@
  * `deletion-gate.ts` requires to be kept, and deletes the blocks that the gate's permit allows. It also protects blocks
  * that are in use but belong to no finished pin yet:
  *
- * - the blocks of uploads (`Hold`)
+ * - the blocks of uploads (`Hold`), and of leases (`lease-store.ts`)
  * - the blocks of pins that are being fetched, including the branches that they skip (`count-tables.ts`)
  * - every block that was requested or stored since the collection began. Such a block is *touched* (`touch`).
  *
@@ -31,6 +31,7 @@ import type { BlockStore } from './block-store.ts'
 import type { DeletionGate, Survey } from './deletion-gate.ts'
 import type { DeletionPermit } from './deletion-permit.ts'
 import { LargeBlockSet } from './large-block-set.ts'
+import type { LeaseStore } from './lease-store.ts'
 import { Marker, type MarkerComponents, type PinStage } from './marker.ts'
 import { Marks, NoRoomForMarksError, type Range } from './marks.ts'
 import type { StoredPin } from './pin-store.ts'
@@ -74,6 +75,7 @@ export interface GarbageComponents {
    */
   readonly restore: (cid: CID, signal: AbortSignal) => Promise<Uint8Array>
   readonly gate: DeletionGate
+  readonly leases?: Pick<LeaseStore, 'roots' | 'whenEnded'>
   readonly isErased: (cid: CID) => boolean
   /** Called when a pass begins. Returns further roots whose stored blocks the pass must keep. */
   readonly beforeDeletion?: () => readonly StoredPin[]
@@ -316,6 +318,7 @@ export class Garbage {
   }
 
   async *#passes<T>(deletion: Deletion<T>, signal: AbortSignal): AsyncGenerator<T> {
+    await this.#components.leases?.whenEnded(signal)
     const salt = randomBytes(8).toString('hex')
     for (let start = 0, width = 1; start < 1; ) {
       try {
@@ -329,7 +332,7 @@ export class Garbage {
   }
 
   async *#pass<T>(range: Range, salt: string, deletion: Deletion<T>, signal: AbortSignal): AsyncGenerator<T> {
-    const { gate, isErased } = this.#components
+    const { gate, isErased, leases } = this.#components
     const { folder, freeBytes, markBytes = MARK_BYTES } = this.#init
     await using scratch = new Scratch(folder, freeBytes)
     const marks = new Marks(new SpillingSet(scratch, markBytes), salt, range)
@@ -349,7 +352,12 @@ export class Garbage {
           const isKept = deletion.isWipe === true || !marks.isUnmarked(blockKey(pin.cid)) || isErased(pin.cid)
           invariant(isKept, () => `a collection was about to delete the root of the pin ${pin.cid}`)
         },
-        running: () => [...(deletion.spared?.() ?? []), ...reliedOn, ...this.#pinning.values()],
+        running: () => [
+          ...(deletion.spared?.() ?? []),
+          ...reliedOn,
+          ...this.#pinning.values(),
+          ...(leases?.roots() ?? [])
+        ],
         isUnmarked: (multihash) => marks.isUnmarked(multihashKey(multihash)),
         isHeld: (multihash) => this.#isHeld(multihash)
       }

@@ -140,11 +140,11 @@ export class PinStore {
     await this.#commit(name, [{ type: 'put', key: PREFIX + name, value }, ...size, ...others], since)
   }
 
-  /** Deletes a pin and its size. Resolves when the deletion is durable. */
-  async delete(cid: CID): Promise<void> {
+  /** Deletes a pin and its size. Resolves when that and the `others` are durable. */
+  async delete(cid: CID, others: readonly Change[] = []): Promise<void> {
     const name = base32.encode(cid.bytes)
     const sizes = [deleteSize(sizeId(name, 'recursive')), deleteSize(sizeId(name, 'direct'))]
-    await this.#commit(name, [{ type: 'del', key: PREFIX + name }, ...sizes])
+    await this.#commit(name, [{ type: 'del', key: PREFIX + name }, ...sizes, ...others])
   }
 
   async #commit(name: string, changes: readonly Change[], since?: number): Promise<void> {

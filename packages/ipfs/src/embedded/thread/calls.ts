@@ -7,8 +7,8 @@
 import type {
   Discard,
   DiskInit,
-  IpfsBlock,
   LargestQuery,
+  LeaseEnd,
   PinProgress,
   SearchTarget,
   SwarmRoles
@@ -19,6 +19,7 @@ import { DenyList, type DenyListData } from '../../deny/deny-list.ts'
 import type { NodeAddresses } from '../../network-features.ts'
 import type { CidString, MultiaddrString, PeerIdString, PinRoot } from '../../types.ts'
 import type { EmbeddedNode } from '../node.ts'
+import type { BatchedRequest } from '../pinning/leasing.ts'
 import type { NodePinOptions } from '../pinning/pinner.ts'
 import type { BlockBatch } from '../receiving/block-batches.ts'
 import type { UploadOptions } from '../receiving/uploads.ts'
@@ -33,6 +34,7 @@ export type ComparisonLine = PinRoot | { readonly error: string }
 /** The context of a call, which each row receives as its first argument. */
 export interface NodeCall<Upload = never, Progress = unknown> extends ServedCall<Upload, Progress> {
   readonly node: EmbeddedNode
+  readonly onAllowed: (pinnedFor: string | undefined) => void
   readonly onCompared: (id: number, lines: AsyncIterable<ComparisonLine>) => Promise<void>
 }
 
@@ -72,11 +74,13 @@ export const directCalls = {
  */
 export const calls = {
   ...directCalls,
-  pin({ node, signal, progress }: NodeCall<never, PinProgress>, cid: CidString, options: NodePinOptions) {
-    return node.uploads.before(options.blocks ?? [], () => node.pinner.pin(cid, options, signal, progress))
-  },
-  pinSmall: ({ node, signal }, cids: readonly CidString[], blocks: readonly IpfsBlock[]) =>
-    node.uploads.before(blocks, () => node.pinner.pinSmall(cids, signal)),
+  pin: ({ node, signal, progress }: NodeCall<never, PinProgress>, cid: CidString, options: NodePinOptions) =>
+    node.pinner.pin(cid, options, signal, progress),
+  pinSmall: ({ node, signal }, cids: readonly CidString[]) => node.pinner.pinSmall(cids, signal),
+  requestLeases: ({ node, signal }, request: BatchedRequest) => node.leasing.request(request, signal),
+  listLeases: async ({ node }, cids: readonly CidString[] | undefined) => node.leases.list(cids),
+  endLeases: ({ node }, ends: readonly LeaseEnd[]) => node.pinner.endLeases(ends),
+  leasesAllowed: async ({ onAllowed }, pinnedFor: string | undefined) => onAllowed(pinnedFor),
   unpin: ({ node }, cid: CidString) => node.pinner.unpin(cid),
   pinLs: ({ node }) => node.pinner.list(),
   pinLsMany: async ({ node }, cids: string) => {

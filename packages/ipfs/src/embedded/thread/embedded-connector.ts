@@ -11,7 +11,7 @@ import { blockKey, multihashKey, packCid } from '../../dag/cids.ts'
 import { assertMayUnpin, type ConnectorLimits, DEFAULT_LIMITS } from '../../limits.ts'
 import type { PinMode, PinRoot } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
-import { batchesOf } from '../receiving/block-batches.ts'
+import { batchesOf, joinBlocks } from '../receiving/block-batches.ts'
 import { type Calls, directCalls } from './calls.ts'
 import type { ArgumentsOf } from './channel.ts'
 import { NodeThread } from './node-thread.ts'
@@ -65,15 +65,15 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     setEmbedder(embedder) {
       thread.embedder = embedder
     },
-    pin: (
-      cid,
-      { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom, blocks, isOnlyCopy, signal, onProgress }
-    ) =>
-      thread.call('pin', [cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom, blocks, isOnlyCopy }], {
-        signal,
-        onProgress
-      }),
-    pinSmall: (cids, options) => thread.ask('pinSmall', [cids, options?.blocks ?? []], options, SMALL_PINS_TIMEOUT_MS),
+    pin: (cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom, signal, onProgress }) =>
+      thread.call('pin', [cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom }], { signal, onProgress }),
+    pinSmall: (cids, options) => thread.ask('pinSmall', [cids], options, SMALL_PINS_TIMEOUT_MS),
+    leases: {
+      request: ({ blocks, ...request }, options) =>
+        thread.ask('requestLeases', [{ ...request, batches: joinBlocks(blocks) }], options),
+      list: (cids, options) => thread.ask('listLeases', [cids], options),
+      end: (ends, options) => thread.ask('endLeases', [ends], options)
+    },
     async unpin(cid, options) {
       assertMayUnpin(limits)
       await thread.ask('unpin', [cid], options, limits.unpinTimeoutMs)

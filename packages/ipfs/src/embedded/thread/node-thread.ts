@@ -137,6 +137,7 @@ export class NodeThread {
     if (event.type === 'log') this.#logger[event.level](event.fields, event.message)
     else if (event.type === 'announced') this.announceStatus = event.status
     else if (event.type === 'compare') void this.#compare(running, event.id)
+    else if (event.type === 'lease') void this.#allowLeases(running)
     else if (event.type === 'pins-lost') {
       running.run = {}
       if (running.isReady) this.embedder?.onPinsLost()
@@ -198,6 +199,10 @@ export class NodeThread {
     // Errors can be ignored here, because the collection itself fails if the stream breaks.
     await running.caller.call('compared', [id], { signal, upload: lines() }).result.catch(() => undefined)
     comparing.abort()
+  }
+
+  async #allowLeases({ caller }: Running): Promise<void> {
+    caller.tell('leasesAllowed', [await this.embedder?.onLease?.().catch(() => undefined)])
   }
 
   #onCrash({ sinceMs, cause }: Running): void {

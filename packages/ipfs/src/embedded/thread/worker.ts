@@ -31,6 +31,8 @@ export type WorkerEvent =
   | { readonly type: 'pins-lost' }
   /** Asks for the pins that the node should have but lacks. The connector responds by calling `compared`. */
   | { readonly type: 'compare'; readonly id: number }
+  /** Asks for `Embedder.onLease`. The connector responds by calling `leasesAllowed`. */
+  | { readonly type: 'lease' }
   | { readonly type: 'announced'; readonly status: AnnounceStatus }
   | { readonly type: 'log'; readonly level: keyof Logger; readonly fields: object; readonly message: string }
 
@@ -79,9 +81,23 @@ async function* missingPins(signal: AbortSignal): AsyncGenerator<PinRoot> {
   }
 }
 
+let allowed: PromiseWithResolvers<string | undefined> | undefined
+
+function onLease(): Promise<string | undefined> {
+  allowed ??= Promise.withResolvers()
+  post({ type: 'lease' })
+  return allowed.promise
+}
+
+function onAllowed(pinnedFor: string | undefined): void {
+  allowed?.resolve(pinnedFor)
+  allowed = undefined
+}
+
 const [{ init, removals }] = (await once(port, 'message')) as [WorkerData]
 const node = new EmbeddedNode(init, logger, {
   missingPins,
+  onLease,
   onRemoval: () => Atomics.add(removals, 0, 1),
   onPinsLost: () => post({ type: 'pins-lost' }),
   // Throw an uncaught error to end the thread. The connector then starts a new thread, which reopens the index.
@@ -97,7 +113,7 @@ async function onCompared(id: number, lines: AsyncIterable<ComparisonLine>): Pro
 
 const handlers: Record<string, Handler> = {}
 for (const [name, row] of Object.entries<Row>(calls))
-  handlers[name] = (args, call) => row({ node, onCompared, ...call } as NodeCall, ...(args as never[]))
+  handlers[name] = (args, call) => row({ node, onCompared, onAllowed, ...call } as NodeCall, ...(args as never[]))
 
 const answerer = new Answerer(new GatheringPort(port), handlers, (error) => node.noteFailure(error))
 

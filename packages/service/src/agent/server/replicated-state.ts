@@ -12,6 +12,7 @@ import { createClientChecks } from '../../client-role/client-checks.ts'
 import { clusterTokens, spendOnServer } from '../../cluster/access/cluster-tokens.ts'
 import { configuresInviteOnly } from '../../cluster/access/trust.ts'
 import { resetMissingDigest } from '../../cluster/consensus/digest-reset.ts'
+import { createFences } from '../../cluster/consensus/fences.ts'
 import { FoundingIdRecorder } from '../../cluster/consensus/founding-id.ts'
 import { Leadership } from '../../cluster/consensus/leadership.ts'
 import { Membership } from '../../cluster/consensus/membership.ts'
@@ -117,7 +118,7 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
   parts.defer(changes.follow((change) => shards.onChange(change)))
   const mayImport = pendingImports(network, consensus, folderLayout(config.folder).imports)
   const pins = new LocalPins(
-    { consensus, state, shards, changes, allocate: init.allocate, mayImport },
+    { consensus, state, shards, changes, allocate: init.allocate, mayImport, fences: createFences(state, consensus) },
     { replication: config.cluster, readTimeoutMs: config.consensus.raft.readTimeoutMs }
   )
   const readiness = new Readiness(

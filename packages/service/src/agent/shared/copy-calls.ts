@@ -3,7 +3,7 @@
  * peers. Called by `holder.ts`.
  */
 
-import { type AbortOptions, Deadline } from '@quorate/base'
+import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString, StoringCopies } from '@quorate/client/api'
 import type { PinRoot } from '@quorate/ipfs'
 import type { Pins, TrashEntry } from '@quorate/ports'
@@ -12,7 +12,6 @@ import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import { MAX_ROOTS } from '../../cluster/rpc/schemas.ts'
 import type { PeerParts } from '../../features/feature.ts'
 import { contentAt, pinLetters, pinnedAt, retryHere, statusAt } from '../../pins/copies/ask.ts'
-import { type ConfirmedPinset, EARLY_COPY_MS } from '../../pins/placement/confirmed-pinset.ts'
 import type { HandOverComponents } from '../../pins/placement/hand-over.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import { checkContent } from '../../pins/trash/check-content.ts'
@@ -25,7 +24,6 @@ const TRASH_SILENCE_MS = 120_000
 
 export interface CopyCallsComponents extends Pick<PeerParts, 'id' | 'rpc' | 'members' | 'connector'> {
   readonly pins: Pick<Pins, 'refresh'>
-  readonly confirmed: ConfirmedPinset
   readonly tracker: () => LocalPinTracker
   readonly storingOf: (peer: PeerIdString) => StoringCopies | undefined
   /** Lists all entries of the trash. Undefined on a client. */
@@ -42,29 +40,6 @@ export function connectCopyCalls(parts: CopyCallsComponents): AllCopyCalls {
     return await tracker().check(request, caller !== id && storingOf(caller) !== undefined, options)
   }
   rpc.handle(rpcMethods.tracker.check, (request, { peer, signal }) => check(peer, request, { signal }))
-  rpc.handle(rpcMethods.tracker.offer, async ({ cid, blocks, earlyAs }, { peer, signal }) => {
-    const isOfServer = (): boolean => parts.members.list().some((one) => one.id === peer && one.role === 'server')
-    const isEarly = earlyAs && connector.embedded && isOfServer()
-    const answers = tracker().offer([{ cid, blocks: isEarly ? [] : blocks }])
-    const isPinned = answers.then(([answer]) => answer === true)
-    if (!isEarly) return await isPinned
-    parts.confirmed.noteEarlyCopy(isPinned)
-    using deadline = new Deadline(EARLY_COPY_MS, signal)
-    const copy = { mode: 'recursive', lineage: earlyAs, blocks, isOnlyCopy: true, signal: deadline.signal } as const
-    return await connector.pin(cid, copy).then(
-      () => true,
-      () => isPinned
-    )
-  })
-  rpc.handleStream(
-    rpcMethods.tracker.offers,
-    async function* ({ offers }) {
-      const answers = tracker().offer(offers)
-      yield []
-      yield await answers
-    },
-    0
-  )
   rpc.handle(rpcMethods.ipfs.checkContent, async ({ roots }, { signal }) => ({
     states: await checkContent(connector, roots, { signal })
   }))

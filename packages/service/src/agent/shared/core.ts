@@ -55,7 +55,7 @@ export function createCore(
   const ipfsNodeOf = (member: PeerIdString) => swarm.nodeOf(member)
   const blockerTo = checks.blockerTo.bind(checks)
   const copies = new Copies(
-    { members, pins, lookUp, calls, tracker, rpc, ipfsNodeOf, blockerTo, logger: logger('cluster') },
+    { members, pins, lookUp, calls, tracker, rpc, connector, ipfsNodeOf, blockerTo, logger: logger('cluster') },
     id
   )
   const { denyList, denyFiles, registry } = node.endpoints

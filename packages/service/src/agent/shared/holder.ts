@@ -3,14 +3,15 @@
  * deleted.
  */
 
+import type { AbortOptions } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, StoringCopies } from '@quorate/client/api'
 import { parseCid } from '@quorate/ipfs/dag'
 import type { Pins, Retention } from '@quorate/ports'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { OpenFeatures } from '../../features/feature.ts'
+import { noteLeases } from '../../node/data-folder/markers.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
 import { sizesAt } from '../../pins/copies/ask.ts'
-import { ConfirmedPinset } from '../../pins/placement/confirmed-pinset.ts'
 import {
   type CopiesConfirmedComponents,
   reasonToAwaitCheck,
@@ -41,11 +42,15 @@ export function createHolder(
   const { id, rpc } = network
   const { clusterId, members, pins, trash, holdsPins } = sources
   const storingOf = (peer: PeerIdString): StoringCopies | undefined => storingIn(network, peer)
-  const confirmed = new ConfirmedPinset(pins)
-  const { caughtUp } = confirmed
+  /** Whether a leader has confirmed the pinset since the start. Until then, it may lack pins that this peer holds. */
+  let isConfirmed = false
+  const caughtUp = async (options: AbortOptions): Promise<void> => {
+    if (!isConfirmed) await pins.refresh('linearizable', options)
+    isConfirmed = true
+  }
   const folders = folderLayout(config.folder)
   const { lookUp } = trash
-  const calls = connectCopyCalls({ ...sources, id, rpc, connector, storingOf, confirmed, tracker: () => tracker })
+  const calls = connectCopyCalls({ ...sources, id, rpc, connector, storingOf, tracker: () => tracker })
   const sizeOf: CopiesConfirmedComponents['sizeOf'] = async (pin, options) => {
     const roots = [{ cid: pin.cid, mode: pin.mode }]
     for (const peer of stayingPeers(members, id).filter((peer) => concerns(pin, peer))) {
@@ -71,6 +76,7 @@ export function createHolder(
   // the tracker has removed it, even if the IPFS node has lost the pin.
   const keepsCopy = (cid: CidString, signal: AbortSignal): Promise<string | Retention | undefined> =>
     keepsUnless(async () => ((await tracker.holds(cid)) ? 'this copy is not removed yet' : undefined), cid, signal)
+  let marking: Promise<void> | undefined
   connector.embedded?.setEmbedder({
     missingPins: createWantedPins({
       id,
@@ -82,7 +88,16 @@ export function createHolder(
       reasonToKeep: keepsCopy,
       keptPins: keptPinsOf(pins, connector, calls, () => tracker)
     }),
-    onPinsLost: () => tracker.compare()
+    onPinsLost: () => tracker.compare(),
+    async onLease() {
+      if (!holdsPins || storingOf(id) !== undefined) throw new Error('this peer holds no leases')
+      marking ??= noteLeases(config.folder).catch((error: unknown) => {
+        marking = undefined
+        throw error
+      })
+      await marking
+      return await tracker.onLease()
+    }
   })
   const tracker: LocalPinTracker = new LocalPinTracker(
     {
@@ -106,6 +121,11 @@ export function createHolder(
       lookUp: async (cid, options = {}) => {
         await caughtUp(options)
         return await trash.lookUp(cid, options)
+      },
+      async passFence(fence, options) {
+        await pins.fences?.pass(fence, options)
+        await pins.allFollowed(options)
+        isConfirmed = true
       },
       predecessorOf: (pin, signal) => hooks.predecessorOf?.(pin, signal),
       ...adviceOf(config),

@@ -323,6 +323,16 @@ export class RaftConsensus {
     throw errorOfOwner(result) ?? new Error(`Cannot change the tree: ${result.message}`)
   }
 
+  /** Moves the fence (`state/log/fence.ts`). Without `to`, no write that has begun so far can rely on its leases. */
+  async logFence(to: number | undefined, options: AbortOptions): Promise<void> {
+    if (this.hasLeases()) await this.commit({ kind: 'fence', to: to ?? Number.MAX_SAFE_INTEGER }, options)
+  }
+
+  /** Whether all servers know the fence, so that a write can be copied before it is committed. */
+  hasLeases(): boolean {
+    return this.#knows('leases')
+  }
+
   /** Whether all servers can record the purged files of a tree, and take a tree back to an older version. */
   hasLastVersions(): boolean {
     return this.#knows('lastVersions')

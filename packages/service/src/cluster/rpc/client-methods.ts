@@ -123,7 +123,9 @@ export const clientMethods = {
       {
         replicationFactorMin: z.number().int(),
         replicationFactorMax: z.number().int(),
-        allocations: z.array(peerId)
+        allocations: z.array(peerId),
+        /** See `Fences.next`. */
+        fence: count.optional()
       }
     ),
     /**
@@ -169,6 +171,11 @@ export const clientMethods = {
   claims: {
     claims: value('Pins.claims', 'read the claims', [{ cid }], { after }, { json: json(pinClaimsCodec) }),
     protect: value('Pins.protect', 'protect', [{ cid }, { protected: z.boolean() }], { stamp, after }, { pin, index })
+  },
+  /** `Fences` */
+  fences: {
+    passed: value('Fences.passed', 'read the fence', [], { after }, { fence: count }),
+    pass: value('Fences.pass', 'move the fence', [{ fence: count }], { after }, { index }, { timeoutMs: 60_000 })
   },
   /** `TrashApi` */
   trash: {

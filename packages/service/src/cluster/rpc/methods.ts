@@ -46,8 +46,6 @@ import {
   nodeName,
   nodeStart,
   nothing,
-  offer,
-  offers,
   peerId,
   peerInfo,
   peername,
@@ -223,13 +221,6 @@ export const rpcMethods = {
   },
   tracker: {
     status: unary('Tracker.status', 'member', { cid, isAwaited: z.boolean().optional() }, pinInfo),
-    /** Sends the blocks of a small upload (`content/upload/offers.ts`). */
-    offer: unary('Tracker.offer', 'member', offer, z.boolean()),
-    /**
-     * Sends several offers. An empty row confirms their arrival, and a second row has the answers. Peers up to release
-     * 0.20.1 lack this method.
-     */
-    offers: stream('Tracker.offers', 'member', { offers }, z.array(z.boolean())),
     /** Returns only the status values of the given copies, in the order of the request. */
     statuses: unary(
       'Tracker.statuses',

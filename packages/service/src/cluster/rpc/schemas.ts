@@ -20,7 +20,6 @@ import {
   trackerStatuses
 } from '@quorate/client/api'
 import { MAX_PEERNAME_BYTES } from '@quorate/config'
-import { SMALL_UPLOAD, sizeOfBlocks } from '@quorate/ipfs'
 import type { CopyLabel, CopyStatus, ListedCopy } from '@quorate/ports'
 import { MAX_PROOF_BYTES } from '@quorate/raft'
 import * as z from 'zod'
@@ -269,22 +268,6 @@ export const pinRecord = z.custom<Uint8Array>((value) => value instanceof Uint8A
 /** Bytes that are decoded elsewhere, such as the request of a forwarded call. */
 export const encoded = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
 
-const smallUpload = z
-  .array(z.object({ cid, bytes: encoded }))
-  .max(SMALL_UPLOAD.blocks)
-  .refine((blocks) => sizeOfBlocks(blocks) <= SMALL_UPLOAD.bytes, {
-    error: `the blocks have more than ${SMALL_UPLOAD.bytes} bytes`
-  })
-/** `earlyAs` asks for an early copy, and names its lineage. Peers up to release 0.20.2 ignore it. */
-export const offer = z.object({ cid, blocks: smallUpload, earlyAs: z.enum(['files', 'outer']).optional() })
-/** The limits of the offers that share one call. */
-export const OFFER_GROUP = { maxItems: 32, maxBytes: 256 * 1024 } as const
-export const offers = z
-  .array(offer)
-  .max(OFFER_GROUP.maxItems)
-  .refine((group) => sizeOfBlocks(group.flatMap(({ blocks }) => blocks)) <= OFFER_GROUP.maxBytes, {
-    error: `the offers have more than ${OFFER_GROUP.maxBytes} bytes`
-  })
 /** An access token in the encoding of `state/access/access-token.ts`. */
 export const tokenRecord = z.custom<Uint8Array>((value) => value instanceof Uint8Array)
 

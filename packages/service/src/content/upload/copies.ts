@@ -15,8 +15,8 @@ import {
   type PinOptions,
   type Shortfall
 } from '@quorate/client/api'
-import type { BlockCopies } from '@quorate/ipfs'
-import type { KeptLookUp, Members, Pins, PinTracker } from '@quorate/ports'
+import type { BlockCopies, IpfsBlock } from '@quorate/ipfs'
+import type { KeptLookUp, Pins, PinTracker } from '@quorate/ports'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { awaitedStatus, type StatusAsker } from '../../pins/copies/ask.ts'
@@ -26,7 +26,7 @@ import { repairCopy } from '../../pins/copies/repair-copies.ts'
 import { countedHolders, holderIds, holdersOf, leastCopies, onlyStores } from '../../pins/holders.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { PARTS_UNTIL } from '../../state/pins/marks.ts'
-import { Offers } from './offers.ts'
+import { type LeaseComponents, type LeasedCopies, leaseCopies } from './leases.ts'
 
 const MAX_CAUSES = 5
 const CONCURRENT_REPAIRS = 16
@@ -41,18 +41,17 @@ export interface CopyPlan {
   readonly pinOptions: PinOptions
   /** The peers that should hold the content. */
   readonly holders: readonly PeerIdString[]
+  /** How many of their copies the response waits for. */
+  readonly minimum: number
   readonly copyTo: BlockCopies
 }
 
-export interface CopiesComponents {
-  readonly members: Members
+export interface CopiesComponents extends Omit<LeaseComponents, 'id'> {
   readonly pins: Pins
   readonly lookUp: KeptLookUp
   readonly calls: CopyCalls
   readonly tracker: PinTracker
   readonly rpc: PeerRpc
-  /** Returns the ID of a member's IPFS node, or undefined if it is unknown. */
-  readonly ipfsNodeOf: (peer: PeerIdString) => PeerIdString | undefined
   /** Returns why blocks cannot be sent from this peer to another peer, or undefined if no reason is found. */
   readonly blockerTo?: AwaitCopiesInit['blockerTo']
   readonly logger: Logger
@@ -72,14 +71,14 @@ export interface WaitOptions extends AbortOptions {
 }
 
 export class Copies {
-  readonly offers: Offers
   readonly #components: CopiesComponents & StatusAsker
+  /** The running uploads whose holders have leased them. */
+  readonly #leased = new Map<CidString, LeasedCopies>()
   readonly #self: PeerIdString
 
   constructor(components: CopiesComponents, self: PeerIdString) {
     this.#components = { ...components, id: self }
     this.#self = self
-    this.offers = new Offers(components, self)
   }
 
   /**
@@ -99,12 +98,39 @@ export class Copies {
     const others = holders.filter((peer) => peer !== this.#self)
     return {
       holders,
+      minimum: leastCopies(pin, members),
       pinOptions: isEverywhere(pin) ? pinOptions : { ...pinOptions, userAllocations: pin.allocations },
       copyTo: {
         nodes: others.map(ipfsNodeOf).filter((node) => node !== undefined),
         count: Math.min(others.length, leastCopies(pin, members) - 1)
       }
     }
+  }
+
+  /**
+   * Copies a small upload to its holders before it is pinned, so that `wait` need not ask them. Dispose of the result
+   * when the upload ends. It is undefined if the upload has not got its minimum number of copies.
+   */
+  async lease(
+    cid: CidString,
+    blocks: readonly IpfsBlock[],
+    plan: CopyPlan,
+    call: AbortOptions
+  ): Promise<Disposable | undefined> {
+    const roots = [{ cid, lineage: '', timestampMs: 0 }]
+    const leased = await leaseCopies(this.#components, { ...plan, roots, blocks }, call)
+    if (leased === undefined) return undefined
+    this.#leased.set(cid, leased)
+    return { [Symbol.dispose]: () => void (this.#leased.get(cid) === leased && this.#leased.delete(cid)) }
+  }
+
+  /** Returns the holders whose leases count for a pin that has been committed, if there are enough of them. */
+  async #lessees(cid: CidString, holders: readonly PeerIdString[], count: number, call: AbortOptions) {
+    const { peers = [], fence = 0 } = this.#leased.get(cid) ?? {}
+    const own = peers.filter((peer) => holders.includes(peer))
+    if (own.length < Math.max(1, count)) return undefined
+    const passed = await this.#components.pins.fences?.passed(call).catch(() => undefined)
+    return (passed ?? fence) < fence ? own : undefined
   }
 
   /**
@@ -144,7 +170,7 @@ export class Copies {
       },
       signal: call.signal ?? new AbortController().signal
     }
-    const confirmed = await this.offers.confirmed(cid, holders, count)
+    const confirmed = await this.#lessees(cid, holders, count, call)
     for (const peer of confirmed ?? []) missing.delete(peer)
     let copies = confirmed?.length ?? (await awaitCopies({ ...asking, holders, count }))
     if (isSharded) return await this.#waitForShards(pin, call)

@@ -7,12 +7,14 @@ import {
   type BlockStream,
   type IpfsBlock,
   type IpfsConnector,
-  SMALL_UPLOAD,
+  LEASE_BATCH,
   sizeOfBlocks
 } from '@quorate/ipfs'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
+import { type LeaseComponents, type LeasedCopies, leaseCopies } from '../../content/upload/leases.ts'
 import { preparePin } from '../../pins/requests/pin-request.ts'
-import type { TreeRoots } from '../../state/trees/stored-tree.ts'
+import { lineageFor } from '../../state/pins/marks.ts'
+import { rootsOf, type TreeRoots } from '../../state/trees/stored-tree.ts'
 import type { PeerParts } from '../feature.ts'
 import type { Placement } from './calls.ts'
 
@@ -57,46 +59,28 @@ export async function sendBlocks(
   }
 }
 
-export interface VersionCall extends AbortOptions {
-  readonly isRemoval: boolean
-  readonly newRoots: readonly CidString[]
-  readonly early: TreeRoots | undefined
+/** The next version of a tree, with its new blocks. */
+export interface NewVersion extends TreeRoots {
+  readonly tree: string
+  readonly timestampMs: number
+  readonly blocks: readonly IpfsBlock[]
 }
 
-/**
- * Like `sendBlocks`, for the blocks of a version that is about to be staged. If they are few, they travel as an offer
- * (`content/upload/offers.ts`), for which the staging need not wait.
- *
- * @param call - `newRoots` are the roots that the holders will have to pin. With `early`, which has all roots of the
- *   version, they may make early copies
- */
-export async function sendVersion(
-  peer: Pick<PeerParts, 'id' | 'members' | 'ipfsNodeOf' | 'connector' | 'copies'>,
-  blocks: readonly IpfsBlock[],
+/** Copies a version to its holders under leases. Returns undefined if it must be staged instead. */
+export async function leaseVersion(
+  peer: LeaseComponents & Pick<PeerParts, 'connector'>,
+  { tree, timestampMs, blocks, ...version }: NewVersion,
   placement: Placement,
-  { newRoots, early, isRemoval, ...call }: VersionCall
-): Promise<{ release(): void }> {
-  const { members, connector, copies } = peer
-  const [first, second] = newRoots
-  const isSmall = blocks.length <= SMALL_UPLOAD.blocks && sizeOfBlocks(blocks) <= SMALL_UPLOAD.bytes
-  const alive = members
-    .list()
-    .flatMap(({ id, status }) => (status === 'alive' && placement.holders.includes(id) ? id : []))
-  using open = new DisposableStack()
-  const offer = (cid: CidString, some: readonly IpfsBlock[]) =>
-    open.use(copies.offers.send(cid, some, alive, early && (cid === early.root ? 'files' : 'outer')))
-  if (isSmall && !isRemoval && connector.embedded && first && offer(first, blocks)) {
-    if (second !== undefined) offer(second, [])
-    try {
-      const shared = blocks.map((block) => ({ ...block, isTransferable: false }))
-      open.adopt(await connector.putBlocks(ReadableStream.from(shared), call), (held) => held.release())
-      const kept = open.move()
-      return { release: () => kept.dispose() }
-    } catch (error) {
-      if (errorCode(error) !== 'no-space') throw error
-    }
-  }
-  return await sendBlocks(peer, connector, ReadableStream.from(blocks), placement, { ...call, isRemoval })
+  call: AbortOptions
+): Promise<LeasedCopies | undefined> {
+  if (peer.connector.embedded === undefined || (await peer.pins.fences?.next(call)) === undefined) return undefined
+  const roots = rootsOf(version).map((cid) => ({ cid, lineage: lineageFor(tree, cid === version.outer), timestampMs }))
+  if (blocks.length <= LEASE_BATCH.blocks && sizeOfBlocks(blocks) <= LEASE_BATCH.bytes)
+    return await leaseCopies(peer, { ...placement, roots, blocks }, call)
+  // The bytes must stay usable, in case the version is staged after all.
+  const shared = blocks.map((block) => ({ ...block, isTransferable: false }))
+  const sent = await sendBlocks(peer, peer.connector, ReadableStream.from([shared]), placement, call)
+  return await leaseCopies(peer, { ...placement, roots, blocks: [] }, call).finally(() => sent.release())
 }
 
 /**

@@ -14,7 +14,7 @@ import type { Feature, FeatureParts } from '../feature.ts'
 import { refuseExcess } from '../owners/index.ts'
 import { treeMethods, treeReads, treeWrites } from './calls.ts'
 import { broughtBy } from './change.ts'
-import { awaitMinimum, sendVersion } from './copies.ts'
+import { awaitMinimum, leaseVersion, sendBlocks } from './copies.ts'
 import { openDraft } from './draft.ts'
 import { TreeHolders } from './holders.ts'
 import type { TreeLink } from './link.ts'
@@ -93,7 +93,8 @@ function createQueue(peer: Peer, server: Server, holders: TreeHolders): TreeQueu
     refuseDenied({ edits, isRewrite }) {
       if (isRewrite !== true) for (const cid of broughtBy(edits)) refuseDenied(denyList, cid)
     },
-    store: (blocks, to, call) => sendVersion(peer, blocks, to, call),
+    lease: (version, to, call) => leaseVersion(peer, version, to, call),
+    store: (blocks, to, call) => sendBlocks(peer, connector, ReadableStream.from([blocks]), to, call),
     async logPurged({ id: tree, revision }, entries, call) {
       if (!server.consensus.hasLastVersions()) return
       const purged = withPurged(await server.state.purgedFrom(tree), entries)

@@ -1,7 +1,8 @@
 /**
  * The leader's queue of changes, which is the only writer of every tree (decision 0082). For each tree it takes all
- * waiting changes as one *batch*, applies them in order to the current version, stores the new blocks, stages the new
- * roots, waits for their copies, and switches to them. Trees do not wait for each other's copies.
+ * waiting changes as one *batch*, applies them in order to the current version, has the holders lease the new version,
+ * and commits it. If that fails, it stages the new roots, waits for their copies, and switches to them. Trees do not
+ * wait for each other's copies.
  *
  * A change gets its verdict only from a state that a read barrier has confirmed, or from a switch that has committed.
  */
@@ -15,6 +16,7 @@ import type { TreeCopies, TreeVersion } from '@quorate/ports'
 import { NotLeaderError, OutcomeUnknownError } from '@quorate/raft'
 import { clusterClock } from '@quorate/rules'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
+import type { LeasedCopies } from '../../content/upload/leases.ts'
 import { hasSameFactors, isEverywhere } from '../../pins/requests/pin-request.ts'
 import {
   EMPTY_ROOT,
@@ -25,10 +27,10 @@ import {
   treeIn,
   wasApplied
 } from '../../state/trees/stored-tree.ts'
-import { switchLimits } from '../../state/trees/tree-ops.ts'
+import { switchLimits, type TreeOperation } from '../../state/trees/tree-ops.ts'
 import type { Placement } from './calls.ts'
 import { type Change, type ChangeRequest, decodeChange, refusalFor, unknownOutcome, type Verdict } from './change.ts'
-import { MissingCopiesError, type VersionCall } from './copies.ts'
+import { MissingCopiesError, type NewVersion } from './copies.ts'
 import type { TreeHolders } from './holders.ts'
 import { type LostFile, LostFilesError, removalsOf, unlessLost } from './lost-files.ts'
 import type { PurgedEntry } from './purged-files.ts'
@@ -64,15 +66,20 @@ export interface BatchMemory {
 
 export interface TreeQueueComponents {
   readonly trees: () => StoredTrees
-  readonly consensus: Pick<RaftConsensus, 'readBarrier' | 'logTree'>
+  readonly consensus: Pick<RaftConsensus, 'readBarrier' | 'logTree' | 'logFence'>
   readonly isLeader: () => boolean
   readonly holders: Pick<TreeHolders, 'copiesOf' | 'place' | 'measure'> & Partial<Pick<TreeHolders, 'findLost'>>
   readonly space: TreeSpace
   readonly draft: (tree: StoredTree, signal: AbortSignal) => Promise<Draft>
   /** @throws if the change brings in content that is denied */
   readonly refuseDenied: (change: Change) => void
-  /** Stores blocks and sends them to the holders, as `sendVersion` in `copies.ts` describes. */
-  readonly store: (blocks: readonly IpfsBlock[], to: Placement, call: VersionCall) => Promise<{ release(): void }>
+  /** See `leaseVersion` and `sendBlocks` in `copies.ts`. */
+  readonly lease: (version: NewVersion, to: Placement, call: AbortOptions) => Promise<LeasedCopies | undefined>
+  readonly store: (
+    blocks: readonly IpfsBlock[],
+    to: Placement,
+    call: AbortOptions & { readonly isRemoval: boolean }
+  ) => Promise<{ release(): void }>
   /** Commits additions to the list of a tree's purged files. */
   readonly logPurged: (tree: StoredTree, purged: readonly PurgedEntry[], call: AbortOptions) => Promise<unknown>
   /** @throws {MissingCopiesError} */
@@ -116,6 +123,8 @@ interface Attempt {
   readonly term: AbortSignal
   /** Whether a read barrier has confirmed `tree`. */
   readonly isConfirmed: boolean
+  /** False after an attempt has failed. A staged version waits as long as it takes, and finds out what is wrong. */
+  readonly mayLease: boolean
   /** The changes that have altered the draft, in order. */
   readonly changing: Waiting[]
   /** The answers that depend on earlier changes of the batch or on an unconfirmed tree, and so must wait. */
@@ -151,6 +160,8 @@ export class TreeQueue {
   #term = new AbortController()
   /** The last term in which a read barrier has succeeded. */
   #confirmedTerm: AbortSignal | undefined
+  /** The trees whose last commit has an unknown outcome. */
+  readonly #inDoubt = new Set<string>()
 
   constructor(components: TreeQueueComponents) {
     this.#parts = components
@@ -226,11 +237,21 @@ export class TreeQueue {
         if (open().some(({ change }) => !change.isRewrite)) await this.#parts.space.whenSwept(id, term)
         // Within a term only this queue changes the tree, and a switch proves that the term has lasted.
         const known = treeIn(this.#parts.trees(), id)
-        const isConfirmed = !isFirst || this.#confirmedTerm !== term || known.staged !== undefined
+        const isConfirmed =
+          !isFirst || this.#confirmedTerm !== term || known.staged !== undefined || this.#inDoubt.has(id)
         const tree = isConfirmed ? await this.#settled(id, term) : known
         for (const one of open()) this.#answerIfSettled(one, tree)
         if (open().length === 0) break
-        const attempt: Attempt = { tree, term, isConfirmed, failed, memory, changing: [], dependent: new Map() }
+        const attempt: Attempt = {
+          tree,
+          term,
+          isConfirmed,
+          mayLease: retries === 0,
+          failed,
+          memory,
+          changing: [],
+          dependent: new Map()
+        }
         try {
           if (await this.#attempt(attempt, open(), most)) {
             if (open().length === 0) break
@@ -265,16 +286,18 @@ export class TreeQueue {
   }
 
   /**
-   * Returns the current record of a tree. A staged version is cancelled first, because a switch to it may still be on
-   * its way through the log.
+   * Returns the current record of a tree. A command that makes a version current may still be on its way through the
+   * log. So a staged version is cancelled first, and a leased one is shut out by moving the fence.
    */
   async #settled(id: string, signal: AbortSignal): Promise<StoredTree> {
     const { consensus, trees, isLeader } = this.#parts
     for (;;) {
       signal.throwIfAborted()
       if (!isLeader()) throw new NotLeaderError(undefined)
+      if (this.#confirmedTerm !== signal || this.#inDoubt.has(id)) await consensus.logFence(undefined, { signal })
       await consensus.readBarrier({ signal })
       this.#confirmedTerm = signal
+      this.#inDoubt.delete(id)
       const tree = treeIn(trees(), id)
       if (tree.staged === undefined) return tree
       await consensus.logTree({ kind: 'tree-stage', tree: id, revision: tree.revision }, { signal })
@@ -331,19 +354,19 @@ export class TreeQueue {
           version.builtBytes + sizeOfBlocks(version.content)
         )
     })
-    const { root, outer, placement, signal } = version
+    const { root, outer, placement, signal, timestampMs, leased } = version
     const copies = attempt.copies!
     const { revision } = tree
     const allocations = isEverywhere(copies) ? [] : placement.holders
-    const staged = { root, outer, ...copies, timestampMs: clusterClock.now(), allocations, from: placement.from }
-    const isStaged = await consensus
-      .logTree({ kind: 'tree-stage', tree: tree.id, revision, staged }, { signal: term })
-      .catch(interrupt)
-    if (!isStaged) return false
-    // A rollback fetches from a peer that need not be a holder, so the holders cannot tell what is lost.
-    await this.#awaitCopies(changing.some(({ change }) => change.from) ? undefined : tree.current, version)
+    const staged = { root, outer, ...copies, timestampMs, allocations, from: placement.from }
+    if (leased === undefined) {
+      const stage = { kind: 'tree-stage', tree: tree.id, revision, staged } as const
+      if (!(await consensus.logTree(stage, { signal: term }).catch(interrupt))) return false
+      // A rollback fetches from a peer that need not be a holder, so the holders cannot tell what is lost.
+      await this.#awaitCopies(changing.some(({ change }) => change.from) ? undefined : tree.current, version)
+    }
     if (version.purged.length > 0) await this.#parts.logPurged(tree, version.purged, { signal: term }).catch(interrupt)
-    const bytes = tree.id === '' ? 0 : await holders.measure(outer ?? root, placement, { signal })
+    const bytes = tree.id === '' ? 0 : (leased?.bytes ?? (await holders.measure(outer ?? root, placement, { signal })))
     const broughtBytes = await space.broughtBytes(tree, changes)
     await space.refuseGrowth(tree, changes, bytes)
 
@@ -356,15 +379,17 @@ export class TreeQueue {
     const freedBytes = Math.max(version.freedBytes, tree.id === '' ? 0 : builtBytes - (bytes - tree.bytes))
     const editIds = changing.map(({ id }) => id)
     const releases = changing.flatMap(({ change }) => change.releases ?? [])
-    const result = { root, outer, bytes, freedBytes, expiresAtMs, editIds, releases, isUnlimited }
-    isSwitched = await consensus
-      .logTree({ kind: 'tree-switch', tree: tree.id, revision, ...result }, { signal: term })
-      .catch((cause: unknown) => {
-        if (!isUncertain(cause) && !term.aborted) throw cause
-        const unknown = new OutcomeUnknownError(errorMessage(cause), { cause })
-        for (const one of changing) one.answer.reject(unknown)
-        throw new Interrupted('', { cause: new NotLeaderError(undefined) })
-      })
+    const result = { tree: tree.id, revision, bytes, freedBytes, expiresAtMs, editIds, releases, isUnlimited }
+    const command: TreeOperation = leased
+      ? { kind: 'tree-commit', fence: leased.fence, staged, ...result }
+      : { kind: 'tree-switch', root, outer, ...result }
+    isSwitched = await consensus.logTree(command, { signal: term }).catch((cause: unknown) => {
+      if (!isUncertain(cause) && !term.aborted) throw cause
+      this.#inDoubt.add(tree.id)
+      const unknown = new OutcomeUnknownError(errorMessage(cause), { cause })
+      for (const one of changing) one.answer.reject(unknown)
+      throw new Interrupted('', { cause: new NotLeaderError(undefined) })
+    })
     if (!isSwitched) return false
     space.noteSwitch(tree, changes, bytes, builtBytes + broughtBytes)
     const done = { root, revision: revision + 1 }
@@ -399,7 +424,7 @@ export class TreeQueue {
 
   /** Builds the next version and stores its blocks. Returns undefined if no change has altered the tree. */
   async #build(attempt: Attempt, candidates: readonly Waiting[], most: number) {
-    const { holders, store, space } = this.#parts
+    const { holders, lease, store, space } = this.#parts
     const { tree, term, changing, dependent, failed } = attempt
     using draft = await this.#parts.draft(tree, term)
     const seen = new Set<string>()
@@ -430,13 +455,16 @@ export class TreeQueue {
     const placement = await holders.place(tree, attempt.copies, { placed, failed })
     attempt.placement = placement
     const isRemoval = changing.every(({ change }) => change.isRewrite === true || onlyRemoves(change))
-    const newRoots = rootsOf(built).filter((cid) => !rootsOf(tree.current).includes(cid))
-    // The size of an owner's version is read from its pins, so early copies would gain nothing there.
-    const early = tree.id === '' && changing.every(({ sent }) => sent.small) ? built : undefined
+    const version = { ...built, timestampMs: clusterClock.now() }
+    // A full holder takes the blocks of a removal only from `store`.
+    const mayLease = attempt.mayLease && !isRemoval && changes.every(({ from }) => from === undefined)
     // A caller that leaves does not interrupt this, because blocks without their root could not be found and deleted.
-    const held = await store(blocks, placement, { signal: term, isRemoval, newRoots, early })
+    const leased = mayLease
+      ? await lease({ ...version, tree: tree.id, blocks }, placement, { signal: term }).catch(interrupt)
+      : undefined
+    const held = leased ? undefined : await store(blocks, placement, { signal: term, isRemoval })
     const newBlocks = new Set(blocks.map(({ cid }) => cid))
-    return { ...built, builtBytes, content, newBlocks, placement, signal, release: () => held.release() }
+    return { ...version, builtBytes, content, newBlocks, placement, signal, leased, release: () => held?.release() }
   }
 
   /** Answers a change whose outcome an earlier attempt has settled. */

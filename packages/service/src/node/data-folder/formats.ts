@@ -23,6 +23,8 @@ export interface StoreFormat {
   readonly marker: 'peer' | 'ipfs'
   /** The version that this release writes. */
   readonly version: number
+  /** The earlier version that a store keeps until it first uses what is new in `version`. */
+  readonly untilUsed?: number
   /** The earlier versions, oldest first, and how this release opens each of them. */
   readonly predecessors: readonly { readonly version: number; readonly opening: string }[]
 }
@@ -42,7 +44,15 @@ export const storeFormats = {
   gossip: { marker: 'peer', version: 1, predecessors: [] },
   libp2p: { marker: 'peer', version: 1, predecessors: [] },
   packs: { marker: 'ipfs', version: 2, predecessors: [{ version: 1, opening: 'moved from `ipfs/blocks/`' }] },
-  index: { marker: 'ipfs', version: 2, predecessors: [{ version: 1, opening: 'moved from `ipfs/pins/`' }] }
+  index: {
+    marker: 'ipfs',
+    version: 3,
+    untilUsed: 2,
+    predecessors: [
+      { version: 1, opening: 'moved from `ipfs/pins/`' },
+      { version: 2, opening: 'read as it is, and kept until the first lease' }
+    ]
+  }
 } as const satisfies Record<string, StoreFormat>
 
 export type StoreName = keyof typeof storeFormats

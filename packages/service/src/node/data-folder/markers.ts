@@ -42,13 +42,21 @@ export async function lockDataFolder(folder: string): Promise<FolderLock> {
   return lockFolder(folder)
 }
 
-/** Writes a marker unless it is already up to date. Entries for stores that only newer releases know are preserved. */
-export async function writeMarker(folder: string, marker: StoreFormat['marker']): Promise<void> {
+/** Records that the index of the IPFS node may contain leases, which an older release would not respect. */
+export const noteLeases = (folder: string): Promise<void> => writeMarker(folder, 'ipfs', 'index')
+
+/**
+ * Writes a marker unless it is already up to date. Entries for stores that only newer releases know are preserved.
+ *
+ * @param used - a store that is about to use its newest format (see `StoreFormat.untilUsed`)
+ */
+export async function writeMarker(folder: string, marker: StoreFormat['marker'], used?: StoreName): Promise<void> {
   const path = pathOf(folder, marker)
   const found = await readMarker(path)
   const versions = { ...found }
-  for (const [store, format] of Object.entries(storeFormats)) {
-    if (format.marker === marker) versions[store] = format.version
+  for (const [store, format] of Object.entries<StoreFormat>(storeFormats)) {
+    const isUsed = store === used || found[store] === format.version
+    if (format.marker === marker) versions[store] = (isUsed ? undefined : format.untilUsed) ?? format.version
   }
   if (isDeepStrictEqual(found, versions)) return
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })

@@ -21,7 +21,7 @@ export interface WantedPinsComponents {
   readonly folders: { readonly ipfs: string; readonly imports: string }
   readonly pinset: Pick<PinsetReader, 'list'>
   /**
-   * Resolves once `pinset` names every copy that this peer has confirmed (`confirmed-pinset.ts`).
+   * Resolves once a leader has confirmed `pinset` since this peer started.
    *
    * @throws if no leader responds
    */
@@ -73,8 +73,7 @@ async function assertComparable(
   signal: AbortSignal
 ): Promise<void> {
   await caughtUp({ signal }).catch((cause: unknown) => {
-    const since = 'since this peer started, or since a write to a tree was interrupted'
-    throw new Error(`no leader has confirmed the pinset ${since}: ${errorMessage(cause)}`, { cause })
+    throw new Error(`no leader has confirmed the pinset since this peer started: ${errorMessage(cause)}`, { cause })
   })
   if (await isStaged(folders.imports)) throw new Error('the pins of `state import` are not in the cluster yet')
   // Record this cluster in the node's folder. The node uses that record to detect whether it also stores blocks of

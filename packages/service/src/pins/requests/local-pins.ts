@@ -22,6 +22,7 @@ import {
 } from '@quorate/client/api'
 import type {
   ClaimOptions,
+  Fences,
   PinCall,
   Pins,
   PinsetListener,
@@ -91,6 +92,7 @@ export interface LocalPinsComponents {
   readonly shards: Pick<ShardClaims, 'prepare' | 'finish' | 'free' | 'rootsOf'>
   readonly changes: Pick<ChangeFeed, 'follow'>
   readonly allocate: AllocatePin
+  readonly fences?: Fences
   /** @default no server has a staged import */
   readonly mayImport?: MayImport
 }
@@ -140,6 +142,10 @@ export class LocalPins implements Pins {
   constructor(components: LocalPinsComponents, init: LocalPinsInit) {
     this.#parts = components
     this.#init = init
+  }
+
+  get fences(): Fences | undefined {
+    return this.#parts.fences
   }
 
   get(cid: CidString): Promise<Pin | undefined> {

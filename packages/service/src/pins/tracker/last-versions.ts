@@ -84,6 +84,11 @@ export class LastVersions {
       await this.#setIfNewer(await this.#confirm(lineage, pin, call))
   }
 
+  /** Records a version that this peer has pinned under a lease, unless it has a newer one. */
+  adopt({ lineage, cid, timestampMs }: LastVersion): Promise<void> {
+    return this.#setIfNewer({ lineage, cid, timestampMs })
+  }
+
   /** Notes that a pin has failed because the IPFS node has no room. */
   failedForSpace(pin: Pin): void {
     const lineage = lineageOf(pin) ?? ''

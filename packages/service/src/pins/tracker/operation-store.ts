@@ -7,6 +7,7 @@
  * - `/o/<cid>`: The pending operation.
  * - `/s/<lane>/<due>/<cid>`: The schedule. It has one key with an empty value for each operation.
  * - `/m/schedule`: The settings with which the schedule was built, and whether it was synced to disk.
+ * - `/m/id`: A random ID, by which the tracker recognizes the pins of its own leases (`leases.ts`).
  * - `/m/counts`: The numbers of operations and of held CIDs. They are written with each batch.
  * - `/h/<cid>`: The CID is *held*: this peer has pinned it for the cluster, or has started to. Only held CIDs are ever
  *   unpinned.
@@ -27,8 +28,10 @@
  * ended. Memory use does not depend on the length of the queue.
  */
 
+import { randomUUID } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { BoundedMap, Lock, orUndefined } from '@quorate/base'
+import type { Pin } from '@quorate/client/api'
 import type { PageOptions, Retention } from '@quorate/ports'
 import type { LevelDatastore } from 'datastore-level'
 import { cidToBytes, idOfCid } from '../../state/pins/pin-codec.ts'
@@ -52,6 +55,7 @@ const KEPT_PREFIX = '/k/'
 const VERSION_PREFIX = '/v/'
 const SCHEDULE_KEY = '/m/schedule'
 const COUNTS_KEY = '/m/counts'
+const ID_KEY = '/m/id'
 /** On Linux, this file contains a random ID that changes at every boot. */
 const BOOT_ID_FILE = '/proc/sys/kernel/random/boot_id'
 const MAX_RECENT = 500
@@ -107,6 +111,8 @@ export interface Update {
   readonly kept?: Retention | false | undefined
   /** True if the operation must wait for its turn, which means that `takeNewest` does not return it. */
   readonly isBackground?: boolean
+  /** Set if the node has pinned this under a lease, so that it needs no operation. The lease makes a sync needless. */
+  readonly leased?: Pin
   readonly id: string
   readonly before: Entry
   readonly after: Entry
@@ -150,6 +156,7 @@ export function idOf(cid: string): string {
 export type UpdateListener = (updates: readonly Update[]) => void
 
 export class OperationStore {
+  id = ''
   /** Called after each successful write. Must not throw. */
   onWritten: UpdateListener = () => undefined
   /**
@@ -317,10 +324,23 @@ export class OperationStore {
       this.#queues.get(lane)?.changed(key, stored)
       if (isNew && !background.has(stored!.id)) this.#remember(lane, stored!.id)
     }
-    this.#needsSync ||= updates.some(({ before, after }) => after.held && !before.held)
+    this.#needsSync ||= updates.some(({ before, after, leased }) => after.held && !before.held && !leased)
     const hasNewCopy = updates.some(({ after }) => after.held && after.operation === undefined)
     if (this.#needsSync && (hasNewCopy || !this.isBehind())) this.#syncSoon()
     this.onWritten(updates)
+  }
+
+  /** Returns `id`, after creating it if necessary. */
+  ensureId(): Promise<string> {
+    return this.exclusive(async () => {
+      if (this.id !== '') return this.id
+      const [id, batch] = [randomUUID(), beginBatch(this.#store)]
+      batch.put(ID_KEY, Buffer.from(id))
+      await batch.write()
+      await this.sync()
+      this.id = id
+      return id
+    })
   }
 
   /** Makes the earlier writes durable. Call it inside `exclusive`. */
@@ -481,7 +501,8 @@ export class OperationStore {
 
   async #load(): Promise<void> {
     const boot = await readFile(BOOT_ID_FILE, 'utf8').catch(() => '')
-    const [note, counts] = await this.#store.db.getMany([SCHEDULE_KEY, COUNTS_KEY])
+    const [note, counts, id] = await this.#store.db.getMany([SCHEDULE_KEY, COUNTS_KEY, ID_KEY])
+    this.id = id === undefined ? '' : Buffer.from(id).toString()
     if (counts !== undefined && note !== undefined && this.#isComplete(parseNote(note), boot)) {
       this.#counts = JSON.parse(Buffer.from(counts).toString()) as Counts
     } else {

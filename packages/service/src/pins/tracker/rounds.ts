@@ -8,8 +8,7 @@
  * its place in the queue, does not count as failed, and later runs in one of the `concurrent_pins` slots.
  *
  * Rounds only run while they pay. They start after some ordinary attempts have succeeded, grow while they complete
- * quickly, and shrink otherwise. So no round runs if no member has the content of the waiting pins. The pins
- * of small uploads need no such caution, because their blocks have been offered (`awaited.ts`).
+ * quickly, and shrink otherwise. So no round runs if no member has the content of the waiting pins.
  */
 
 import { lineageOf, MIRRORED_FROM } from '../../state/pins/marks.ts'
@@ -20,8 +19,6 @@ import type { RunComponents } from './run.ts'
 /** A round starts only if this many pins are waiting, and if its size has reached this number. */
 const MIN_PINS = 16
 const MAX_PINS = 256
-/** The size of a round of offered pins. Their blocks are copied to the node in one message. */
-const OFFERED = { least: 2, most: 64 } as const
 /** With two rounds, one can use the network while the other waits for the disk. */
 const CONCURRENT_ROUNDS = 2
 /** If a round takes longer than this, the next one is smaller. */
@@ -90,24 +87,7 @@ export class Rounds {
     const isLeftOut = (id: string): boolean => this.#running.has(id) || this.#passedOver.has(id) || skip(id)
     let waiting = await store.first('fresh-priority', this.#size, isLeftOut)
     if (waiting.length === 0) waiting = await store.first('fresh', this.#size, isLeftOut)
-    return this.#begin(waiting)
-  }
-
-  /** Takes pins from `ids` for a round, if uploads have sent their blocks ahead. The caller continues as for `take`. */
-  async takeOffered(ids: ReadonlySet<string>, skip: (id: string) => boolean): Promise<readonly StoredOperation[]> {
-    const { store, connector, offers } = this.#parts
-    if (connector.embedded?.pinSmall === undefined || this.#running.size >= CONCURRENT_ROUNDS * MAX_PINS) return []
-    const isOffered = (id: string): boolean => offers.isOffered(id) && !this.#passedOver.has(id) && !skip(id)
-    const offered = [...ids.values().filter(isOffered).take(OFFERED.most)]
-    if (offered.length < OFFERED.least) return []
-    const waiting = (await store.entries(offered)).flatMap(({ operation }, at) =>
-      operation?.kind === 'pin' && operation.phase === 'queued' ? { id: offered[at]!, operation } : []
-    )
-    return this.#begin(waiting)
-  }
-
-  #begin(waiting: readonly StoredOperation[]): readonly StoredOperation[] {
-    const nowMs = this.#parts.clock.now()
+    const nowMs = clock.now()
     const pins = waiting.filter(({ id, operation }) => {
       const isTaken = isPlain(operation) && isDue(operation.dueAtMs, this.#config, nowMs)
       if (isTaken) this.#running.set(id, true)
@@ -120,15 +100,12 @@ export class Rounds {
 
   /** Runs a round, and returns the pins that the node has completed. Never rejects. */
   async perform(pins: readonly StoredOperation[]): Promise<readonly StoredOperation[]> {
-    const { connector, clock, offers, onFetched, beforePin } = this.#parts
+    const { connector, clock, onFetched, beforePin } = this.#parts
     if (beforePin) await beforePin()
     const beganMs = clock.elapsed()
     const cids = pins.map(({ operation }) => operation.pin.cid)
-    const blocks = pins.flatMap(({ id }) => offers.take(id) ?? [])
     // An error needs no report, because the ordinary attempts for these pins meet it too.
-    const outcomes = await connector.embedded!.pinSmall!(cids, { blocks, signal: this.#stopping.signal }).catch(
-      () => []
-    )
+    const outcomes = await connector.embedded!.pinSmall!(cids, { signal: this.#stopping.signal }).catch(() => [])
     const done = pins.filter(({ id, operation }, at) => {
       if (outcomes[at] === 'fetched') onFetched(operation.pin)
       if (outcomes[at] === undefined && this.#running.get(id) === true) this.#passedOver.add(id)

@@ -9,7 +9,6 @@ import { IpfsRequestError, type PinProgress, type PinRoot } from '@quorate/ipfs'
 import type { Retention } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import { awaitsParts, lineageOf, MIRRORED_FROM } from '../../state/pins/marks.ts'
-import type { AwaitedPins } from './awaited.ts'
 import type { KuboRepair } from './kubo-repair.ts'
 import type { LastVersions } from './last-versions.ts'
 import { failedOperation, formatSeconds, type Operation, postponedOperation, type TrackerConfig } from './operation.ts'
@@ -68,8 +67,6 @@ export interface RunComponents extends TrackerParts<'connector' | 'clock' | 'loo
    * it.
    */
   readonly onFetched: (root: PinRoot) => void
-  /** The blocks that uploads have sent ahead of their pins. */
-  readonly offers: Pick<AwaitedPins, 'isOffered' | 'take'>
   /** If it is set, the IPFS node is asked to pin only after it has resolved. */
   readonly beforePin?: (() => Promise<void>) | undefined
   readonly reasonToKeep: ReasonToKeep
@@ -288,7 +285,6 @@ export class Run {
       origins: pin.origins.slice(0, MAX_ORIGINS),
       isAtRemote: MIRRORED_FROM in pin.metadata,
       updateFrom,
-      blocks: pin.mode === 'recursive' ? this.#components.offers.take(this.id) : undefined,
       // The tree of a mirrored datacenter has the same mark as this cluster's tree, but is unrelated to it.
       lineage: lineage === undefined || source === undefined ? lineage : `${lineage} from ${source}`,
       pinnedAtMs: pin.timestampMs - clusterClock.offsetMs(),

@@ -263,8 +263,7 @@ export class Runner {
   }
 
   async #startRound(): Promise<boolean> {
-    let pins = await this.#rounds.takeOffered(this.#preferred, this.#isRunning)
-    if (pins.length === 0) pins = await this.#rounds.take((id) => this.#runs.has(id) || this.#preferred.has(id))
+    const pins = await this.#rounds.take((id) => this.#runs.has(id) || this.#preferred.has(id))
     if (pins.length === 0) return false
     const round = this.#rounds.perform(pins).then(async (done) => {
       await Promise.all(done.map((pin) => this.#complete(pin)))

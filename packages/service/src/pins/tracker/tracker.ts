@@ -9,6 +9,7 @@
  * - `runner.ts` runs the operations.
  * - `comparisons.ts` finds missed changes by comparing the pinset with the IPFS node.
  * - `kept-copies.ts` unpins removed content after its retention period.
+ * - `leases.ts` ends the leases of writes that were copied before their commit.
  * - `last-versions.ts` remembers the last complete version of each tree of files.
  * - `copy-checks.ts` verifies copies on request from other peers.
  * - `status.ts` reports the statuses.
@@ -29,7 +30,7 @@ import {
   type StatusCounts,
   type TrackerStatus
 } from '@quorate/client/api'
-import type { IpfsConnector, PinRoot } from '@quorate/ipfs'
+import type { IpfsConnector, PinRoot, StoredLease } from '@quorate/ipfs'
 import type {
   CopyLabel,
   CopyStatus,
@@ -44,6 +45,7 @@ import type {
 } from '@quorate/ports'
 import type { CheckAnswer, CheckRequest } from '../../cluster/rpc/methods.ts'
 import { systemClock, type TrackerClock } from '../../node/clock.ts'
+import { lineageOf } from '../../state/pins/marks.ts'
 import { cidFromBytes } from '../../state/pins/pin-codec.ts'
 import { openRenewable } from '../../state/store/renewable-store.ts'
 import { AvailabilityProbe } from './availability-probe.ts'
@@ -54,6 +56,7 @@ import { concerns, covers, decideOnChange, mergeChanges, type PinChange } from '
 import { KeptCopies } from './kept-copies.ts'
 import { createKuboRepair } from './kubo-repair.ts'
 import { LastVersions } from './last-versions.ts'
+import { Leases, newestVersions } from './leases.ts'
 import { Listings } from './listing.ts'
 import { type Operation, type OperationKind, queuedOperation, type TrackerConfig } from './operation.ts'
 import { type Entry, idOf, OperationStore, type Update } from './operation-store.ts'
@@ -75,6 +78,8 @@ const MANY_CHANGES = 32
  * skipped if a request is waiting for a change to be written.
  */
 const DRAIN_PAUSE_MS = 50
+/** The further pause while only versions of trees are waiting. Their leases keep them, and only the newest matters. */
+const VERSIONS_PAUSE_MS = 450
 /**
  * Maximum number of pinset changes that wait in memory to be written to disk (about 100 MB). On overflow, all waiting
  * changes are dropped. The tracker then finds them by comparing the pinset with the IPFS node.
@@ -110,6 +115,8 @@ export interface TrackerComponents {
    */
   readonly lookUp?: KeptLookUp
   readonly predecessorOf?: PredecessorOf
+  /** Resolves when the cluster has passed a fence, and `onChange` has received every change up to then. */
+  readonly passFence?: (fence: number, options: AbortOptions) => Promise<void>
   /**
    * True on a client, which has no log from which it could learn after a restart that a pin was removed. The record of
    * a new copy must therefore be on disk before the node's pin is, or a power failure could leave that pin forever.
@@ -142,6 +149,7 @@ interface Parts {
   readonly availability: AvailabilityProbe
   readonly status: StatusReader
   readonly kept: KeptCopies
+  readonly leases: Leases
   readonly versions: LastVersions
   readonly checks: CopyChecks
   readonly comparisons: Comparisons
@@ -175,6 +183,8 @@ export class LocalPinTracker implements PinTracker {
    * batch is then skipped.
    */
   #isHurried = false
+  /** True during `VERSIONS_PAUSE_MS`. */
+  #isLingering = false
   /**
    * The number of calls of `retryErased`. If this number changes while a pin attempt runs, an erased block on which the
    * attempt failed may have been allowed again in the meantime.
@@ -213,7 +223,6 @@ export class LocalPinTracker implements PinTracker {
         onIpfsBack: () => comparisons.compare(),
         onPinned: (id) => this.#listings.pinned(id),
         onFetched: (root) => checks.fetched(root),
-        offers: this.#awaited,
         beforePin: this.#components.missesChanges ? () => store.whenHeldSynced() : undefined,
         repairInKubo,
         versions,
@@ -246,6 +255,11 @@ export class LocalPinTracker implements PinTracker {
       this.#config.recoverIntervalMs
     )
     const kept = new KeptCopies(shared)
+    const pass = async (fence: number, options: AbortOptions): Promise<void> => {
+      await this.#components.passFence?.(fence, options)
+      await this.#caughtUp()
+    }
+    const leases = new Leases({ ...shared, connector, versions, pass })
     const checks = new CopyChecks({
       ...shared,
       ...ownCopies({
@@ -270,10 +284,11 @@ export class LocalPinTracker implements PinTracker {
       this.#tellFollowers(updates)
     }
     store.isBehind = () => this.#inbox.length >= DRAIN_CHANGES
-    this.#parts = { store, runner, availability, status, kept, versions, checks, comparisons }
+    this.#parts = { store, runner, availability, status, kept, leases, versions, checks, comparisons }
     runner.start()
     void kept.releaseAll()
     availability.start()
+    leases.start()
     this.#drain()
     comparisons.compare()
   }
@@ -286,6 +301,7 @@ export class LocalPinTracker implements PinTracker {
     this.#stopping.abort()
     this.#pause.wake()
     await this.#draining
+    await parts.leases.stop()
     await parts.comparisons.stop()
     await parts.checks.stop()
     await parts.kept.stop()
@@ -306,10 +322,10 @@ export class LocalPinTracker implements PinTracker {
 
   #tellFollowers(updates: readonly Update[]): void {
     if (this.#followers.size === 0) return
-    for (const { before, after } of updates) {
-      const operation = after.operation ?? before.operation
-      if (operation === undefined) continue
-      const { cid, name } = operation.pin
+    for (const { before, after, leased } of updates) {
+      const pin = (after.operation ?? before.operation)?.pin ?? leased
+      if (pin === undefined) continue
+      const { cid, name } = pin
       const copy: CopyChange =
         after.operation === undefined
           ? { cid, name, status: after.held ? 'pinned' : 'unpinned', error: '' }
@@ -353,6 +369,11 @@ export class LocalPinTracker implements PinTracker {
   /** The last complete version of each tree of files on this peer. */
   get versions(): LastVersions {
     return this.#started().versions
+  }
+
+  /** Implements `Embedder.onLease`. */
+  async onLease(): Promise<string> {
+    return await this.#started().leases.onLease()
   }
 
   /** Whether this peer has pinned the CID for the cluster, and has not removed it yet. */
@@ -405,6 +426,7 @@ export class LocalPinTracker implements PinTracker {
     this.#inbox.push(change)
     this.#received++
     if (change.type === 'pin' && !this.#awaited.isEmpty && this.#awaited.has(idOf(change.pin.cid))) this.#hurry()
+    if (this.#isLingering && !isOfVersion(change)) this.#pause.wake()
     this.#drain()
   }
 
@@ -422,10 +444,6 @@ export class LocalPinTracker implements PinTracker {
     )
     const isFull = info.status !== 'pinned' && (await store.get(id))?.isFull === true
     return { ...info, blockCount: runner.attemptOf(id)?.blocks ?? 0, ...(isFull && { isFull }) }
-  }
-
-  offer(offers: Parameters<PinTracker['offer']>[0]): Promise<boolean[]> {
-    return this.#awaited.offer(offers.map(({ cid, blocks }) => ({ id: idOf(cid), blocks })))
   }
 
   async *statusAll(
@@ -572,7 +590,8 @@ export class LocalPinTracker implements PinTracker {
       })
   }
 
-  async #drainBatch({ store, runner }: Parts): Promise<void> {
+  async #drainBatch({ store, runner, leases, versions }: Parts): Promise<void> {
+    let adopted: Promise<unknown> | undefined
     await store.exclusive(async () => {
       // If the batch has several changes of one CID, merge them into one. No operation has been started for the earlier
       // changes, so only the combined effect matters.
@@ -583,15 +602,27 @@ export class LocalPinTracker implements PinTracker {
         latest.set(id, mergeChanges(latest.get(id), change))
       }
       try {
-        await this.#write(store, runner, await this.#decide(store, latest))
+        const leased = await leases.among(Array.from(latest.values(), ({ pin }) => pin.cid))
+        const newest = newestVersions(leased.values())
+        // The records are written after this batch, but they apply at once, so they hold back the unpins in it.
+        adopted = Promise.allSettled(newest.map((lease) => versions.adopt(lease)))
+        await this.#write(store, runner, await this.#decide(store, latest, leased, new Set(newest)))
       } finally {
         this.#drained += changes.length
       }
     })
+    await adopted
     runner.poke()
-    if (this.#isHurried) this.#isHurried = false
-    else if (this.#inbox.length < DRAIN_CHANGES && !this.#stopping.signal.aborted)
-      await this.#pause.wait(DRAIN_PAUSE_MS)
+    const mayPause = (): boolean =>
+      !this.#isHurried && this.#inbox.length < DRAIN_CHANGES && !this.#stopping.signal.aborted
+    if (!mayPause()) {
+      this.#isHurried = false
+      return
+    }
+    await this.#pause.wait(DRAIN_PAUSE_MS)
+    this.#isLingering = mayPause() && leases.isActive && this.#inbox.length > 0 && this.#inbox.every(isOfVersion)
+    if (this.#isLingering) await this.#pause.wait(VERSIONS_PAUSE_MS)
+    this.#isLingering = false
   }
 
   /** Cuts the current pause between batches short, or skips the next pause. */
@@ -600,7 +631,14 @@ export class LocalPinTracker implements PinTracker {
     this.#pause.wake()
   }
 
-  async #decide(store: OperationStore, changes: ReadonlyMap<string, PinChange>): Promise<Update[]> {
+  /** @param newest - those of the `leased` that are the newest version of a tree */
+  async #decide(
+    store: OperationStore,
+    changes: ReadonlyMap<string, PinChange>,
+    leased: ReadonlyMap<CidString, StoredLease>,
+    newest: ReadonlySet<StoredLease>
+  ): Promise<Update[]> {
+    const { peerId } = this.#components
     const ids = [...changes.keys()]
     const entries = await store.entries(ids)
     const updates: Update[] = []
@@ -608,7 +646,15 @@ export class LocalPinTracker implements PinTracker {
     for (const [position, id] of ids.entries()) {
       const [before, change] = [entries[position], changes.get(id)]
       if (before === undefined || change === undefined) continue
-      const after = decideOnChange(before, change, this.#components.peerId, this.#clock.now())
+      const { pin, type } = change
+      const lease = before.operation === undefined ? leased.get(pin.cid) : undefined
+      // A version that was replaced before the tracker saw it ends with its lease.
+      if (lease?.lineage && type === 'unpin' && !before.held && !newest.has(lease)) continue
+      if (lease && type === 'pin' && pin.mode === 'recursive' && concerns(pin, peerId)) {
+        updates.push({ id, before, after: { operation: undefined, held: true }, leased: pin })
+        continue
+      }
+      const after = decideOnChange(lease ? { ...before, held: true } : before, change, peerId, this.#clock.now())
       const isMoved = change.type === 'pin' && change.before?.timestampMs === change.pin.timestampMs
       if (after !== before) updates.push({ id, before, after, isBackground: isMoved && ids.length >= MANY_CHANGES })
       hasMoves ||= isMoved
@@ -633,10 +679,13 @@ export class LocalPinTracker implements PinTracker {
    */
   #giveUpInbox(): void {
     this.#parts?.comparisons.loseChanges()
+    this.#parts?.leases.loseChanges()
     this.#drained += this.#inbox.length
     this.#inbox = []
   }
 }
+
+const isOfVersion = ({ pin }: PinChange): boolean => lineageOf(pin) !== undefined
 
 /** Logs that writes to the database have started to fail, or that they succeed again if `error` is undefined. */
 function logWriteState(logger: Logger, error: unknown): void {

@@ -57,7 +57,8 @@ export const OUTCOME = {
   owner: 14,
   owned: 15,
   denial: 16,
-  tree: 17
+  tree: 17,
+  fence: 18
 } as const
 
 /** @param record - the encoded pin that was removed, if the result is that of a successful unpin */

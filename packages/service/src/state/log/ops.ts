@@ -31,6 +31,7 @@ import { writeRemoval } from '../pins/removed-pin.ts'
 import { eraseCommands } from '../takedown/erase-ops.ts'
 import { type DenialErrorCode, denialCommands } from '../takedown/stored-denial.ts'
 import { treeCommands } from '../trees/tree-ops.ts'
+import { fenceCommands } from './fence.ts'
 
 /** A pin as `pin-codec.ts` encodes it. */
 export type PinRecord = Uint8Array
@@ -119,7 +120,8 @@ export const COMMANDS = {
   ...ownerCommands,
   ...denialCommands,
   ...eraseCommands,
-  ...treeCommands
+  ...treeCommands,
+  ...fenceCommands
 }
 export type DeclaredOperation = codec.Commands<typeof COMMANDS>
 
@@ -262,7 +264,7 @@ export type OpErrorCode =
   | 'CONTENT_ERASED'
   /** The series has changed since the proposer of the command read it. */
   | 'SERIES_CHANGED'
-  /** The tree has another revision, or another staged version, than the command expects. */
+  /** The tree has another revision or staged version than the command expects, or its fence has been passed. */
   | 'TREE_CHANGED'
   /** The command cannot be decoded. */
   | 'MALFORMED'
@@ -337,7 +339,9 @@ export const KIND = {
   'tree-remove': 54,
   'tree-purged': 55,
   'tree-keep': 56,
-  withSpareScope: 57
+  withSpareScope: 57,
+  fence: 58,
+  'tree-commit': 59
 } as const
 
 /**

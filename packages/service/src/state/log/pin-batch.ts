@@ -37,6 +37,7 @@ import { performErase } from '../takedown/erase-writes.ts'
 import type { StoredDenials } from '../takedown/stored-denial.ts'
 import type { StoredTrees } from '../trees/stored-tree.ts'
 import type { BatchAccess } from './batch-access.ts'
+import { FENCE_KEY, moveFence } from './fence.ts'
 import { type CommandOutcome, decodeResult, encodeResult, OUTCOME, refusal, type SessionResult } from './op-results.ts'
 import { DIGEST_RESET, MAX_PEER_RECORDS, type OpErrorCode, type OpResult } from './ops.ts'
 import type { DecodedOperation } from './read-op.ts'
@@ -81,8 +82,10 @@ export class PinBatch {
     series: ReadonlyMap<string, Series> = new Map(),
     owners: ReadonlyMap<string, StoredOwner> = new Map(),
     denials: StoredDenials = new Map(),
-    trees: StoredTrees = new Map()
+    trees: StoredTrees = new Map(),
+    fence?: Uint8Array
   ) {
+    if (fence !== undefined) this.#values.set(FENCE_KEY, fence)
     const access: BatchAccess = {
       get: (key) => this.#values.get(key),
       set: (key, value) => this.#set(key, value),
@@ -103,6 +106,10 @@ export class PinBatch {
     this.#sessions = sessions
   }
 
+  get fence(): Uint8Array | undefined {
+    return this.#values.get(FENCE_KEY)
+  }
+
   async load(store: StateStore, operations: readonly DecodedOperation[]): Promise<void> {
     const keys = new Set<string>()
     for (const operation of operations) {
@@ -110,7 +117,6 @@ export class PinBatch {
       this.pins.addKeys(operation, keys)
     }
     await this.#read(store, [...keys])
-    if (this.#values.size === 0) return
     const linked = new Set([...this.#values].flatMap(([key, value]) => linkedKeys(key, value)))
     if (linked.size > 0) await this.#read(store, [...linked.difference(keys)])
   }
@@ -206,10 +212,14 @@ export class PinBatch {
         return this.pins.removeOwner(index, operation.owner)
       case 'tree-stage':
       case 'tree-switch':
+      case 'tree-commit':
       case 'tree-remove':
       case 'tree-purged':
       case 'tree-keep':
         return this.pins.trees.perform(index, operation)
+      case 'fence':
+        moveFence(this.#access, index, operation.to)
+        return { result: { ok: true, kind: 'batch' } }
       case 'deny-add':
       case 'deny-remove':
       case 'deny-restore':

@@ -177,8 +177,8 @@ export class PinWrites {
     if (operation.kind === 'erase') return this.trees.withStaged().flatMap((id) => this.trees.claimed(id))
     if (operation.kind === 'owner-remove') return this.trees.claimed(operation.owner)
     if (!('tree' in operation)) return []
-    const named = 'staged' in operation ? rootsOf(operation.staged) : 'releases' in operation ? operation.releases : []
-    return [...this.trees.claimed(operation.tree), ...named]
+    const staged = 'staged' in operation ? rootsOf(operation.staged) : []
+    return [...this.trees.claimed(operation.tree), ...staged, ...('releases' in operation ? operation.releases : [])]
   }
 
   /** Removes an owner, together with its tree if that is empty. A tree that has files keeps the owner. */

@@ -8,6 +8,7 @@ import { SessionTable } from '@quorate/raft'
 import { decodeTokenRecord } from '../access/access-token.ts'
 import { decodePeerRecord } from '../access/peer-record.ts'
 import { SnapshotUnreadableError } from '../errors.ts'
+import { decodeFence, FENCE_KEY } from '../log/fence.ts'
 import { decodeSeries } from '../names/series.ts'
 import { decodeName } from '../names/stored-name.ts'
 import { decodeOwned, isPending, ownedKey, pendingKey } from '../owners/owned-content.ts'
@@ -24,6 +25,7 @@ import { RECORD_KINDS, readSnapshot, type SnapshotRecord, type StoredRecord } fr
 import {
   DENIAL_PREFIX,
   ERASED_PREFIX,
+  FENCE_PREFIX,
   NAME_PREFIX,
   OWNED_PREFIX,
   OWNER_PREFIX,
@@ -92,7 +94,14 @@ const STORAGE: Record<Exclude<StoredRecord['kind'], 'session'>, Storage> = {
     }
   },
   tree: { prefix: TREE_PREFIX, keysOf: (value) => [treeKey(decodeTree(value).id)] },
-  purged: { prefix: PURGED_PREFIX, keysOf: (value) => [purgedKey(decodePurged(value).id)] }
+  purged: { prefix: PURGED_PREFIX, keysOf: (value) => [purgedKey(decodePurged(value).id)] },
+  fence: {
+    prefix: FENCE_PREFIX,
+    keysOf: (value) => {
+      decodeFence(value)
+      return [FENCE_KEY]
+    }
+  }
 }
 
 /** Yields all records of a database view, in the order of the snapshot format. */

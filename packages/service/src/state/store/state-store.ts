@@ -18,6 +18,7 @@
  *   /w/<owner>/                    a tree of files (`stored-tree.ts`). The operators' tree has an empty name
  *   /x/<hex of the CID>            an entry of the trash (`removed-pin.ts`)
  *   /y/<owner>/                    what was purged from a tree (`stored-tree.ts`)
+ *   /z/fence                       the fence for writes with leases (`log/fence.ts`)
  *   /m/books                       the totals: format version, applied index, number of pins, digest
  *   /m/durable                     the log index up to which everything is synced to disk
  *   /b/<index, 14 hex digits>      one batch. The key has the applied index after it, the value the index before it
@@ -65,6 +66,7 @@ export const REVOKED_PREFIX = '/v/'
 export const TREE_PREFIX = '/w/'
 export const TRASH_PREFIX = '/x/'
 export const PURGED_PREFIX = '/y/'
+export const FENCE_PREFIX = '/z/'
 const BATCH_PREFIX = '/b/'
 const TOTALS_KEY = '/m/books'
 const DURABLE_KEY = '/m/durable'

@@ -4,6 +4,7 @@
  */
 
 import type { BatchAccess } from '../log/batch-access.ts'
+import { fenceIn, moveFence } from '../log/fence.ts'
 import { type CommandOutcome, OUTCOME, refusal } from '../log/op-results.ts'
 import type { Refused } from '../log/ops.ts'
 import { cidToBytes, isProtected } from '../pins/pin-codec.ts'
@@ -54,9 +55,11 @@ function change({ batch, pins, denials }: Writes, index: number, operation: Eras
   if (denial === undefined || (operation.kind === 'erase' && operation.isRepeat && denial.erasedIndex === 0))
     return { code: 'DENIAL_NOT_FOUND', message: `cannot erase ${erased}: it was allowed again meanwhile` }
   if (operation.kind === 'erase') {
-    // A staged version may have been built before the erasure, so the leader must check its edits again.
-    if (!operation.isRepeat || operation.endings.length > 0)
+    // A staged or leased version may have been built before the erasure, so the leader must check its edits again.
+    if (!operation.isRepeat || operation.endings.length > 0) {
       for (const id of pins.trees.withStaged()) pins.trees.cancel(index, id)
+      if (fenceIn(batch) > 0) moveFence(batch, index)
+    }
     for (const ending of operation.endings) pins.erase(index, ending)
     denials.put(index, { ...denial, erasedIndex: index, isComplete: denial.isComplete || operation.isComplete })
     return undefined

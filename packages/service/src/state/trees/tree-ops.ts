@@ -1,9 +1,10 @@
 /**
  * Defines the commands that change trees (`stored-tree.ts`), and encodes the bytes that follow the kind byte
- * (`ops.ts`). These commands require feature level 11, `tree-purged` level 12, and `tree-keep` level 13.
+ * (`ops.ts`). These commands require feature level 11, `tree-purged` level 12, `tree-keep` level 13, and `tree-commit` level 14.
  *
- * A change takes two commands. `tree-stage` claims the new roots, so that the holders fetch them. Once they have their
- * copies, `tree-switch` makes them current. Both are refused unless the tree still has the given `revision`.
+ * A version whose holders have leased it takes one command, `tree-commit`. Any other takes two: `tree-stage` claims the
+ * new roots, so that the holders fetch them, and `tree-switch` makes them current once they have their copies. All
+ * three are refused unless the tree still has the given `revision`.
  */
 
 import * as codec from '../codec.ts'
@@ -21,26 +22,31 @@ function limitedList<T>(what: keyof typeof switchLimits, item: codec.Codec<T>) {
 /** `tree` is the name of an owner, or '' for the operators' tree. */
 const head = { tree: treeId, revision: codec.varint }
 
+/** What a command that makes a version current says about it. */
+const result = {
+  /** The size of the distinct blocks of `outer`, or of `root` if there is no outer root. */
+  bytes: codec.varint,
+  /**
+   * The size of the file content that the edits have permanently deleted or overwritten, as far as the leader knows it.
+   * The state assumes at least the amount by which the tree has shrunk.
+   */
+  freedBytes: codec.converted<number | undefined, number>(codec.varint, (bytes) => bytes ?? 0, Number),
+  /** The earliest time at which removed files of the new version expire. */
+  expiresAtMs: codec.optionalVarint,
+  /** Ignores the owner's quota. It is set if the edits only remove files, or if they restore a backup. */
+  isUnlimited: strictFlag,
+  editIds: limitedList('edits', codec.string),
+  /** The CIDs whose temporary upload claims end. For the tree of an owner, these are that owner's claims. */
+  releases: limitedList('releases', binaryCid)
+}
+
 export const treeCommands = {
   /** Claims the roots of a new version in place of any that were staged before. Without `staged`, it cancels. */
   'tree-stage': codec.struct({ ...head, staged: codec.optional(stagedVersion, strictFlag) }),
   /** Makes the staged version current, provided that it has these roots. A refusal leaves it staged. */
-  'tree-switch': codec.extended(codec.checked(codec.struct({ ...head, ...rootFields }), faultOfRoots), {
-    /** The size of the distinct blocks of `outer`, or of `root` if there is no outer root. */
-    bytes: codec.varint,
-    /**
-     * The size of the file content that the edits have permanently deleted or overwritten, as far as the leader
-     * knows it. The state assumes at least the amount by which the tree has shrunk.
-     */
-    freedBytes: codec.converted<number | undefined, number>(codec.varint, (bytes) => bytes ?? 0, Number),
-    /** The earliest time at which removed files of the new version expire. */
-    expiresAtMs: codec.optionalVarint,
-    /** Ignores the owner's quota. It is set if the edits only remove files, or if they restore a backup. */
-    isUnlimited: strictFlag,
-    editIds: limitedList('edits', codec.string),
-    /** The CIDs whose temporary upload claims end. For the tree of an owner, these are that owner's claims. */
-    releases: limitedList('releases', binaryCid)
-  }),
+  'tree-switch': codec.extended(codec.checked(codec.struct({ ...head, ...rootFields }), faultOfRoots), result),
+  /** Makes a version current. It is refused if a version is staged, or if the fence has reached `fence`. */
+  'tree-commit': codec.struct({ ...head, fence: codec.varint, staged: stagedVersion, ...result }),
   /** Deletes a tree with its removed files. Used when its owner is removed. */
   'tree-remove': codec.struct(head),
   /** Replaces the list of the files that were purged from a tree. It precedes the switch that purges them. */

@@ -6,6 +6,7 @@
 import type { CidString, PeerIdString, Pin } from '@quorate/client/api'
 import type { Claimant } from '@quorate/ports'
 import type { BatchAccess, StoredPin } from '../log/batch-access.ts'
+import { fenceIn } from '../log/fence.ts'
 import { type CommandOutcome, OUTCOME, refusal } from '../log/op-results.ts'
 import type { Refused } from '../log/ops.ts'
 import { missing, type OwnerWrites } from '../owners/owner-writes.ts'
@@ -108,7 +109,17 @@ export class TreeWrites {
     if (command.revision !== tree.revision)
       return { code: 'TREE_CHANGED', message: `the tree has the revision ${tree.revision}, not ${command.revision}` }
     if (command.kind === 'tree-remove') return void this.remove(index, tree.id)
-    if (command.kind === 'tree-switch') return this.#switch(index, tree, command)
+    if (command.kind === 'tree-switch') {
+      const { staged } = tree
+      if (staged?.root === command.root && staged.outer === command.outer)
+        return this.#switch(index, tree, staged, command)
+      return { code: 'TREE_CHANGED', message: `${command.root} is not the staged root of the tree` }
+    }
+    if (command.kind === 'tree-commit') {
+      if (tree.staged !== undefined || command.fence <= fenceIn(this.#batch))
+        return { code: 'TREE_CHANGED', message: `the leases of ${command.staged.root} may have ended` }
+      return this.#checkStage(tree, command.staged) ?? this.#switch(index, tree, command.staged, command)
+    }
     if (command.kind === 'tree-purged') {
       const record = encodePurged(tree.id, command.purged)
       this.#batch.set(purgedKey(tree.id), record)
@@ -117,8 +128,9 @@ export class TreeWrites {
     const refused = command.staged && this.#checkStage(tree, command.staged)
     if (refused !== undefined) return refused
     this.cancel(index, tree.id)
-    if (command.staged !== undefined) this.#stage(index, { ...tree, staged: command.staged }, command.staged)
-    return undefined
+    if (command.staged === undefined) return undefined
+    this.#claimStaged(index, tree, command.staged)
+    return void this.#put(index, { ...tree, staged: command.staged })
   }
 
   #checkStage({ id, current }: StoredTree, staged: StagedVersion): Refused | undefined {
@@ -136,11 +148,13 @@ export class TreeWrites {
     return { code: 'INVALID_CLAIM', message: `the owner ${id} may have at most ${limit} copies, and asks for ${asked}` }
   }
 
-  #stage(index: number, tree: StoredTree, staged: StagedVersion): void {
+  #claimStaged(index: number, tree: StoredTree, staged: StagedVersion): void {
     // A root that is already pinned keeps its holders, and gains those of the tree.
     for (const cid of rootsOf(staged))
-      this.#claim(index, tree, cid, [...(this.#pins.read(cid)?.pin.allocations ?? []), ...staged.allocations])
-    this.#put(index, tree)
+      this.#claim(index, { ...tree, staged }, cid, [
+        ...(this.#pins.read(cid)?.pin.allocations ?? []),
+        ...staged.allocations
+      ])
   }
 
   /** Ends the claims of a tree's staged version, if it has one. */
@@ -154,10 +168,13 @@ export class TreeWrites {
     this.#put(index, tree)
   }
 
-  #switch(index: number, before: StoredTree, command: Command<'tree-switch'>): Refused | undefined {
-    const { id, current: old, staged } = before
-    if (staged === undefined || staged.root !== command.root || staged.outer !== command.outer)
-      return { code: 'TREE_CHANGED', message: `${command.root} is not the staged root of the tree` }
+  #switch(
+    index: number,
+    before: StoredTree,
+    staged: StagedVersion,
+    command: Command<'tree-switch' | 'tree-commit'>
+  ): Refused | undefined {
+    const { id, current: old } = before
     const { allocations, from, ...current } = staged
     const bytes = isEmptyVersion(current) ? 0 : command.bytes
     const releases = [...new Set(command.releases)]
@@ -172,6 +189,7 @@ export class TreeWrites {
     const edits = withEdits(before.edits, command.editIds, revision)
     const tree = { id, revision, current, bytes, expiresAtMs: command.expiresAtMs, edits, keepMs: before.keepMs }
     const moved = this.#movedTo(old, staged)
+    if (before.staged === undefined) this.#claimStaged(index, before, staged)
     for (const cid of rootsOf(current))
       if (moved !== undefined || rootsOf(old).includes(cid)) this.#claim(index, tree, cid, moved ?? allocations)
     for (const cid of rootsOf(old)) {
