@@ -32,8 +32,6 @@ it('a small write takes two round trips at the leader and three at a follower, a
     const { token } = await leader.client.tokenCreate({ role: 'pin', owner: 'blog' })
     await leader.client.files.mkdir('/first')
     for (const daemon of daemons) machineOf(daemon).delayMs = ROUND_TRIP_MS / 4
-    // The peers make early copies only after they have measured the distance.
-    await new Promise((resolve) => setTimeout(resolve, 35_000))
     for (const [daemon, expected] of [
       [leader, 2],
       [follower, 3]
@@ -50,8 +48,8 @@ it('a small write takes two round trips at the leader and three at a follower, a
           assert.deepEqual(Buffer.concat(await Array.fromAsync(reader!.read('/file'))), content)
         }
         t.diagnostic(`the ${who} at ${daemon.name}: ${counts.map((count) => count.toFixed(1)).join(', ')}`)
-        // An owner's tree gets no early copies, and a read barrier confirms that the token is still valid.
-        const ofOwner = who === 'operator' ? 0 : daemon === leader ? 2 : 3
+        // A read barrier confirms that the token is still valid.
+        const ofOwner = who === 'operator' ? 0 : daemon === leader ? 1 : 2
         assert.equal(Math.floor(Math.min(...counts)), expected + ofOwner)
       }
   })

@@ -50,7 +50,7 @@ export class Cluster {
   readonly peers: Peer[] = []
   /** Whether it has leftovers or has failed, so that no further sequence may run on it. */
   isUsedUp = false
-  /** Whether the manual allows a peer to keep blocks that nobody needs. */
+  /** Whether a peer may have unexplained pins, which only an operator releases. */
   mayKeepGarbage = false
   /** How long a request takes on this machine at the moment, roughly. */
   stepMs = 400

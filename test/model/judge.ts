@@ -258,11 +258,11 @@ export async function judgeRemoval(world: World): Promise<void> {
     const garbage = world.blocks.filter(({ key }) => !excused.has(key))
     await collect(client.purgePins({ all: true }))
     for (const { daemon } of world.withUnknownBlocks) await daemon.ctl('ipfs', 'gc', '--local', '--collect-unknown')
-    if (cluster.mayKeepGarbage) return
+    if (cluster.mayKeepGarbage) await cluster.running[0]!.daemon.ctl('pin', 'unexplained', '--release', '--all')
     const errors = Object.values((await client.repoGc()).peerMap).map(({ error }) => error)
     const copiesOf = await readCopies(world, world.blocks)
     const keepers = new Set(garbage.flatMap((block) => copiesOf(block).map(({ daemon }) => daemon.name)))
-    for (const { cid } of cluster.storing ? sampleOf(garbage) : [])
+    for (const { cid } of cluster.storing && !cluster.mayKeepGarbage ? sampleOf(garbage) : [])
       if (await cluster.storing!.read(cid)) keepers.add('the storing member')
     if (keepers.size === 0) return
     const kept = world.entries.flatMap(({ item: { name, blocks } }) => {

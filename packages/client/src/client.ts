@@ -504,6 +504,25 @@ export class QuorateClient {
     return await this.#send.object(routes.unprotect, { cid: parseCid(cid) }, {}, options)
   }
 
+  /** Yields the pins on the peers for which the cluster has no reason, and a row for each peer that could not tell. */
+  unexplainedPins(options: AbortOptions = {}): AsyncGenerator<api.UnexplainedRow> {
+    return this.#send.stream(routes.unexplainedPins, {}, {}, options)
+  }
+
+  /** Makes a peer unpin up to 100 unexplained pins, and returns their CIDs. It leaves all other CIDs alone. */
+  async releaseUnexplained(
+    peer: string,
+    cids: readonly string[],
+    options: AbortOptions = {}
+  ): Promise<readonly string[]> {
+    return (await this.#send.object(routes.releaseUnexplained, {}, { peer, cids: cids.map(parseCid) }, options)).cids
+  }
+
+  /** Yields the removed pins whose retained content has too few copies. */
+  lackingRetained(options: AbortOptions = {}): AsyncGenerator<api.RemovedPin> {
+    return this.#send.stream(routes.lackingRetained, {}, {}, options)
+  }
+
   /** Yields the removed pins that are in the trash. The options can narrow the selection. */
   async *removedPins(options: AbortOptions & Partial<api.TrashSelection> = {}): AsyncGenerator<api.RemovedPin> {
     yield* this.#send.stream(routes.removedPins, {}, selectionOf(options), options)

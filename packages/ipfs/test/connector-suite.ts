@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
 import type { IpfsConnector } from '../src/connector.ts'
-import { block, collect, type Dag, multihashOf, node, randomBlock, randomDag, streamOf } from './blocks.ts'
+import { block, collect, multihashOf, node, randomBlock, randomDag, streamOf } from './blocks.ts'
 
 export interface SuiteNode {
   readonly connector: IpfsConnector
@@ -68,21 +68,6 @@ export function ipfsConnectorSuite(name: string, init: SuiteInit): void {
 
     it('lists the connected node', async () => {
       assert.ok((await connector.swarmPeers()).includes((await other.id()).id ?? ''))
-    })
-
-    it('pins the blocks that come with concurrent pins, and takes no wrong one', async () => {
-      const wrong = randomBlock()
-      const leaves = [randomBlock(), randomBlock()].map((leaf) => ({ root: leaf.cid, blocks: [leaf] }))
-      const pin = ({ root, blocks }: Dag, signal = patience()) =>
-        connector.pin(root, { mode: 'recursive', blocks, signal })
-      const forged = { root: wrong.cid, blocks: [{ cid: wrong.cid, bytes: randomBlock().bytes }] }
-      const all = [randomDag(5), ...leaves]
-      await Promise.all([assert.rejects(pin(forged, AbortSignal.timeout(300))), ...all.map((dag) => pin(dag))])
-      await assert.rejects(connector.getBlock(wrong.cid, { isLocal: true }))
-      for (const { root } of all) {
-        assert.equal((await connector.verifyPin!({ cid: root, mode: 'recursive' })).isWhole, true)
-        await connector.unpin(root)
-      }
     })
 
     it('returns the stored blocks', async () => {

@@ -13,7 +13,7 @@ import type { OwnNames } from './names.ts'
 import type { OwnerClaims, OwnersApi } from './owners.ts'
 import type { PinsApi, SizesApi } from './pins.ts'
 import type { DenialsApi, TakedownApi } from './takedown.ts'
-import type { TrashApi } from './trash.ts'
+import type { AuditApi, TrashApi } from './trash.ts'
 import type { Follows, VersionsApi } from './versions.ts'
 
 /** Operations for mirroring, in which one datacenter copies the pins of another. */
@@ -42,6 +42,7 @@ export interface ClusterPeer {
   readonly pins: PinsApi
   readonly sizes: SizesApi
   readonly trash: TrashApi
+  readonly audit: AuditApi
   readonly names: OwnNames
   readonly versions: VersionsApi
   readonly follows: Follows

@@ -6,6 +6,7 @@
 
 import type { AbortOptions, Startable } from '@quorate/base'
 import type { CidString, PinInfo, PinInfoShort, StatusCounts, TrackerStatus } from '@quorate/client/api'
+import type { PinRoot } from '@quorate/ipfs'
 import type { PageOptions, PinRecord, PinsetChange } from './pins.ts'
 
 /** An entry in one peer's list of copies: the encoded pin, and the status of its copy on that peer. */
@@ -62,6 +63,10 @@ export interface CopyStatus extends PinInfo {
 export interface PinTracker extends Startable {
   /** Processes a change of the pinset in the background. Unfinished work is resumed after a restart. */
   onChange(change: PinsetChange): void
+  /** Lists the pins of the IPFS node for which neither the cluster nor the tracker has a reason. */
+  unexplained(options: AbortOptions): AsyncIterable<readonly PinRoot[]>
+  /** Queues an unpin for those of the CIDs that are such pins, and returns them. */
+  releaseUnexplained(cids: readonly CidString[], options: AbortOptions): Promise<readonly PinRoot[]>
   /** Returns the status of this peer's copy of a pin. The status is `unpinned` if the CID is not in the pinset. */
   status(cid: CidString, options?: StatusOptions): Promise<CopyStatus>
   /**

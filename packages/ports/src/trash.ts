@@ -1,7 +1,16 @@
 /** Interfaces for the trash, which keeps removed pins for a while so that they can be restored. */
 
 import type { AbortOptions } from '@quorate/base'
-import type { CidString, Pin, PinMode, RemovedPin, TrashOutcome, TrashSelection } from '@quorate/client/api'
+import type {
+  CidString,
+  PeerIdString,
+  Pin,
+  PinMode,
+  RemovedPin,
+  TrashOutcome,
+  TrashSelection,
+  UnexplainedRow
+} from '@quorate/client/api'
 import type { PageOptions } from './pins.ts'
 
 export type TrashEntry = RemovedPin
@@ -59,4 +68,13 @@ export interface TrashApi {
  */
 export interface Trash extends TrashApi {
   readonly lookUp: KeptLookUp
+}
+
+/** Finds content that the peers keep without a reason, and retained content that they lack. */
+export interface AuditApi {
+  unexplained(call?: AbortOptions): AsyncIterable<UnexplainedRow>
+  /** Makes a peer unpin those of the CIDs that are unexplained, and returns them. */
+  release(peer: PeerIdString, cids: readonly CidString[], call?: AbortOptions): Promise<readonly CidString[]>
+  /** Lists the entries of the trash whose retained content has too few copies. */
+  lackingRetained(call?: AbortOptions): AsyncIterable<readonly TrashEntry[]>
 }

@@ -40,7 +40,7 @@ export const faultOperations: Operations = {
       if (args.lose) await removeFolder(join(peer.daemon.folder, FOLDERS[args.lose]!))
       world.hadLoss ||= args.lose === 'index'
       const mayKeep = 'keep-removed' in cluster.setup || world.replaced.size > 0
-      // A peer that loses its tracker does not release the content that it kept for the trash.
+      // A peer that loses its tracker does not notice when the retention of removed content ends.
       cluster.mayKeepGarbage ||= (args.lose === 'tracker' || args.lose === 'raft') && mayKeep
       // A client does not read the log again, so it also keeps what was removed just before it stopped, or while it was down.
       cluster.mayKeepGarbage ||= args.lose === 'tracker' && peer.isClient

@@ -4,7 +4,7 @@
  * - `amid=FAULT victim=PEER after=MS for=MS`: the fault hits one peer while the step runs, and ends by itself.
  * - `blackout`: all machines lose power at the moment when the step's request is acknowledged.
  *
- * With the option `far` of the cluster, its peers are 80 ms apart, so that small writes get early copies.
+ * With the option `far` of the cluster, its peers are 80 ms apart, so that a lease is well ahead of its commit.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
@@ -105,7 +105,7 @@ export function withFaults([setup, ...steps]: Script, seed: number): Script {
     const [after, length] = [random.logUniform(1, 40), random.logUniform(leastMs, 5000)].map((ms) => ms.toFixed())
     return { amid: random.pick(own), victim: String(1 + random.below(3)), after, for: length }
   }
-  // Only small writes between distant peers get early copies.
+  // Faults fall between a lease and its commit more often if the peers are distant.
   const farRate = setup!.args.peers && steps.some(({ name }) => name.startsWith('tree-write')) ? 0.35 : 0.1
   return [
     { name: 'cluster', args: { ...setup!.args, ...(random.next() < farRate && { far: 'yes' }), seed: String(seed) } },

@@ -81,7 +81,7 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster keep-removed; add item=ab expire=soon shard; publish item=ab; await-expiry; publish item=tiny keep=1; gc; restore item=ab',
   'keeps concurrent uploads and writes through a power failure, beside a storing member':
     'cluster peers=2 storing keep-removed; add-together blackout; tree-write; tree-write-together at=2 blackout; tree-restore',
-  'keeps the early copies of distant holders through collections and a power failure':
+  'keeps the leased copies of distant holders through collections and a power failure':
     'cluster peers=3 keep-removed far; tree-write blackout; tree-write at=2 under-gc=0; tree-write-together blackout',
   'rolls a tree back when the storing member has lost its copy too':
     'cluster peers=3 storing; tree-write; tree-rollback peer=2',

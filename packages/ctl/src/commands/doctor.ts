@@ -11,7 +11,14 @@ import { hostsOf } from '../context.ts'
 import { openApis } from '../doctor/access.ts'
 import { backups } from '../doctor/backups.ts'
 import { clocks, soundClocks } from '../doctor/clocks.ts'
-import { lackingCopies, lostTrees, nameContents, soundPins, waitingReplacements } from '../doctor/content.ts'
+import {
+  auditedContent,
+  lackingCopies,
+  lostTrees,
+  nameContents,
+  soundPins,
+  waitingReplacements
+} from '../doctor/content.ts'
 import { denylists } from '../doctor/denylists.ts'
 import { type Facts, gather, nameOf } from '../doctor/facts.ts'
 import { type Finding, fine, listNames, note, problem, unknown } from '../doctor/finding.ts'
@@ -106,6 +113,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
     ...lostTrees(facts),
     ...orphanedCopies(facts),
     ...waitingReplacements(facts),
+    ...auditedContent(facts),
     ...nameContents(facts),
     backups(facts, noCluster ?? failures.backups),
     ...publicNetwork(facts),

@@ -50,6 +50,11 @@ export const commands: readonly CommandEntry[] = [
     'Show who needs a CID: operators, versions, follows, mirrors, sharded roots, uploads, the trash',
     () => import('./pin-why.ts')
   ),
+  lazy(
+    'pin unexplained',
+    'List, adopt or release pins on the peers for which the cluster has no reason',
+    () => import('./pin-unexplained.ts')
+  ),
   {
     name: 'pin protect',
     describe: 'Let nobody remove a pin',

@@ -2,8 +2,9 @@
  * The `doctor` checks for the status of the pins' copies, and for the content that the cluster's IPNS names point to.
  */
 
+import { formatBytes } from '@quorate/base/format-bytes'
 import { formatTime } from '@quorate/client'
-import { type Facts, MAX_REPLACEMENTS, nameOf } from './facts.ts'
+import { type Facts, MAX_AUDITED, MAX_REPLACEMENTS, nameOf } from './facts.ts'
 import { type Finding, fine, listNames, note, problem, unknown, warning } from './finding.ts'
 
 const MAX_NAME_FINDINGS = 10
@@ -59,6 +60,33 @@ export function waitingReplacements({ replacements = [] }: Facts): Finding[] {
       `see what the replacement is waiting for: ${ctl} status ${successor}. To undo the replacement: ${ctl} pin restore ${cid}`
     )
   })
+}
+
+/** Reports the pins on the peers that nothing explains, and retained content that lacks copies. */
+export function auditedContent({ unexplained = [], lackingRetained = [], failures, agent }: Facts): Finding[] {
+  const count = (rows: readonly unknown[], all = rows): string =>
+    `${all.length === MAX_AUDITED ? 'at least ' : ''}${rows.length} ${rows.length === 1 ? 'pin' : 'pins'}`
+  const pinned = unexplained.filter(({ pin }) => pin !== undefined)
+  const findings = Array.from(
+    Map.groupBy(pinned, ({ peer, peername }) => peername || peer),
+    ([name, rows]) =>
+      warning(
+        'pins',
+        `${name} keeps ${count(rows, unexplained)} with ${formatBytes(rows.reduce((sum, { pin }) => sum + pin!.bytes, 0))} for which the cluster has no reason`,
+        'such a pin may be the last copy of a lost write. To list, adopt or release them: quorate-ctl pin unexplained'
+      )
+  )
+  if (lackingRetained.length > 0)
+    findings.push(
+      warning(
+        'pins',
+        `the retained content of ${count(lackingRetained)} in the trash has too few copies, for example ${lackingRetained[0]!.pin.cid}`,
+        'start the missing peers. Otherwise restore these pins, wait for their copies, and remove them again'
+      )
+    )
+  if (failures?.audit !== undefined && failures.copies === undefined && agent.clusterId !== '')
+    findings.push(note('pins', `unexplained pins and retained content were not checked: ${failures.audit}`))
+  return findings
 }
 
 /** Reports each tree whose current version is lost, with the newest version that still exists. */

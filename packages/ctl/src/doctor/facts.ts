@@ -22,8 +22,10 @@ import {
   publicDetailsMetric,
   publicReachMetric,
   type RaftPeer,
+  type RemovedPin,
   type Replacement,
   TransportError,
+  type UnexplainedRow,
   type WorkerStatus
 } from '@quorate/client'
 import type { Context } from '../context.ts'
@@ -49,8 +51,9 @@ const SETTLE_MS = 3_000
 const MAX_FAILED_PINS = 3
 const MAX_LOST_TREES = 10
 export const MAX_REPLACEMENTS = 5
+export const MAX_AUDITED = 100_000
 
-type Subject = 'checks' | 'peers' | 'raft' | 'alerts' | 'disks' | 'backups' | 'copies' | 'names' | 'trees'
+type Subject = 'checks' | 'peers' | 'raft' | 'alerts' | 'disks' | 'backups' | 'copies' | 'names' | 'trees' | 'audit'
 
 /** The information collected from the queried peer and from connection tests. */
 export interface Facts {
@@ -73,6 +76,8 @@ export interface Facts {
   readonly replacements?: readonly Replacement[]
   /** The first few trees whose current version is lost. */
   readonly lostTrees?: readonly LostTree[]
+  readonly unexplained?: readonly UnexplainedRow[]
+  readonly lackingRetained?: readonly RemovedPin[]
   /** Whether the cluster has owners. Also false if the caller is not allowed to list them. */
   readonly hasOwners?: boolean
   /**
@@ -164,6 +169,8 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
     ),
     replacements: ask(undefined, (options) => collect(client.replacements(options), MAX_REPLACEMENTS + 1)),
     lostTrees: ask('trees', (options) => collect(client.files.lost(options), MAX_LOST_TREES)),
+    unexplained: ask('audit', (options) => collect(client.unexplainedPins(options), MAX_AUDITED)),
+    lackingRetained: ask('audit', (options) => collect(client.lackingRetained(options), MAX_AUDITED)),
     names: ask('names', (options) => client.names.list(options)),
     workers: ask(undefined, async (options) => [await collect(client.workers(options))]).then(([workers]) => workers),
     hasOwners: ask(undefined, (options) => collect(client.owners(options), 1)).then((owners) => owners.length > 0),

@@ -87,6 +87,7 @@ export async function openServer(t: TestContext, level = SUPPORTED_LEVEL) {
   )
   const content = {
     finder: () => async (asked: readonly Pin[]) => asked.map(() => ({ content: 'present' as const, peers: [] })),
+    releaseUnrecorded: async () => undefined,
     releaseEverywhere: async () => {}
   }
   const uploads = new ShardedUploads(

@@ -17,6 +17,7 @@ import { booleanParameter, integerParameter, listParameter, type QueryCodec, tex
 import { formatStatusFilter, parseStatusFilter } from '../status.ts'
 import { globalPinInfoCodec, globalStatusCountCodec } from '../status-codec.ts'
 import type { CidString, TrackerStatus } from '../types.ts'
+import { auditRoutes } from './audit.ts'
 import { addedEntries, objectOf, route, streamOf } from './declare.ts'
 import {
   addParameters,
@@ -248,6 +249,7 @@ export const pinRoutes = {
   }),
   ...versionRoutes,
   ...trashRoutes,
+  ...auditRoutes,
   unpinIpfs: unpinPath('ipfs', 'Resolves an `/ipfs/` path to a CID, and unpins that CID.'),
   unpinIpns: unpinPath(
     'ipns',

@@ -25,7 +25,7 @@ const HAS_TIMEOUT_MS = 1500
 const FIND_TIMEOUT_MS = 3000
 /**
  * Maximum number of concurrent `has` calls, and of concurrent `get` calls, that the relay forwards to one node. A node
- * accepts 16 calls from the relay in total, and the relay needs some of those for its own requests.
+ * accepts 20 calls from the relay in total, and the relay needs some of those for its own requests.
  */
 const CALLS_OF_NODE = 3
 /**

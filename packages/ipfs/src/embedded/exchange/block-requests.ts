@@ -23,8 +23,8 @@ import {
 import type { DirectLinks } from './direct/direct-links.ts'
 
 /**
- * Maximum number of concurrent reads. The other node accepts 16 concurrent calls from this node. Fetching pins needs
- * six of them and pushing uploads needs four, so five fit into the rest.
+ * Maximum number of concurrent reads. The other node accepts 20 concurrent calls from this node. Fetching pins needs
+ * six of them, and uploads and leases need four each, so five fit into the rest.
  *
  * The embedder lets downloads use at most four of these five calls. It also lets all other readers together, such as
  * backups, use at most four. So neither group can take all five and block the other.

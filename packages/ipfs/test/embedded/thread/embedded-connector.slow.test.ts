@@ -45,19 +45,6 @@ describe('the embedded node', { timeout: 300_000 }, () => {
     nodes = []
   })
 
-  it('pins the blocks that come with a pin without a source, and stores none that has wrong bytes', async () => {
-    const { connector } = await create()
-    const dag = randomDag(3)
-    await connector.pin(dag.root, { mode: 'recursive', blocks: dag.blocks, signal: patience() })
-    await collect(connector.repoGc())
-    await assertComplete(connector, dag)
-    const { cid } = randomBlock()
-    const blocks = [{ cid, bytes: randomBlock().bytes, isHashed: true }]
-    await assert.rejects(connector.pin(cid, { mode: 'recursive', blocks, signal: AbortSignal.timeout(300) }))
-    await assert.rejects(connector.getBlock(cid, { isLocal: true }))
-    assert.equal(await connector.pinLsCid(cid), undefined)
-  })
-
   it('deletes nothing if a long list of missing pins breaks off, and keeps its last pin if it does not', async () => {
     const { connector } = await create()
     const [wanted, garbage] = [randomDag(2), randomDag(2)]

@@ -102,7 +102,15 @@ export async function openServerParts(
   // content by itself when it starts.
   let tracker: LocalPinTracker | undefined
   const releaseHere = async (): Promise<void> => await tracker?.releaseKept()
-  const content = new KeptContent({ ...server, id, rpc, connector, releaseHere, logger: logger('cluster') })
+  const content = new KeptContent({
+    ...server,
+    id,
+    rpc,
+    connector,
+    releaseHere,
+    tracker: () => tracker,
+    logger: logger('cluster')
+  })
   const trash = new LocalTrash({ ...server, connector, content })
   const forFeatures: ServerParts = {
     ...server,

@@ -17,6 +17,7 @@ import {
   type ClusterStatusComponents,
   type ClusterStatusInit
 } from '../../pins/status/cluster-status.ts'
+import { auditOperations } from './audit.ts'
 import { guardWrites } from './guard-writes.ts'
 import { Holders, type HoldersComponents, type HoldersInit } from './holders.ts'
 import { listedPins, listedStatus } from './listed-pins.ts'
@@ -69,7 +70,18 @@ export interface ClusterPeerInit extends ClusterStatusInit, HoldersInit, PeerOpe
 export interface CorePeer {
   readonly api: Pick<
     ClusterPeer,
-    'id' | 'version' | 'health' | 'trash' | 'pins' | 'sizes' | 'peers' | 'content' | 'blocks' | 'copiesOf' | 'workers'
+    | 'id'
+    | 'version'
+    | 'health'
+    | 'trash'
+    | 'audit'
+    | 'pins'
+    | 'sizes'
+    | 'peers'
+    | 'content'
+    | 'blocks'
+    | 'copiesOf'
+    | 'workers'
   >
   readonly blocks: BlockReader
   readonly content: ContentOperations
@@ -108,6 +120,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
     version: init.version,
     health,
     trash: guardWrites(components.trash, refuseIfReadOnly, { reads: ['list'], streamedWrites: ['restore', 'purge'] }),
+    audit: auditOperations(components, init.id, refuseIfReadOnly),
     pins: pinOperations({
       pins: listedPins(pins),
       status: listedStatus(pins, status),

@@ -254,6 +254,14 @@ export const rpcMethods = {
     ),
     /** Makes the peer queue the unpinning of kept content whose trash entries have been purged. */
     releaseKept: unary('Tracker.releaseKept', 'member', nothing, nothing),
+    /** List and release the pins that nothing explains (`pins/tracker/unexplained.ts`). */
+    unexplained: stream(
+      'Tracker.unexplained',
+      'member',
+      nothing,
+      z.array(z.object({ cid, mode: pinMode, bytes: count }))
+    ),
+    release: unary('Tracker.release', 'member', { cids: z.array(cid).max(MAX_ROOTS) }, z.array(cid)),
     /** Reads the copy of the called peer, and repairs it if it is damaged (`pins/tracker/copy-checks.ts`). */
     check: unary('Tracker.check', 'member', checkRequest, checkAnswer),
     recover: unary('Tracker.recover', 'member', { cid }, pinInfo),

@@ -10,6 +10,7 @@
  * - `comparisons.ts` finds missed changes by comparing the pinset with the IPFS node.
  * - `kept-copies.ts` unpins removed content after its retention period.
  * - `leases.ts` ends the leases of writes that were copied before their commit.
+ * - `unexplained.ts` finds the node's pins that have no reason.
  * - `last-versions.ts` remembers the last complete version of each tree of files.
  * - `copy-checks.ts` verifies copies on request from other peers.
  * - `status.ts` reports the statuses.
@@ -64,6 +65,7 @@ import { ownCopies } from './own-copies.ts'
 import type { PredecessorOf, ReasonToKeep } from './run.ts'
 import { Runner } from './runner.ts'
 import { pinInfoOf, StatusReader, statusOf } from './status.ts'
+import { listUnexplained, releaseUnexplained, type UnexplainedComponents } from './unexplained.ts'
 
 /** Maximum number of changes that are written to disk in one batch. */
 const DRAIN_CHANGES = 500
@@ -150,6 +152,7 @@ interface Parts {
   readonly status: StatusReader
   readonly kept: KeptCopies
   readonly leases: Leases
+  readonly unexplained: UnexplainedComponents
   readonly versions: LastVersions
   readonly checks: CopyChecks
   readonly comparisons: Comparisons
@@ -284,7 +287,8 @@ export class LocalPinTracker implements PinTracker {
       this.#tellFollowers(updates)
     }
     store.isBehind = () => this.#inbox.length >= DRAIN_CHANGES
-    this.#parts = { store, runner, availability, status, kept, leases, versions, checks, comparisons }
+    const unexplained = { ...shared, connector, versions }
+    this.#parts = { store, runner, availability, status, kept, leases, unexplained, versions, checks, comparisons }
     runner.start()
     void kept.releaseAll()
     availability.start()
@@ -380,6 +384,14 @@ export class LocalPinTracker implements PinTracker {
   async holds(cid: CidString): Promise<boolean> {
     const [entry] = await this.#started().store.entries([idOf(cid)])
     return entry?.held === true
+  }
+
+  unexplained(options: AbortOptions): AsyncIterable<readonly PinRoot[]> {
+    return listUnexplained(this.#started().unexplained, options)
+  }
+
+  async releaseUnexplained(cids: readonly CidString[], options: AbortOptions): Promise<readonly PinRoot[]> {
+    return await releaseUnexplained(this.#started().unexplained, cids, options)
   }
 
   /** Queues an unpin for retained content whose entry has been purged from the trash. */

@@ -3,12 +3,13 @@
  * purge. Used by `local-trash.ts`.
  */
 
-import { type AbortOptions, errorMessage, type Logger } from '@quorate/base'
+import { type AbortOptions, errorMessage, type Logger, slicesOf } from '@quorate/base'
 import type { ContentState, PeerIdString, Pin } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
-import type { Member, Members } from '@quorate/ports'
+import type { Member, Members, PinTracker, TrashEntry } from '@quorate/ports'
 import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
+import { MAX_ROOTS } from '../../cluster/rpc/schemas.ts'
 import { contentAt } from '../copies/ask.ts'
 import { holdersIn } from '../holders.ts'
 import { concerns } from '../tracker/decide.ts'
@@ -32,6 +33,7 @@ export interface KeptContentComponents {
   readonly connector: IpfsConnector
   /** Releases purged content on this peer, by calling the tracker's `releaseKept`. */
   readonly releaseHere: () => Promise<void>
+  readonly tracker: () => Pick<PinTracker, 'releaseUnexplained'> | undefined
   readonly logger: Logger
 }
 
@@ -85,6 +87,23 @@ export class KeptContent {
         }
       })
     }
+  }
+
+  /**
+   * Tells the former holders of purged pins to release them, in case they have lost their records of the retained
+   * content. If a holder misses this, `doctor` reports the pin as unexplained.
+   */
+  async releaseUnrecorded(purged: readonly TrashEntry[], call: AbortOptions): Promise<void> {
+    const { id, rpc, tracker, members } = this.#parts
+    const releaseAt = async (peer: PeerIdString): Promise<void> => {
+      const own = purged.flatMap(({ pin, keptUntilMs }) => (keptUntilMs && concerns(pin, peer) ? pin.cid : []))
+      for (const cids of slicesOf(own, MAX_ROOTS))
+        await (peer === id
+          ? tracker()?.releaseUnexplained(cids, call)
+          : rpc.call(peer, rpcMethods.tracker.release, { cids }, { ...call, timeoutMs: RELEASE_MS }))
+    }
+    const alive = holdersIn(members).filter(({ status, storing }) => status === 'alive' && storing === undefined)
+    await Promise.allSettled(alive.map((member) => releaseAt(member.id)))
   }
 
   /**

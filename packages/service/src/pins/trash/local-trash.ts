@@ -39,7 +39,7 @@ export interface LocalTrashComponents {
   readonly pins: Pick<Pins, 'refresh'>
   readonly allocate: AllocatePin
   readonly connector: Pick<IpfsConnector, 'getBlock'>
-  readonly content: Pick<KeptContent, 'finder' | 'releaseEverywhere'>
+  readonly content: Pick<KeptContent, 'finder' | 'releaseEverywhere' | 'releaseUnrecorded'>
 }
 
 export const isSelected = ({ removedAtMs, by }: TrashEntry, selection: TrashSelection): boolean =>
@@ -96,6 +96,7 @@ export class LocalTrash implements Trash {
       // in the trash without its shards.
       const purged = isAll ? page : [...entries, ...(await this.#entriesOf(await this.#onlyShardsOf(entries, call)))]
       await purgeEntries(this.#parts.consensus, purged, call)
+      await this.#parts.content.releaseUnrecorded(purged, call)
       yield entries
     }
     await this.#parts.content.releaseEverywhere(call)

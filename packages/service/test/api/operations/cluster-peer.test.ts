@@ -14,7 +14,7 @@ import {
   PinNotFoundError,
   type PinOptions
 } from '@quorate/client/api'
-import type { IpfsConnector } from '@quorate/ipfs'
+import type { IpfsConnector, LeaseRequest } from '@quorate/ipfs'
 import type { ClusterHealth, ClusterPeer, PinTracker, ReplicatedPinset, Servers } from '@quorate/ports'
 import { type ClusterPeerInit, type CorePeer, createClusterPeer } from '../../../src/api/operations/cluster-peer.ts'
 import type { PeerDirectory } from '../../../src/cluster/members/peer-directory.ts'
@@ -79,6 +79,7 @@ interface Overrides {
   readonly pins?: readonly Pin[]
   readonly pinset?: ReplicatedPinset
   readonly failed?: string[]
+  readonly passedFence?: number
   readonly tracker?: Partial<PinTracker>
   readonly connector?: Partial<IpfsConnector>
   readonly consensus?: Partial<LocalPinsComponents['consensus']>
@@ -98,6 +99,7 @@ function setUp({
   pins = [],
   pinset,
   failed = [],
+  passedFence = 0,
   tracker,
   connector,
   consensus,
@@ -149,6 +151,7 @@ function setUp({
         state,
         shards: { rootsOf: async () => [] } as unknown as LocalPinsComponents['shards'],
         changes: new ChangeFeed(0),
+        fences: { next: async () => 5, passed: async () => passedFence, pass: () => assert.fail('not used') },
         allocate: allocate ?? (() => ['b', 'c'])
       },
       { replication: { replicationFactorMin: -1, replicationFactorMax: -1 }, readTimeoutMs: 20 }
@@ -172,6 +175,7 @@ function setUp({
           ...parts,
           lookUp: async () => ({ pin: undefined, kept: undefined }),
           calls: {} as CopyCalls,
+          connector: { ...connector } as IpfsConnector,
           rpc: rpc.asPeerRpc,
           ipfsNodeOf,
           logger: silent
@@ -586,8 +590,15 @@ describe('an upload', () => {
   })
 
   /** An embedded node that records how it is asked to store blocks. */
-  const embeddedFor = (events: string[]): Partial<IpfsConnector> => ({
-    embedded: {} as NonNullable<IpfsConnector['embedded']>,
+  const embeddedFor = (events: string[], isGranted = true): Partial<IpfsConnector> => ({
+    embedded: {
+      leases: {
+        async request({ nodes }: LeaseRequest) {
+          events.push('lease')
+          return isGranted ? { nodes, bytes: 1 } : undefined
+        }
+      }
+    } as unknown as NonNullable<IpfsConnector['embedded']>,
     async putBlocks(blocks, options) {
       for await (const _block of blocks);
       events.push(options?.copyTo === undefined ? 'store' : 'store and push')
@@ -597,33 +608,28 @@ describe('an upload', () => {
   const uploadOf = (content: string | Buffer) => listOf({ ...file, content: listOf(Buffer.from(content)) })
   const twoCopies = { ...defaultAddOptions, replicationFactorMin: 2, replicationFactorMax: 2 }
 
-  it('sends a small file to each holder in one call, and commits it only when it is stored here', async () => {
+  it('commits a small file when its holders have leased it, and then asks them nothing', async () => {
     const events: string[] = []
     const logPin = async () => void events.push('commit')
     const { peer, rpc } = setUp({ connector: embeddedFor(events), consensus: { logPin } })
-    rpc.onCall = async () => true
     const [made] = await collect(peer.content.add(uploadOf('small'), twoCopies))
     assert.equal(made?.shortfall, undefined)
-    assert.deepEqual(events, ['store', 'commit', 'release'])
-    assert.deepEqual(rpc.calls, ['b Tracker.offer', 'c Tracker.offer'])
+    assert.deepEqual([events, rpc.calls], [['lease', 'commit'], []])
   })
 
-  it('asks for the status if a holder refuses a small file, and pushes a larger file', async () => {
-    for (const [bytes, how] of [
-      [128_000, 'store'],
-      [132_000, 'store and push']
-    ] as const) {
+  for (const [what, bytes, isGranted, passedFence, expected] of [
+    ['a file is too large for a lease', 132_000, true, 0, ['store and push', 'release']],
+    ['the holders grant no leases', 128_000, false, 0, ['lease', 'store and push', 'release']],
+    ['the pin commits after the fence', 128_000, true, 5, ['lease']]
+  ] as const)
+    it(`asks the holders for their status if ${what}`, async () => {
       const events: string[] = []
-      const { peer, rpc } = setUp({ connector: embeddedFor(events) })
-      rpc.onCall = async (id) => {
-        if (!rpc.calls.at(-1)!.endsWith('offer')) return infoOf(cidA, id)
-        return id === 'b' || Promise.reject(named('RpcRefusedError', { code: 'forbidden' }))
-      }
+      const { peer, rpc } = setUp({ connector: embeddedFor(events, isGranted), passedFence })
+      rpc.onCall = async (id) => infoOf(cidA, id)
       await collect(peer.content.add(uploadOf(Buffer.alloc(bytes)), twoCopies))
-      assert.equal(events[0], how)
+      assert.deepEqual(events, expected)
       assert.ok(rpc.calls.includes('c Tracker.status'))
-    }
-  })
+    })
 
   it('does not catch up before new content, but keeps the name that another peer has just given it', async () => {
     const pins: Pin[] = []

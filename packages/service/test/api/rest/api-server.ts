@@ -152,6 +152,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
       list: () => listOf([{ pin: removedPin.pin, bytes: 1 }]),
       largest: async () => ({ pins: [{ pin: removedPin.pin, bytes: 1 }], reported: [], gaps: [] })
     },
+    audit: { async *unexplained() {}, release: async (_peer, cids) => cids, async *lackingRetained() {} },
     trash: {
       list: () => listOf([removedPin]),
       restore: () => listOf([{ cid: cidV1, name: '', content: 'present', hadExpired: false, error: '' } as const]),
@@ -251,7 +252,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     raft: flat.peersRaft,
     transfer: flat.peersTransfer
   }
-  const { id, version, health, workers, backup, trash, names, versions, follows, sizes } = flat
+  const { id, version, health, workers, backup, trash, audit, names, versions, follows, sizes } = flat
   return {
     id,
     version,
@@ -259,6 +260,7 @@ export function fakePeer(overrides: PeerOverrides, calls: [string, ...unknown[]]
     workers,
     backup,
     trash,
+    audit,
     names,
     versions,
     follows,

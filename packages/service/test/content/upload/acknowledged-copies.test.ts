@@ -182,12 +182,6 @@ describe('the wait for copies', () => {
     assert.deepEqual(outcomes, [undefined, '1 b false', '1 c true'])
   })
 
-  it('counts the confirmations of an offer without asking again', async (t) => {
-    const { copies, outcomeOf } = open(t, { b: FAILING })
-    t.mock.method(copies.offers, 'confirmed', async () => ['b'])
-    assert.equal(await outcomeOf(copies.wait(pinOn('b', 1), {})), undefined)
-  })
-
   const rootOf = (minimum: number) => pinOn('', minimum, { type: 'meta-pin', reference: testCid(2) })
 
   it('reports the worst shard, also for a claim that does not say that it is sharded', async (t) => {

@@ -50,6 +50,7 @@ class Holder {
     space: new TreeSpace({ add() {}, async whenSwept() {}, quotaOf: () => 0, claimedBytes: async () => 0 }),
     consensus: {
       readBarrier: async () => undefined,
+      logFence: async () => undefined,
       logTree: async (operation) => {
         const { staged, ...tree } = this.tree
         if (operation.kind === 'tree-stage') this.trees.set('', { ...tree, staged: operation.staged })
@@ -67,6 +68,7 @@ class Holder {
       openDraft({ connector: this.connector, denyList: { get: () => DenyList.empty }, keepMs: 8e12 }, ...draft),
     refuseDenied: () => undefined,
     logPurged: async () => undefined,
+    lease: async () => undefined,
     store: async (blocks) => {
       for (const block of blocks) await this.put(block)
       return { release: () => undefined }

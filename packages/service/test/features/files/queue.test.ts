@@ -7,6 +7,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { ApiError, NoLeaderError } from '@quorate/client/api'
 import { EMPTY_FOLDER, type IpfsConnector, type TreeEdit } from '@quorate/ipfs'
 import { DenyList, parseCid } from '@quorate/ipfs/dag'
+import { OutcomeUnknownError } from '@quorate/raft'
 import { CID } from 'multiformats/cid'
 import { type Change, type ChangeRequest, encodeChange, resultOf } from '../../../src/features/files/change.ts'
 import { MissingCopiesError } from '../../../src/features/files/copies.ts'
@@ -42,6 +43,8 @@ class Cluster {
   /** The quota is a number of entries in the root. */
   quota = Infinity
   keepMs = 0
+  hasLeases = false
+  fence = 0
   holds = 0
   peers = ['a', 'b']
   broken = ''
@@ -75,14 +78,15 @@ class Cluster {
   }
 
   async #apply(operation: TreeOperation): Promise<boolean> {
-    assert.ok(operation.kind === 'tree-stage' || operation.kind === 'tree-switch')
-    const kind = operation.kind === 'tree-switch' ? 'switch' : operation.staged ? 'stage' : 'cancel'
+    assert.ok(operation.kind === 'tree-stage' || operation.kind === 'tree-switch' || operation.kind === 'tree-commit')
+    const kind = operation.kind !== 'tree-stage' ? 'switch' : operation.staged ? 'stage' : 'cancel'
     if (kind !== 'cancel') await this.#step(kind)
-    const { staged, ...tree } = treeIn(this.trees, operation.tree)
+    const { staged: before, ...tree } = treeIn(this.trees, operation.tree)
     if (operation.revision !== tree.revision) return false
-    this.log.push(kind)
+    this.log.push(operation.kind === 'tree-commit' ? 'commit' : kind)
     if (operation.kind === 'tree-stage') return Boolean(this.trees.set(tree.id, { ...tree, staged: operation.staged }))
-    if (staged?.root !== operation.root) return false
+    const staged = operation.kind === 'tree-commit' ? operation.staged : before
+    if (operation.kind === 'tree-commit' ? operation.fence <= this.fence : staged?.root !== operation.root) return false
     const { bytes, expiresAtMs, isUnlimited, editIds } = operation
     if (bytes > this.quota && !isUnlimited) throw new ApiError('over-quota', 'too many entries')
     const revision = tree.revision + 1
@@ -98,7 +102,11 @@ class Cluster {
       trees: () => this.trees,
       isLeader: () => true,
       space: new TreeSpace({ add() {}, async whenSwept() {}, quotaOf: () => 0, claimedBytes: async () => 0 }),
-      consensus: { readBarrier: () => this.#step('barrier'), logTree: (operation) => this.#apply(operation) },
+      consensus: {
+        readBarrier: () => this.#step('barrier'),
+        logTree: (operation) => this.#apply(operation),
+        logFence: async () => void this.fence++
+      },
       holders: {
         copiesOf: () => ({ replicationFactorMin: 2, replicationFactorMax: 2 }),
         place: async (_tree, _copies, { failed }) => {
@@ -113,6 +121,11 @@ class Cluster {
         if (edits.some(({ path }) => this.denied.has(path))) throw new ApiError('content-denied', 'it is denied')
       },
       logPurged: async () => undefined,
+      lease: async ({ blocks }, { holders }) => {
+        if (!this.hasLeases) return undefined
+        for (const { cid, bytes } of blocks) this.blocks.set(cid, bytes)
+        return { fence: this.fence + 1, peers: holders, bytes: 1 }
+      },
       store: async (blocks) => {
         await this.#step('store')
         for (const { cid, bytes } of blocks) this.blocks.set(cid, bytes)
@@ -143,6 +156,28 @@ describe('the queue of a tree', () => {
         ['stage', 'switch']
       ]
     )
+  })
+
+  it('commits a leased version with one command, and stages it if its fence has been passed', async (context) => {
+    const cluster = new Cluster(context)
+    cluster.hasLeases = true
+    await cluster.send(mkdir('/a'))
+    assert.deepEqual(cluster.log.splice(0), ['commit'])
+    cluster.hooks.switch = () => cluster.fence++
+    await cluster.send(mkdir('/b'))
+    assert.deepEqual(cluster.log, ['commit', 'stage', 'switch'])
+    assert.deepEqual(await cluster.names(), ['a', 'b'])
+  })
+
+  it('moves the fence before it judges a change that follows a commit with an unknown outcome', async (context) => {
+    const cluster = new Cluster(context)
+    cluster.hasLeases = true
+    await cluster.send(mkdir('/a'))
+    const { fence } = cluster
+    cluster.hooks.switch = () => Promise.reject(new OutcomeUnknownError('no answer'))
+    await assert.rejects(cluster.send(mkdir('/b')), OutcomeUnknownError)
+    await assert.rejects(cluster.send({ edits: [{ op: 'rm', path: '/b' }] }), { code: 'not-found' })
+    assert.equal(cluster.fence, fence + 1)
   })
 
   it('logs nothing for a change without an effect, but answers it only after a read barrier', async (context) => {

@@ -42,7 +42,6 @@ function attempt({ pin, trial = false, operation: changes, versions, ...parts }:
     lookUp: async () => ({ pin: undefined, kept: undefined }),
     random: () => 0.5,
     onFetched: () => events.push('fetched'),
-    offers: { isOffered: () => false, take: () => undefined },
     reasonToKeep: async () => undefined,
     versions: {
       whilePinning: (_pin, _call, pinning) => pinning(),

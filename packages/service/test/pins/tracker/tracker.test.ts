@@ -247,43 +247,6 @@ describe('the tracker', () => {
     assert.equal((await answers[0])?.status, 'pinned')
   })
 
-  it('gives offered blocks to the node only with a recursive pin that is allocated to this peer', async (t) => {
-    const peer = await Peer.start(t)
-    const cids = [1, 2, 3, 4].map(testCid)
-    const blocksOf = (cid: string) => [{ cid, bytes: Buffer.from(cid) }]
-    for (const cid of cids) peer.ipfs.hangs.add(cid)
-    const answers = peer.tracker.offer(cids.map((cid) => ({ cid, blocks: blocksOf(cid) })))
-    peer.pin(1)
-    peer.pin(2, { mode: 'direct' })
-    peer.pin(3, { allocations: ['peerA'] })
-    await peer.settle()
-    assert.deepEqual(peer.ipfs.begun.toSorted(), [`pin ${cids[0]}`, `pin ${cids[1]}`].sort())
-    const running = cids.slice(0, 2).map((cid) => peer.ipfs.pending(cid)!)
-    assert.deepEqual(
-      running.map(({ options }) => options.blocks),
-      [blocksOf(cids[0]!), undefined]
-    )
-    for (const pin of running) pin.resolve()
-    await peer.settle()
-    await peer.clock.advance(1_000)
-    assert.deepEqual(await answers, [true, false, false, false])
-    peer.pin(4)
-    await peer.settle()
-    assert.equal(peer.ipfs.pending(cids[3]!)!.options.blocks, undefined, 'the blocks are forgotten after a second')
-  })
-
-  it('keeps the blocks of only a limited number of offers', async (t) => {
-    const peer = await Peer.start(t)
-    let refused = 0
-    const offers = Array.from({ length: 200 }, (_, at) =>
-      peer.tracker.offer([{ cid: testCid(at), blocks: [] }]).then(() => refused++)
-    )
-    await peer.settle()
-    assert.equal(refused, 200 - 64)
-    await peer.clock.advance(1_000)
-    await Promise.all(offers)
-  })
-
   it('tells a caller who waits for a copy after a second how many blocks have arrived', async (t) => {
     const peer = await Peer.start(t)
     peer.ipfs.hangs.add(testCid(1))
@@ -1043,11 +1006,9 @@ describe('a long queue of small pins', () => {
   async function start(t: TestContext, onRound: (cids: readonly string[], peer: Peer) => unknown = () => undefined) {
     const rounds: (readonly string[])[] = []
     const large = new Set<string>()
-    const given: string[] = []
     const peer = await Peer.start(t, {}, (peer) =>
       peer.ipfs.embed({
-        async pinSmall(cids, { blocks = [] } = {}) {
-          given.push(...blocks.map(({ cid }) => cid))
+        async pinSmall(cids) {
           rounds.push(cids)
           await onRound(cids, peer)
           return cids.map((cid) => {
@@ -1058,7 +1019,7 @@ describe('a long queue of small pins', () => {
         }
       })
     )
-    return { peer, rounds, large, given }
+    return { peer, rounds, large }
   }
   const numbers = (length: number): number[] => Array.from({ length }, (_, number) => number)
 
@@ -1074,24 +1035,6 @@ describe('a long queue of small pins', () => {
     assert.equal(new Set(rounds.flat()).size, rounds.flat().length, 'no pin is in two rounds')
     assert.ok(peer.ipfs.mostAtOnce <= config.concurrentPins)
     assert.deepEqual(peer.reported, [], 'no pin has failed')
-  })
-
-  it('has the blocks of offered pins, each of which completes or fails alone', async (t) => {
-    const { peer, rounds, large, given } = await start(t)
-    const offers = numbers(20)
-      .map(testCid)
-      .map((cid) => ({ cid, blocks: [{ cid, bytes: Buffer.from(cid) }] }))
-    const answers = peer.tracker.offer([...offers, offers[0]!])
-    for (const number of [5, 6]) large.add(testCid(number))
-    peer.ipfs.failsToPin.set(testCid(6), 'broken')
-    // The pin of number 7 is never committed.
-    for (const number of numbers(20)) if (number !== 7) peer.pin(number)
-    await peer.settle()
-    await peer.clock.advance(1_000)
-    assert.deepEqual(await answers, [...numbers(20).map((number) => number !== 6 && number !== 7), false])
-    assert.equal(rounds.length, 1)
-    assert.deepEqual(given, rounds[0])
-    assert.equal(peer.ipfs.pins.size, 18)
   })
 
   it('causes no round if nobody has the content', async (t) => {

@@ -37,6 +37,7 @@ async function open(t: TestContext, level?: number) {
   const content = {
     finder: () => async (pins: readonly Pin[]) =>
       pins.map(({ cid }): FoundContent => found.get(cid) ?? { content: 'present', peers: [] }),
+    releaseUnrecorded: async () => undefined,
     releaseEverywhere: t.mock.fn(async () => {})
   }
   const trash = new LocalTrash({ ...server, allocate, content, connector: { getBlock: fail } })

@@ -1,4 +1,4 @@
-/** The routes that list, restore and purge removed pins: `/trash`. */
+/** The routes that list, restore and purge removed pins (`/trash`), and those of `AuditApi`. */
 
 import { BadRequestError, routes, type TrashSelection } from '@quorate/client/api'
 import { peerFor, type RouteServer, whileAdmitted } from '@quorate/http'
@@ -6,6 +6,11 @@ import type { ClusterPeer } from '@quorate/ports'
 
 export function trashRoutes(server: RouteServer, peer: ClusterPeer): void {
   server.pages(routes.removedPins, ({ query, sender, signal }) => peerFor(peer, sender).trash.list(query, { signal }))
+  server.pages(routes.lackingRetained, ({ signal }) => peer.audit.lackingRetained({ signal }))
+  server.stream(routes.unexplainedPins, ({ signal }) => peer.audit.unexplained({ signal }))
+  server.object(routes.releaseUnexplained, async ({ query, signal }) => ({
+    cids: await peer.audit.release(query.peer ?? peer.id, query.cids, { signal })
+  }))
   server.pages(routes.restorePins, ({ query, sender, signal }) =>
     whileAdmitted(sender, peerFor(peer, sender).trash.restore(stated(query), { signal }))
   )

@@ -20,7 +20,14 @@ import {
   Wakeup
 } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
-import type { CidString, MirrorDecision, MirrorStatus, Pin, PinRequest } from '@quorate/client/api'
+import {
+  ApiError,
+  type CidString,
+  type MirrorDecision,
+  type MirrorStatus,
+  type Pin,
+  type PinRequest
+} from '@quorate/client/api'
 import type { MirrorRule } from '@quorate/config'
 import type { Pins, PinsetChange } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
@@ -47,7 +54,7 @@ const PAUSE_LONGEST_MS = 10_000
 const REFUSED_PAUSE_MS = 60_000
 
 /** The API calls that a mirror makes at the source. */
-export type MirroredPins = Pick<QuorateClient, 'identity' | 'events' | 'allocations' | 'allocation'>
+export type MirroredPins = Pick<QuorateClient, 'identity' | 'events' | 'allocations' | 'allocation' | 'claims'>
 
 export interface MirrorComponents {
   readonly theirs: MirroredPins
@@ -259,19 +266,31 @@ export class Mirror {
     // removed here.
     const list = theirs.allocations({ consistency: 'linearizable', signal })
     // Removals are applied last, when their successors are known and pinned.
-    const removed: CidString[] = []
+    const removed = new Set<CidString>()
+    const unnamed: CidString[] = []
     let different = new Map<CidString, Pin | undefined>()
     for await (const { cid, their, our } of joinPins(list, ours.list({ signal }), compareCids)) {
       if (their !== undefined) this.#successors.noteCompared(their, our === undefined)
       if (this.#steps(source, cid, their, our).length === 0) continue
-      if (their === undefined && removed.length < MAX_SUCCESSORS) removed.push(cid)
+      if (our === undefined && their?.name === '' && unnamed.length < MAX_SUCCESSORS) unnamed.push(cid)
+      if (their === undefined && removed.size < MAX_SUCCESSORS) removed.add(cid)
       else different.set(cid, their)
       if (different.size < GROUP_PINS) continue
       await this.#copy(source, different, signal)
       different = new Map()
     }
     await this.#copy(source, different, signal)
-    for (const batch of slicesOf(removed, GROUP_PINS))
+    // The list shows no details of an owner's pin. Its claims do.
+    const noteClaims = (cid: CidString): Promise<void> =>
+      theirs.claims(cid, { signal }).then(
+        (claims) => this.#successors.noteClaims(claims, removed),
+        (error: unknown) => {
+          // A release without claims has no owners either.
+          if (!(error instanceof ApiError && error.status === 404)) throw error
+        }
+      )
+    for (const cids of slicesOf(removed.size > 0 ? unnamed : [], MAX_ASKING)) await Promise.all(cids.map(noteClaims))
+    for (const batch of slicesOf([...removed], GROUP_PINS))
       await this.#copy(source, new Map(batch.map((cid) => [cid, undefined])), signal)
     this.#successors.endComparison()
     this.#advance(source, index)

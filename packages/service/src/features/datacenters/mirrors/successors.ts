@@ -5,7 +5,7 @@
  */
 
 import { BoundedMap } from '@quorate/base'
-import type { CidString, Pin } from '@quorate/client/api'
+import type { CidString, Pin, PinClaims } from '@quorate/client/api'
 
 /**
  * Maximum number of remembered successors. Beyond it the oldest entries are evicted, and their copies are removed
@@ -40,6 +40,17 @@ export class Successors {
     const { cid, name } = pin
     this.notePinned(pin)
     if (isNew && name !== '' && name.length <= MAX_NAME_LENGTH) this.#byName.set(name, cid)
+  }
+
+  /**
+   * Records the claims on a new pin without a name, as an owner's pin is. If it is a version of a site or a follow, or
+   * replaces a pin that the mirror has never seen, it is the successor of the copies without a name that have no other.
+   */
+  noteClaims({ cid, claims }: PinClaims, removed: ReadonlySet<CidString>): void {
+    for (const { holder, pin } of claims) {
+      this.notePinned({ ...pin, cid })
+      if (holder === 'owner-series' || (pin.pinUpdate && !removed.has(pin.pinUpdate))) this.#byName.set('', cid)
+    }
   }
 
   endComparison(): void {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { describe, it, type TestContext } from 'node:test'
-import { ApiError, type Founding, type Pin, PinNotFoundError } from '@quorate/client/api'
+import { ApiError, type Founding, type Pin, type PinClaim, PinNotFoundError } from '@quorate/client/api'
 import type { PinsetListener } from '@quorate/ports'
 import { eventOf } from '../../../../src/api/events/sent-event.ts'
 import { Mirror, type MirrorComponents } from '../../../../src/features/datacenters/mirrors/mirror.ts'
@@ -81,6 +81,8 @@ class Datacenter {
     for (const stream of this.#streams) stream.abort()
   }
 
+  readonly claims = new Map<string, PinClaim[]>()
+
   /** What the mirror of another datacenter sees. */
   theirs(): MirrorComponents['theirs'] {
     const answer = (): void => {
@@ -92,6 +94,7 @@ class Datacenter {
         answer()
         return { clusterId: this.clusterId, ...(this.founding && { founding: this.founding }) }
       },
+      claims: async (cid) => ({ cid, claims: this.claims.get(cid) ?? [], names: [] }),
       async allocation(cid) {
         answer()
         const pin = datacenter.pins.get(cid)
@@ -234,6 +237,30 @@ describe('a running mirror', () => {
     assert.deepEqual(
       [1, 2, 3].map((number) => ours.successors.get(testCid(number))),
       [testCid(4), testCid(5), undefined]
+    )
+  })
+
+  it('finds the successors of an owner’s pins in their claims, also if it has missed a version', async (t) => {
+    const [theirs, ours] = [new Datacenter(), new Datacenter()]
+    for (const number of [1, 2]) theirs.set(testPin(number, { name: '' }))
+    const mirror = start(t, theirs, ours)
+    await until(() => copies(ours).length === 2 && mirror.status().state === 'following')
+    theirs.pins.clear()
+    for (const [number, replaced] of [
+      [4, 3],
+      [5, 1],
+      [6, undefined]
+    ] as const) {
+      const pin = testPin(number, { name: '' })
+      const pinUpdate = replaced && testCid(replaced)
+      theirs.pins.set(pin.cid, pin)
+      theirs.claims.set(pin.cid, [{ holder: 'owner', id: 'blog', pin: { ...pin, pinUpdate } }])
+    }
+    theirs.feed.publish({ type: 'restored' }, ++theirs.index)
+    await until(() => ours.successors.size === 2)
+    assert.deepEqual(
+      [1, 2].map((number) => ours.successors.get(testCid(number))),
+      [testCid(5), testCid(4)]
     )
   })
 
