@@ -21,7 +21,6 @@ const STANDARD_WORDS: Readonly<Record<string, string>> = {
   'voices?': 'suffrage',
   'far nodes?': 'remote IPFS node',
   'scouts?': 'availability probe',
-  'fences?': 'cluster filter',
   'rot(?:s|ted|ten)?': 'corruption',
   anew: 'again',
   'for good': 'permanently',

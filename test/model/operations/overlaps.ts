@@ -143,7 +143,7 @@ export const overlapOperations: Operations = {
     }
   },
 
-  /** Small uploads that reach one peer at the same time, and so travel as a group. One of them is sent twice. */
+  /** Small uploads that reach one peer at the same time, and so share their calls. One of them is sent twice. */
   'add-together': {
     usesClaims: true,
     args: { at: PEER },

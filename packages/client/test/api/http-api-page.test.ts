@@ -8,6 +8,7 @@ import { assertPrinted } from './printed-page.ts'
 
 /** For each parameter, a value with a different meaning than the default. */
 const samples: Readonly<Record<string, string>> = {
+  'releaseUnexplained peer': '12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA',
   'uploadPart from': '3',
   'uploadPart root': 'bafkqaaa',
   type: 'rsa',

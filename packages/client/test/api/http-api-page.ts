@@ -74,7 +74,11 @@ export const pages: readonly Page[] = [
     }
   },
   { file: 'api-names.md', paths: /^\/(?:names|follows|versions)\b(?!.*\/difference\/)/ },
-  { file: 'api-trash.md', paths: /^\/trash\b/, limits: { 'CIDs in `cids`': count(maxTrashCids) } },
+  {
+    file: 'api-trash.md',
+    paths: /^\/(?:trash|ipfs\/unexplained)\b/,
+    limits: { 'CIDs in `cids`': count(maxTrashCids) }
+  },
   {
     file: 'api-denials.md',
     paths: /^\/(?:denials|erasures)\b/,

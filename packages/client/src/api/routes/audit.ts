@@ -1,4 +1,4 @@
-/** The routes for content on the peers that differs from what the cluster's state says. IPFS Cluster has none of them. */
+/** The routes for content on the peers that differs from what the cluster's state says. IPFS Cluster lacks them. */
 
 import { releasedCodec, releaseQuery, unexplainedRowCodec } from '../audit-codec.ts'
 import { removedPinCodec } from '../trash-codec.ts'

@@ -119,7 +119,7 @@ export class Pinner {
     await this.#fetchAndWrite(pin, options, { signal, report: nextReport() }, signal)
   }
 
-  /** Pins a root under a lease, and returns its size. It fails if the sources do not deliver a missing block at once. */
+  /** Pins a root under a lease, and returns its size. It fails unless the sources deliver a missing block at once. */
   async lease(lease: Lease, signal: AbortSignal): Promise<number | undefined> {
     const begin = await this.#parts.leases.prepare(lease)
     let size: number | undefined
