@@ -24,7 +24,7 @@ async function assertHolds(peer: Daemon, cids: readonly string[]): Promise<void>
 }
 
 describe('the folder of a release', () => {
-  for (const archive of [1, 2, 3, 4, 5, 6].map((format) => `format-${format}-one-peer`)) {
+  for (const archive of [1, 2, 3, 4, 5, 6, 7].map((format) => `format-${format}-one-peer`)) {
     it(`opens whole: ${archive}`, async (t) => {
       const { peers, cids, ipfsId, trees } = await unpack(t, archive)
       const peer = peers[0]!

@@ -1,4 +1,4 @@
-/** The trees, removed files, owners, names and shares in the folders of formats 5 and 6: how they are made and checked. */
+/** The trees, removed files, owners, names and shares in the folders from format 5 on: how they are made and checked. */
 
 import assert from 'node:assert/strict'
 import { mkdir, rm, writeFile } from 'node:fs/promises'
@@ -16,7 +16,7 @@ export interface TreeManifest {
   readonly token: string
   readonly usedBytes: number
   readonly name: { readonly id: string; readonly site: string }
-  /** Only format 6 has shares and the results of syncs. */
+  /** Shares and the results of syncs exist from format 6 on. */
   readonly share?: string
   readonly firstSyncAtMs?: number
 }
