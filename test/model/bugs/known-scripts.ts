@@ -7,8 +7,6 @@ export const KNOWN_SCRIPTS: Readonly<Record<string, string>> = {
   'version-ends-all-claims': 'cluster; add item=a; publish item=a keep=1; publish item=tiny keep=1',
   'expiry-ignores-renewal': `cluster; add item=tiny${times(10, 'renew-many')}`,
   'conflict-counts-as-published': 'cluster; publish-both item=a other=ab',
-  'lease-not-synced': 'cluster peers=3; tree-write blackout',
-  'lease-ends-early': `cluster peers=3 far${times(3, 'tree-write under-gc=long')}`,
   'move-drops-copy-early': 'cluster peers=2 client; move-stalled item=a',
   'chain-releases-oldest': 'cluster; add item=a; replace from=a item=a2; replace from=a2 item=a3; gc',
   'superseded-outlives-successor': 'cluster; add item=a; replace from=a item=a2; rm item=a2',

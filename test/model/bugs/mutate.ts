@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { buildPrograms } from '../../tools/build-programs.ts'
 import { drawMutations, type Mutation } from './mutations.ts'
+import { SIMULATED_BUGS } from './patches.ts'
 import { buildWith } from './plant.ts'
 
 const { values, positionals: testFiles } = parseArgs({
@@ -13,13 +14,15 @@ const { values, positionals: testFiles } = parseArgs({
   options: {
     seed: { type: 'string', default: String(randomInt(2 ** 30)) },
     count: { type: 'string', default: '40' },
+    bugs: { type: 'boolean' },
     skip: { type: 'string', default: '0' },
     minutes: { type: 'string', default: '3' },
     jobs: { type: 'string', default: '2' }
   }
 })
 for (const [option, value] of Object.entries(values))
-  if (!/^\d+(\.\d+)?$/.test(value)) throw new Error(`--${option} must be a number, not "${value}"`)
+  if (typeof value === 'string' && !/^\d+(\.\d+)?$/.test(value))
+    throw new Error(`--${option} must be a number, not "${value}"`)
 
 const SEARCH = fileURLToPath(new URL('../search.ts', import.meta.url))
 const RUN_TESTS = fileURLToPath(new URL('../../tools/run-tests.ts', import.meta.url))
@@ -74,7 +77,10 @@ function test(mutation: Mutation, programs: string): Promise<string | undefined>
 const lastLine = (text: string): string => text.split('\n').at(-1)!.trim()
 
 buildPrograms()
-const waiting = [...drawMutations(Number(values.seed)).entries()].slice(Number(values.skip), Number(values.count))
+const mutations = values.bugs
+  ? Object.values(SIMULATED_BUGS).map((bug) => ({ ...bug, line: 1 }))
+  : drawMutations(Number(values.seed))
+const waiting = [...mutations.entries()].slice(Number(values.skip), Number(values.count))
 const total = waiting.length
 let foundCount = 0
 console.log(`The mutations have the seed ${values.seed}.`)

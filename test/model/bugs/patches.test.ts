@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { it } from 'node:test'
 import { KNOWN_SCRIPTS } from './known-scripts.ts'
-import { applyBug, BUGS } from './patches.ts'
+import { applyBug, BUGS, SIMULATED_BUGS } from './patches.ts'
 
-for (const [name, bug] of Object.entries(BUGS))
+for (const [name, bug] of Object.entries({ ...BUGS, ...SIMULATED_BUGS }))
   it(`changes exactly one line for the bug ${name}`, () => {
     const source = readFileSync(new URL(`../../../${bug.file}`, import.meta.url), 'utf8')
     const [before, after] = [source.split('\n'), applyBug(source, bug).split('\n')]

@@ -59,15 +59,6 @@ export const BUGS: Readonly<Record<string, Bug>> = {
     'if (result.ok) {',
     "if (result.ok || result.code === 'SERIES_CHANGED') {"
   ),
-  /** A holder grants a lease half a second before it syncs it. Owners are left out, whose sizes would be wrong too. */
-  'lease-not-synced': bug(
-    'gate',
-    'ipfs/embedded/pinning/leasing.ts',
-    'pinner.lease(lease, deadline.signal).catch(() => undefined)',
-    '/^(files|outer)?$/.test(lease.lineage) ? (setTimeout(() => pinner.lease(lease, stopped).catch(() => 0), 500), 1) : undefined'
-  ),
-  /** A holder ends a lease without waiting for the cluster to pass its fence. */
-  'lease-ends-early': race('gate', 'service/pins/tracker/leases.ts', 'await pass(last, { signal })', 'void last'),
   /** A peer drops a moved copy without waiting for its new holders. */
   'move-drops-copy-early': race(
     'claims',
@@ -191,4 +182,17 @@ export function applyBug(source: string, { file, text, replacement }: Patch): st
   const found = source.split(text).length - 1
   if (found !== 1) throw new Error(`${file} has the text of a planted bug ${found} times, and not once:\n${text}`)
   return source.replace(text, () => replacement)
+}
+
+/** Bugs that show only with the faults of the simulated platform. `mutate.ts --bugs` searches for them. */
+export const SIMULATED_BUGS: Readonly<Record<string, Bug>> = {
+  /** A holder grants a lease half a second before it syncs it. Owners are left out, whose sizes would be wrong too. */
+  'lease-not-synced': bug(
+    'gate',
+    'ipfs/embedded/pinning/leasing.ts',
+    'pinner.lease(lease, deadline.signal).catch(() => undefined)',
+    '/^(files|outer)?$/.test(lease.lineage) ? (setTimeout(() => pinner.lease(lease, stopped).catch(() => 0), 500), 1) : undefined'
+  ),
+  /** A holder ends a lease without waiting for the cluster to pass its fence. */
+  'lease-ends-early': race('gate', 'service/pins/tracker/leases.ts', 'await pass(last, { signal })', 'last')
 }

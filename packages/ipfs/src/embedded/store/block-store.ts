@@ -189,7 +189,11 @@ export class BlockStore {
 
   constructor(init: BlockStoreInit) {
     this.index = new BlockIndex(init.database)
-    this.packs = new PackFiles(join(init.folder, 'packs'), () => this.#lose())
+    this.packs = new PackFiles(join(init.folder, 'packs'), () => {
+      // The check after a disk's return skips the newest pack, so that pack must not be on the missing disk.
+      if (this.#newest !== undefined && this.packs.catalog.disk(this.#newest.number) === undefined) this.#beginPack()
+      this.#lose()
+    })
     this.leaves = new LeafNotes(this.index, () => this.#gather())
     this.tables = new PackTables(init.folder, this.packs, this.index)
     this.origin = new PackOrigin(init.folder)

@@ -195,6 +195,16 @@ describe('an embedded node with several disks', { timeout: 120_000 }, () => {
     assert.deepEqual([await gc(), await isReadable()], [[], true])
   })
 
+  it('finds a block of the newest pack again whose read has shown that its disk is missing', async () => {
+    await start(disk('a'))
+    await add()
+    unmount('a')
+    assert.equal(await isReadable(), false)
+    mount('a')
+    await until(isReadable)
+    assert.deepEqual([await gc(), await isReadable()], [[], true])
+  })
+
   it('keeps the leaves of a pin whose root is away when the index is lost', async () => {
     await addSplit()
     await ipfs.stop()

@@ -122,10 +122,13 @@ export function createHolder(
         await caughtUp(options)
         return await trash.lookUp(cid, options)
       },
+      fences: pins.fences,
       async passFence(fence, options) {
         await pins.fences?.pass(fence, options)
+        const reached = (await pins.fences?.passed(options)) ?? 0
         await pins.allFollowed(options)
         isConfirmed = true
+        return reached
       },
       predecessorOf: (pin, signal) => hooks.predecessorOf?.(pin, signal),
       ...adviceOf(config),

@@ -4,9 +4,10 @@
  * the lease has made then either belongs to the tracker, or is removed because nothing needs it. Used by `tracker.ts`.
  */
 
-import { type AbortOptions, Backoff, errorMessage, slicesOf, Tasks, Wakeup } from '@quorate/base'
+import { type AbortOptions, Backoff, errorMessage, invariant, slicesOf, Tasks, Wakeup } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
 import type { LeaseEnd, StoredLease } from '@quorate/ipfs'
+import type { Fences } from '@quorate/ports'
 import { decideOnChange, type PinChange } from './decide.ts'
 import type { LastVersions } from './last-versions.ts'
 import { idOf, type Update } from './operation-store.ts'
@@ -21,8 +22,9 @@ const RETRY_MS = { first: 250, longest: 10_000 } as const
 export interface LeasesComponents
   extends TrackerParts<'peerId' | 'connector' | 'store' | 'lookUp' | 'write' | 'clock' | 'logger'> {
   readonly versions: Pick<LastVersions, 'has' | 'adopt'>
-  /** Resolves when the cluster has passed a fence, and the tracker has stored all changes up to then. */
-  readonly pass: (fence: number, options: AbortOptions) => Promise<void>
+  /** Makes the cluster pass a fence. Returns the fence that it has reached, once the tracker has stored all changes. */
+  readonly pass: (fence: number, options: AbortOptions) => Promise<number>
+  readonly fences: Pick<Fences, 'passed'> | undefined
 }
 
 /** A pin that was made for another database is left alone, like any pin that the tracker has not made. */
@@ -96,22 +98,30 @@ export class Leases {
   async #endAll(leases: readonly StoredLease[], signal: AbortSignal): Promise<boolean> {
     const { store, versions, pass } = this.#parts
     const last = leases.reduce((most, { fence }) => Math.max(most, fence), 0)
-    await pass(last, { signal })
+    const reached = await pass(last, { signal })
     if (this.#hasMissed) {
       this.#hasMissed = false
       const own = leases.filter(({ isPinned, pinnedFor }) => isPinned && isOwn(pinnedFor, store))
       await Promise.all(newestVersions(own).map((lease) => versions.adopt(lease)))
     }
     let count = 0
-    for (const some of slicesOf(leases, ENDS_AT_ONCE)) count += await this.#end(some, signal)
+    for (const some of slicesOf(leases, ENDS_AT_ONCE)) count += await this.#end(some, reached, signal)
     return count > 0
   }
 
-  async #end(leases: readonly StoredLease[], signal: AbortSignal): Promise<number> {
+  async #end(leases: readonly StoredLease[], reached: number, signal: AbortSignal): Promise<number> {
     const { peerId, connector, store, lookUp, write, versions, clock } = this.#parts
     const ids = leases.map(({ cid }) => idOf(cid))
     const known = await store.entries(ids)
-    const unseen = leases.filter(({ pinnedFor }, at) => isOwn(pinnedFor, store) && !known[at]!.held)
+    // A fence that the log cannot reach is from a cluster that was lost. The pin then stays, as an unexplained one.
+    const unseen = leases.filter(
+      ({ pinnedFor, fence }, at) => isOwn(pinnedFor, store) && !known[at]!.held && fence <= reached
+    )
+    if (unseen.length > 0) {
+      const passed = (await this.#parts.fences?.passed({ signal })) ?? 0
+      const open = unseen.find(({ fence }) => fence > passed)
+      invariant(open === undefined, () => `the lease on ${open!.cid} was about to end while its write could commit`)
+    }
     const standings = new Map<CidString, Awaited<ReturnType<typeof lookUp>>>()
     for (const some of slicesOf(unseen, LOOKUPS_AT_ONCE))
       await Promise.all(some.map(async ({ cid }) => standings.set(cid, await lookUp(cid, { signal }))))

@@ -35,6 +35,7 @@ import type { IpfsConnector, PinRoot, StoredLease } from '@quorate/ipfs'
 import type {
   CopyLabel,
   CopyStatus,
+  Fences,
   KeptLookUp,
   ListedCopy,
   PageOptions,
@@ -117,8 +118,9 @@ export interface TrackerComponents {
    */
   readonly lookUp?: KeptLookUp
   readonly predecessorOf?: PredecessorOf
-  /** Resolves when the cluster has passed a fence, and `onChange` has received every change up to then. */
-  readonly passFence?: (fence: number, options: AbortOptions) => Promise<void>
+  readonly fences?: Fences | undefined
+  /** Makes the cluster pass a fence. Returns the fence that it has reached, once `onChange` has got every change. */
+  readonly passFence?: (fence: number, options: AbortOptions) => Promise<number>
   /**
    * True on a client, which has no log from which it could learn after a restart that a pin was removed. The record of
    * a new copy must therefore be on disk before the node's pin is, or a power failure could leave that pin forever.
@@ -258,11 +260,12 @@ export class LocalPinTracker implements PinTracker {
       this.#config.recoverIntervalMs
     )
     const kept = new KeptCopies(shared)
-    const pass = async (fence: number, options: AbortOptions): Promise<void> => {
-      await this.#components.passFence?.(fence, options)
+    const pass = async (fence: number, options: AbortOptions): Promise<number> => {
+      const reached = (await this.#components.passFence?.(fence, options)) ?? 0
       await this.#caughtUp()
+      return reached
     }
-    const leases = new Leases({ ...shared, connector, versions, pass })
+    const leases = new Leases({ ...shared, connector, versions, pass, fences: this.#components.fences })
     const checks = new CopyChecks({
       ...shared,
       ...ownCopies({
