@@ -12,8 +12,6 @@ import { OUTCOME } from './op-results.ts'
 
 export const FENCE_KEY = `${FENCE_PREFIX}fence`
 
-export const fenceCommands = { fence: codec.struct({ to: codec.varint }) }
-
 /** @throws {MalformedError} */
 export const decodeFence = (record: Uint8Array | undefined): number =>
   record === undefined ? 0 : codec.decode(codec.varint, new ByteReader(record))

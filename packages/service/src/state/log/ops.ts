@@ -31,7 +31,6 @@ import { writeRemoval } from '../pins/removed-pin.ts'
 import { eraseCommands } from '../takedown/erase-ops.ts'
 import { type DenialErrorCode, denialCommands } from '../takedown/stored-denial.ts'
 import { treeCommands } from '../trees/tree-ops.ts'
-import { fenceCommands } from './fence.ts'
 
 /** A pin as `pin-codec.ts` encodes it. */
 export type PinRecord = Uint8Array
@@ -121,7 +120,8 @@ export const COMMANDS = {
   ...denialCommands,
   ...eraseCommands,
   ...treeCommands,
-  ...fenceCommands
+  /** See `fence.ts`. */
+  fence: codec.struct({ to: codec.varint })
 }
 export type DeclaredOperation = codec.Commands<typeof COMMANDS>
 
