@@ -1,13 +1,13 @@
 # In the root of the repository: docker build --pull -f config/container/Dockerfile -t quorate .
 
 # The bundle is JavaScript, so one build serves all platforms.
-FROM --platform=$BUILDPLATFORM node:24-trixie-slim AS pack
+FROM --platform=$BUILDPLATFORM node:26-trixie-slim AS pack
 WORKDIR /src
 COPY . .
 RUN npm ci --workspaces --include=dev --ignore-scripts && npm run pack
 
 # On the target platform, because npm chooses the native libraries by it.
-FROM node:24-trixie-slim AS install
+FROM node:26-trixie-slim AS install
 COPY --from=pack /src/quorate-*.tgz /tmp/
 RUN npm install --global --ignore-scripts --prefix /opt/quorate /tmp/quorate-*.tgz \
  && cd /opt/quorate/lib/node_modules/quorate/node_modules/classic-level \
@@ -22,7 +22,7 @@ LABEL org.opencontainers.image.title=Quorate org.opencontainers.image.licenses="
 # The folder, the user and the group are those of IPFS Cluster's image, so its volumes fit.
 ENV IPFS_CLUSTER_PATH=/data/ipfs-cluster PATH=/opt/quorate/bin:$PATH
 RUN apt-get update \
- && apt-get install --yes --no-install-recommends tini libstdc++6 \
+ && apt-get install --yes --no-install-recommends tini libatomic1 libstdc++6 \
  && rm -rf /var/lib/apt/lists/* \
  && useradd --uid 1000 --gid 100 --create-home ipfs \
  && install -d -o 1000 -g 100 -m 700 $IPFS_CLUSTER_PATH

@@ -117,8 +117,8 @@ const requireOutside: Plugin = {
 
 /** At the start of each file, so before anything that an older version lacks. */
 const checkVersion = [
-  'if(Number.parseInt(process.versions.node)<24){',
-  'console.error("Quorate needs Node.js 24 or later. This is "+process.version+": "+process.execPath);',
+  'if(Number.parseInt(process.versions.node)<26){',
+  'console.error("Quorate needs Node.js 26 or later. This is "+process.version+": "+process.execPath);',
   'process.exit(1)}'
 ].join('')
 
@@ -131,7 +131,7 @@ const common = {
   bundle: true,
   format: 'esm',
   platform: 'node',
-  target: 'node24',
+  target: 'node26',
   conditions: ['quorate-source'],
   external,
   // Its main file is UMD, whose `require` calls a bundler cannot follow.

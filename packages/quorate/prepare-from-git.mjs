@@ -32,11 +32,11 @@ function removeLinkToClone() {
 }
 
 function build() {
-  const hasNode24 = Number.parseInt(process.versions.node, 10) >= 24
-  // The root has the tools of the tests, of which only Node 24 may be needed.
-  npm(root, 'ci', '--include=dev', ...(hasNode24 ? ['--workspaces', '--ignore-scripts'] : []))
+  const hasNode26 = Number.parseInt(process.versions.node, 10) >= 26
+  // The root has the tools of the tests, of which only Node 26 may be needed.
+  npm(root, 'ci', '--include=dev', ...(hasNode26 ? ['--workspaces', '--ignore-scripts'] : []))
   const path = `${join(root, 'node_modules', '.bin')}${delimiter}${process.env.PATH}`
-  const node = hasNode24 ? process.execPath : 'node'
+  const node = hasNode26 ? process.execPath : 'node'
   run(node, ['--conditions=quorate-source', join(own, 'build.ts'), dist], root, { ...process.env, PATH: path })
   copyFileSync(join(own, 'THIRD-PARTY-LICENSES'), join(root, 'THIRD-PARTY-LICENSES'))
 

@@ -155,7 +155,7 @@ function buildDebian(assembled: string, architecture: string, out: string): void
     Architecture: architecture,
     Maintainer: maintainer,
     'Installed-Size': Number.parseInt(run('du', '-sk', folder), 10),
-    Depends: 'libc6 (>= 2.28), libstdc++6, adduser, init-system-helpers',
+    Depends: 'libc6 (>= 2.28), libatomic1, libstdc++6, adduser, init-system-helpers',
     Section: 'net',
     Priority: 'optional',
     Description:

@@ -57,4 +57,4 @@ async function receive(): Promise<void> {
 await (role === 'send' ? send() : receive())
 closeSync(file)
 const { user, system } = process.cpuUsage(before)
-process.send!((user + system) / 1e6, () => process.disconnect())
+process.send!((user + system) / 1e6, () => process.disconnect?.())

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Usage, in the root of a checkout: build-context.sh CACHE TARGET [COMMIT]
 # Prepares a build without a network. TARGET/source gets the working tree, or COMMIT. TARGET/node gets the context of a stand-in for the image
-# node:24-trixie-slim, which has Node.js, npm, and every package that the Dockerfile installs in npm's cache.
+# node:26-trixie-slim, which has Node.js, npm, and every package that the Dockerfile installs in npm's cache.
 set -euo pipefail
 cache=$1 target=$2
 rm -rf "$target"

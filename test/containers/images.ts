@@ -19,7 +19,7 @@ async function publish(bed: Bed, tag: string): Promise<void> {
 async function build(bed: Bed, tag: string, commit = ''): Promise<void> {
   await runOutside(`cd ${quote(CHECKOUT)}; ${script} ${quote(join(bed.state, 'build'))} ${commit}`)
   await bed.run(`cd /state/build
-    docker build --network none --tag node:24-trixie-slim node
+    docker build --network none --tag node:26-trixie-slim node
     docker build --network none --tag ${tag} --file source/config/container/Dockerfile source`)
 }
 

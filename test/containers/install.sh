@@ -35,7 +35,7 @@ install_debootstrap() {
 }
 
 install_base() {
-  isolated debootstrap --variant=minbase --include=tini,libstdc++6 trixie base http://deb.debian.org/debian
+  isolated debootstrap --variant=minbase --include=tini,libatomic1,libstdc++6 trixie base http://deb.debian.org/debian
   rm -f base/var/cache/apt/archives/*.deb
 }
 

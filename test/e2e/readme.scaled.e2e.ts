@@ -223,7 +223,7 @@ describe('the commands of the README', () => {
   }
 
   it('say which version of Node they need if this one is older', async () => {
-    const older = `Object.defineProperty(process, 'versions', { value: { ...process.versions, node: '20.1.0' } })`
+    const older = `Object.defineProperty(process, 'versions', { value: { ...process.versions, node: '24.1.0' } })`
     for (const name of ['quorate-service', 'quorate-ctl']) {
       const program = join(installed, 'dist', `${name}.js`)
       const { code, stderr } = await run(
@@ -231,7 +231,7 @@ describe('the commands of the README', () => {
         [`--import=data:text/javascript,${encodeURIComponent(older)}`, program, 'version']
       )
       assert.equal(code, 1)
-      assert.match(stderr, /^Quorate needs Node\.js 24 or later\. This is v/)
+      assert.match(stderr, /^Quorate needs Node\.js 26 or later\. This is v/)
     }
   })
 

@@ -49,7 +49,7 @@ const fromProcess: Plugin = {
 
 async function withImports(source: string): Promise<string> {
   const { outputFiles } = await build({
-    ...{ entryPoints: [source], bundle: true, format: 'esm', target: 'node24', write: false, logLevel: 'error' },
+    ...{ entryPoints: [source], bundle: true, format: 'esm', target: 'node26', write: false, logLevel: 'error' },
     define: { 'import.meta': 'importMeta' },
     plugins: [fromProcess]
   })

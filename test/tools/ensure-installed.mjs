@@ -16,7 +16,7 @@ const lock = createHash('sha256')
 
 if (!existsSync(marker) || readFileSync(marker, 'utf8') !== lock) {
   console.error('Installing dependencies (once): npm ci')
-  // Errors only: npm warns that packages need Node 24 while it installs that same Node 24.
+  // Errors only: npm warns that packages need a newer Node while it installs that same Node.
   const { status } = spawnSync('npm', ['ci', '--loglevel=error'], {
     cwd: root,
     stdio: ['ignore', 2, 2],

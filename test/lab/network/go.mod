@@ -1,6 +1,6 @@
 module quorate/lab
 
-go 1.25.0
+go 1.27.0
 
 // go-libp2p, go-libp2p-kad-dht and boxo have the versions of Kubo 0.40.1.
 require (

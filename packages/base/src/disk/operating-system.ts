@@ -11,7 +11,7 @@ import { type FileHandle, open } from 'node:fs/promises'
 export interface OperatingSystem {
   readonly platform: NodeJS.Platform
   open(path: string, flags: number | string, mode?: number): Promise<FileHandle>
-  /** Early versions of Node 24 do not report `frsize`. */
+  /** If `frsize` is missing, `askFrsize` is called. */
   statfs(path: string): {
     readonly bsize: number
     readonly frsize?: number

@@ -62,9 +62,7 @@ function decodeLinesOfBytes(bytes: Uint8Array, onGuess: (() => void) | undefined
   const [utf8, windows] = [new TextDecoder(), new TextDecoder('windows-1252')]
   // Remove a UTF-8 byte order mark, which Windows-1252 would decode as three letters.
   const body = bytes.subarray(bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf ? 3 : 0)
-  // Without the option `stream`, early releases of Node 24 decode Latin-1 instead, which turns € and typographic quotes
-  // into control characters.
-  const guesses = windows.decode(body, { stream: true }).split(/([\r\n])/)
+  const guesses = windows.decode(body).split(/([\r\n])/)
   const lines = utf8.decode(body).split(/([\r\n])/)
   // A valid UTF-8 line may contain a literal replacement character. In Windows-1252, its three bytes appear as the
   // three characters tested here.

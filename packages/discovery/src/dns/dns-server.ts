@@ -196,7 +196,7 @@ export class DnsServer implements Startable {
       else connection.resume()
     }
     connection.on('drain', answerAll)
-    connection.on('data', (bytes) => {
+    connection.on('data', (bytes: Buffer) => {
       received = Buffer.concat([received, bytes])
       answerAll()
     })

@@ -205,7 +205,7 @@ async function main(): Promise<void> {
         await rpc?.stop()
         await raft?.close()
         await libp2p?.stop()
-        process.disconnect()
+        process.disconnect?.()
         break
     }
   }

@@ -8,7 +8,7 @@ import { notifySystemd } from '../../src/agent/process/systemd.ts'
 
 describe('the messages to systemd', { timeout: 20_000 }, () => {
   it('are not sent without its socket', () => {
-    assert.equal(notifySystemd({}, assert.fail, { warn: assert.fail }), undefined)
+    assert.equal(notifySystemd({}, assert.fail, { warn: () => assert.fail('a warning') }), undefined)
   })
 
   it('say in one line what the peer waits for, and READY only when it is', async (context) => {
@@ -26,7 +26,7 @@ describe('the messages to systemd', { timeout: 20_000 }, () => {
     }
     const env = { NOTIFY_SOCKET: 'socket', PATH: folder }
     let problem: string | undefined = 'waiting for one\nREADY=1'
-    await using systemd = notifySystemd(env, () => problem, { warn: assert.fail })
+    await using systemd = notifySystemd(env, () => problem, { warn: () => assert.fail('a warning') })
     assert.deepEqual(env, { PATH: folder })
     await linesOnce(1)
     problem = undefined

@@ -1,6 +1,5 @@
 /**
- * Pools the HTTP connections to an S3 service, either direct or through a proxy. Proxies are implemented here because
- * Node's built-in support requires version 24.5.
+ * Pools the HTTP connections to an S3 service, either direct or through a proxy.
  */
 
 import http, { type ClientRequest, type RequestOptions } from 'node:http'
@@ -71,9 +70,9 @@ class TunnelAgent extends https.Agent {
       socket.setTimeout(0)
       if (statusCode >= 200 && statusCode < 300) {
         // Node fails a request whose socket has unread bytes, as it does if the server answers the handshake quickly.
-        // The stream in between hides them.
+        // The stream in between hides them. Node's types lack this documented form of `from`.
         const secure = connect({
-          socket: Duplex.from({ readable: socket, writable: socket }),
+          socket: Duplex.from({ readable: socket, writable: socket } as unknown as Duplex),
           host: bareHost(this.#url.hostname),
           servername,
           ...(rejectUnauthorized === false && { rejectUnauthorized })

@@ -56,7 +56,8 @@ export type Message =
 
 /** The part of `MessagePort` and `Worker` that both ends use. */
 export interface Port {
-  postMessage(message: unknown, transfer?: readonly ArrayBuffer[]): void
+  postMessage(message: unknown): void
+  postMessage(message: unknown, transfer: ArrayBuffer[]): void
 }
 
 export function toWireError(error: unknown): WireError {

@@ -126,7 +126,7 @@ export class NodeThread {
       if (Array.isArray(message)) for (const each of message) running.caller.receive(each)
       else this.#onEvent(running, message)
     })
-    worker.on('error', (error) => {
+    worker.on('error', (error: Error) => {
       running.cause = error.message
     })
     worker.on('exit', () => this.#onExit(running))
