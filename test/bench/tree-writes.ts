@@ -56,7 +56,7 @@ async function fill(daemons: readonly Daemon[], count: number): Promise<void> {
   const { root, pieces } = generate(count)
   const startMs = performance.now()
   const client = createClient({ baseUrl: daemons[0]!.api, timeoutMs: FILL_MS })
-  await collect(client.add([{ path: 'data.car', content: new Blob(pieces) }], { format: 'car' }))
+  await collect(client.add([{ path: 'data.car', content: new Blob([Buffer.concat(pieces)]) }], { format: 'car' }))
   console.log(`  ${count} files are added after ${seconds(startMs)}, with peaks of ${await peaksOf(daemons)}`)
   await client.files.cp(`/ipfs/${root}`, '/data')
   await client.unpin(root)

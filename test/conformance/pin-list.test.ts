@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { defaultPinOptions, parseTime } from '@quorate/client'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { layoutPin } from '../../packages/ctl/src/layout.ts'
 import { type ListEntry, readPinList } from '../../packages/ctl/src/pin-list/read-pin-list.ts'
 
@@ -118,12 +118,12 @@ describe('a list of pins', () => {
       (names: string[]) => [{ rows: names.map((name) => ({ ipfs_pin_hash: a, metadata: { name }, regions: [{}] })) }]
     ]
     await fc.assert(
-      fc.asyncProperty(fc.array(name), fc.constantFrom(...forms), fc.nat(2), async (names, form, indent) => {
+      fc.property(fc.array(name), fc.constantFrom(...forms), fc.nat(2), async (names, form, indent) => {
         const expected = names.map((name) => ({ cid: a, name }))
         assert.deepEqual(await pinsIn(JSON.stringify(form(names), null, indent)), expected)
       })
     )
-    const names = fc.sample(name, { numRuns: 4000 })
+    const names = await fc.sample(name, { numRuns: 4000 })
     let sent = 0
     async function* keys(): AsyncGenerator<Uint8Array> {
       const members = names.map((Name) => `"${a}":${JSON.stringify({ Type: 'direct', Name })}`)
@@ -211,7 +211,7 @@ describe('a list of pins', () => {
       fc.constantFrom(...encodings)
     ] as const
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(name),
         ...layout,
         fc.integer({ min: 1, max: 200 }),

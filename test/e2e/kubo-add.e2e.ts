@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { chmodSync, mkdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Daemon, freePort } from './support/daemon.ts'
 import { Kubo, withoutKubo } from './support/kubo.ts'
 
@@ -117,7 +117,7 @@ describe("Kubo's add", { skip: withoutKubo }, () => {
   })
 
   it('answers and pins as Kubo does', async () => {
-    const property = fc.asyncProperty(queries, uploads, async (query, parts) => {
+    const property = fc.property(queries, uploads, async (query, parts) => {
       // Kubo cannot wrap a folder without a name.
       fc.pre(!(/^w\b/.test(query) && parts[0]!.path === '' && parts[0]!.type === 'x-directory'))
       await compare(query, parts)

@@ -41,7 +41,7 @@ async function post(url: string, body?: FormData | string, token?: string) {
 
 function proxy(command: string, file?: Uint8Array | string, token?: string) {
   const form = new FormData()
-  if (file !== undefined) form.set('file', new Blob([file]))
+  if (file !== undefined) form.set('file', new Blob([Buffer.from(file)]))
   return post(`http://127.0.0.1:${ports.proxy}/api/v0/${command}`, file === undefined ? undefined : form, token)
 }
 

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Action, checkRegister, type Operation } from './linearizability.ts'
 
 const write = (value: string): Action => ({ kind: 'write', value })
@@ -129,10 +129,10 @@ describe('checkRegister', () => {
     assert.throws(() => checkRegister([op(read('a'), 1)]), RangeError)
   })
 
-  it('agrees with a search through all orders', () => {
+  it('agrees with a search through all orders', async () => {
     let refused = 0
     let accepted = 0
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(drawn, { maxLength: 6 }), (draws) => {
         const operations = historyOf(draws)
         const expected = explainedBySomeOrder(operations)

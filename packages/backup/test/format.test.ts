@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createBackup } from '../src/create/create-backup.ts'
 import { BlockGraph, NONE } from '../src/format/block-graph.ts'
 import { decodeIndex } from '../src/format/block-index.ts'
@@ -66,7 +66,7 @@ describe('the files of a backup', () => {
       const findGap = graph.gapFinder()
       for (let node = 0; node < graph.size; node++) assert.ok(findGap(node) < graph.size)
     })
-    fc.assert(property, { numRuns: 500 })
+    await fc.assert(property, { numRuns: 500 })
   })
 
   it('may contain a forged cycle', () => {

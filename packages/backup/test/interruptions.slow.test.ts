@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createBackup } from '../src/create/create-backup.ts'
 import { pruneBackups } from '../src/prune/prune-backups.ts'
 import { assertWhole, signal, storedBlocks } from './support/judge.ts'
@@ -97,7 +97,7 @@ for (const command of ['create', 'prune'] as const) {
 
 it('loses nothing in random orders of two backups and two prunes, whose leases may end at any time', async () => {
   const steps = fc.array(fc.tuple(fc.nat(3), fc.integer({ min: 1, max: 25 }), fc.boolean()), { minLength: 30 })
-  const property = fc.asyncProperty(steps, async (schedule) => {
+  const property = fc.property(steps, async (schedule) => {
     const shared = start.copy()
     const waiting: (() => void)[][] = [[], [], [], []]
     let isFree = false

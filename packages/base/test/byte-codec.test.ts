@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ByteReader, ByteWriter, MalformedError, readWhole } from '../src/byte-codec.ts'
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
@@ -17,10 +17,10 @@ it('refuses a number that does not fit', () => {
   assert.throws(() => new ByteWriter().u48(2 ** 48), RangeError)
 })
 
-it('reads what was written, and nothing shorter or longer', () => {
+it('reads what was written, and nothing shorter or longer', async () => {
   const upTo = (bits: number) => fc.integer({ min: 0, max: 2 ** bits - 1 })
   const read = (reader: ByteReader) => [reader.u16(), reader.u32(), reader.u48(), reader.varint(), reader.string()]
-  fc.assert(
+  await fc.assert(
     fc.property(upTo(16), upTo(32), upTo(48), upTo(53), fc.string({ unit: 'grapheme' }), (a, b, c, d, text) => {
       const bytes = Uint8Array.from(new ByteWriter(0).u16(a).u32(b).u48(c).varint(d).string(text).finish())
       assert.deepEqual(readWhole(bytes, read), [a, b, c, d, text])

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ApiError, cidFromBytes, cidToBytes, createShare, type Pin, type QuorateClient, shareOf } from '../src/index.ts'
 
 const inline = (codec: number, bytes: Uint8Array): string =>
@@ -22,7 +22,7 @@ function clientWith(status: string) {
 
 it('gives each share a pin of its own, from which it reads the content back', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ maxLength: 94, size: 'max' }), fc.nat(), async (bytes, cut) => {
+    fc.property(fc.uint8Array({ maxLength: 94, size: 'max' }), fc.nat(), async (bytes, cut) => {
       const { client, pins } = clientWith('pinned')
       const content = { cid: inline(0x55, bytes), path: '/a' }
       await createShare(client, content)

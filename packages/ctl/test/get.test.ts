@@ -6,7 +6,7 @@ import { createRequire, syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it, mock } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { remove } from '../src/content/files.ts'
 import { BadContentError, decodeNode } from '../src/content/unixfs.ts'
 import { type Dag, type Entries, file, folder, raw, type Serving, serve, shard, symlink } from './dag.ts'
@@ -482,9 +482,9 @@ describe('ls', () => {
   })
 })
 
-it('decodes a damaged block, or refuses it as bad content', () => {
+it('decodes a damaged block, or refuses it as bad content', async () => {
   const { cid, block } = file('data', [raw('a'), raw('b')], { mode: 0o644, mtime: [5, 6] })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(block.length - 1), fc.nat(255)), { maxLength: 3 }), (changes) => {
       const damaged = Buffer.from(block)
       for (const [at, byte] of changes) damaged[at] = byte

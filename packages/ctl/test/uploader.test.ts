@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { ApiError, FrameDecoder, TransportError } from '@quorate/client'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { SAFE_BYTES, Uploader } from '../src/sync/uploader.ts'
 
 const SIZES = { first: SAFE_BYTES, most: 16 * 1024 * 1024 }
@@ -13,7 +13,7 @@ async function* itemsOf(sizes: readonly number[]) {
 it('delivers every item once and in order, whatever a proxy refuses or cuts', async () => {
   const sizes = fc.array(fc.oneof(fc.nat(100), fc.nat(150_000)), { maxLength: 60, size: 'max' })
   const proxy = fc.integer({ min: 200_000, max: 3_000_000 })
-  const property = fc.asyncProperty(sizes, proxy, fc.array(fc.boolean()), async (sizes, proxyBytes, cuts) => {
+  const property = fc.property(sizes, proxy, fc.array(fc.boolean()), async (sizes, proxyBytes, cuts) => {
     const uploader = new Uploader(itemsOf(sizes), SIZES)
     const taken: string[] = []
     for (let failures = 0; !uploader.isAllRead || uploader.items.length > 0; ) {

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { findRule, locationOf, pagesOf } from '../src/redirects-file.ts'
 
 const text = fc.string({ unit: fc.constantFrom(...'a.\\%2F@:?#&= \r\n\té', '\udce9'), minLength: 1 })
 
-it('never lets a request lead a rule to another host, or a page out of the site', () => {
+it('never lets a request lead a rule to another host, or a page out of the site', async () => {
   const targets = fc.constantFrom('/:splat', '/:splat/:a', '/:a', '/?to=:a#:splat', 'https://site.test/:splat/:a')
-  fc.assert(
+  await fc.assert(
     fc.property(targets, fc.array(text, { minLength: 1, maxLength: 3 }), text, (to, names, query) => {
       const rule = findRule(`/:a/* ${to}`, names)!
       const location = locationOf(rule, `?${query}`)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MalformedError } from '@quorate/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { decodeMessage, encodeMessage } from '../src/codec.ts'
 import { BUCKETS } from '../src/core/table.ts'
 import type { Message, MessageBody } from '../src/core/types.ts'
@@ -57,7 +57,7 @@ describe('the bytes of messages', () => {
       )
   })
 
-  it('are refused with an error of this package, whatever they are', () => {
+  it('are refused with an error of this package, whatever they are', async () => {
     const damaged = fc.record({
       bytes: fc.constantFrom(...messages.map(encodeMessage)),
       at: fc.nat(),
@@ -71,8 +71,8 @@ describe('the bytes of messages', () => {
         if (!(error instanceof MalformedError)) throw error
       }
     }
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 600 }), tryDecode))
-    fc.assert(
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 600 }), tryDecode))
+    await fc.assert(
       fc.property(damaged, ({ bytes, at, value, cut }) => {
         const copy = Uint8Array.from(bytes)
         copy[at % copy.length] = value

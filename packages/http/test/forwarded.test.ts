@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises'
 import { isIP, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { temporaryFolder } from '../../config/test/temporary-folder.ts'
 import { ApiServer, cidV0 } from '../../service/test/api/rest/api-server.ts'
 import { TrustedProxies } from '../src/forwarded.ts'
@@ -38,7 +38,7 @@ it('the host is the one that the outermost trusted proxy has appended', () => {
   assert.deepEqual([host('203.0.113.1'), host('10.0.0.9, 203.0.113.1, 10.0.0.2')], ['c', 'b'])
 })
 
-it('any header gives an IP address, and a prefix that stays on the site', () => {
+it('any header gives an IP address, and a prefix that stays on the site', async () => {
   const parts = ['/', '\\', ',', ':', '[', ']', '%', '.', ' ', '\t', 'a', '1', '::', '10.0.0.2', 'ffff', '?']
   const text = fc.array(fc.constantFrom(...parts), { maxLength: 8 }).map((list) => list.join(''))
   const check = (value: string): void => {
@@ -46,7 +46,7 @@ it('any header gives an IP address, and a prefix that stays on the site', () => 
     assert.notEqual(isIP(address), 0)
     assert.equal(new URL(`${prefix}/pins`, 'http://own').host, 'own')
   }
-  fc.assert(fc.property(text, check), { numRuns: 2000 })
+  await fc.assert(fc.property(text, check), { numRuns: 2000 })
 })
 
 const headers = {

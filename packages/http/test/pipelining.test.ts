@@ -7,7 +7,7 @@ import { type AddressInfo, connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { describe, it, type TestContext } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { limitPipelining } from '../src/pipelining.ts'
 
 async function serve(t: TestContext, answer: RequestListener) {
@@ -48,7 +48,7 @@ describe('pipelined requests', () => {
       else void text(request).then((body) => response.end(`<${request.url} ${body.length}>`))
     })
     const body = fc.tuple(fc.constantFrom('', 'x', '\r\n\r\n', head('/hidden')), fc.nat(3000), fc.boolean())
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(body, { maxLength: 60, size: 'max' }),
       fc.integer({ min: 500, max: 200_000 }),
       async (bodies, pieceBytes) => {

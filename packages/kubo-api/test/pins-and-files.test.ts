@@ -7,7 +7,7 @@ import { encode, type PBLink } from '@ipld/dag-pb'
 import { type Pin, PinNotFoundError } from '@quorate/client/api'
 import { type IpfsConnector, IpfsRequestError } from '@quorate/ipfs'
 import { DAG_PB, RAW, UnixFsBlock } from '@quorate/ipfs/dag'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { examplePin, fakePeer } from '../../service/test/api/rest/api-server.ts'
@@ -180,7 +180,7 @@ describe("the proxy's commands for files and links", () => {
     assert.equal(await names('max-depth=1'), 'a b c')
   })
 
-  it('reads any data of a node, or names the block as malformed', () => {
+  it('reads any data of a node, or names the block as malformed', async () => {
     const check = (Data: Uint8Array): void => {
       try {
         assert.equal(typeof new UnixFsBlock(root, encode({ Data, Links: [] })).size, 'number')
@@ -189,6 +189,6 @@ describe("the proxy's commands for files and links", () => {
       }
     }
     const tails = fc.uint8Array({ maxLength: 12, max: 0x42 }).map((tail) => Uint8Array.of(0x08, 2, ...tail))
-    fc.assert(fc.property(fc.oneof(fc.uint8Array(), tails), check), { numRuns: 500 })
+    await fc.assert(fc.property(fc.oneof(fc.uint8Array(), tails), check), { numRuns: 500 })
   })
 })

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import type { IncomingMessage } from 'node:http'
 import { Readable } from 'node:stream'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { command, type ProxyCall } from '../src/commands.ts'
 import { flag, integer, noEffect, refused, text } from '../src/options.ts'
 import { argumentsOf, readCall } from '../src/read-call.ts'
@@ -73,6 +73,6 @@ describe('a call of the proxy', () => {
       void (await read(pairs.map((pair) => pair.join('=')).join('&')).catch((error) =>
         assert.equal(error.code, 'bad-request')
       ))
-    await fc.assert(fc.asyncProperty(queries, check), { numRuns: 500 })
+    await fc.assert(fc.property(queries, check), { numRuns: 500 })
   })
 })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parseLocation } from '../../src/targets/location.ts'
 import type { TargetOptions } from '../../src/targets/options.ts'
 import { readSettings } from '../../src/targets/s3/settings.ts'
@@ -39,7 +39,7 @@ describe('the text of a target', () => {
       assert.throws(() => targetName(text), { code: 'invalid', message: /^(?!.*id:sec)/ }, text)
   })
 
-  it('has a name that means the same target, or is invalid', () => {
+  it('has a name that means the same target, or is invalid', async () => {
     const pieces = fc.array(fc.constantFrom('/', '//', 'http://', 'b', 'é', ':', '.', '9', '#', '%'), { maxLength: 8 })
     const property = fc.property(pieces, (words) => {
       let name: string
@@ -50,6 +50,6 @@ describe('the text of a target', () => {
       }
       return targetName(name) === name
     })
-    fc.assert(property, { numRuns: 500 })
+    await fc.assert(property, { numRuns: 500 })
   })
 })

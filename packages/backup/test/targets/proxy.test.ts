@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { inspect, promisify } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { openTarget } from '../../src/targets/open-target.ts'
 import type { TargetOptions } from '../../src/targets/options.ts'
 import { proxyFor } from '../../src/targets/s3/proxy.ts'
@@ -56,10 +56,10 @@ describe('the choice of a proxy', () => {
     }
   })
 
-  it('takes any text in NO_PROXY', () => {
+  it('takes any text in NO_PROXY', async () => {
     const entries = fc.string({ unit: fc.constantFrom('10.1.2.3', '::', '1', '/', ':', '[', ']', '%', '.', '*', ',') })
     const hosts = fc.constantFrom('s3.test', '10.1.2.3', '[::1]')
-    fc.assert(
+    await fc.assert(
       fc.property(hosts, entries, (host, NO_PROXY) => void hostOf(`http://${host}`, { HTTP_PROXY: 'p', NO_PROXY })),
       { numRuns: 2000 }
     )

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type BlockFrame, decodeFrames, encodeFrames } from '../../src/api/block-frames.ts'
 import { DecodeError } from '../../src/api/json.ts'
 
@@ -26,7 +26,7 @@ const sizes = fc.array(fc.integer({ min: 1, max: 9 })).map((small) => [...small,
 
 describe('frames of blocks', () => {
   it('are read as they were written, however the bytes are split', async () => {
-    const property = fc.asyncProperty(frames, sizes, async (written, split) =>
+    const property = fc.property(frames, sizes, async (written, split) =>
       assert.deepEqual(await decode(await encode(written), split), written)
     )
     await fc.assert(property, { numRuns: 60 })
@@ -34,7 +34,7 @@ describe('frames of blocks', () => {
 
   it('stay whole if all memory is overwritten that was reported as unused', async () => {
     const overwrite = (bytes: Uint8Array) => void bytes.fill(0xee)
-    const property = fc.asyncProperty(frames, sizes, async (written, split) => {
+    const property = fc.property(frames, sizes, async (written, split) => {
       const parts = await Array.fromAsync(encodeFrames(structuredClone(written), overwrite))
       const read = await Array.fromAsync(decodeFrames(inChunks(Buffer.concat(parts), split), overwrite))
       assert.deepEqual(read.flat(), written)
@@ -53,7 +53,7 @@ describe('frames of blocks', () => {
   })
 
   it('give frames or a DecodeError for any bytes', async () => {
-    const property = fc.asyncProperty(fc.uint8Array({ max: 1, size: 'medium' }), sizes, async (bytes, split) => {
+    const property = fc.property(fc.uint8Array({ max: 1, size: 'medium' }), sizes, async (bytes, split) => {
       const read = await decode(bytes, split).catch((error: unknown) => assert.ok(error instanceof DecodeError))
       if (read !== undefined) assert.deepEqual(await encode(read), Buffer.from(bytes))
     })

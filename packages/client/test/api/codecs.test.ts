@@ -23,7 +23,7 @@ import {
   trackerStatuses,
   versionCodec
 } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { cidV0, cidV1, ipfsPeer, peer, peerA, peerB, pin, status } from './fixtures.ts'
 
 function text<T>(codec: Codec<T>, value: T): string {
@@ -169,12 +169,12 @@ describe('the tuned encoders of long lists', () => {
   /** The generators name each field, so that a new field does not compile without one. */
   const valuesOf = <T>(fields: { [K in keyof Required<T>]: fc.Arbitrary<T[K]> }) => fc.record(fields) as fc.Arbitrary<T>
 
-  function assertAgreement<T>(codec: Codec<T>, values: fc.Arbitrary<T>): void {
+  async function assertAgreement<T>(codec: Codec<T>, values: fc.Arbitrary<T>): Promise<void> {
     const agrees = (value: T): void => assert.equal(codec.encodeLine?.(value), text(codec, value))
-    fc.assert(fc.property(values, agrees))
+    await fc.assert(fc.property(values, agrees))
   }
 
-  it('write a pin as its declaration does', () => {
+  it('write a pin as its declaration does', async () => {
     const pins = valuesOf<Omit<Pin, 'warning'>>({
       ...shared,
       replicationFactorMin: fc.integer(),
@@ -190,12 +190,12 @@ describe('the tuned encoders of long lists', () => {
       reference: maybe(shared.cid),
       timestampMs: timeMs
     })
-    assertAgreement(pinCodec, pins)
+    await assertAgreement(pinCodec, pins)
     const warned = fc.tuple(pins, maybe(words)).map(([pin, warning]) => ({ ...pin, ...(warning && { warning }) }))
-    assertAgreement(routes.pin.answer.codec, warned)
+    await assertAgreement(routes.pin.answer.codec, warned)
   })
 
-  it('write a status as its declaration does, also if a copy differs from the last one in a single field', () => {
+  it('write a status as its declaration does, also if a copy differs from the last one in a single field', async () => {
     const copies = valuesOf<PinInfoShort>({
       peername: words,
       ipfsPeerId: maybe(fc.constant(ipfsPeer)),
@@ -213,7 +213,7 @@ describe('the tuned encoders of long lists', () => {
       const key = keys[choice % keys.length]!
       return { [peerA]: copy, [peerB]: { ...copy, [key]: other[key] } }
     })
-    assertAgreement(globalPinInfoCodec, valuesOf<GlobalPinInfo>({ ...shared, createdMs: timeMs, peerMap }))
+    await assertAgreement(globalPinInfoCodec, valuesOf<GlobalPinInfo>({ ...shared, createdMs: timeMs, peerMap }))
   })
 })
 

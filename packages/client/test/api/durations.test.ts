@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { formatDuration, parseDuration } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 describe('durations', () => {
   for (const [text, ms] of [
@@ -46,8 +46,8 @@ describe('durations', () => {
     })
   }
 
-  it('reads every duration that it writes', () => {
-    fc.assert(
+  it('reads every duration that it writes', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: -9e12, max: 9e12 }), (ms) => {
         assert.equal(parseDuration(formatDuration(ms)), ms)
       })

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { encodeJson, type JsonValue } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 describe('encodeJson', () => {
-  it('writes what JSON.parse reads back, on one line or indented', () => {
-    fc.assert(
-      fc.property(fc.jsonValue({ noUnicodeString: false }), fc.constantFrom(0, 4), (value, indent) => {
+  it('writes what JSON.parse reads back, on one line or indented', async () => {
+    await fc.assert(
+      fc.property(fc.jsonValue({ stringUnit: 'binary' }), fc.constantFrom(0, 4), (value, indent) => {
         const text = encodeJson(value as JsonValue, indent)
         assert.deepEqual(JSON.parse(text), JSON.parse(JSON.stringify(value)))
         if (indent === 0) assert.ok(!text.includes('\n'))

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { DecodeError, decodeLines, encodeLine, maxLineBytes, versionCodec } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 async function* chunks(bytes: Uint8Array, sizes: readonly number[]): AsyncGenerator<Uint8Array> {
   let at = 0
@@ -22,7 +22,7 @@ async function collect(text: string | Uint8Array, sizes: readonly number[] = [])
 describe('a stream of lines', () => {
   it('comes out as it went in, however it is cut', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.string({ unit: 'grapheme' })),
         fc.array(fc.integer({ min: 0, max: 9 })),
         async (versions, sizes) => {

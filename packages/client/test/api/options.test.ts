@@ -13,7 +13,7 @@ import {
   writeAddOptions,
   writePinOptions
 } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { cidV0, cidV1, ipfsPeer, peerA, peerB } from './fixtures.ts'
 
 const nowMs = Date.UTC(2026, 0, 1)
@@ -39,8 +39,8 @@ const pinOptions: fc.Arbitrary<PinOptions> = fc.record({
 })
 
 describe('pin options', () => {
-  it('are read back as they were written', () => {
-    fc.assert(
+  it('are read back as they were written', async () => {
+    await fc.assert(
       fc.property(pinOptions, (options) => {
         const query = new URLSearchParams(writePinOptions(options).toString())
         const back = readPinOptions(query)
@@ -98,7 +98,7 @@ describe('pin options', () => {
     })
   }
 
-  it('are either read or refused as a bad request, for any input', () => {
+  it('are either read or refused as a bad request, for any input', async () => {
     const names = [
       'replication',
       'shard-size',
@@ -110,7 +110,7 @@ describe('pin options', () => {
       'origins',
       'meta-x'
     ]
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.constantFrom(...names), fc.string())), (pairs) => {
         try {
           readPinOptions(new URLSearchParams(pairs))
@@ -123,7 +123,7 @@ describe('pin options', () => {
 })
 
 describe('add options', () => {
-  it('are read back as they were written', () => {
+  it('are read back as they were written', async () => {
     const flag = fc.boolean()
     const extra = fc.record({
       layout: fc.constantFrom('balanced', 'trickle'),
@@ -142,7 +142,7 @@ describe('add options', () => {
       nocopy: flag,
       noPin: flag
     }) as fc.Arbitrary<Omit<AddOptions, keyof PinOptions>>
-    fc.assert(
+    await fc.assert(
       fc.property(extra, (options) => {
         const written: AddOptions = { ...defaultPinOptions, ...options }
         assert.deepEqual(readAddOptions(new URLSearchParams(writeAddOptions(written).toString())), written)

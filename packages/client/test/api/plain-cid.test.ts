@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { cidFromBytes, cidToBytes, parseCid } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { digestBytes } from '../../src/api/identifiers.ts'
 import { plainCidToBytes } from '../../src/api/plain-cid.ts'
@@ -24,8 +24,8 @@ describe('CIDs between text and bytes', () => {
     )
   const anyCid = fc.oneof(version0, version1)
 
-  it('have the same result as with the library', () => {
-    fc.assert(
+  it('have the same result as with the library', async () => {
+    await fc.assert(
       fc.property(anyCid, (bytes) => {
         const text = CID.decode(bytes).toString()
         assert.equal(cidFromBytes(bytes), text)
@@ -43,13 +43,13 @@ describe('CIDs between text and bytes', () => {
     for (const text of texts) assert.equal(plainCidToBytes(text), undefined, text)
   })
 
-  it('are refused if the library refuses them', () => {
+  it('are refused if the library refuses them', async () => {
     const letters = fc.string({ unit: fc.constantFrom(...'abcdefghijklmnopqrstuvwxyz234567B=1é'), maxLength: 70 })
     const changed = fc.tuple(anyCid, fc.nat(), letters).map(([bytes, at, inserted]) => {
       const text = CID.decode(bytes).toString()
       return text.slice(0, at % text.length) + inserted + text.slice((at % text.length) + 1)
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(letters, changed), (text) => {
         const bytes = plainCidToBytes(text)
         if (bytes !== undefined) assert.equal(CID.parse(text).toString(), text)

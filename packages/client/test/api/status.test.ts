@@ -8,11 +8,11 @@ import {
   parseStatusFilter,
   trackerStatuses
 } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 describe('status filters', () => {
-  it('read back what they write', () => {
-    fc.assert(
+  it('read back what they write', async () => {
+    await fc.assert(
       fc.property(fc.subarray(trackerStatuses.slice(1) as string[], { minLength: 1 }), (names) => {
         const filter = parseStatusFilter(names.join(','))
         assert.deepEqual(parseStatusFilter(formatStatusFilter(filter)), filter)

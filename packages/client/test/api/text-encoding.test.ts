@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { decodeText, decodeWithLineFeeds, splitLines } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 async function* chunksOf(bytes: Uint8Array, size: number): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size)
@@ -17,18 +17,13 @@ describe('text', () => {
     )
     const form = [encode, fc.constantFrom('', '\ufeff'), fc.constantFrom('\n', '\r\n', '\r')] as const
     await fc.assert(
-      fc.asyncProperty(
-        fc.array(line),
-        ...form,
-        fc.integer({ min: 1, max: 40 }),
-        async (lines, bytesOf, mark, end, size) => {
-          const bytes = bytesOf(mark + lines.join(end))
-          assert.equal(decodeText(bytes), lines.join(end))
-          const read: string[] = []
-          for await (const some of splitLines(chunksOf(bytes, size), 100)) read.push(...some)
-          assert.deepEqual(read, lines)
-        }
-      ),
+      fc.property(fc.array(line), ...form, fc.integer({ min: 1, max: 40 }), async (lines, bytesOf, mark, end, size) => {
+        const bytes = bytesOf(mark + lines.join(end))
+        assert.equal(decodeText(bytes), lines.join(end))
+        const read: string[] = []
+        for await (const some of splitLines(chunksOf(bytes, size), 100)) read.push(...some)
+        assert.deepEqual(read, lines)
+      }),
       { numRuns: 300 }
     )
   })

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { formatTime, parseTime, zeroTime } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 describe('times', () => {
-  it('reads back what it writes', () => {
+  it('reads back what it writes', async () => {
     const min = Date.UTC(1900, 0, 1)
     const max = Date.UTC(9999, 11, 31)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min, max }), (ms) => {
         assert.equal(parseTime(formatTime(ms)), ms === 0 ? undefined : ms)
       })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { fillTemplate } from '../../src/addresses/address-template.ts'
 
 const machine = [
@@ -46,7 +46,7 @@ it('says what is wrong with a template', () => {
     assert.throws(() => fillTemplate(template, machine), message)
 })
 
-it('gives a text or a RangeError for any pipeline', () => {
+it('gives a text or a RangeError for any pipeline', async () => {
   const word = fc.oneof(
     fc.constantFrom(
       '|',
@@ -72,5 +72,5 @@ it('gives a text or a RangeError for any pipeline', () => {
       return error instanceof RangeError
     }
   }
-  fc.assert(fc.property(fc.array(word), isHandled), { numRuns: 300 })
+  await fc.assert(fc.property(fc.array(word), isHandled), { numRuns: 300 })
 })

@@ -7,7 +7,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { autoJoinFlags, joinListValue } from '../../../service/src/cli/join-flags.ts'
 import { lookupFault, lookupLabel, parseLookup } from '../../src/addresses/join-lookup.ts'
 import { defaultDocument } from '../../src/document.ts'
@@ -21,8 +21,8 @@ const documentWith = (more: JsonObject): JsonObject => mergeDocuments(defaultDoc
 const read = (env: Record<string, string>) => readDocument(documentWith({}), '/q', env, 'service.json').cluster
 
 describe('a lookup', () => {
-  it('keeps any quoted tag, with the keys in any order', () => {
-    fc.assert(
+  it('keeps any quoted tag, with the keys in any order', async () => {
+    await fc.assert(
       fc.property(fc.string({ minLength: 1 }), fc.string({ unit: 'grapheme' }), (key, value) => {
         const lookup = parseLookup(
           ` "tag_key" = ${JSON.stringify(key)} provider = aws\ttag_value=${JSON.stringify(value)}`
@@ -63,11 +63,11 @@ describe('a lookup', () => {
     for (const [text, fault] of Object.entries(faults)) assert.match(lookupFault(text) ?? '', fault)
   })
 
-  it('shows no secret, whatever is wrong around it', () => {
+  it('shows no secret, whatever is wrong around it', async () => {
     const secrets = ['secret_access_key=HIDDEN', 'session_token="HIDDEN=="', 'endpoint=http://a:HIDDEN@b']
     const others = ['provider=aws', 'provider=', 'tag_key=k', 'tag_value=', 'region=', 'exec=list', '"', '=', 'word']
     const pieces = fc.array(fc.tuple(fc.constantFrom(...secrets, ...others), fc.constantFrom(' ', ' ', ',', '\n')))
-    fc.assert(
+    await fc.assert(
       fc.property(pieces, (words) => {
         const text = words.flat().join('')
         assert.doesNotMatch(`${lookupLabel(text)} ${lookupFault(text)}`, /HIDDEN/)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { JsonObject } from '../../src/field.ts'
 import { editJson } from '../../src/files/edit-json.ts'
 import { plainJson } from '../../src/files/text-file.ts'
@@ -38,7 +38,7 @@ describe('an edited JSON file', () => {
       assert.equal(editJson(before.replaceAll('\n', end), document, '  '), after.replaceAll('\n', end))
   })
 
-  it('has the new values and all comments, and is plain JSON if it was', () => {
+  it('has the new values and all comments, and is plain JSON if it was', async () => {
     const key = fc.constantFrom('a', 'b', 'c', '#', '// "')
     const { object } = fc.letrec<{ value: unknown; object: object }>((tie) => ({
       value: fc.oneof(
@@ -51,8 +51,10 @@ describe('an edited JSON file', () => {
       ),
       object: fc.dictionary(key, tie('value'))
     }))
-    const gaps = fc.infiniteStream(fc.constantFrom('', ' ', '\n  ', ' // N ,"\n', '# N }\n', '/* N\n] */'))
-    fc.assert(
+    const gaps = fc.iterator(fc.constantFrom('', ' ', '\n  ', ' // N ,"\n', '# N }\n', '/* N\n] */'), {
+      minLength: Infinity
+    })
+    await fc.assert(
       fc.property(object, object, gaps, fc.boolean(), (old, wanted, gap, hasLastCommas) => {
         const json = JSON.stringify(old)
         let number = 0

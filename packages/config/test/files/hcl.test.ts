@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { HclError, MAX_DEPTH, parseHcl } from '../../src/files/hcl.ts'
 
 const read = (text: string) => parseHcl(text, new Set(['service'])).document
@@ -72,7 +72,7 @@ it('limits the depth of blocks, lists and labels', () => {
     assert.throws(() => read(text), /more than 64 blocks and lists/)
 })
 
-it('reads every document back as it was written', () => {
+it('reads every document back as it was written', async () => {
   const text = fc.string({ unit: 'grapheme' }).filter((each) => !each.includes('${'))
   const { object } = fc.letrec((tie) => ({
     value: fc.oneof({ maxDepth: 3 }, text, fc.integer(), fc.boolean(), tie('object'), tie('list')),
@@ -88,15 +88,15 @@ it('reads every document back as it was written', () => {
     Object.entries(value)
       .map(([key, item]) => [JSON.stringify(key), '=', write(item, gap)].join(gap))
       .join(gap)
-  fc.assert(
+  await fc.assert(
     fc.property(object, gaps, (value, gap) => assert.deepEqual(parseHcl(body(value, gap)).document, value)),
     quick
   )
 })
 
-it('answers any text with a document or an HclError', () => {
+it('answers any text with a document or an HclError', async () => {
   const piece = fc.constantFrom(...'{}[]=,"\\\n#-$ a1.', '/*', '*/', '<<A\n', 'A', 'true', 'service', '\\U00110000')
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: piece, maxLength: 30 }), (text) => {
       try {
         return typeof read(text) === 'object'

@@ -3,7 +3,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { findRule } from '../../../gateway/src/redirects-file.ts'
 import { saveConfig } from '../../../service/src/node/data-folder/config-file.ts'
 import { createIdentity, loadIdentity, saveIdentity } from '../../../service/src/node/data-folder/identity.ts'
@@ -15,11 +15,11 @@ import { loadConfig } from '../../src/load.ts'
 import { temporaryFolder } from '../temporary-folder.ts'
 
 describe('a configuration file', () => {
-  it('means the same with comments, trailing commas and any line end', () => {
+  it('means the same with comments, trailing commas and any line end', async () => {
     const text = fc.string({ unit: fc.constantFrom(...'a /*#,]}"\\') })
     const comment = fc.constantFrom('', ' // a "', ' # }', ' /* ,\n" */')
     const document = fc.dictionary(text, fc.array(text, { maxLength: 3 }))
-    fc.assert(
+    await fc.assert(
       fc.property(document, comment, fc.constantFrom('\n', '\r\n', '\r'), (value, note, end) => {
         const json = JSON.stringify(value, undefined, 2)
         const written = json.replace(/(?<!,)\n(?= *[}\]])/g, ',\n').replaceAll('\n', `${note}\n`)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { DefinitionError, readCheck, readService } from '../../src/services/read-definition.ts'
 
 it('a request of the Go client and a file define the same service', () => {
@@ -58,7 +58,7 @@ for (const [keys, reason] of [
   it(`${JSON.stringify(keys)} is refused`, () => assert.throws(() => readService({ name: 'web', ...keys }), reason))
 }
 
-it('any value of a key is read, or refused with a DefinitionError', () => {
+it('any value of a key is read, or refused with a DefinitionError', async () => {
   const serviceKey = fc.constantFrom('tags', 'meta', 'weights', 'tagged_addresses', 'connect', 'check', 'checks')
   const checkKey = fc.constantFrom('header', 'timeout', 'success_before_passing', 'ttl', 'args')
   const property = fc.property(serviceKey, checkKey, fc.jsonValue(), (outer, inner, value) => {
@@ -70,5 +70,5 @@ it('any value of a key is read, or refused with a DefinitionError', () => {
       }
     }
   })
-  fc.assert(property, { numRuns: 200 })
+  await fc.assert(property, { numRuns: 200 })
 })

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { MultipartParser } from '../../src/api/multipart-parser.ts'
 
 function parse(body: string, chunkBytes: readonly number[] = [body.length * 4]) {
@@ -25,12 +25,12 @@ function parse(body: string, chunkBytes: readonly number[] = [body.length * 4]) 
 }
 
 describe('the multipart parser', () => {
-  it('finds all parts, also if their content resembles a delimiter', () => {
+  it('finds all parts, also if their content resembles a delimiter', async () => {
     const content = fc
       .array(fc.constantFrom('\r', '\n', '\r\n', '-', '--', '\r\n--', '\r\n--bx', 'x'))
       .map((pieces) => pieces.join(''))
     const sizes = fc.array(fc.integer({ min: 1, max: 90 }), { minLength: 1 })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(content), sizes, fc.constantFrom('', 'preamble\r\n'), (contents, chunkBytes, preamble) => {
         const parts = contents.map((content, at) => ({ filename: `é${at}`, mediaType: 'a/b', content }))
         const texts = parts.map(

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import * as dagCbor from '@ipld/dag-cbor'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { unlimited } from '../../src/dag/allowance.ts'
 import { CBOR, DAG_CBOR, DAG_JSON, DAG_PB, JSON_CODEC, parseCid } from '../../src/dag/cids.ts'
 import { decodeDocument, encodeDocument } from '../../src/dag/ipld-codecs.ts'
@@ -30,7 +30,7 @@ const { value: values } = fc.letrec((tie) => ({
 
 it('gives the DAG-CBOR of the library again after DAG-JSON', () =>
   fc.assert(
-    fc.asyncProperty(values, async (value) => {
+    fc.property(values, async (value) => {
       const bytes = Buffer.from(dagCbor.encode(value))
       assert.deepEqual(await convert(await convert(bytes, DAG_CBOR, DAG_JSON), DAG_JSON, DAG_CBOR), bytes)
     }),
@@ -39,7 +39,7 @@ it('gives the DAG-CBOR of the library again after DAG-JSON', () =>
 
 it('decodes any bytes, or refuses them as a bad request', () =>
   fc.assert(
-    fc.asyncProperty(fc.uint8Array(), fc.constantFrom(DAG_CBOR, DAG_JSON, DAG_PB, CBOR), (bytes, code) =>
+    fc.property(fc.uint8Array(), fc.constantFrom(DAG_CBOR, DAG_JSON, DAG_PB, CBOR), (bytes, code) =>
       convert(bytes, code).then(
         () => true,
         (error) =>

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { encode as encodeCbor } from '@ipld/dag-cbor'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { IpfsBlock } from '../../src/connector.ts'
 import { DAG_CBOR, DAG_JOSE, DAG_JSON, DAG_PB, GIT_RAW, MAX_BLOCK_BYTES, parseCid } from '../../src/dag/cids.ts'
 import { linksOf } from '../../src/dag/links.ts'
@@ -15,13 +15,13 @@ const leaf = randomBlock()
 const link = parseCid(leaf.cid)
 
 describe('the readers of links', () => {
-  it('find a link between any two values', () => {
+  it('find a link between any two values', async () => {
     const property = fc.property(fc.jsonValue(), fc.uint8Array(), (value, bytes) => {
       const text = JSON.stringify(value).replaceAll('/', '.')
       assert.deepEqual(links(encodeCbor([JSON.parse(text), { link }, bytes]), DAG_CBOR), [leaf.cid])
       assert.deepEqual(links(Buffer.from(`[${text},{"/":{"a":{"/":"${link}"}}},${text},]`), DAG_JSON), [leaf.cid])
     })
-    fc.assert(property)
+    await fc.assert(property)
   })
 
   it('read a block that is nested as deeply as its size allows', () => {

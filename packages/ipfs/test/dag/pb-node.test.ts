@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { decode, encode } from '@ipld/dag-pb'
 import { bytesOfName } from '@quorate/base/byte-names'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { create } from 'multiformats/hashes/digest'
 import { unpackCid } from '../../src/dag/cids.ts'
@@ -34,7 +34,7 @@ function outcome(read: () => unknown): unknown {
   }
 }
 
-it('reads and refuses the same blocks as the library, also with a changed byte or a lost end', () => {
+it('reads and refuses the same blocks as the library, also with a changed byte or a lost end', async () => {
   const changes = fc.option(fc.tuple(fc.nat(), fc.oneof(fc.nat(32), fc.nat(255))))
   const outcomes = new Set<boolean>()
   const check = (whole: Uint8Array, change: [number, number] | null, lostBytes: number): void => {
@@ -50,6 +50,6 @@ it('reads and refuses the same blocks as the library, also with a changed byte o
     assert.deepEqual(node instanceof PbNode ? [node.data, linksOf(node)] : node, expected)
     outcomes.add(expected === 'malformed')
   }
-  fc.assert(fc.property(blocks, changes, fc.constantFrom(0, 0, 0, 1, 2), check), { numRuns: 5000 })
+  await fc.assert(fc.property(blocks, changes, fc.constantFrom(0, 0, 0, 1, 2), check), { numRuns: 5000 })
   assert.equal(outcomes.size, 2)
 })

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { encode } from '@ipld/dag-pb'
 import { orUndefined } from '@quorate/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { UnixFS } from 'ipfs-unixfs'
 import type { CID } from 'multiformats/cid'
 import { ByteCache } from '../../src/dag/byte-cache.ts'
@@ -58,5 +58,5 @@ it('takes the fast path for a leaf only if the decoder agrees, also with a chang
     assert.deepEqual(contentOf(node), contentOf(orUndefined(() => decodeNode(parseCid(leaf.cid), leaf.bytes))))
     if (change === null && lostBytes === 0) assert.deepEqual(contentOf(node), [[...data], data.length, [], undefined])
   }
-  await fc.assert(fc.asyncProperty(contents, changes, fc.constantFrom(0, 0, 0, 1, 2), check), { numRuns: 500 })
+  await fc.assert(fc.property(contents, changes, fc.constantFrom(0, 0, 0, 1, 2), check), { numRuns: 500 })
 })

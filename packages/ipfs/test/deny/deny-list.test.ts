@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { hash } from 'node:crypto'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { base36 } from 'multiformats/bases/base36'
 import { base58btc } from 'multiformats/bases/base58'
 import { CID } from 'multiformats/cid'
@@ -121,7 +121,7 @@ describe('a rule', () => {
   })
 
   it('may be the hexadecimal double hash of any CID', async () => {
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.nat(300),
       fc.uint8Array({ minLength: 5, maxLength: 80, size: 'max' }),
       async (codec, bytes) => {
@@ -145,7 +145,7 @@ describe('a rule', () => {
     const root = fc.constantFrom(A, B)
     const form = fc.constantFrom('exact', 'prefix', 'any', 'any prefix', 'legacy', 'modern')
     const files = fc.array(fc.array(fc.record({ root, path, form, allows: fc.boolean() })), { maxLength: 3 })
-    const property = fc.asyncProperty(files, fc.array(fc.record({ root, path })), async (files, requests) => {
+    const property = fc.property(files, fc.array(fc.record({ root, path })), async (files, requests) => {
       const texts = files.map((rules) =>
         rules.map(({ root, path, form, allows }) => {
           const start = form.startsWith('any') ? '' : `/ipfs/${root}`
@@ -171,14 +171,14 @@ describe('a rule', () => {
   })
 })
 
-it('decodes a double hash as the library does', () => {
+it('decodes a double hash as the library does', async () => {
   const property = fc.property(fc.constantFrom(...hashFunctions), fc.uint8Array(), ({ code, digest }, bytes) => {
     const multihash = Digest.create(code, digest(bytes))
     const expected = { code, digest: Buffer.from(multihash.digest).toString('latin1') }
     assert.deepEqual(readDoubleHash(base58btc.baseEncode(multihash.bytes)), expected)
     assert.equal(readDoubleHash(base58btc.baseEncode(multihash.bytes.subarray(0, -1))), undefined)
   })
-  fc.assert(property, RUNS)
+  await fc.assert(property, RUNS)
 })
 
 describe('a wrong line', () => {
@@ -226,7 +226,7 @@ describe('a wrong line', () => {
   it('never hides the next rule, whatever it contains and wherever the pieces end', async () => {
     const words = fc.constantFrom('/ipfs/', '/ipns/', '//', '/', '!', '*', '%', ' ', '\n', '---', '#', ':', '1', `${B}`)
     const noise = fc.array(fc.oneof(words, words, fc.string({ unit: 'binary' })), { maxLength: 30 })
-    const property = fc.asyncProperty(noise, async (pieces) => {
+    const property = fc.property(noise, async (pieces) => {
       // Before its first rule, a file may turn out to be a web page.
       const all = ['/x\n', ...pieces, `\n/ipfs/${A}`]
       const [cut, whole] = await Promise.all([parseDenylist(all), parseDenylist([all.join('')])])

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { packCid, parseCid } from '../../src/dag/cids.ts'
 import { UnixFsBlock } from '../../src/dag/unixfs-block.ts'
 import { EMPTY_FOLDER, type TreeEdit, TreeEditError } from '../../src/edit/edits.ts'
@@ -69,7 +69,7 @@ describe('the editor of trees', () => {
       fc.record({ op: fc.constant('rm' as const), path, recursive: fc.boolean() })
     )
     const batch = fc.array(fc.array(edit, { minLength: 1, maxLength: 3 }), { minLength: 10, maxLength: 20 })
-    const property = fc.asyncProperty(fc.array(batch, { minLength: 3, maxLength: 3 }), async (batches) => {
+    const property = fc.property(fc.array(batch, { minLength: 3, maxLength: 3 }), async (batches) => {
       let model: Model = new Map()
       tree.root = EMPTY_FOLDER
       for (const lists of batches) {
@@ -184,7 +184,7 @@ describe('the editor of trees', () => {
   it('gives a replaced file the CID of a new one, and keeps its mode', async () => {
     const size = fc.constantFrom(0, 5, 300_000, 2 * MIB + 1)
     const format = fc.constantFrom({}, { cidVersion: 1 as const }, { rawLeaves: true }, { hash: 'blake3' })
-    const property = fc.asyncProperty(size, format, size, format, async (oldSize, oldFormat, size, format) => {
+    const property = fc.property(size, format, size, format, async (oldSize, oldFormat, size, format) => {
       const [tree, bytes] = [new TestTree(), bytesOf(size, 'new')]
       await tree.write(bytesOf(oldSize, 'old'), { path: '/written', create: true, ...oldFormat })
       await tree.apply(put('/added', await tree.add([file('f', bytesOf(oldSize, 'old'))])))
@@ -203,27 +203,22 @@ describe('the editor of trees', () => {
     const size = fc.oneof(fc.nat(40), fc.nat(600_000), fc.constant(2 * MIB + 1))
     const write = fc.record({ length: size, offset: size, truncate: fc.nat(5).map((n) => n === 0) })
     const source = bytesOf(3 * MIB, 'writes')
-    const property = fc.asyncProperty(
-      size,
-      fc.boolean(),
-      fc.array(write, { maxLength: 4 }),
-      async (first, v1, writes) => {
-        const tree = new TestTree()
-        let model = Buffer.from(source.subarray(0, first))
-        await tree.apply(put('/f', await tree.add([file('f', model)], { cidVersion: v1 ? 1 : 0, rawLeaves: v1 })))
-        for (const [at, { length, offset, truncate }] of writes.entries()) {
-          const data = source.subarray(at + 1, at + 1 + length)
-          const removed = await tree.write(data, { path: '/f', offset, truncate })
-          const next = Buffer.alloc(Math.max(truncate ? 0 : model.length, offset + length))
-          if (!truncate) model.copy(next)
-          next.set(data, offset)
-          if (!next.subarray(0, model.length).equals(model)) assert.equal(removed.length, 1)
-          if (!truncate && offset >= model.length) assert.equal(removed.length, 0)
-          model = next
-          assert.ok((await tree.read('/f')).equals(model))
-        }
+    const property = fc.property(size, fc.boolean(), fc.array(write, { maxLength: 4 }), async (first, v1, writes) => {
+      const tree = new TestTree()
+      let model = Buffer.from(source.subarray(0, first))
+      await tree.apply(put('/f', await tree.add([file('f', model)], { cidVersion: v1 ? 1 : 0, rawLeaves: v1 })))
+      for (const [at, { length, offset, truncate }] of writes.entries()) {
+        const data = source.subarray(at + 1, at + 1 + length)
+        const removed = await tree.write(data, { path: '/f', offset, truncate })
+        const next = Buffer.alloc(Math.max(truncate ? 0 : model.length, offset + length))
+        if (!truncate) model.copy(next)
+        next.set(data, offset)
+        if (!next.subarray(0, model.length).equals(model)) assert.equal(removed.length, 1)
+        if (!truncate && offset >= model.length) assert.equal(removed.length, 0)
+        model = next
+        assert.ok((await tree.read('/f')).equals(model))
       }
-    )
+    })
     await fc.assert(property, { seed: 71, numRuns: 25 })
   })
 

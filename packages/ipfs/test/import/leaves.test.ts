@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { importBytes } from 'ipfs-unixfs-importer'
 import { fixedSize } from 'ipfs-unixfs-importer/chunker'
 import { balanced, trickle } from 'ipfs-unixfs-importer/layout'
@@ -27,7 +27,7 @@ const put: PutBlock = async ({ cid, bytes, isTransferable }) => {
 }
 
 it('a file gets the CID and the size that the library gives it', async () => {
-  const property = fc.asyncProperty(uploads, async ({ chunkSize, pieceSizes, ...options }) => {
+  const property = fc.property(uploads, async ({ chunkSize, pieceSizes, ...options }) => {
     const pieces = pieceSizes.map((bytes) => randomBytes(bytes))
     const writer = new UnixfsWriter({ ...options, chunker: `size-${chunkSize}`, hash: '' })
     const { cid, dagBytes } = await writer.file(streamOf(pieces), put, () => undefined)

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { deserialize, serialize } from 'node:v8'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { captureCore, restoreCore } from '../../src/core/raft.ts'
 import type { Effect, RaftCore } from '../../src/core/types.ts'
 import { groupChecksum, RandomGroup } from './random-group.ts'
@@ -17,7 +17,7 @@ function copyOf(core: RaftCore): RaftCore {
 const bytesOf = (value: unknown): Buffer => serialize(structuredClone(value))
 
 describe('a core restored from a checkpoint', () => {
-  it('does what the original does, whenever the checkpoint was taken', () => {
+  it('does what the original does, whenever the checkpoint was taken', async () => {
     const seen = new Set<string>()
     const roles = new Set<string>()
     const property = fc.property(
@@ -49,7 +49,7 @@ describe('a core restored from a checkpoint', () => {
       }
     )
     // The example has all the effects below, which 40 random runs may lack.
-    fc.assert(property, { numRuns: 40, examples: [[93, 1]] })
+    await fc.assert(property, { numRuns: 40, examples: [[93, 1]] })
     // The run must include these effects to prove anything.
     for (const type of ['install-snapshot', 'compact', 'read-ready', 'transferred', 'config-changed', 'proposed']) {
       assert.ok(seen.has(type), `no run has the effect ${type}`)

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Message } from '../../src/core/messages.ts'
 import { defaultCoreOptions } from '../../src/core/options.ts'
 import { createRaftCore } from '../../src/core/raft.ts'
@@ -221,9 +221,9 @@ describe('a leader that compares states', () => {
     assert.deepEqual(node.alarms, [])
   })
 
-  it('comes to the same result in whatever order the digests arrive', () => {
+  it('comes to the same result in whatever order the digests arrive', async () => {
     const voters = ['a', 'b', 'c', 'd', 'e']
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.shuffledSubarray(voters, { minLength: 5 }),
         fc.subarray(voters, { maxLength: 2 }),

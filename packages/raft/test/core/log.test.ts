@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { crc32 } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Log } from '../../src/core/log.ts'
 import { encodeConfig } from '../../src/core/members.ts'
 import { makeEntry } from '../../src/core/record.ts'
@@ -36,8 +36,8 @@ const risingTerms = fc
   .map((steps) => steps.map((_, i) => 1 + steps.slice(0, i + 1).reduce((sum, step) => sum + step, 0)))
 
 describe('Log', () => {
-  it('finds the last index within an index and a term like a search from the end', () => {
-    fc.assert(
+  it('finds the last index within an index and a term like a search from the end', async () => {
+    await fc.assert(
       fc.property(
         risingTerms,
         fc.nat({ max: 40 }),
@@ -89,14 +89,14 @@ describe('Log', () => {
     assert.deepEqual(log.config, { index: 0, config: voters('a') })
   })
 
-  it('keeps indexes, bytes, terms and configurations right during any sequence of appends, truncations and compactions', () => {
+  it('keeps indexes, bytes, terms and configurations right during any sequence of appends, truncations and compactions', async () => {
     const operation = fc.oneof(
       fc.record({ kind: fc.constant('append' as const), config: fc.boolean(), rise: fc.nat({ max: 1 }) }),
       fc.record({ kind: fc.constant('commit' as const), by: fc.nat({ max: 3 }) }),
       fc.record({ kind: fc.constant('truncate' as const), at: fc.nat({ max: 5 }) }),
       fc.record({ kind: fc.constant('compact' as const), by: fc.nat({ max: 3 }) })
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(operation, { maxLength: 60 }), (operations) => {
         const log = new Log(origin, [], 0)
         let model: Entry[] = []

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   configFault,
   decodeConfig,
@@ -69,7 +69,7 @@ describe('planChange', () => {
     })
   }
 
-  it('needs no joint phase only if every old majority shares a member with every new one', () => {
+  it('needs no joint phase only if every old majority shares a member with every new one', async () => {
     const members = fc.subarray([...'abcdef'], { minLength: 1 })
     const majorities = (voters: readonly NodeId[]): NodeId[][] => {
       const all: NodeId[][] = []
@@ -79,7 +79,7 @@ describe('planChange', () => {
       }
       return all
     }
-    fc.assert(
+    await fc.assert(
       fc.property(members, members, (before, after) => {
         const next = planChange({ voters: before, outgoing: [], learners: [] }, { voters: after, learners: [] })
         assert.ok(typeof next !== 'string')
@@ -106,8 +106,8 @@ describe('leaveJoint', () => {
 })
 
 describe('the codec of a configuration', () => {
-  it('decodes what it encoded', () => {
-    fc.assert(
+  it('decodes what it encoded', async () => {
+    await fc.assert(
       fc.property(anyConfig, (value) => {
         assert.equal(configFault(value), undefined)
         assert.deepEqual(decodeConfig(encodeConfig(value)), value)
@@ -120,8 +120,8 @@ describe('the codec of a configuration', () => {
     assert.deepEqual([...encodeConfig({ voters: ['a', 'b'], outgoing: [], learners: ['xy'] })], bytes)
   })
 
-  it('returns undefined for every truncated or extended payload', () => {
-    fc.assert(
+  it('returns undefined for every truncated or extended payload', async () => {
+    await fc.assert(
       fc.property(anyConfig, fc.nat(), (value, at) => {
         const bytes = encodeConfig(value)
         assert.equal(decodeConfig(bytes.subarray(0, at % bytes.length)), undefined)
@@ -130,8 +130,8 @@ describe('the codec of a configuration', () => {
     )
   })
 
-  it('never throws, and accepts only payloads that the encoder could have written', () => {
-    fc.assert(
+  it('never throws, and accepts only payloads that the encoder could have written', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), fc.boolean(), (noise, versioned) => {
         const bytes = versioned ? new Uint8Array([1, ...noise]) : noise
         const value = decodeConfig(bytes)

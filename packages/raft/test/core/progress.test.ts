@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Progress } from '../../src/core/progress.ts'
 
 const fresh = (nextIndex = 11): Progress => new Progress('p', nextIndex, 0, 4, 1000)
@@ -102,7 +102,7 @@ describe('Progress', () => {
     assert.deepEqual([ahead.state, ahead.nextIndex], ['probe', 4])
   })
 
-  it('keeps match below next, and never decreases match, during any sequence of events', () => {
+  it('keeps match below next, and never decreases match, during any sequence of events', async () => {
     const index = fc.nat({ max: 40 })
     const event = fc.oneof(
       fc.record({ kind: fc.constant('agreed' as const), index }),
@@ -110,7 +110,7 @@ describe('Progress', () => {
       fc.record({ kind: fc.constant('sent' as const), count: fc.integer({ min: 1, max: 5 }) }),
       fc.record({ kind: fc.constantFrom('replicate' as const, 'snapshot' as const, 'stream' as const) })
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(event, { maxLength: 80 }), (events) => {
         const peer = fresh(20)
         let match = 0

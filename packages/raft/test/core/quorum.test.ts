@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { NO_QUORUM, quorumReached, tallyVotes } from '../../src/core/quorum.ts'
 import type { ClusterConfig, NodeId } from '../../src/core/types.ts'
 
@@ -34,8 +34,8 @@ const anyValues = fc
   .map((list) => new Map(names.map((id, i) => [id, list[i] ?? 0])))
 
 describe('quorumReached', () => {
-  it('agrees with the brute-force reference for single and joint configurations', () => {
-    fc.assert(
+  it('agrees with the brute-force reference for single and joint configurations', async () => {
+    await fc.assert(
       fc.property(anyConfig, anyValues, (config, values) => {
         assert.equal(
           quorumReached(config, (id) => values.get(id) ?? 0),
@@ -81,8 +81,8 @@ describe('quorumReached', () => {
     assert.deepEqual([...asked].sort(), ['a', 'b', 'c'])
   })
 
-  it('gives any two quorums of one configuration a common member', () => {
-    fc.assert(
+  it('gives any two quorums of one configuration a common member', async () => {
+    await fc.assert(
       fc.property(anyConfig, fc.subarray([...names]), fc.subarray([...names]), (config, one, other) => {
         const [first, second] = [new Set(one), new Set(other)]
         const reached = (holders: ReadonlySet<NodeId>) => quorumReached(config, (id) => (holders.has(id) ? 1 : 0)) === 1
@@ -93,8 +93,8 @@ describe('quorumReached', () => {
 })
 
 describe('tallyVotes', () => {
-  it('is won when a quorum granted its vote, lost when none can any more, and open otherwise', () => {
-    fc.assert(
+  it('is won when a quorum granted its vote, lost when none can any more, and open otherwise', async () => {
+    await fc.assert(
       fc.property(
         anyConfig,
         fc.dictionary(fc.constantFrom(...names), fc.boolean(), { maxKeys: 10, noNullPrototype: true }),

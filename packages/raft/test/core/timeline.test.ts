@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Timeline } from '../../src/core/timeline.ts'
 
 type Move =
@@ -16,8 +16,8 @@ const move: fc.Arbitrary<Move> = fc.oneof(
 )
 
 describe('Timeline', () => {
-  it('has at each index the value that the last entry up to there has set', () => {
-    fc.assert(
+  it('has at each index the value that the last entry up to there has set', async () => {
+    await fc.assert(
       fc.property(fc.array(move, { maxLength: 40 }), (moves) => {
         const timeline = new Timeline(10, 1)
         /** The value at each index from the base on. */

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Histogram } from '../../src/driver/histogram.ts'
 
 describe('a histogram', () => {
-  it('counts each value in the first bucket whose bound is not below it', () => {
+  it('counts each value in the first bucket whose bound is not below it', async () => {
     const values = fc.array(fc.oneof(fc.double({ min: 0, max: 200, noNaN: true }), fc.integer({ min: 0, max: 5000 })))
-    fc.assert(
+    await fc.assert(
       fc.property(values, fc.constantFrom(1, 0.064, 3), fc.integer({ min: 1, max: 20 }), (list, unit, buckets) => {
         const histogram = new Histogram(unit, buckets)
         for (const value of list) histogram.add(value)

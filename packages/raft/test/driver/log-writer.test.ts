@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { makeEntry } from '../../src/core/record.ts'
 import type { Effect, Entry } from '../../src/core/types.ts'
 import { LogWriter } from '../../src/driver/log-writer.ts'
@@ -72,7 +72,7 @@ const answer = (to: string) => ({ to, message: { type: 'timeout-now', term: 1 } 
 describe('LogWriter', () => {
   it('gives the same result on disk as single writes, however they are merged', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         history,
         fc.array(fc.boolean(), { minLength: 12, maxLength: 12 }),
         async ({ effects, log }, pauses) => {

@@ -5,7 +5,7 @@ import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { replayFlightRecord } from '../../../simulator/src/raft/replay.ts'
 import { systemClock } from '../../src/driver/clock.ts'
 import { decodeFlightRecord, encodeFlightRecord, FlightRecordError } from '../../src/driver/flight-record.ts'
@@ -44,26 +44,21 @@ describe('a flight record', () => {
       numbers: fc.integer({ min: 1, max: 10_000 }),
       bytes: fc.integer({ min: 1, max: 5000 })
     })
-    const property = fc.asyncProperty(
-      fc.nat(),
-      fc.integer({ min: 1, max: 2500 }),
-      limits,
-      async (seed, acts, limit) => {
-        for (const made of record(seed, acts, limit).records) {
-          const { differsAt, steps, halted, reason } = await replayFlightRecord(bytesOf(made))
-          const recorded = made.generations.reduce((sum, { inputs }) => sum + inputs.length, 0)
-          assert.deepEqual(
-            { differsAt, steps, halted, reason },
-            {
-              differsAt: undefined,
-              steps: recorded,
-              halted: undefined,
-              reason: 'a test'
-            }
-          )
-        }
+    const property = fc.property(fc.nat(), fc.integer({ min: 1, max: 2500 }), limits, async (seed, acts, limit) => {
+      for (const made of record(seed, acts, limit).records) {
+        const { differsAt, steps, halted, reason } = await replayFlightRecord(bytesOf(made))
+        const recorded = made.generations.reduce((sum, { inputs }) => sum + inputs.length, 0)
+        assert.deepEqual(
+          { differsAt, steps, halted, reason },
+          {
+            differsAt: undefined,
+            steps: recorded,
+            halted: undefined,
+            reason: 'a test'
+          }
+        )
       }
-    )
+    })
     await fc.assert(property, { numRuns: 30 })
   })
 

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { SessionClient, type SessionCommand } from '../../src/sessions/session-client.ts'
 import { type SessionStamp, SessionTable } from '../../src/sessions/session-table.ts'
 
@@ -49,9 +49,9 @@ describe('a session client', () => {
     assert.deepEqual(client.begin()?.stamp(), { session: 9, sequence: 1, answeredThrough: 0 })
   })
 
-  it('gets each command applied once, however often and late it is sent', () => {
+  it('gets each command applied once, however often and late it is sent', async () => {
     const moves = fc.array(fc.record({ move: fc.nat(5), which: fc.nat(1000) }), { maxLength: 200 })
-    fc.assert(
+    await fc.assert(
       fc.property(moves, (steps) => {
         const table = new SessionTable()
         const client = new SessionClient(5)

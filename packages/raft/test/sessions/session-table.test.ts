@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type SessionLimits, type SessionStamp, SessionTable } from '../../src/sessions/session-table.ts'
 
 const bytes = (...values: number[]): Uint8Array => Uint8Array.from(values)
@@ -148,7 +148,7 @@ describe('a session table', () => {
 
   it('applies no command twice, and gives the same answers as a table that keeps everything', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(action, { maxLength: 120 }), async (actions) => {
+      fc.property(fc.array(action, { maxLength: 120 }), async (actions) => {
         let table = new SessionTable(limits)
         const rows = new Rows()
         const opened: number[] = []
@@ -229,7 +229,7 @@ describe('a session table', () => {
     const key = fc.oneof(fc.string(), fc.stringMatching(/^[0-9a-f]{12}(\/[0-9a-f]{12})?$/))
     const row = fc.record({ key, value: fc.uint8Array({ maxLength: 40 }) })
     await fc.assert(
-      fc.asyncProperty(fc.array(row, { maxLength: 5 }), async (records) => {
+      fc.property(fc.array(row, { maxLength: 5 }), async (records) => {
         await SessionTable.fromRows(stored(records)).catch((error: unknown) => assert(error instanceof RangeError))
       })
     )

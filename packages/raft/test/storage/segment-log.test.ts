@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { readdir } from 'node:fs/promises'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { encodeConfig } from '../../src/core/members.ts'
 import { makeEntry } from '../../src/core/record.ts'
 import { EntryKind } from '../../src/core/types.ts'
@@ -155,7 +155,7 @@ describe('segment log', () => {
 
   it('behaves like an array during any sequence of steps, for any segment size', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.nat(),
         fc.integer({ min: 128, max: 5000 }),
         fc.array(fc.boolean(), { maxLength: 25 }),

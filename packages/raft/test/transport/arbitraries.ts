@@ -1,6 +1,6 @@
 /** Random valid messages and their parts, for the property tests of the decoders. */
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Message } from '../../src/core/messages.ts'
 import { makeEntry } from '../../src/core/record.ts'
 import type { Entry, LogBase } from '../../src/core/types.ts'

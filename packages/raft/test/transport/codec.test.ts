@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Message } from '../../src/core/messages.ts'
 import { checksum } from '../../src/storage/checksum.ts'
 import { decodeBase, decodeMessage, encodeBase, encodeMessage } from '../../src/transport/codec.ts'
@@ -23,8 +23,8 @@ const plain = (value: unknown): unknown =>
   )
 
 describe('the message codec', () => {
-  it('decodes every message that it encodes', () => {
-    fc.assert(
+  it('decodes every message that it encodes', async () => {
+    await fc.assert(
       fc.property(message, (original) => {
         const decoded = decodeMessage(Buffer.concat(encodeMessage(original)), checksum)
         // `toJSON` of Buffer runs before the replacer.
@@ -38,8 +38,8 @@ describe('the message codec', () => {
     )
   })
 
-  it('accepts any bytes without throwing', () => {
-    fc.assert(
+  it('accepts any bytes without throwing', async () => {
+    await fc.assert(
       fc.property(fc.nat(12), fc.uint8Array({ maxLength: 200 }), (kind, rest) => {
         decodeMessage(Buffer.concat([Uint8Array.of(kind), rest]), checksum)
       }),
@@ -47,8 +47,8 @@ describe('the message codec', () => {
     )
   })
 
-  it('refuses every message that is too short or too long', () => {
-    fc.assert(
+  it('refuses every message that is too short or too long', async () => {
+    await fc.assert(
       fc.property(message, fc.nat(), (original, cut) => {
         const bytes = Buffer.concat(encodeMessage(original))
         const short = decodeMessage(bytes.subarray(0, cut % bytes.length), checksum)
@@ -59,8 +59,8 @@ describe('the message codec', () => {
     )
   })
 
-  it('refuses an append if one bit of an entry was flipped', () => {
-    fc.assert(
+  it('refuses an append if one bit of an entry was flipped', async () => {
+    await fc.assert(
       fc.property(append, fc.nat(), fc.nat(7), (original, at, bit) => {
         const bytes = Buffer.concat(encodeMessage(original))
         const start = 35
@@ -72,9 +72,9 @@ describe('the message codec', () => {
     )
   })
 
-  it('decodes manifests, requests and hellos', () => {
+  it('decodes manifests, requests and hellos', async () => {
     const chunk = fc.record({ bytes: fc.nat(1024 * 1024), crc32: u32 }, { noNullPrototype: true })
-    fc.assert(
+    await fc.assert(
       fc.property(base, fc.array(chunk, { maxLength: 20 }), id, u32, (at, chunks, name, number) => {
         const totalBytes = chunks.reduce((sum, { bytes }) => sum + bytes, 0)
         const manifest = { version: 1 as const, id: name, base: at, chunks, totalBytes }
@@ -115,8 +115,8 @@ describe('the message codec', () => {
     )
   })
 
-  it('refuses a term that leaves no room for further elections', () => {
-    fc.assert(
+  it('refuses a term that leaves no room for further elections', async () => {
+    await fc.assert(
       fc.property(message, fc.integer({ min: 2 ** 47, max: 2 ** 48 - 1 }), (original, large) => {
         const bytes = Buffer.concat(encodeMessage({ ...original, term: large }))
         assert.match(String(decodeMessage(bytes, checksum)), /beyond any/)
@@ -133,8 +133,8 @@ describe('the message codec', () => {
     )
   })
 
-  it('never throws for a message with a few changes, and returns nothing larger than it', () => {
-    fc.assert(
+  it('never throws for a message with a few changes, and returns nothing larger than it', async () => {
+    await fc.assert(
       fc.property(message, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 }), (m, changes) => {
         const bytes = Buffer.concat(encodeMessage(m))
         for (const [at, value] of changes) bytes[at % bytes.length] = value

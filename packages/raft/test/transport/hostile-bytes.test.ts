@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { decodeConfig, encodeConfig } from '../../src/core/members.ts'
 import { checksum } from '../../src/storage/checksum.ts'
 import { decodeBase, decodeMessage, encodeBase, encodeMessage } from '../../src/transport/codec.ts'
@@ -131,16 +131,16 @@ function take({ decode, refusal: name }: Decoder, bytes: Uint8Array): void {
 
 describe('any bytes of a member', () => {
   for (const [name, decoder] of Object.entries(decoders)) {
-    it(`are handled by ${name}, and become nothing larger`, () => {
-      fc.assert(
+    it(`are handled by ${name}, and become nothing larger`, async () => {
+      await fc.assert(
         fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => take(decoder, bytes)),
         { numRuns: 1000 }
       )
     })
 
-    it(`that were valid before they were changed, cut or repeated are handled by ${name}`, () => {
+    it(`that were valid before they were changed, cut or repeated are handled by ${name}`, async () => {
       const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 6 })
-      fc.assert(
+      await fc.assert(
         fc.property(decoder.sound, changes, fc.nat(), (sound, places, cut) => {
           take(decoder, sound)
           const bytes = Uint8Array.from(sound)
@@ -153,16 +153,16 @@ describe('any bytes of a member', () => {
       )
     })
 
-    it(`that are valid for another decoder are handled by ${name}`, () => {
+    it(`that are valid for another decoder are handled by ${name}`, async () => {
       const others = Object.values(decoders).map(({ sound }) => sound)
-      fc.assert(
+      await fc.assert(
         fc.property(fc.oneof(...others), (bytes) => take(decoder, bytes)),
         { numRuns: 1000 }
       )
     })
 
-    it(`are handled by ${name} if each length has its highest value`, () => {
-      fc.assert(
+    it(`are handled by ${name} if each length has its highest value`, async () => {
+      await fc.assert(
         fc.property(decoder.sound, fc.nat(), fc.constantFrom(1, 2, 4), (sound, at, width) => {
           const bytes = Uint8Array.from(sound)
           for (let i = 0; i < width && bytes.length > 0; i++) bytes[(at + i) % bytes.length] = 0xff

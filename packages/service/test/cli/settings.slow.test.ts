@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { describe, it, type TestContext } from 'node:test'
 import { keysBelow, loadAndObserve, loadConfig, type RunDaemonOptions, readSettings, valueIn } from '@quorate/config'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { overriddenKeys } from '../../src/agent/process/overridden-keys.ts'
 import { main } from '../../src/cli/main.ts'
 import { prepareAgentFolder } from '../../src/node/data-folder/agent-folder.ts'
@@ -122,7 +122,7 @@ describe('config', () => {
     assert.deepEqual([await get(RATE), await get('informer.tags.tags')], ['0', '{"group":"default"}'])
   })
 
-  it('accepts the default of each key in the form that `get` prints, and refuses other texts cleanly', () => {
+  it('accepts the default of each key in the form that `get` prints, and refuses other texts cleanly', async () => {
     const keys = keysBelow('').filter(({ field }) => field.options.inert !== true)
     for (const key of keys) {
       const value = valueIn({}, key)
@@ -138,7 +138,7 @@ describe('config', () => {
         assert.equal((error as Error).name, 'ConfigError')
       }
     })
-    fc.assert(property, { seed: 70, numRuns: 300 })
+    await fc.assert(property, { seed: 70, numRuns: 300 })
   })
 
   it('refuses a mistake with advice, and leaves the file as it is', async (t) => {

@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import { MalformedError } from '@quorate/base'
 import { defaultPinOptions, type Pin } from '@quorate/client/api'
 import type { Claimant } from '@quorate/ports'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { claimsOfMirror } from '../../src/features/datacenters/mirrors/mirror-claims.ts'
 import { encodeOperation } from '../../src/state/log/ops.ts'
 import { decodeOperation } from '../../src/state/log/read-op.ts'
@@ -36,7 +36,7 @@ const claimedPins = fc
 const copies = ({ allocations }: Pin): number => allocations.length || PEERS.length
 
 describe('the pin of some claims', () => {
-  it('keeps as much as the latest claim of each holder asks for, and no more than one of them does', () => {
+  it('keeps as much as the latest claim of each holder asks for, and no more than one of them does', async () => {
     const steps = fc.array(fc.tuple(claimants, fc.option(claimedPins, { nil: undefined })), { maxLength: 12 })
     const property = fc.property(steps, (changes) => {
       const model = new Map<Claimant, Pin>()
@@ -61,7 +61,7 @@ describe('the pin of some claims', () => {
         )
       }
     })
-    fc.assert(property, { numRuns: 300 })
+    await fc.assert(property, { numRuns: 300 })
   })
 
   it('is stored as its record alone if only the operators have one', () => {
@@ -89,8 +89,8 @@ describe('damaged bytes', () => {
       .tuple(fc.nat(bytes.length - 1), fc.nat(255), fc.nat(8))
       .map(([at, value, cut]) => bytes.with(at, value).subarray(0, bytes.length - cut))
 
-  it('of stored claims are read, or refused as malformed', () => {
-    fc.assert(
+  it('of stored claims are read, or refused as malformed', async () => {
+    await fc.assert(
       fc.property(damaged(stored), (bytes) => {
         try {
           assert.ok(decodeClaims(bytes, new Map()).claims.length > 0)
@@ -104,7 +104,7 @@ describe('damaged bytes', () => {
 
   it('of a command with a scope get a result, and do not stop the state', async (t) => {
     const state = await openState(t)
-    const payloads = fc.sample(damaged(command), 1000)
+    const payloads = await fc.sample(damaged(command), { numRuns: 1000 })
     assert.ok(payloads.some((payload) => decodeOperation(payload).kind === 'error'))
     const results = await state.apply(
       payloads.map((payload, at) => ({ index: at + 1, payload })),

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { type Denial, denialLimits, denialsOfLine, linesOfDenials } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { DenialReceiver, DenialSender } from '../../src/features/takedown/deny/followed-denials.ts'
 import { encodeOperation, type Operation } from '../../src/state/log/ops.ts'
@@ -59,7 +59,7 @@ async function apply(state: PinsetState, ...some: readonly Operation[]): Promise
 }
 
 describe('the encodings of denials', () => {
-  it('return each command unchanged, and refuse it when it is cut off or longer', () => {
+  it('return each command unchanged, and refuse it when it is cut off or longer', async () => {
     const check = (operation: DenialOperation, at: number): void => {
       const bytes = encodeOperation(operation)
       assert.deepEqual(decodeOperation(bytes), operation)
@@ -68,7 +68,7 @@ describe('the encodings of denials', () => {
       const flipped = bytes.map((byte, position) => (position === at % bytes.length ? byte ^ 0xff : byte))
       assert.doesNotThrow(() => decodeOperation(flipped))
     }
-    fc.assert(fc.property(operations, fc.nat(), check), RUNS)
+    await fc.assert(fc.property(operations, fc.nat(), check), RUNS)
   })
 
   it('refuse texts beyond the limits', () => {
@@ -78,7 +78,7 @@ describe('the encodings of denials', () => {
     }
   })
 
-  it('put a list into lines of a backup that fit into a request', () => {
+  it('put a list into lines of a backup that fit into a request', async () => {
     const through = (list: readonly Denial[]): void => {
       const lines = linesOfDenials(list).map((line) => JSON.stringify(line))
       for (const line of lines) assert.ok(Buffer.byteLength(line) < 256 * 1024)
@@ -87,7 +87,7 @@ describe('the encodings of denials', () => {
         list
       )
     }
-    fc.assert(fc.property(denials, through), RUNS)
+    await fc.assert(fc.property(denials, through), RUNS)
     through(Array.from({ length: 100 }, (_, at) => denial(testCid(at), { path: '\0'.repeat(denialLimits.path) })))
   })
 })
@@ -115,7 +115,7 @@ describe('the list of denied content', () => {
 
   it('is the same in any batches, after a snapshot, and after a restart', async (t) => {
     // The snapshot must not be empty.
-    const all = fc.sample(operations, RUNS).with(99, { kind: 'deny-add', denial: denial(testCid(1)) })
+    const all = (await fc.sample(operations, RUNS)).with(99, { kind: 'deny-add', denial: denial(testCid(1)) })
     const folder = await temporaryFolder(t)
     const [single, batched, restored] = [await open(t, folder), await open(t), await open(t)]
     for (const operation of all.slice(0, 100)) await apply(single, operation)

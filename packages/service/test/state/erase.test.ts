@@ -61,12 +61,12 @@ it('ends all claims on a CID after any commands, keeps the others, and takes no 
       state,
       ...OWNERS.map((owner) => ({ kind: 'owner-create', owner, limits: NO_LIMITS, createdMs: 5 }) as const)
     )
-    await run(drawMoves(seed, 60))
+    await run(await drawMoves(seed, 60))
     await apply(state, { kind: 'protect', cid: erased, protected: false })
     const others = await ofOthers()
     assert.deepEqual(await apply(state, begin, list, end), ['ok', 'ok', 'ok'])
     assert.deepEqual(await ofOthers(), others)
-    for (const moves of [[], drawMoves(-seed, 40)]) {
+    for (const moves of [[], await drawMoves(-seed, 40)]) {
       await run(moves)
       const contents = await readContents(state)
       await checkInvariants(state, contents)

@@ -4,7 +4,7 @@ import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { makeDurable } from '@quorate/base/disk'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { temporaryFolder } from '../../../ipfs/test/embedded/embedded-node.ts'
 import { openLevelStore } from '../../src/state/store/level-store.ts'
 import { DamagedTableError, isIntactTable, openVerifiedStore } from '../../src/state/store/level-tables.ts'
@@ -30,7 +30,7 @@ describe('the tables of LevelDB', () => {
   it('are damaged after any flipped bit before the footer, and after any truncation', async () => {
     const { table } = await writeTable(100)
     assert.ok(isIntactTable(table))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(table.length - 1), fc.nat(7), (at, bit) => {
         const flipped = Buffer.from(table)
         flipped[at]! ^= 1 << bit

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { encodeOperation } from '../../src/state/log/ops.ts'
 import { decodeOperation } from '../../src/state/log/read-op.ts'
 import { decodePin, encodePin } from '../../src/state/pins/pin-codec.ts'
@@ -45,8 +45,8 @@ const anyPin = fc
   )
 
 describe('the pin codec', () => {
-  it('returns every pin unchanged', () => {
-    fc.assert(fc.property(anyPin, (pin) => assert.deepEqual(decodePin(encodePin(pin)).pin, pin)))
+  it('returns every pin unchanged', async () => {
+    await fc.assert(fc.property(anyPin, (pin) => assert.deepEqual(decodePin(encodePin(pin)).pin, pin)))
   })
 
   it('writes the same bytes for any order of the metadata', () => {
@@ -79,8 +79,8 @@ describe('the pin codec', () => {
 })
 
 describe('the operation codec', () => {
-  it('decodes any bytes to an operation or an error, and never throws', () => {
-    fc.assert(
+  it('decodes any bytes to an operation or an error, and never throws', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) =>
         assert.equal(typeof decodeOperation(bytes).kind, 'string')
       )

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import type { Pin } from '@quorate/client/api'
 import type { Claimant } from '@quorate/ports'
 import { ownerIn, withOwner } from '@quorate/rules'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Operation } from '../../src/state/log/ops.ts'
 import { cidsOf, claimantOf, type Series } from '../../src/state/names/series.ts'
 import { isListed, type OwnedContent } from '../../src/state/owners/owned-content.ts'
@@ -209,8 +209,8 @@ const makers = fc.constantFrom(
 
 export type Move = (contents: Contents) => Operation | undefined
 
-export const drawMoves = (seed: number, count: number): Move[] =>
-  fc.sample(fc.tuple(makers, choices), { seed, numRuns: count, unbiased: true }).map(
+export const drawMoves = async (seed: number, count: number): Promise<Move[]> =>
+  (await fc.sample(fc.noBias(fc.tuple(makers, choices)), { seed, numRuns: count })).map(
     ([name, chosen]): Move =>
       (contents) =>
         MAKERS[name]!(chosen, contents)

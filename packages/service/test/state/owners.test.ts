@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MalformedError } from '@quorate/base'
 import type { OwnerChanges, Pin } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { OwnerLog } from '../../src/features/owners/owner-log.ts'
 import { Expiry } from '../../src/pins/placement/expiry.ts'
 import { OldEntries } from '../../src/pins/trash/old-entries.ts'
@@ -53,7 +53,7 @@ async function play(state: PinsetState, seed: number, count: number) {
   const results = [...(await apply(state, payloads))]
   const records = new Map<string, Uint8Array>()
   let before = await readContents(state)
-  for (const move of drawMoves(seed, count)) {
+  for (const move of await drawMoves(seed, count)) {
     const operation = move(before)
     if (operation === undefined) continue
     const author = authorOf(operation)
@@ -86,7 +86,10 @@ async function play(state: PinsetState, seed: number, count: number) {
 async function checkReplay(t: TestContext, seed: number, original: PinsetState, payloads: readonly Uint8Array[]) {
   const state = await openState(t)
   const results: OpResult[] = []
-  for (const size of fc.sample(fc.integer({ min: 1, max: 60 }), { seed, numRuns: payloads.length, unbiased: true })) {
+  for (const size of await fc.sample(fc.noBias(fc.integer({ min: 1, max: 60 })), {
+    seed,
+    numRuns: payloads.length
+  })) {
     if (results.length === payloads.length) break
     results.push(...(await apply(state, payloads.slice(results.length, results.length + size))))
     if (size % 4 !== 0) continue
@@ -132,9 +135,9 @@ describe('random commands of owners and the operators', () => {
     for (let seed = 1; seed <= SEEDS / 2; seed++) {
       const state = await openState(t)
       const { payloads } = await play(state, seed, 150)
-      const odd = fc
-        .sample(damaged(payloads), { seed, numRuns: 4000, unbiased: true })
-        .filter((payload) => decodeOperation(payload).kind !== 'error')
+      const odd = (await fc.sample(fc.noBias(damaged(payloads)), { seed, numRuns: 4000 })).filter(
+        (payload) => decodeOperation(payload).kind !== 'error'
+      )
       assert.ok(odd.length > 200)
       for (const payload of odd) await apply(state, [payload])
       await checkReplay(t, seed, state, [...payloads, ...odd])
@@ -156,7 +159,7 @@ describe('random commands of owners and the operators', () => {
       [decodeOwner, owners.map(encodeOwner)]
     ] as const) {
       for (const sample of samples) assert.throws(() => decode(sample.subarray(0, -1)), MalformedError)
-      for (const bytes of fc.sample(damaged(samples), { numRuns: 2000, unbiased: true })) {
+      for (const bytes of await fc.sample(fc.noBias(damaged(samples)), { numRuns: 2000 })) {
         try {
           decode(bytes)
         } catch (error) {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Pin } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { readPins, writePinLine } from '../../src/state/import/pin-json.ts'
 import { decodePin, encodePin } from '../../src/state/pins/pin-codec.ts'
 import { testPin } from './fixtures.ts'
@@ -24,7 +24,7 @@ describe('a file of pins', () => {
   it('has one pin per line, and can be read in chunks of any size', async () => {
     assert.equal(lines.join('').split('\n').length, pins.length + 1)
     await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 1, max: 900 }), async (pieceBytes) =>
+      fc.property(fc.integer({ min: 1, max: 900 }), async (pieceBytes) =>
         assert.deepEqual(await read(lines.join(''), pieceBytes), pins)
       ),
       { numRuns: 50 }
@@ -126,7 +126,7 @@ describe('a pin that lacks fields', () => {
     const whole = JSON.parse(lines[0]!) as Record<string, unknown>
     const optional = Object.keys(whole).filter((key) => key !== 'cid')
     await fc.assert(
-      fc.asyncProperty(fc.subarray(optional), async (keys) => {
+      fc.property(fc.subarray(optional), async (keys) => {
         const pin = await stored(Object.fromEntries(keys.map((key) => [key, whole[key]])))
         const written = JSON.parse(writePinLine(pin)) as Record<string, unknown>
         for (const key of [...keys, 'mode', 'max_depth']) assert.deepEqual(written[key], whole[key], key)

@@ -6,7 +6,7 @@ import { describe, it } from 'node:test'
 import { defaultPinSearch, type Pin } from '@quorate/client/api'
 import type { PinsetChange } from '@quorate/ports'
 import { LevelDatastore } from 'datastore-level'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import type { Operation } from '../../src/state/log/ops.ts'
 import { decodePin } from '../../src/state/pins/pin-codec.ts'
@@ -263,7 +263,7 @@ describe('the state', () => {
       next: fc.constantFrom('nothing', 'flush', 'reopen', 'snapshot')
     })
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 8 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 8 }), async (steps) => {
         const folder = await temporaryFolder(t)
         const model = new Map<string, Pin>()
         let index = 0

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { ByteWriter } from '@quorate/base'
 import type { Command, SessionStamp } from '@quorate/raft'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { decodeResult, encodeResult, type SessionResult } from '../../src/state/log/op-results.ts'
 import { encodeOperation, type Operation } from '../../src/state/log/ops.ts'
 import { decodeOperation } from '../../src/state/log/read-op.ts'
@@ -166,7 +166,7 @@ describe('the digest of the state', () => {
 
   it('and the sessions are equal on peers with different batches, restarts and restored snapshots', async (t) => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { minLength: 1, maxLength: 40 }),
         fc.array(fc.record({ size: fc.integer({ min: 1, max: 9 }), after: fc.nat(3) }), { minLength: 1, maxLength: 5 }),
         async (steps, cuts) => {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { encodeOperation, type Operation } from '../../src/state/log/ops.ts'
 import { decodeOperation } from '../../src/state/log/read-op.ts'
 import { claimOf, isOfTree, OPERATORS, treeClaimant } from '../../src/state/pins/claims.ts'
@@ -192,8 +192,8 @@ it('has exactly the claims of its versions after any commands, in any batches an
     const [{ state, apply }, batched, restored] = [await open(t), await open(t), await open(t)]
     const log: Operation[] = OWNERS.map((owner) => ({ kind: 'owner-create', owner, limits: NO_LIMITS, createdMs: 5 }))
     await apply(...log)
-    const drawn = fc.sample(edits, { seed, numRuns: 100 })
-    for (const [at, move] of drawMoves(seed, drawn.length).entries()) {
+    const drawn = await fc.sample(edits, { seed, numRuns: 100 })
+    for (const [at, move] of (await drawMoves(seed, drawn.length)).entries()) {
       const { tree, root, release, kind } = drawn[at]!
       const { revision, staged } = treeIn(state.trees(), tree)
       let own = stage(tree, revision, root, { outer: kind === 1 ? testCid(7) : undefined })

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Linearizability } from '../../src/raft/judges/linearizable.ts'
 
 /** A call: its start and end, and the value that it wrote or read. Without an end it was not answered. */
@@ -106,14 +106,14 @@ describe('linearizability', () => {
     assert.throws(() => judge.judge(), /write of it failed/)
   })
 
-  it('agrees with a search through all orders', () => {
+  it('agrees with a search through all orders', async () => {
     const call = fc.record({
       from: fc.nat(30),
       length: fc.integer({ min: 1, max: 12 }),
       kind: fc.nat(5),
       seen: fc.nat(4)
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(call, { maxLength: 7 }), (drawn) => {
         let written = 0
         // All moments are different, as in a run.

@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { EventKind, World } from '../../src/world.ts'
 
 describe('the world', () => {
-  it('dispatches events in the order of time, and then in the order in which they were scheduled', () => {
-    fc.assert(
+  it('dispatches events in the order of time, and then in the order in which they were scheduled', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(20), fc.nat(3)), { maxLength: 600 }), (plan) => {
         const world = new World()
         const expected: { at: number; number: number }[] = []

@@ -1,7 +1,7 @@
 /**
  * Limits how much memory a remote peer can make the yamux library use. It fixes two problems:
  *
- * - The library buffers a whole frame before it checks the stream's window, and a frame may announce 4 GiB. With this
+ * - The library buffers a whole frame before it checks the stream's window, and a frame may announce 16 MiB. With this
  *   patch, a frame's data is passed on as it arrives.
  * - The library answers every ping, even if the peer reads nothing, so the replies pile up. With this patch, such a
  *   connection is closed.

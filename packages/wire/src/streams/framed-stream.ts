@@ -15,7 +15,7 @@ import type { Stream } from '@libp2p/interface'
 import { asError, pause } from '@quorate/base'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { WireProtocolError } from '../errors.ts'
-import { thinWindowUpdates } from '../library-patches/window-updates.ts'
+import { widenWindow } from '../library-patches/wide-window.ts'
 import { FRAME_HEADER_BYTES, FrameParser } from './frame-parser.ts'
 import { ReadGate } from './read-gate.ts'
 
@@ -125,7 +125,7 @@ export class FramedStream {
     this.#parser = new FrameParser(init.maxFrameBytes, (frame) => {
       if (!this.#closed) init.onFrame(frame)
     })
-    thinWindowUpdates(stream, init.receiveWindowBytes)
+    widenWindow(stream, init.receiveWindowBytes)
     stream.maxReadBufferLength = MAX_READ_BUFFER_BYTES
     stream.maxWriteBufferLength = 2 * (MAX_WRITE_BYTES + init.maxFrameBytes)
     stream.addEventListener('message', (event) => {

@@ -21,7 +21,7 @@ import {
   countBytes,
   ignoreBitswapTimeout
 } from '../../src/library-patches/index.ts'
-import { thinWindowUpdates } from '../../src/library-patches/window-updates.ts'
+import { widenWindow } from '../../src/library-patches/wide-window.ts'
 import { openHost, until } from '../support/host.ts'
 import { dialRaw } from '../support/raw-connection.ts'
 
@@ -67,11 +67,9 @@ describe('the patches for speed', () => {
     const options = { connectionEncrypters: [fastNoise(noise())] }
     const [dialer, listener] = [await openHost(context, options), await openHost(context, options)]
     await listener.handle(PROTOCOL, (stream) => {
-      thinWindowUpdates(stream)
       stream.addEventListener('message', ({ data }) => stream.send(data))
     })
     const stream = await dialer.dialProtocol(listener.getMultiaddrs(), PROTOCOL)
-    thinWindowUpdates(stream)
     const echo = (): Promise<unknown> => {
       stream.send(Buffer.alloc(2000))
       return once(stream, 'message')
@@ -86,6 +84,19 @@ describe('the patches for speed', () => {
     await echo()
     // The output of the test may be a socket too, but it has no port.
     assert.equal(mock.calls.filter((call) => (call.this as Socket).localPort !== undefined).length, 2)
+  })
+
+  it('let the sender fill a wide window without waiting for the receiver', async (context) => {
+    const [dialer, listener] = [await openHost(context), await openHost(context)]
+    await listener.handle(PROTOCOL, (stream) => {
+      widenWindow(stream, 4 * 2 ** 20)
+      stream.addEventListener('message', () => stream.send(Buffer.of(1)), { once: true })
+    })
+    const stream = await dialer.dialProtocol(listener.getMultiaddrs(), PROTOCOL)
+    stream.send(Buffer.of(1))
+    await once(stream, 'message')
+    const credit = () => (stream as unknown as { sendWindowCapacity: number }).sendWindowCapacity
+    await until('the window is wide', () => credit() >= 4 * 2 ** 20, 5000)
   })
 
   it('read a message without an error', async (context) => {

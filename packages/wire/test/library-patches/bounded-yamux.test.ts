@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { YamuxDecoder } from '../../src/library-patches/bounded-yamux.ts'
 
 const [DATA, WINDOW_UPDATE] = [0, 1]
@@ -19,13 +19,13 @@ const effects = (stream: number, flag: number, content: Iterable<number | string
   [...(flag & SYN ? ['open'] : []), ...content, ...(flag & FIN ? ['end'] : [])].map((effect) => `${stream}: ${effect}`)
 
 describe('YamuxDecoder', () => {
-  it('keeps the order of data and flags, wherever the bytes are split', () => {
+  it('keeps the order of data and flags, wherever the bytes are split', async () => {
     const frame = fc.record({
       stream: fc.nat(3),
       flag: fc.constantFrom(0, SYN, FIN, SYN | FIN),
       content: fc.oneof(fc.uint8Array({ maxLength: 40 }), fc.nat())
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(frame), fc.integer({ min: 1, max: 100 }), (frames, step) => {
         const bytes = Buffer.concat(
           frames.flatMap(({ stream, flag, content }) =>

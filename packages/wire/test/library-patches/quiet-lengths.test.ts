@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { ConnectionEncrypter } from '@libp2p/interface'
 import { LengthPrefixedDecoder } from '@libp2p/utils'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { quietLengths } from '../../src/library-patches/quiet-lengths.ts'
 
 /** An encrypter that returns `connection` as it is. */
@@ -40,7 +40,7 @@ const framed = (payload: Uint8Array): Buffer =>
 describe('quietLengths', () => {
   it('reads the same messages wherever the chunks are cut, and throws nothing', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 }), { maxLength: 8 }),
         fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 }),
         async (payloads, cuts) => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   creditFrame,
   failureFrame,
@@ -24,11 +24,11 @@ const readAll = (frame: Uint8Array): void => {
 }
 
 describe('the frames of calls', () => {
-  it('are read from any bytes without throwing', () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), readAll), { numRuns: 2000 })
+  it('are read from any bytes without throwing', async () => {
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), readAll), { numRuns: 2000 })
   })
 
-  it('are read without throwing when some bytes were changed or the end is missing', () => {
+  it('are read without throwing when some bytes were changed or the end is missing', async () => {
     const u32 = fc.nat(2 ** 32 - 1)
     const text = fc.string({ maxLength: 30 })
     const frame = fc.oneof(
@@ -40,7 +40,7 @@ describe('the frames of calls', () => {
         .tuple(u32, fc.boolean(), text, text, text)
         .map(([id, refused, name, code, message]) => failureFrame(id, { refused, name, code, message }))
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         frame,
         fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 }),

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { FRAME_HEADER_BYTES, FrameParser } from '../../src/streams/frame-parser.ts'
 
 function encode(frames: readonly Uint8Array[]): Buffer {
@@ -22,8 +22,8 @@ function cut(bytes: Uint8Array, places: readonly number[]): Uint8Array[] {
 }
 
 describe('FrameParser', () => {
-  it('returns the frames that were written, wherever the chunks are cut', () => {
-    fc.assert(
+  it('returns the frames that were written, wherever the chunks are cut', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 12 }),
         fc.array(fc.nat(1000), { maxLength: 40 }),
@@ -40,8 +40,8 @@ describe('FrameParser', () => {
     )
   })
 
-  it('accepts any bytes without throwing, and returns no frame above the limit', () => {
-    fc.assert(
+  it('accepts any bytes without throwing, and returns no frame above the limit', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 64 }), { maxLength: 20 }), (chunks) => {
         const parser = new FrameParser(16, (frame) => assert.ok(frame.length <= 16))
         for (const chunk of chunks) parser.push(chunk)
@@ -65,8 +65,8 @@ describe('FrameParser', () => {
     assert.deepEqual(seen, [0])
   })
 
-  it('joins frames from large and small pieces', () => {
-    fc.assert(
+  it('joins frames from large and small pieces', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.oneof(fc.nat(3), fc.integer({ min: 4000, max: 9000 })), { maxLength: 30 }), (sizes) => {
         const total = sizes.reduce((sum, size) => sum + size, 0)
         const frame = Uint8Array.from({ length: total }, (_, i) => (i * 31 + (i >> 8)) & 0xff)

@@ -5,7 +5,7 @@ import { X509Certificate } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { WireProtocolError } from '../../src/errors.ts'
 import { createCredentials, peerOfCertificate } from '../../src/tls/certificate.ts'
 import { decode, encode } from '../../src/tls/der.ts'
@@ -29,7 +29,7 @@ describe('peerOfCertificate', () => {
 
   it('refuses a certificate with a changed byte', async () => {
     const change = fc.tuple(fc.nat(certificate.raw.length - 1), fc.integer({ min: 1, max: 255 }))
-    const refuses = fc.asyncProperty(change, async ([at, bits]) => {
+    const refuses = fc.property(change, async ([at, bits]) => {
       const bytes = Buffer.from(certificate.raw)
       bytes[at]! ^= bits
       await assert.rejects(async () => peerOfCertificate(new X509Certificate(bytes)))
@@ -39,7 +39,7 @@ describe('peerOfCertificate', () => {
 })
 
 describe('DER', () => {
-  it('reads the values that it has written', () => {
+  it('reads the values that it has written', async () => {
     const size = fc.oneof(fc.nat(300), fc.constantFrom(127, 128, 255, 256, 65_535))
     const values = fc.array(fc.record({ tag: fc.nat(255), content: size.map((bytes) => Buffer.alloc(bytes, bytes)) }))
     const same = fc.property(values, (written) => {
@@ -49,10 +49,10 @@ describe('DER', () => {
         written.map((value) => ({ ...value }))
       )
     })
-    fc.assert(same, RUNS)
+    await fc.assert(same, RUNS)
   })
 
-  it('reads any bytes, or refuses them with its own error', () => {
+  it('reads any bytes, or refuses them with its own error', async () => {
     const byte = fc.oneof(fc.nat(4), fc.integer({ min: 0x7f, max: 0x84 }))
     const survives = fc.property(fc.array(byte), (bytes) => {
       try {
@@ -61,6 +61,6 @@ describe('DER', () => {
         assert.ok(error instanceof WireProtocolError)
       }
     })
-    fc.assert(survives, RUNS)
+    await fc.assert(survives, RUNS)
   })
 })

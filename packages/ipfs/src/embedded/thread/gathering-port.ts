@@ -29,6 +29,6 @@ export class GatheringPort implements Port {
   #send(transfer: readonly ArrayBuffer[]): void {
     const messages = this.#messages
     this.#messages = []
-    if (messages.length > 0) this.#port.postMessage(messages, transfer)
+    if (messages.length > 0) this.#port.postMessage(messages, [...transfer])
   }
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ByteReader } from '@quorate/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { decodePresences, encodeWants, requestsOf } from '../../../src/embedded/transport/bitswap-frames.ts'
 import { randomBlock } from '../../blocks.ts'
@@ -9,7 +9,7 @@ import { randomBlock } from '../../blocks.ts'
 const cid = CID.parse(randomBlock().cid)
 
 describe('the frames of bitswap', () => {
-  it('separate the requests of a message from its answers', () => {
+  it('separate the requests of a message from its answers', async () => {
     const entry = fc.constantFrom(undefined, 0, 1)
     const property = fc.property(fc.array(entry), fc.constantFrom('have', 'block', 'cancel'), (types, request) => {
       const wants = encodeWants([cid], request)
@@ -24,6 +24,6 @@ describe('the frames of bitswap', () => {
         types.map((type) => [cid.toString(), type !== 1])
       )
     })
-    fc.assert(property, { numRuns: 100 })
+    await fc.assert(property, { numRuns: 100 })
   })
 })

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { rm } from 'node:fs/promises'
 import { describe, it, type TestContext } from 'node:test'
 import type { RpcEndpoint, RpcHandler } from '@quorate/wire'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { turn, until } from '../../../../base/test/until.ts'
 import { decodeRelayed, encodeRelayed, MAX_RELAYED_NODES } from '../../../src/embedded/exchange/block-frames.ts'
@@ -93,7 +93,7 @@ describe('a relay that passes blocks on', () => {
     await until(() => open.length === 0)
   })
 
-  it('refuses malformed requests, too many nodes, and a node that is named twice', () => {
+  it('refuses malformed requests, too many nodes, and a node that is named twice', async () => {
     const many = Array.from({ length: MAX_RELAYED_NODES + 1 }, (_, at) => `m${at}`)
     for (const nodes of [many, ['m0', 'm0']])
       assert.throws(() => decodeRelayed(encodeRelayed(nodes, [])), { code: 'bad-request' })
@@ -106,6 +106,6 @@ describe('a relay that passes blocks on', () => {
         }
       }
     })
-    fc.assert(property, { numRuns: 300 })
+    await fc.assert(property, { numRuns: 300 })
   })
 })

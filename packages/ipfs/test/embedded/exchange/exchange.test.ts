@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parseCid } from '../../../src/dag/cids.ts'
 import { decodeGet, encodeCids, MAX_WANTED, withTerms } from '../../../src/embedded/exchange/block-frames.ts'
 import { Exchange } from '../../../src/embedded/exchange/exchange.ts'
@@ -49,7 +49,7 @@ it('fails a request that may ask nobody else, while another one for the block go
   assert.equal(await patient, 3)
 })
 
-it('reads the terms of a request, and has no limit for a node that sends none', () => {
+it('reads the terms of a request, and has no limit for a node that sends none', async () => {
   const property = fc.property(fc.nat(), fc.boolean(), fc.nat(MAX_WANTED), (limitBytes, withBelow, count) => {
     const some = cids.slice(0, count)
     const read = (list: typeof cids) => ({
@@ -59,10 +59,10 @@ it('reads the terms of a request, and has no limit for a node that sends none', 
     assert.deepEqual(read(withTerms({ limitBytes, withBelow }, some)), { cids: some.join(), limitBytes, withBelow })
     assert.deepEqual(read(some), { cids: some.join(), limitBytes: Infinity, withBelow: true })
   })
-  fc.assert(property, { numRuns: 30, seed: 114 })
+  await fc.assert(property, { numRuns: 30, seed: 114 })
 })
 
-it('reads or refuses a request whose terms are damaged', () => {
+it('reads or refuses a request whose terms are damaged', async () => {
   const intact = encodeCids(withTerms({ limitBytes: 1000, withBelow: false }, [cid]))
   const property = fc.property(fc.nat(12), fc.nat(255), fc.nat(intact.length), (at, byte, length) => {
     try {
@@ -71,5 +71,5 @@ it('reads or refuses a request whose terms are damaged', () => {
       assert.equal((error as { code?: string }).code, 'bad-request')
     }
   })
-  fc.assert(property, { numRuns: 500, seed: 114 })
+  await fc.assert(property, { numRuns: 500, seed: 114 })
 })

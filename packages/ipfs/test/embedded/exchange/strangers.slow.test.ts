@@ -9,7 +9,7 @@ import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
 import { ByteReader } from '@quorate/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createLibp2p } from 'libp2p'
 import { varint } from 'multiformats'
 import { CID } from 'multiformats/cid'
@@ -316,7 +316,7 @@ describe('the blocks of a bitswap message', () => {
     )
   })
 
-  it('are read from a damaged message, or it is refused as malformed', () => {
+  it('are read from a damaged message, or it is refused as malformed', async () => {
     const message = messageOf(randomBlock(20))
     const damage = fc.array(fc.tuple(fc.nat(message.length - 1), fc.nat(255)), { maxLength: 4 })
     const property = fc.property(damage, fc.nat(message.length), (changes, length) => {
@@ -330,6 +330,6 @@ describe('the blocks of a bitswap message', () => {
         }
       }
     })
-    fc.assert(property, { numRuns: 500 })
+    await fc.assert(property, { numRuns: 500 })
   })
 })

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { lpStream } from '@libp2p/utils'
 import { MalformedError } from '@quorate/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { AUTONAT_V1, AUTONAT_V2, AutoNat, DIAL_BACK, lastValues } from '../../../src/embedded/reach/autonat.ts'
 import { startHost } from './hosts.ts'
 
@@ -85,7 +85,7 @@ describe('the client of AutoNAT', { timeout: 60_000 }, () => {
     it(`says ${expected} for ${name} (${protocol})`, async (t) =>
       assert.equal(await ask(t, protocol, script), expected))
 
-  it('reads any bytes as fields, or refuses them as malformed', () => {
+  it('reads any bytes as fields, or refuses them as malformed', async () => {
     const check = (bytes: Uint8Array): void => {
       try {
         assert.ok(lastValues(bytes).size <= bytes.length / 2)
@@ -93,6 +93,6 @@ describe('the client of AutoNAT', { timeout: 60_000 }, () => {
         assert.ok(error instanceof MalformedError)
       }
     }
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 24 }), check), { numRuns: 1000 })
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 24 }), check), { numRuns: 1000 })
   })
 })

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MalformedError } from '@quorate/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type LookupInit, lookUp, type Server } from '../../../src/embedded/routing/dht-lookup.ts'
 import {
   addProvider,
@@ -94,17 +94,17 @@ describe('a message of the DHT', () => {
   const parameters = { numRuns: 500 }
   const peer = fc.record({ id: fc.uint8Array().map((id) => Buffer.from(id)), addresses: fc.array(fc.uint8Array()) })
 
-  it('is read as it was written', () => {
+  it('is read as it was written', async () => {
     const property = fc.property(fc.uint8Array(), peer, (multihash, { id, addresses }) => {
       assert.deepEqual(decodeAnswer(addProvider(multihash, encodePeer({ id, addresses }))), {
         closer: [],
         providers: [{ id, addresses: addresses.map((bytes) => Buffer.from(bytes)) }]
       })
     })
-    fc.assert(property, parameters)
+    await fc.assert(property, parameters)
   })
 
-  it('is read or called malformed, whichever byte is changed', () => {
+  it('is read or called malformed, whichever byte is changed', async () => {
     const property = fc.property(peer, fc.nat(), fc.nat(255), (provider, at, byte) => {
       const bytes = Buffer.concat([addProvider(key, encodePeer(provider)), putValue(key, provider.id)])
       bytes[at % bytes.length] = byte
@@ -115,7 +115,7 @@ describe('a message of the DHT', () => {
         assert.ok(error instanceof MalformedError)
       }
     })
-    fc.assert(property, parameters)
+    await fc.assert(property, parameters)
   })
 
   it('yields a limited number of peers and addresses', () => {

@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { closeSync, openSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { checksumOf } from '../../../src/embedded/store/checksum.ts'
 import { PAGE_BYTES, PackBuffer } from '../../../src/embedded/store/pack-buffer.ts'
 import { encodeHeader, HEADER_BYTES, readBlock } from '../../../src/embedded/store/pack-format.ts'
@@ -86,7 +86,7 @@ describe('PackWriter', () => {
       assert.ok(readFileSync(path).equals(Buffer.concat(records)))
       rmSync(path)
     }
-    await fc.assert(fc.asyncProperty(groups, write), { numRuns: 20 })
+    await fc.assert(fc.property(groups, write), { numRuns: 20 })
   })
 
   it('finds the blocks between the padding of earlier releases', async () => {

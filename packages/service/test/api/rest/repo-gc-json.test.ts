@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { encodeLine, globalRepoGcCodec } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { streamOf } from '../../../../ipfs/test/blocks.ts'
 import { repoGcJson } from '../../../src/api/rest/repo-gc-json.ts'
 import { cidV0, cidV1, peerA, peerB } from './api-server.ts'
@@ -14,7 +14,7 @@ const result = fc.record({
 
 it('writes the same JSON as the codec, however the keys arrive, and counts those beyond the limit', async () => {
   const limit = fc.option(fc.nat(8), { nil: undefined })
-  const property = fc.asyncProperty(fc.array(result, { maxLength: 2 }), limit, async (results, maxKeys) => {
+  const property = fc.property(fc.array(result, { maxLength: 2 }), limit, async (results, maxKeys) => {
     const peers = [peerA, peerB].sort()
     const parts = results.flatMap(({ peername, pages, error }, at) =>
       pages.map((keys, page) => ({ peer: peers[at]!, peername, keys, error: page === pages.length - 1 ? error : '' }))

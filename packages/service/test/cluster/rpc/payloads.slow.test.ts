@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { encode } from 'cborg'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { z } from 'zod'
 import type { RpcMethod } from '../../../src/cluster/rpc/method.ts'
 import { rpcMethods } from '../../../src/cluster/rpc/methods.ts'
@@ -75,23 +75,23 @@ function take(method: RpcMethod, part: (typeof parts)[number], bytes: Uint8Array
 }
 
 describe('the bytes of a call', () => {
-  it('may be anything', () => {
-    fc.assert(
+  it('may be anything', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(...methods),
         fc.constantFrom(...parts),
         fc.uint8Array({ maxLength: 100 }),
-        (...call) => {
-          take(...call)
+        (method, part, bytes) => {
+          take(method, part, bytes)
         }
       ),
       { numRuns: 5000 }
     )
   })
 
-  it('may be any value', () => {
+  it('may be any value', async () => {
     const value = fc.anything({ withDate: false, withBigInt: true, withTypedArray: true, withNullPrototype: true })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...methods), fc.constantFrom(...parts), value, (method, part, sent) => {
         let bytes: Uint8Array
         try {
@@ -132,11 +132,11 @@ describe('the bytes of a call', () => {
   })
 
   for (const method of methods) {
-    it(`of ${method.name} may be changed anywhere`, () => {
+    it(`of ${method.name} may be changed anywhere`, async () => {
       let taken = 0
       for (const part of parts) {
         const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 })
-        fc.assert(
+        await fc.assert(
           fc.property(shaped(method[part]), changes, fc.nat(), (value, places, cut) => {
             const bytes = Uint8Array.from(writePayload(value))
             if (take(method, part, bytes)) taken++

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { block, node } from '../../../../ipfs/test/blocks.ts'
 import { UploadedDag } from '../../../src/content/upload/uploaded-dag.ts'
@@ -17,7 +17,7 @@ const all = [...leaves, below, asRaw, other, top, incomplete]
 
 it('finds a missing block in any order of arrival, and reads nothing if the upload is complete', async () => {
   const arrivals = fc.tuple(fc.shuffledSubarray(all, { minLength: all.length - 3 }), fc.subarray(all))
-  const property = fc.asyncProperty(arrivals, async ([first, again]) => {
+  const property = fc.property(arrivals, async ([first, again]) => {
     const sent = [...first, ...again.filter((each) => first.includes(each))]
     const dag = new UploadedDag()
     for (const { cid, bytes } of sent) dag.add(CID.parse(cid), bytes)

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { defaultPinOptions } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { fileOf, HOUR_MS } from '../../pins/single-server.ts'
 import { a, b, c, d, openAt, PATH } from '../names/with-series.ts'
 
@@ -155,7 +155,7 @@ describe('a restore into a running cluster', () => {
       fc.jsonValue(),
       fc.jsonValue().map((series) => ({ ...saved, series }))
     )
-    await fc.assert(fc.asyncProperty(values, refuses), { numRuns: 100 })
+    await fc.assert(fc.property(values, refuses), { numRuns: 100 })
     assert.equal(server.log.length, length)
   })
 })

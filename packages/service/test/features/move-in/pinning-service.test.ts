@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { after, describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { pinningServiceSource } from '../../../src/features/move-in/copy-pins/pinning-service.ts'
 import { type Listed, readAllPages } from '../../../src/features/move-in/copy-pins/pinning-service-pages.ts'
 import { cidV0, peerA } from '../../api/rest/api-server.ts'
@@ -42,17 +42,12 @@ describe('readAllPages', () => {
 
   it('reads every pin once, or says that it has not', async () => {
     const times = fc.array(fc.nat(12), { maxLength: 60, size: 'max' })
-    const property = fc.asyncProperty(
-      times,
-      fc.integer({ min: 2, max: 9 }),
-      fc.boolean(),
-      async (all, size, counts) => {
-        const { count, gaps } = await read(all, { size, counts })
-        const mostTied = Math.max(0, ...all.map((time) => all.filter((other) => other === time).length))
-        if (mostTied <= size) assert.equal(count, all.length)
-        if (counts) assert.equal(gaps.length, count < all.length ? 1 : 0)
-      }
-    )
+    const property = fc.property(times, fc.integer({ min: 2, max: 9 }), fc.boolean(), async (all, size, counts) => {
+      const { count, gaps } = await read(all, { size, counts })
+      const mostTied = Math.max(0, ...all.map((time) => all.filter((other) => other === time).length))
+      if (mostTied <= size) assert.equal(count, all.length)
+      if (counts) assert.equal(gaps.length, count < all.length ? 1 : 0)
+    })
     await fc.assert(property, { numRuns: 300 })
   })
 

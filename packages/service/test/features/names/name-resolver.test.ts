@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { IpfsConnector } from '@quorate/ipfs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { LookupCache } from '../../../src/features/names/resolve/lookup-cache.ts'
 import { NameResolver } from '../../../src/features/names/resolve/name-resolver.ts'
 import { resolvingNames } from '../../../src/features/names/resolve/resolving-connector.ts'
@@ -94,7 +94,7 @@ describe('IPNS', () => {
     const { name } = await newName()
     using peer = await setUp()
     const refuses = (bytes: Uint8Array) => assert.rejects(peer.names.put(name, bytes), { code: 'bad-request' })
-    await fc.assert(fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), refuses))
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), refuses))
   })
 
   it('gives the embedded node the current path at the end of a chain of names', async () => {

@@ -4,7 +4,7 @@ import { it, type TestContext } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
 import type { Logger } from '@quorate/base'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { NameReceiver, NameSender } from '../../../src/features/names/own/followed-names.ts'
 import { LocalNames } from '../../../src/features/names/own/local-names.ts'
 import { Republisher } from '../../../src/features/names/own/republisher.ts'
@@ -106,7 +106,7 @@ it('keys go out and in again in both formats, and others are refused', async (t)
     assert.rejects(peer.names.importKey('x', Uint8Array.of(8, type, 18, bytes.length, ...bytes)), {
       code: 'bad-request'
     })
-  await fc.assert(fc.asyncProperty(file, isRefused))
+  await fc.assert(fc.property(file, isRefused))
 })
 
 it('a restore exceeds what was published after the backup, and an import what the network has', async (t) => {

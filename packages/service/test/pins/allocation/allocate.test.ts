@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Metric } from '@quorate/ports'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   type AllocationInput,
   type AllocationResult,
@@ -183,7 +183,7 @@ describe('allocation', () => {
     })
   })
 
-  it('satisfies its rules for random clusters', () => {
+  it('satisfies its rules for random clusters', async () => {
     const peers = ['a', 'b', 'c', 'd', 'e', 'f', 'g']
     const anyMetric = fc.constantFrom(...peers).chain((peer) =>
       fc.oneof(
@@ -204,35 +204,39 @@ describe('allocation', () => {
       excluded: fc.subarray(peers, { maxLength: 2 }).map((items) => new Set(items)),
       allocateBy: fc.constantFrom(['freespace'], ['tag:group', 'freespace'], ['tag:group'])
     })
-    fc.assert(
-      fc.property(anyInput, fc.infiniteStream(fc.nat(1000)), ({ factors: [min, more], ...rest }, dice) => {
-        const max = min + more
-        const given: Input = { ...rest, replicationFactorMin: min, replicationFactorMax: max }
-        const result = choose(given)
-        const shuffle = <T>(items: readonly T[]): T[] =>
-          items
-            .map((item) => ({ item, by: dice.next().value ?? 0 }))
-            .sort((a, b) => a.by - b.by)
-            .map(({ item }) => item)
-        const again = choose({ ...given, members: shuffle(given.members), metrics: shuffle(given.metrics) })
-        assert.deepEqual(again, result, 'the order of the input matters')
+    await fc.assert(
+      fc.property(
+        anyInput,
+        fc.iterator(fc.nat(1000), { minLength: Infinity }),
+        ({ factors: [min, more], ...rest }, dice) => {
+          const max = min + more
+          const given: Input = { ...rest, replicationFactorMin: min, replicationFactorMax: max }
+          const result = choose(given)
+          const shuffle = <T>(items: readonly T[]): T[] =>
+            items
+              .map((item) => ({ item, by: dice.next().value ?? 0 }))
+              .sort((a, b) => a.by - b.by)
+              .map(({ item }) => item)
+          const again = choose({ ...given, members: shuffle(given.members), metrics: shuffle(given.metrics) })
+          assert.deepEqual(again, result, 'the order of the input matters')
 
-        const has = (peer: string, name: string): boolean =>
-          given.metrics.some((one) => one.peer === peer && one.name === name)
-        const allowed = given.members.filter((peer) => !given.excluded?.has(peer))
-        const complete = (peer: string): boolean => given.allocateBy.every((name) => has(peer, name))
-        const usable = allowed.filter((peer) => complete(peer) || (given.current.includes(peer) && has(peer, 'ping')))
-        assert.equal(result.ok, usable.length >= min)
-        if (!result.ok) return
-        const { allocations } = result
-        assert.equal(new Set(allocations).size, allocations.length)
-        assert.ok(allocations.every((peer) => allowed.includes(peer)))
-        assert.ok(allocations.length >= min && allocations.length <= max)
-        assert.ok(allocations.filter((peer) => usable.includes(peer)).length >= Math.min(max, usable.length))
-        const holders = usable.filter((peer) => given.current.includes(peer))
-        if (holders.length <= max)
-          for (const peer of holders) assert.ok(allocations.includes(peer), `${peer} lost its pin`)
-      })
+          const has = (peer: string, name: string): boolean =>
+            given.metrics.some((one) => one.peer === peer && one.name === name)
+          const allowed = given.members.filter((peer) => !given.excluded?.has(peer))
+          const complete = (peer: string): boolean => given.allocateBy.every((name) => has(peer, name))
+          const usable = allowed.filter((peer) => complete(peer) || (given.current.includes(peer) && has(peer, 'ping')))
+          assert.equal(result.ok, usable.length >= min)
+          if (!result.ok) return
+          const { allocations } = result
+          assert.equal(new Set(allocations).size, allocations.length)
+          assert.ok(allocations.every((peer) => allowed.includes(peer)))
+          assert.ok(allocations.length >= min && allocations.length <= max)
+          assert.ok(allocations.filter((peer) => usable.includes(peer)).length >= Math.min(max, usable.length))
+          const holders = usable.filter((peer) => given.current.includes(peer))
+          if (holders.length <= max)
+            for (const peer of holders) assert.ok(allocations.includes(peer), `${peer} lost its pin`)
+        }
+      )
     )
   })
 })
@@ -249,7 +253,7 @@ describe('members that only store', () => {
     return result.ok ? result.allocations : undefined
   }
 
-  it('never get all copies, and fill the minimum only if their copies count', () => {
+  it('never get all copies, and fill the minimum only if their copies count', async () => {
     const all = ['f1', 'f2', 'f3', 'c1', 'c2', 'u1', 'u2']
     const cases = [fc.subarray(all), fc.subarray(all), fc.integer({ min: 1, max: 4 }), fc.nat(3)] as const
     const property = fc.property(...cases, (peers, current, min, more) => {
@@ -261,7 +265,7 @@ describe('members that only store', () => {
       assert.equal(new Set(chosen).size, Math.min(min + more, peers.length))
       assert.equal(hasFull(chosen), hasFull(peers))
     })
-    fc.assert(property, { numRuns: 500 })
+    await fc.assert(property, { numRuns: 500 })
   })
 
   it('do not displace a full member, and get all copies only if the user names them', () => {

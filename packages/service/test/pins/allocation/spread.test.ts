@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Pin } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createDiskInformer } from '../../../src/cluster/monitor/informers/disk.ts'
 import { measured } from '../../../src/cluster/monitor/informers/measured.ts'
 import { MetricStore } from '../../../src/cluster/monitor/metric-store.ts'
@@ -40,7 +40,7 @@ async function simulate(load: Load, seed: number) {
   const settings = { ...DEFAULTS, ...load }
   const { pins, bytes, copies, atOnce, perSecond, receivers, server, isUpload } = settings
   const { backlog, isShared, limits, groups, metric } = settings
-  const draws = fc.sample(fc.noBias(fc.nat(999)), { seed, numRuns: 100 })
+  const draws = await fc.sample(fc.noBias(fc.nat(999)), { seed, numRuns: 100 })
   let drawn = 0
   const random = (): number => draws[drawn++ % draws.length]! / 1000
   const clock = { nowMs: 1, now: () => clock.nowMs, elapsed: () => clock.nowMs }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { LaneQueue } from '../../../src/pins/tracker/lane-queue.ts'
 import { queuedOperation, type StoredOperation } from '../../../src/pins/tracker/operation.ts'
 import { testPin } from '../../state/fixtures.ts'
@@ -49,7 +49,7 @@ describe('the queue of a lane', () => {
     const due = fc.nat({ max: 300 })
     const step = fc.record({ kind: fc.constantFrom('add', 'remove', 'skip', 'next', 'next with changes'), due })
     await fc.assert(
-      fc.asyncProperty(fc.array(due, { maxLength: 200 }), fc.array(step, { maxLength: 60 }), async (dues, steps) => {
+      fc.property(fc.array(due, { maxLength: 200 }), fc.array(step, { maxLength: 60 }), async (dues, steps) => {
         const lane = laneOf(dues)
         const skipped = new Set<string>()
         const next = async () => (await lane.queue.first(1, (id) => skipped.has(id)))[0]?.id

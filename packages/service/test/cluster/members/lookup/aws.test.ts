@@ -5,7 +5,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { inspect } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { containerCredentialsUrl, instanceMetadataUrl } from '../../../../../backup/src/aws/metadata.ts'
 import { parseLookup } from '../../../../../config/src/addresses/join-lookup.ts'
 import { temporaryFolder } from '../../../../../config/test/temporary-folder.ts'
@@ -154,9 +154,9 @@ describe('provider=aws', () => {
 })
 
 describe('the XML of EC2', () => {
-  it('gives back each text, and nothing for a document that is cut off', () => {
+  it('gives back each text, and nothing for a document that is cut off', async () => {
     const escaped = (text: string): string => text.replace(/[<&>]/g, (found) => `&#${found.charCodeAt(0)};`)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.string()), fc.nat(), (texts, cut) => {
         const items = texts.map((text) => `<a x="1">${escaped(text)}</a><!-- <a> --><b><a>no</a></b><a/>`)
         const xml = `<?xml version="1.0"?><r>${items.join('\n')}</r>`

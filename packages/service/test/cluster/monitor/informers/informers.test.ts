@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { StatusCounts } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createDiskInformer } from '../../../../src/cluster/monitor/informers/disk.ts'
 import { createPingInformer, formatPing, parsePing } from '../../../../src/cluster/monitor/informers/ping.ts'
 import { createPinqueueInformer } from '../../../../src/cluster/monitor/informers/pinqueue.ts'
@@ -77,6 +77,6 @@ describe('the other informers', () => {
     const silent = { peername: 'one', ipfsId: undefined, ipfsAddresses: [] }
     assert.deepEqual(parsePing(formatPing(silent)), silent)
     assert.equal(parsePing('not json'), undefined)
-    fc.assert(fc.property(fc.json(), (text) => assert.doesNotThrow(() => parsePing(text))))
+    await fc.assert(fc.property(fc.json(), (text) => assert.doesNotThrow(() => parsePing(text))))
   })
 })

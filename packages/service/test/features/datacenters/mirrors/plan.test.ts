@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Pin, PinOptions } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { MirrorRule } from '../../../../../config/src/sections/mirror-rules.ts'
 import {
   copyOf,
@@ -157,7 +157,7 @@ describe('a mirror', () => {
   it('joins two lists in the order of the CIDs', async () => {
     const numbers = fc.uniqueArray(fc.nat(30))
     await fc.assert(
-      fc.asyncProperty(numbers, numbers, async (theirs, ours) => {
+      fc.property(numbers, numbers, async (theirs, ours) => {
         const pins = (list: number[]) => list.map((number) => testPin(number)).sort((a, b) => compareCids(a.cid, b.cid))
         const rows = await collect(joinPins(stream(pins(theirs)), stream(pins(ours)), compareCids))
         assert.deepEqual(
@@ -174,7 +174,7 @@ describe('a mirror', () => {
     )
   })
 
-  it('makes the datacenters agree whatever the rules and the order of events, and never changes what a user has pinned', () => {
+  it('makes the datacenters agree whatever the rules and the order of events, and never changes what a user has pinned', async () => {
     const names = ['dc0', 'dc1', 'dc2'] as const
     const place = fc.nat(names.length - 1)
     const number = fc.nat(3)
@@ -192,7 +192,7 @@ describe('a mirror', () => {
       fc.record({ type: fc.constant('mirror' as const), from: place, at: place, number, age: fc.nat(5) })
     )
     const links = fc.array(fc.record({ from: place, to: place, name: prefix }), { maxLength: 6 })
-    fc.assert(
+    await fc.assert(
       fc.property(links, fc.array(event, { maxLength: 40 }), (links, events) => {
         const datacenters = names.map(() => new Datacenter())
         const rulesOf = (from: number, to: number): MirrorRule[] =>

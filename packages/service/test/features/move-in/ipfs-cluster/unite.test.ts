@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Pin } from '@quorate/client/api'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { replaces, unite } from '../../../../src/features/move-in/ipfs-cluster/unite.ts'
 import { decodePin, encodePin } from '../../../../src/state/pins/pin-codec.ts'
 import { testCid, testPin } from '../../../state/fixtures.ts'
@@ -39,7 +39,7 @@ describe('the union of pinsets', () => {
       expireAtMs: fc.constantFrom(undefined, 5_000, 6_000)
     })
     const pinset = fc.uniqueArray(fc.tuple(fc.nat(3), version), { selector: ([number]) => number })
-    const property = fc.asyncProperty(fc.array(pinset, { maxLength: 4 }), async (pinsets) => {
+    const property = fc.property(fc.array(pinset, { maxLength: 4 }), async (pinsets) => {
       const lists = pinsets.map((pins) => pins.map(([number, changes]) => encodePin(testPin(number, { ...changes }))))
       const result = await united(lists)
       assert.deepEqual(new Set(result.keys()), new Set(pinsets.flat().map(([number]) => testCid(number))))
