@@ -45,7 +45,7 @@ it('refuses a command of an erasure that is cut off, longer, or beyond the limit
 it('ends all claims on a CID after any commands, keeps the others, and takes no new one', async (t) => {
   for (let seed = 1; seed <= 8; seed++) {
     const state = await open(t)
-    const run = async (moves: ReturnType<typeof drawMoves>): Promise<void> => {
+    const run = async (moves: Awaited<ReturnType<typeof drawMoves>>): Promise<void> => {
       for (const move of moves) {
         const operation = move(await readContents(state))
         if (operation !== undefined) await apply(state, operation)
