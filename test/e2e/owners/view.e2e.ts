@@ -291,6 +291,7 @@ for (const [at, kind] of ['server', 'client'].entries()) {
       await as('bob').pin(targets.nobody.cid, { name: 'secret' })
       await as('bob').unpin(targets.nobody.cid)
       await all(as('bob').purgePins({ cids: [targets.nobody.cid] }))
+      await until('the leftover is deleted', async () => !(await as('bob').ownOwner()).leftoverBytes)
       await alice.pin(shared, { name: 'mine' })
       for await (const { event } of events) {
         assert.match(JSON.stringify(event), new RegExp(`^(?=.*"mine")(?=.*${shared})`))
