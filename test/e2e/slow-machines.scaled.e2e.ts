@@ -134,6 +134,10 @@ describe('three servers', () => {
       const slow = daemons.find((daemon) => daemon !== leader)!
       slowDown([slow], { syncMs: 1000, roundTripMs: 0, count: 1 })
       await useAll(daemons)
+      // The cluster learns that the disk is slow only from a write that has ended.
+      await until('the slow server has synced its log', async () =>
+        (await statusOf(leader)).every(({ durableIndex, lastIndex }) => durableIndex === lastIndex)
+      )
       const [{ code, stdout }] = await Promise.all([leader.ctl('peers', 'transfer', slow.name), useAll(daemons)])
       assert.equal(code, 0, stdout)
       assert.match(slow.log, new RegExp(`role=leader term=${termOf(leader)}`))

@@ -40,7 +40,8 @@ describe('the folder of a release', () => {
       assert.equal(await peer.stop(), 0)
       for (const old of ['blocks', 'pins', 'incomplete']) assert.ok(!existsSync(join(peer.folder, 'ipfs', old)), old)
       const marker = decodeCheckedJson(await readFile(join(peer.folder, 'ipfs/formats.json')))
-      assert.deepEqual(marker, { packs: 2, index: 2 })
+      // Only the checks of the trees write under leases.
+      assert.deepEqual(marker, { packs: 2, index: trees ? 3 : 2 })
     })
   }
 

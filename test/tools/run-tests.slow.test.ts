@@ -113,7 +113,7 @@ describe('the runner', () => {
   })
 
   it('gives tests their tier, a fixed seed, and no setting of the caller', async (t) => {
-    const test = `import fc from '${import.meta.resolve('fast-check')}'
+    const test = `import * as fc from '${import.meta.resolve('fast-check')}'
       const { QUORATE_TESTS, CLUSTER_SECRET, IPFS_CLUSTER_PATH } = process.env
       it('t', () => assert.deepEqual(
         [QUORATE_TESTS, CLUSTER_SECRET, IPFS_CLUSTER_PATH, fc.readConfigureGlobal().seed], ['quick', undefined, undefined, 1]))

@@ -32,6 +32,11 @@ export class SendLimit {
     return Atomics.load(this.#state, RATE) > 0n
   }
 
+  /** Infinite if there is no limit. */
+  get bytesPerSecond(): number {
+    return Number(Atomics.load(this.#state, RATE)) || Number.POSITIVE_INFINITY
+  }
+
   /** @param bytesPerSecond - 0 for no limit */
   set(bytesPerSecond: number): void {
     const rate = BigInt(Math.ceil(bytesPerSecond))

@@ -97,7 +97,8 @@ export class Uplink {
 
   /** The largest message to a node that keeps the queue short. */
   messageBytes(node: string): number {
-    return this.#flowTo(node).windowBytes / 2
+    // A probe cannot measure `send_bandwidth`, because the messages wait for it before they leave.
+    return Math.min(this.#flowTo(node).windowBytes / 2, (this.#limit.bytesPerSecond * QUEUE_MS) / 1000)
   }
 
   /**

@@ -474,6 +474,10 @@ export class Network {
     return await this.#rpc.call(node, 'lease', parts, { signal })
   }
 
+  messageBytes(node: string): number {
+    return this.#uplink.messageBytes(node)
+  }
+
   roundTripMs(node: string): number {
     return this.#rpc.roundTripMs(node)
   }

@@ -42,7 +42,7 @@ type Sizes = readonly (number | undefined)[]
 export interface LeasingComponents {
   readonly uploads: Pick<Uploads, 'keep' | 'receipts'>
   readonly pinner: Pick<Pinner, 'lease'>
-  readonly network: () => Pick<Network, 'askLease' | 'roundTripMs'>
+  readonly network: () => Pick<Network, 'askLease' | 'roundTripMs' | 'messageBytes'>
   /** Aborts when the node stops. */
   readonly stopped: AbortSignal
 }
@@ -125,7 +125,8 @@ export class Leasing {
       const sizeOf = (plusOne: number): number | undefined => (plusOne === 0 ? undefined : plusOne - 1)
       return new Map(writes.map((write) => [write, write.leases.map(() => sizeOf(reader.varint()))]))
     }
-    const limits = { ...REQUEST, bytesOf: ({ bytes }: Write) => bytes }
+    const maxBytes = Math.min(REQUEST.maxBytes, this.#parts.network().messageBytes(node))
+    const limits = { ...REQUEST, maxBytes, bytesOf: ({ bytes }: Write) => bytes }
     return new CallGroups((writes, signal) => calls.run(() => send(writes(), signal)), limits)
   }
 }
