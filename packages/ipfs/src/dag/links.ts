@@ -60,10 +60,25 @@ export function linksOf(cid: CID, bytes: Uint8Array): CID[] {
   }
 }
 
+/**
+ * The DAG-PB nodes with many links that were parsed last. To pin a changed folder, a node goes through the links of its
+ * new and its previous version several times. They are found by their bytes, because a CID may not be verified yet.
+ */
+const recent: { readonly bytes: Buffer; readonly links: readonly string[] }[] = []
+const RECENT = { nodes: 4, leastLinks: 32, mostBytes: 512 * 1024 } as const
+
+function packedPbLinks(bytes: Uint8Array): readonly string[] {
+  const known = recent.find((node) => node.bytes.length === bytes.length && node.bytes.equals(bytes))
+  const links = known?.links ?? new PbNode(bytes).links()
+  if (known === undefined && links.length >= RECENT.leastLinks && bytes.length <= RECENT.mostBytes)
+    if (recent.unshift({ bytes: Buffer.from(bytes), links }) > RECENT.nodes) recent.pop()
+  return links
+}
+
 /** Returns the same links as `linksOf`, but encoded by `packCid`, which takes much less memory. */
-export function packedLinksOf(cid: CID, bytes: Uint8Array): string[] {
+export function packedLinksOf(cid: CID, bytes: Uint8Array): readonly string[] {
   try {
-    if (cid.code === DAG_PB) return new PbNode(bytes).links()
+    if (cid.code === DAG_PB) return packedPbLinks(bytes)
   } catch {
     // Fall back to `linksOf`, which either accepts the block because it is less strict, or throws a descriptive error.
   }

@@ -91,6 +91,8 @@ export class Leasing {
     const { uploads, pinner, stopped } = this.#parts
     using deadline = new Deadline(GRANT_MS, stopped)
     const receipt = uploads.receipts.open()
+    // A version of a tree is pinned by its difference, which has no use for the noted links.
+    if (leases.every(({ lineage }) => lineage !== '')) uploads.receipts.distrust(receipt)
     try {
       await uploads.keep(records, receipt, { isHashed, ifFull: () => undefined })
       return await Promise.all(leases.map((lease) => pinner.lease(lease, deadline.signal).catch(() => undefined)))

@@ -134,21 +134,26 @@ export class BlockIndex {
     const database = this.#database
     const latest = new Map(changes.map((change) => [change.key, change.type === 'put' ? change.value : undefined]))
     const write = async (): Promise<void> => {
-      const batch = Array.from(latest, ([text, value]) => ({ type: value ? 'put' : 'del', key: bytesOf(text), value }))
       const keys = latest
         .keys()
-        .flatMap((text, at) => (this.#absent.has(text) ? [] : [batch[at]!.key]))
+        .filter((text) => !this.#absent.has(text))
+        .map(bytesOf)
         .toArray()
       const before =
         keys.length > FEW_KEYS
           ? await database.getMany<Uint8Array, Uint8Array>(keys, BINARY)
           : keys.map((key) => database.getSync<Uint8Array, Uint8Array>(key, BINARY))
-      const sumOf = (sum: number, key: Uint8Array, value?: Uint8Array): number => (sum + checksumOf(key, value)) >>> 0
-      const added =
-        batch.reduce((sum, { key, value }) => sumOf(sum, key, value), 0) -
-        keys.reduce((sum, key, at) => sumOf(sum, key, before[at]), 0)
-      batch.push({ type: 'put', key: bytesOf(TOTALS_KEY), value: encodeTotals(this.#sum + added, this.lastPack) })
-      await database.batch(batch as never, { ...BINARY, sync: true })
+      let added = keys.reduce((sum, key, at) => (sum - checksumOf(key, before[at])) >>> 0, 0)
+      // A chained batch takes half the time of an array of operations.
+      const batch = database.batch()
+      for (const [text, value] of latest) {
+        const key = bytesOf(text)
+        added = (added + checksumOf(key, value)) >>> 0
+        if (value === undefined) batch.del(key, BINARY)
+        else batch.put(key, value, BINARY)
+      }
+      batch.put(bytesOf(TOTALS_KEY), encodeTotals(this.#sum + added, this.lastPack), BINARY)
+      await batch.write({ sync: true })
       this.#sum = (this.#sum + added) >>> 0
     }
     await writeSafely(database, (latest.size + 1) * CHANGE_BYTES, write).finally(() => {

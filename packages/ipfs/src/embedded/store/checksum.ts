@@ -15,9 +15,8 @@ const LARGE_BYTES = 64 * 1024
 let fastest: Crc32 | undefined
 
 export function checksumOf(bytes: Uint8Array): number {
-  if (bytes.length < LARGE_BYTES) return crc32(bytes)
-  fastest ??= loadNative() ?? crc32
-  return fastest(bytes)
+  if (bytes.length >= LARGE_BYTES) fastest ??= loadNative() ?? crc32
+  return (fastest ?? crc32)(bytes)
 }
 
 function loadNative(): Crc32 | undefined {

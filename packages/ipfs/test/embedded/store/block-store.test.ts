@@ -54,6 +54,7 @@ describe('BlockStore', () => {
     })
     store.open()
   }
+  const mockBatches = (t, write) => t.mock.method(database.db, 'batch', () => ({ put: () => {}, del: () => {}, write }))
   const close = async () => {
     await store.close()
     await database.close()
@@ -270,7 +271,7 @@ describe('BlockStore', () => {
       permitExcept(() => false),
       never
     )) {
-      const batch = t.mock.method(database.db, 'batch', async () => {
+      const batch = mockBatches(t, async () => {
         await put(block)
         throw new Error('the disk is full')
       })
@@ -370,7 +371,7 @@ describe('BlockStore', () => {
 
   it('says that the database must be opened again if it remains unusable after the disk was full', async (t) => {
     const full = new Error('IO error: 000005.ldb: No space left on device')
-    t.mock.method(database.db, 'batch', () => Promise.reject(full))
+    mockBatches(t, () => Promise.reject(full))
     t.mock.method(database.db, 'open', () => Promise.reject(full))
     await put(randomBlock())
     await assert.rejects(store.commit(), { code: 'no-space' })

@@ -170,9 +170,11 @@ export async function openDraft(
       // An edit fails if its path has other content in this attempt. The next search then finds the right path.
       for (const lost of batch.lost)
         await draft.apply({ removed: [lost], isRewrite: true }, batch).catch(() => undefined)
+      if (roots?.removed === EMPTY_FOLDER) {
+        const { root, blocks } = await files.finish()
+        return { root: root.cid, blocks, expiresAtMs: undefined, freedBytes, purged }
+      }
       const root = (await files.linkAt('/'))!
-      if (roots?.removed === EMPTY_FOLDER)
-        return { root: root.cid, blocks: (await files.finish()).blocks, expiresAtMs: undefined, freedBytes, purged }
       const outer = files.fork(EMPTY_FOLDER)
       await outer.apply([
         { op: 'put', path: '/files', ...root },

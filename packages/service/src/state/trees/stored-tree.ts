@@ -131,7 +131,7 @@ export function withEdits(edits: Uint8Array, editIds: readonly string[], revisio
  */
 export function wasApplied(tree: StoredTree, editId: string, sinceRevision: number): boolean | undefined {
   const [edits, hash] = [Buffer.from(tree.edits), hashOf(editId)]
-  for (let at = 0; at < edits.length; at += EDIT_BYTES) if (hash.compare(edits, at, at + HASH_BYTES) === 0) return true
+  for (let at = edits.indexOf(hash); at >= 0; at = edits.indexOf(hash, at + 1)) if (at % EDIT_BYTES === 0) return true
   const isFull = edits.length >= REMEMBERED_EDITS * EDIT_BYTES
   return isFull && edits.readUIntBE(HASH_BYTES, REVISION_BYTES) > sinceRevision ? undefined : false
 }
