@@ -25,17 +25,15 @@ import type { BlockBatch } from '../receiving/block-batches.ts'
 import type { UploadOptions } from '../receiving/uploads.ts'
 import type { Handler, ServedCall } from './channel.ts'
 
-/**
- * One item of the connector's response to a `compare` event. The response streams the pins that the node should have
- * but lacks. If those pins cannot be determined, it ends with an error item.
- */
-export type ComparisonLine = PinRoot | { readonly error: string }
+/** The calls in the other direction, with which the node asks its embedder. See `NodeEmbedder`. */
+export interface EmbedderCalls {
+  missingPins(call: ServedCall): AsyncIterable<PinRoot>
+  onLease(call: ServedCall): Promise<string | undefined>
+}
 
 /** The context of a call, which each row receives as its first argument. */
 export interface NodeCall<Upload = never, Progress = unknown> extends ServedCall<Upload, Progress> {
   readonly node: EmbeddedNode
-  readonly onAllowed: (pinnedFor: string | undefined) => void
-  readonly onCompared: (id: number, lines: AsyncIterable<ComparisonLine>) => Promise<void>
 }
 
 export type Row = (call: NodeCall, ...args: never[]) => ReturnType<Handler>
@@ -80,7 +78,6 @@ export const calls = {
   requestLeases: ({ node, signal }, request: BatchedRequest) => node.leasing.request(request, signal),
   listLeases: async ({ node }, cids: readonly CidString[] | undefined) => node.leases.list(cids),
   endLeases: ({ node }, ends: readonly LeaseEnd[]) => node.pinner.endLeases(ends),
-  leasesAllowed: async ({ onAllowed }, pinnedFor: string | undefined) => onAllowed(pinnedFor),
   unpin: ({ node }, cid: CidString) => node.pinner.unpin(cid),
   pinLs: ({ node }) => node.pinner.list(),
   pinLsMany: async ({ node }, cids: string) => {
@@ -91,7 +88,6 @@ export const calls = {
   sizes: ({ node }, pins: readonly PinRoot[]) => node.sizes.get(pins),
   largest: ({ node, signal }, query: LargestQuery) => node.sizes.largest(query, signal),
   lacks: ({ node }, pins: readonly PinRoot[]) => node.gate.lacks(pins),
-  compared: ({ onCompared, upload }: NodeCall<ComparisonLine>, id: number) => onCompared(id, upload),
   findNear: async ({ node }, cids: string) => (await node.loader.findNear(cids.split(' '))).join(' '),
   putBlocks: ({ node, upload, id, signal }: NodeCall<BlockBatch>, options: UploadOptions) =>
     node.uploads.put(upload, id, signal, options),
@@ -102,9 +98,8 @@ export const calls = {
   fetchBlock: ({ node, signal }, id: string, cid: CidString) => node.fetches.getBlock(id, cid, signal),
   endFetch: async ({ node }, id: string) => node.fetches.end(id),
   locate: async ({ node }, cids: readonly string[]) => node.loader.locate(cids),
-  async *readFrom({ node, signal }, peer: PeerIdString, cids: readonly string[]) {
-    yield* node.network.readFrom(peer, cids.map(unpackCid), signal)
-  },
+  readFrom: ({ node, signal }, peer: PeerIdString, cids: readonly string[]) =>
+    node.network.readFrom(peer, cids.map(unpackCid), signal),
   cat: ({ node, signal }, cid: CidString) => readFile(parseCid(cid), node.loader.read, signal),
   repoGc: ({ node, signal }, collectsUnknown: boolean) => node.collector.collect(signal, collectsUnknown),
   removeBlocks: ({ node, signal }, cids: readonly CidString[]) =>

@@ -4,9 +4,12 @@
  * memory that a stream uses in the receiving thread. An abort is forwarded to the other thread. When the worker exits,
  * all pending calls fail with `IpfsUnavailableError`.
  *
- * The caller chooses an ID for the call and sends `call`. Any number of `progress`, `chunk` (in either direction) and
- * `credit` messages follow, and finally one `result` or `error`. `abort` asks the worker to stop the call, and the
- * caller then ignores the call's response.
+ * Either thread may call the other. The caller chooses an ID for the call and sends `call`. Any number of `progress`,
+ * `chunk` (in either direction) and `credit` messages follow, and finally one `result` or `error`. `abort` asks the
+ * other thread to stop the call, and the caller then ignores the call's response.
+ *
+ * The main thread uses odd IDs and the worker even ones. So a thread can pass every message to both its `Caller` and
+ * its `Answerer`, and each of them ignores the calls of the other.
  */
 
 import { type AbortOptions, Wakeup } from '@quorate/base'
@@ -170,7 +173,6 @@ class StreamReceiver implements AsyncIterableIterator<unknown> {
   readonly #port: Port
   readonly #id: number
   #items: unknown[] = []
-  #next = 0
   #owedBytes = 0
   #ended = false
   #error: unknown
@@ -183,10 +185,7 @@ class StreamReceiver implements AsyncIterableIterator<unknown> {
 
   push(items: readonly unknown[]): void {
     if (this.#ended) return
-    if (this.#next === this.#items.length) {
-      this.#items = [...items]
-      this.#next = 0
-    } else this.#items.push(...items)
+    this.#items.push(...items)
     this.#wakeup.wake()
   }
 
@@ -200,32 +199,21 @@ class StreamReceiver implements AsyncIterableIterator<unknown> {
   }
 
   async next(): Promise<IteratorResult<unknown>> {
-    for (;;) {
-      if (this.#next < this.#items.length) {
-        const item = this.#items[this.#next]
-        this.#items[this.#next] = undefined
-        this.#next++
-        this.#owedBytes += sizeOf(item)
-        if (this.#owedBytes >= CREDIT_BYTES) {
-          this.#port.postMessage({ type: 'credit', id: this.#id, bytes: this.#owedBytes } satisfies Message)
-          this.#owedBytes = 0
-        }
-        return { done: false, value: item }
-      }
-      if (this.#ended) {
-        const error = this.#error
-        this.#error = undefined
-        if (error !== undefined) throw error
-        return { done: true, value: undefined }
-      }
-      await this.#wakeup.wait()
+    while (this.#items.length === 0 && !this.#ended) await this.#wakeup.wait()
+    if (this.#error !== undefined) throw this.#error
+    if (this.#items.length === 0) return { done: true, value: undefined }
+    const item = this.#items.shift()
+    this.#owedBytes += sizeOf(item)
+    if (this.#owedBytes >= CREDIT_BYTES) {
+      this.#port.postMessage({ type: 'credit', id: this.#id, bytes: this.#owedBytes } satisfies Message)
+      this.#owedBytes = 0
     }
+    return { done: false, value: item }
   }
 
   return(): Promise<IteratorResult<unknown>> {
     this.end()
     this.#items = []
-    this.#next = 0
     return Promise.resolve({ done: true, value: undefined })
   }
 
@@ -234,7 +222,7 @@ class StreamReceiver implements AsyncIterableIterator<unknown> {
   }
 }
 
-/** The context that the worker passes to the handler of a call. */
+/** The context that the handler of a call gets. */
 export interface ServedCall<Upload = unknown, Progress = unknown> {
   readonly id: number
   readonly signal: AbortSignal
@@ -271,15 +259,16 @@ interface PendingCall {
   onAbort?: () => void
 }
 
-/** Sends calls. Used on the main thread. */
+/** Sends calls to the other thread. */
 export class Caller<Table> {
   readonly #port: Port
   readonly #pending = new Map<number, PendingCall>()
   #uploads = 0
-  #nextId = 1
+  #lastId: number
 
-  constructor(port: Port) {
+  constructor(port: Port, thread: 'main' | 'worker' = 'main') {
     this.#port = port
+    this.#lastId = thread === 'main' ? -1 : 0
   }
 
   /**
@@ -291,7 +280,7 @@ export class Caller<Table> {
     args: ArgumentsOf<Table[Name]>,
     options: OptionsOf<Table[Name]> = {}
   ): { id: number; result: Promise<ResultOf<Table[Name]>> } {
-    const id = this.#nextId++
+    const id = this.#newId()
     return { id, result: this.#call(id, method, args, options) as Promise<ResultOf<Table[Name]>> }
   }
 
@@ -306,7 +295,7 @@ export class Caller<Table> {
     call.sender = new StreamSender(this.#port, id, false, () => windowBytes(this.#uploads))
     call.sender.send(upload, uploadEnd.signal).then(
       () => this.#port.postMessage({ type: 'end', id } satisfies Message),
-      // The upload stream failed. Abort the call in the worker, and reject with the stream's error.
+      // The upload stream failed. Abort the call in the other thread, and reject with the stream's error.
       (error) => this.#abort(id, error)
     )
     try {
@@ -317,13 +306,13 @@ export class Caller<Table> {
     }
   }
 
-  /** Makes a call that returns a stream. Stopping the iteration also stops the call in the worker. */
+  /** Makes a call that returns a stream. Stopping the iteration also stops the call in the other thread. */
   async *stream<Name extends keyof Table & string>(
     method: Name,
     args: ArgumentsOf<Table[Name]>,
     { signal }: AbortOptions = {}
   ): AsyncGenerator<ItemOf<Table[Name]>> {
-    const id = this.#nextId++
+    const id = this.#newId()
     const receiver = new StreamReceiver(this.#port, id)
     this.#begin(id, method, args, {
       resolve: () => receiver.end(),
@@ -336,6 +325,11 @@ export class Caller<Table> {
     } finally {
       this.#abort(id, CALL_ENDED)
     }
+  }
+
+  #newId(): number {
+    this.#lastId += 2
+    return this.#lastId
   }
 
   #begin(id: number, method: string, args: readonly unknown[], call: PendingCall): void {
@@ -354,7 +348,7 @@ export class Caller<Table> {
     return call
   }
 
-  /** Stops a call in the worker and rejects it, unless it has already ended. */
+  /** Stops a call in the other thread and rejects it, unless it has already ended. */
   #abort(id: number, error: unknown): void {
     if (this.#pending.has(id)) this.#port.postMessage({ type: 'abort', id } satisfies Message)
     this.#end(id)?.reject(error)
@@ -395,10 +389,10 @@ export class Caller<Table> {
   }
 }
 
-/** Implements one call in the worker. It returns a promise or a stream. */
+/** Implements one call. It returns a promise or a stream. */
 export type Handler = (args: readonly unknown[], call: ServedCall) => Promise<unknown> | AsyncIterable<unknown>
 
-/** Receives calls and runs their handlers. Used in the worker. */
+/** Receives calls and runs their handlers. */
 export class Answerer {
   readonly #port: Port
   readonly #handlers: Readonly<Record<string, Handler>>

@@ -14,8 +14,17 @@ import { IpfsUnavailableError } from '../../errors.ts'
 import type { MultiaddrString, PinRoot } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
 import { PackReader } from '../store/pack-reader.ts'
-import type { Calls, ComparisonLine } from './calls.ts'
-import { type ArgumentsOf, Caller, type ItemOf, type Message, type OptionsOf, type ResultOf } from './channel.ts'
+import type { Calls, EmbedderCalls } from './calls.ts'
+import {
+  Answerer,
+  type ArgumentsOf,
+  Caller,
+  type Handler,
+  type ItemOf,
+  type Message,
+  type OptionsOf,
+  type ResultOf
+} from './channel.ts'
 import { GatheringPort } from './gathering-port.ts'
 import { newThread } from './new-thread.ts'
 import type { WorkerData, WorkerEvent } from './worker.ts'
@@ -32,11 +41,10 @@ interface Running {
   readonly worker: Worker
   readonly init: EmbeddedNodeInit
   readonly caller: Caller<Calls>
+  readonly answerer: Answerer
   readonly sinceMs: number
   /** The token that `NodeThread.run` returns. It is replaced when the node loses pins. */
   run: object
-  /** Aborts the most recent `#compare`. */
-  comparing: AbortController | undefined
   /** The reason to report when the thread exits. */
   cause: string
   isReady: boolean
@@ -110,21 +118,29 @@ export class NodeThread {
     const worker = newThread()
     const awaitsDenyList = init.awaitsDenyList === true || this.#denyList !== undefined
     worker.postMessage({ init: { ...init, awaitsDenyList }, removals: this.#removals } satisfies WorkerData)
+    const port = new GatheringPort(worker)
+    const handlers: Record<keyof EmbedderCalls, Handler> = {
+      missingPins: (_args, { signal }) => this.#missingPins(running, signal),
+      onLease: async () => await this.embedder?.onLease?.().catch(() => undefined)
+    }
     const running: Running = {
       worker,
       init,
-      caller: new Caller(new GatheringPort(worker)),
+      caller: new Caller(port),
+      answerer: new Answerer(port, handlers),
       sinceMs: performance.now(),
       run: {},
-      comparing: undefined,
       cause: 'its thread has ended',
       isReady: false,
       started: Promise.withResolvers(),
       ended: Promise.withResolvers()
     }
     worker.on('message', (message: Message[] | WorkerEvent) => {
-      if (Array.isArray(message)) for (const each of message) running.caller.receive(each)
-      else this.#onEvent(running, message)
+      if (!Array.isArray(message)) return this.#onEvent(running, message)
+      for (const each of message) {
+        running.caller.receive(each)
+        running.answerer.receive(each)
+      }
     })
     worker.on('error', (error: Error) => {
       running.cause = error.message
@@ -136,8 +152,6 @@ export class NodeThread {
   #onEvent(running: Running, event: WorkerEvent): void {
     if (event.type === 'log') this.#logger[event.level](event.fields, event.message)
     else if (event.type === 'announced') this.announceStatus = event.status
-    else if (event.type === 'compare') void this.#compare(running, event.id)
-    else if (event.type === 'lease') void this.#allowLeases(running)
     else if (event.type === 'pins-lost') {
       running.run = {}
       if (running.isReady) this.embedder?.onPinsLost()
@@ -167,7 +181,7 @@ export class NodeThread {
     running.ended.resolve()
     // Invalidate the cached block locations, because the store may be different after a restart.
     Atomics.add(this.#removals, 0, 1)
-    running.comparing?.abort()
+    running.answerer.abortAll()
     this.#lastFailure = cause
     running.caller.failAll(notRunning(cause))
     if (this.#running === running) this.#running = undefined
@@ -177,32 +191,16 @@ export class NodeThread {
     } else if (!this.#stopping) this.#onCrash(running)
   }
 
-  /**
-   * Answers a garbage collection's request for the pins that the node should have but lacks. The pins are streamed as
-   * fast as the collection reads them. Never rejects.
-   */
-  async #compare(running: Running, id: number): Promise<void> {
-    running.comparing?.abort()
-    const comparing = new AbortController()
-    running.comparing = comparing
-    const { signal } = comparing
-    const embedder = this.embedder
-    const lacking = (pins: readonly PinRoot[]) => running.caller.call('lacks', [pins], { signal }).result
-    async function* lines(): AsyncGenerator<ComparisonLine> {
-      try {
-        if (embedder === undefined) throw new Error('this peer is still starting')
-        for await (const page of embedder.missingPins(lacking, signal)) yield* page
-      } catch (error) {
-        yield { error: errorMessage(error) }
-      }
+  /** Yields the pins that the node should have but lacks, as fast as a garbage collection reads them. */
+  async *#missingPins({ caller }: Running, signal: AbortSignal): AsyncGenerator<PinRoot> {
+    if (this.embedder === undefined) throw new Error('this peer is still starting')
+    const lacking = (pins: readonly PinRoot[]) => caller.call('lacks', [pins], { signal }).result
+    try {
+      for await (const page of this.embedder.missingPins(lacking, signal)) yield* page
+    } catch (error) {
+      // Only the message reaches the other thread, so it must include any nested errors.
+      throw new Error(errorMessage(error))
     }
-    // Errors can be ignored here, because the collection itself fails if the stream breaks.
-    await running.caller.call('compared', [id], { signal, upload: lines() }).result.catch(() => undefined)
-    comparing.abort()
-  }
-
-  async #allowLeases({ caller }: Running): Promise<void> {
-    caller.tell('leasesAllowed', [await this.embedder?.onLease?.().catch(() => undefined)])
   }
 
   #onCrash({ sinceMs, cause }: Running): void {

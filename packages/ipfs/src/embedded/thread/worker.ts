@@ -4,15 +4,14 @@
  * then starts a new one.
  */
 
-import { addAbortListener, once } from 'node:events'
+import { once } from 'node:events'
 import { parentPort } from 'node:worker_threads'
 import { type Logger, returnMemoryWhenIdle, saveCompiledCode } from '@quorate/base'
 import type { AnnounceStatus } from '../../connector.ts'
-import type { PinRoot } from '../../types.ts'
 import type { EmbeddedNodeInit } from '../init.ts'
 import { EmbeddedNode } from '../node.ts'
-import { type ComparisonLine, calls, type NodeCall, type Row } from './calls.ts'
-import { Answerer, type Handler, type Message, toWireError, type WireError } from './channel.ts'
+import { calls, type EmbedderCalls, type NodeCall, type Row } from './calls.ts'
+import { Answerer, Caller, type Handler, type Message, toWireError, type WireError } from './channel.ts'
 import { GatheringPort } from './gathering-port.ts'
 
 export interface WorkerData {
@@ -29,10 +28,6 @@ export type WorkerEvent =
   | { readonly type: 'failed'; readonly error: WireError }
   | { readonly type: 'stopped' }
   | { readonly type: 'pins-lost' }
-  /** Asks for the pins that the node should have but lacks. The connector responds by calling `compared`. */
-  | { readonly type: 'compare'; readonly id: number }
-  /** Asks for `Embedder.onLease`. The connector responds by calling `leasesAllowed`. */
-  | { readonly type: 'lease' }
   | { readonly type: 'announced'; readonly status: AnnounceStatus }
   | { readonly type: 'log'; readonly level: keyof Logger; readonly fields: object; readonly message: string }
 
@@ -48,56 +43,13 @@ function log(level: keyof Logger) {
 }
 const logger: Logger = { debug: log('debug'), info: log('info'), warn: log('warn'), error: log('error') }
 
-/**
- * The latest request to the connector for the missing pins. Collections run one at a time, so earlier requests are
- * obsolete. `answer` receives the response stream, and resolves when the collection has stopped reading it.
- */
-let question:
-  | { readonly id: number; readonly answer: (lines: AsyncIterable<ComparisonLine>) => Promise<void> }
-  | undefined
-
-async function* missingPins(signal: AbortSignal): AsyncGenerator<PinRoot> {
-  signal.throwIfAborted()
-  const answered = Promise.withResolvers<AsyncIterable<ComparisonLine>>()
-  const ended = Promise.withResolvers<void>()
-  // On abort, resolving `ended` completes the `compared` call, which also closes its stream.
-  using _listener = addAbortListener(signal, () => {
-    answered.reject(signal.reason)
-    ended.resolve()
-  })
-  const answer = (lines: AsyncIterable<ComparisonLine>): Promise<void> => {
-    answered.resolve(lines)
-    return ended.promise
-  }
-  question = { id: (question?.id ?? 0) + 1, answer }
-  post({ type: 'compare', id: question.id })
-  try {
-    for await (const line of await answered.promise) {
-      if ('error' in line) throw new Error(line.error)
-      yield line
-    }
-  } finally {
-    ended.resolve()
-  }
-}
-
-let allowed: PromiseWithResolvers<string | undefined> | undefined
-
-function onLease(): Promise<string | undefined> {
-  allowed ??= Promise.withResolvers()
-  post({ type: 'lease' })
-  return allowed.promise
-}
-
-function onAllowed(pinnedFor: string | undefined): void {
-  allowed?.resolve(pinnedFor)
-  allowed = undefined
-}
+const gathering = new GatheringPort(port)
+const embedder = new Caller<EmbedderCalls>(gathering, 'worker')
 
 const [{ init, removals }] = (await once(port, 'message')) as [WorkerData]
 const node = new EmbeddedNode(init, logger, {
-  missingPins,
-  onLease,
+  missingPins: (signal) => embedder.stream('missingPins', [], { signal }),
+  onLease: () => embedder.call('onLease', []).result,
   onRemoval: () => Atomics.add(removals, 0, 1),
   onPinsLost: () => post({ type: 'pins-lost' }),
   // Throw an uncaught error to end the thread. The connector then starts a new thread, which reopens the index.
@@ -107,15 +59,11 @@ const node = new EmbeddedNode(init, logger, {
     })
 })
 
-async function onCompared(id: number, lines: AsyncIterable<ComparisonLine>): Promise<void> {
-  if (question?.id === id) await question.answer(lines)
-}
-
 const handlers: Record<string, Handler> = {}
 for (const [name, row] of Object.entries<Row>(calls))
-  handlers[name] = (args, call) => row({ node, onCompared, onAllowed, ...call } as NodeCall, ...(args as never[]))
+  handlers[name] = (args, call) => row({ node, ...call } as NodeCall, ...(args as never[]))
 
-const answerer = new Answerer(new GatheringPort(port), handlers, (error) => node.noteFailure(error))
+const answerer = new Answerer(gathering, handlers, (error) => node.noteFailure(error))
 
 /** How often the announcement status is sent to the main thread, for its metrics. */
 const STATUS_INTERVAL_MS = 5000
@@ -148,8 +96,11 @@ port.on('message', (message: Message[] | { readonly type: 'stop' }) => {
   // Batched calls can arrive after `stop`. They are ignored here, and the connector rejects them when this thread
   // exits.
   if (isStopping) return
-  if (Array.isArray(message)) for (const each of message) answerer.receive(each)
-  else stop().catch(fail)
+  if (!Array.isArray(message)) return void stop().catch(fail)
+  for (const each of message) {
+    answerer.receive(each)
+    embedder.receive(each)
+  }
 })
 
 try {

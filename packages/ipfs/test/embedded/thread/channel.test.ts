@@ -44,6 +44,22 @@ describe('Caller and Answerer', () => {
     assert.deepEqual(seen, ['half'])
   })
 
+  it('keeps the streams apart when both threads call at the same time', async () => {
+    const numbers = (first: number) => [first, first + 1, first + 2]
+    const handlers: Record<string, Handler> = {
+      count: ([first]) => ReadableStream.from(numbers(first as number)),
+      gather: (_args, { upload }) => collect(upload)
+    }
+    const back: typeof caller = new Caller(answererPort, 'worker')
+    const answerer = new Answerer(callerPort, handlers)
+    serve(handlers)
+    answererPort.on('message', (message: Message) => back.receive(message))
+    callerPort.on('message', (message: Message) => answerer.receive(message))
+    // An upload and a streamed response send the same kinds of message in the same direction.
+    const uploaded = caller.call('gather', [], { upload: ReadableStream.from(numbers(40)) }).result
+    assert.deepEqual(await Promise.all([uploaded, collect(back.stream('count', [50]))]), [40, 50].map(numbers))
+  })
+
   it('keeps the class and the code of an error', async () => {
     serve({
       refuse: () => Promise.reject(new IpfsRequestError('no room', 'no-space')),
