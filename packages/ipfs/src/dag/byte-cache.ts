@@ -1,6 +1,6 @@
 /**
  * A cache that is limited by the total size of its values, and prefers to keep recently used ones. Used for decoded
- * blocks (`unixfs-node.ts`), for the locations of blocks, and by the gateway.
+ * blocks (`unixfs-node.ts`), for the locations of blocks, for blocks that arrive early, and by the gateway.
  */
 
 /** The memory overhead of an entry, excluding its key and value. */
@@ -29,6 +29,13 @@ export class ByteCache<Value> {
     if (entry === undefined) return undefined
     entry.isUsed = true
     return entry.value
+  }
+
+  /** Returns a value, and removes it from the cache. */
+  take(key: string): Value | undefined {
+    const entry = this.#entries.get(key)
+    if (this.#entries.delete(key)) this.#bytes -= entry!.bytes
+    return entry?.value
   }
 
   /** Adds a value. Does nothing if the key is already cached, or if the value is larger than the whole cache. */

@@ -15,13 +15,15 @@
  * This file chooses the source for each block. `block-source.ts` makes the requests to one source.
  */
 
+import { getOrCreate } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import { blockKey } from '../../dag/cids.ts'
+import { ByteCache } from '../../dag/byte-cache.ts'
+import { blockKey, matchesCid } from '../../dag/cids.ts'
 import { inBatches, type Question } from '../store/questions.ts'
-import { AheadBlocks } from './ahead-blocks.ts'
 import { encodeCids, MAX_CIDS } from './block-frames.ts'
 import { type FindComponents, type Found, findThroughRelays } from './block-relay.ts'
 import {
+  AHEAD_BYTES,
   BlockSource,
   FLIGHT_BYTES,
   type SharedBySources,
@@ -57,7 +59,6 @@ export interface BlockClientComponents extends FindComponents, SourceComponents 
 export class BlockClient {
   readonly #components: BlockClientComponents
   readonly #sources = new Map<string, BlockSource>()
-  readonly #ahead = new AheadBlocks()
   readonly #findConnected = inBatches<CID, Located>(MAX_CIDS, (questions) => this.#findAll(questions))
   readonly #findUnreached: (cid: CID) => Promise<Found>
   readonly #likely = new LikelySources<BlockSource>()
@@ -67,7 +68,7 @@ export class BlockClient {
     this.#components = components
     const relieve = (source: BlockSource): boolean => this.#relieve(source)
     const estimates = { blockBytes: USUAL_BLOCK_BYTES, missesInRow: 0 }
-    this.#shared = { components, ahead: this.#ahead, likely: this.#likely, relieve, ...estimates }
+    this.#shared = { components, ahead: new ByteCache(AHEAD_BYTES), likely: this.#likely, relieve, ...estimates }
     this.#findUnreached = findThroughRelays({
       rpc: components.rpc,
       relays: () => components.relays().filter((id) => isUsable(this.#source(id))),
@@ -96,8 +97,9 @@ export class BlockClient {
    * @param maySkip - whether the caller will ask again. Sources are not asked by bitswap, so a retry must reach them
    */
   async ask(cid: CID, caller: object, maySkip = false): Promise<void> {
-    const ahead = this.#ahead.take(cid)
-    if (ahead !== undefined) {
+    const key = blockKey(cid)
+    const ahead = this.#shared.ahead.take(key)
+    if (ahead !== undefined && matchesCid(cid, ahead)) {
       this.#components.onBlock(cid, ahead)
       return
     }
@@ -105,7 +107,6 @@ export class BlockClient {
     if (sources.length === 0) return
     if (maySkip && this.#shared.missesInRow >= MISSES && this.hasOthers() && this.#shared.missesInRow++ % MISSES !== 0)
       return
-    const key = blockKey(cid)
     const isWanted = (): boolean => this.#components.isWanted(key)
     const get = (source: BlockSource): Promise<boolean> => source.get(cid, key, caller)
     const likely = this.#likely.choose((source) => sources.includes(source) || isRelayed(source))
@@ -185,12 +186,7 @@ export class BlockClient {
   }
 
   #source(id: string): BlockSource {
-    let source = this.#sources.get(id)
-    if (source === undefined) {
-      source = new BlockSource(id, this.#shared)
-      this.#sources.set(id, source)
-    }
-    return source
+    return getOrCreate(this.#sources, id, () => new BlockSource(id, this.#shared))
   }
 
   /**

@@ -8,8 +8,8 @@
 import type { Logger } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
+import type { ByteCache } from '../../dag/byte-cache.ts'
 import { blockKey } from '../../dag/cids.ts'
-import type { AheadBlocks } from './ahead-blocks.ts'
 import { MAX_WANTED, type ReceivedRecord } from './block-frames.ts'
 import type { BlockRequests } from './block-requests.ts'
 import type { LikelySources } from './likely-sources.ts'
@@ -29,6 +29,8 @@ const FIRST_CALL_BYTES = 512 * 1024
 const LEAST_CALL_BYTES = 32 * 1024
 /** With fewer pending blocks than this, the walk is waiting for links, so a request asks for descendants too. */
 const FEW_BLOCKS = 32
+/** The size of the cache for those descendants. A block that would fill more than a quarter of it is dropped. */
+export const AHEAD_BYTES = 4 * 1024 * 1024
 /**
  * The initial estimate of the block size. Each block that arrives moves the estimate towards its own size by
  * `ESTIMATE_WEIGHT` of the difference.
@@ -93,7 +95,8 @@ export interface SourceComponents {
 /** What the sources of one client have in common. */
 export interface SharedBySources {
   readonly components: SourceComponents
-  readonly ahead: AheadBlocks
+  /** The blocks that were sent without being requested, by `blockKey`. They are not verified yet. */
+  readonly ahead: ByteCache<Uint8Array>
   readonly likely: LikelySources<BlockSource>
   /** Moves the pending blocks of a slow source to an idle one, and returns whether it could. */
   readonly relieve: (source: BlockSource) => boolean
@@ -254,7 +257,10 @@ export class BlockSource {
     const shared = this.#shared
     const asks = batch.map(({ cid }) => open.get(blockKey(cid)))
     // The descendants come first, because the walk wants them as soon as it has their parent.
-    for (const [at, { cid, bytes }] of batch.entries()) if (!asks[at] && bytes) shared.ahead.add(cid, bytes)
+    // They are copied, because the memory of the batch is used again.
+    for (const [at, { cid, bytes }] of batch.entries())
+      if (!asks[at] && bytes && bytes.length <= AHEAD_BYTES / 4)
+        shared.ahead.add(blockKey(cid), new Uint8Array(bytes), bytes.length)
     for (const [at, { bytes }] of batch.entries()) {
       const ask = asks[at]
       if (ask === undefined || !open.has(ask.key)) continue
