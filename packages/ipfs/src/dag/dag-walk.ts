@@ -72,21 +72,18 @@ export async function walkDag(init: WalkInit): Promise<void> {
   let running = 0
   const visited = new Wakeup()
   const { concurrency = () => CONCURRENT_VISITS } = init
-  let failure: { error: unknown } | undefined
 
   const visit = async (cid: CID): Promise<void> => {
     try {
       const bytes = await init.visit(cid, signal)
       if (bytes !== undefined) frontier.push(cid, bytes)
     } catch (error) {
-      failure ??= { error }
       failed.abort(error)
     }
     running--
     visited.wake()
   }
 
-  frontier.pushRoot(init.root)
   let turnBeganMs = performance.now()
   for (;;) {
     // An aborted walk skips the yield, so that it ends immediately.
@@ -95,24 +92,21 @@ export async function walkDag(init: WalkInit): Promise<void> {
       turnBeganMs = performance.now()
     }
     let next: CID | undefined
-    if (failure === undefined && !signal.aborted) {
-      try {
-        next = await frontier.next()
-      } catch (error) {
-        failure ??= { error }
-        failed.abort(error)
-      }
+    try {
+      if (!signal.aborted) next = await frontier.next()
+    } catch (error) {
+      failed.abort(error)
     }
     if (next !== undefined) {
       running++
       void visit(next)
       if (running < concurrency()) continue
-    } else if (failure === undefined && !signal.aborted && !frontier.isEmpty) continue
+    } else if (!signal.aborted && !frontier.isEmpty) continue
     else if (running === 0) break
     if (running > 0) await visited.wait()
   }
   init.signal?.throwIfAborted()
-  if (failure !== undefined) throw failure.error
+  failed.signal.throwIfAborted()
 }
 
 interface StackedNode {
@@ -144,14 +138,11 @@ class Frontier {
     this.#init = init
     this.#signal = signal
     this.#maxLinks = init.linksInMemory ?? LINKS_IN_MEMORY
+    this.#stack.push({ cid: undefined, links: [packCid(init.root)], weight: 0, nextLink: 0 })
   }
 
   get isEmpty(): boolean {
     return this.#stack.length === 0
-  }
-
-  pushRoot(cid: CID): void {
-    this.#stack.push({ cid: undefined, links: [packCid(cid)], weight: 0, nextLink: 0 })
   }
 
   push(cid: CID, bytes: Uint8Array): void {
@@ -187,7 +178,9 @@ class Frontier {
       }
       const packed = node.links?.[node.nextLink++]
       if (packed === undefined) {
-        this.#remove(node)
+        this.#stack.pop()
+        this.#withoutLinks = Math.min(this.#withoutLinks, this.#stack.length)
+        this.#linksInMemory -= node.weight
         continue
       }
       if (node.cid !== undefined && this.#init.skips?.(packed) === true) continue
@@ -195,12 +188,5 @@ class Frontier {
       if (isLeafCodec(link) || this.#init.seen.add(link)) return link
     }
     return undefined
-  }
-
-  #remove(node: StackedNode): void {
-    const at = this.#stack.lastIndexOf(node)
-    if (at >= 0) this.#stack.splice(at, 1)
-    this.#withoutLinks = Math.min(this.#withoutLinks, at)
-    if (node.links !== undefined) this.#linksInMemory -= node.weight
   }
 }
