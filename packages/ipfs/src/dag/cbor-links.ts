@@ -6,6 +6,7 @@
  * @see https://www.rfc-editor.org/rfc/rfc8949#section-3
  */
 
+import { orUndefined } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 
 const [BYTES, TEXT, LIST, MAP, TAG] = [2, 3, 4, 5, 6]
@@ -169,14 +170,9 @@ export function signedLink(bytes: Uint8Array): CID | undefined {
   const reader = new CborReader(bytes)
   const payload = reader.enter('payload') ? reader.takeString() : undefined
   if (payload === undefined) return undefined
-  for (const candidate of [payload, Buffer.from(Buffer.from(payload).toString('latin1'), 'base64url')]) {
-    try {
-      return CID.decode(candidate)
-    } catch {
-      // The payload does not have to be a CID.
-    }
-  }
-  return undefined
+  // The payload does not have to be a CID.
+  const asCid = (candidate: Uint8Array): CID | undefined => orUndefined(() => CID.decode(candidate))
+  return asCid(payload) ?? asCid(Buffer.from(Buffer.from(payload).toString('latin1'), 'base64url'))
 }
 
 export function joseLinks(bytes: Uint8Array): CID[] {

@@ -3,6 +3,7 @@
  * block must cause nothing worse than an `IpfsRequestError`. Called by `dag-walk.ts`.
  */
 
+import { orUndefined } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
 import { cborLinks, joseLinks } from './cbor-links.ts'
@@ -77,12 +78,9 @@ function packedPbLinks(bytes: Uint8Array): readonly string[] {
 
 /** Returns the same links as `linksOf`, but encoded by `packCid`, which takes much less memory. */
 export function packedLinksOf(cid: CID, bytes: Uint8Array): readonly string[] {
-  try {
-    if (cid.code === DAG_PB) return packedPbLinks(bytes)
-  } catch {
-    // Fall back to `linksOf`, which either accepts the block because it is less strict, or throws a descriptive error.
-  }
-  return linksOf(cid, bytes).map(packCid)
+  // `linksOf` either accepts a block that `PbNode` refuses, because it is less strict, or throws a descriptive error.
+  const links = cid.code === DAG_PB ? orUndefined(() => packedPbLinks(bytes)) : undefined
+  return links ?? linksOf(cid, bytes).map(packCid)
 }
 
 export const malformedBlock = (cid: CID, cause: unknown): IpfsRequestError =>
@@ -94,9 +92,5 @@ export const malformedBlock = (cid: CID, cause: unknown): IpfsRequestError =>
  */
 export function mayHaveLinks(cid: CID, bytes: Uint8Array): boolean {
   if (cid.code === DAG_PB) return bytes.length > 0 && !isOnlyData(bytes)
-  try {
-    return linksOf(cid, bytes).length > 0
-  } catch {
-    return true
-  }
+  return orUndefined(() => linksOf(cid, bytes))?.length !== 0
 }

@@ -5,9 +5,8 @@
  * @see https://specs.ipfs.tech/compact-denylist-format/
  */
 
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, orUndefined } from '@quorate/base'
 import { unescapeName } from '@quorate/base/byte-names'
-import type { CID } from 'multiformats/cid'
 import { parseCid } from '../dag/cids.ts'
 import { readDoubleHash } from './double-hashes.ts'
 import { isEmptyBlock } from './empty-blocks.ts'
@@ -191,11 +190,7 @@ function hintProblem(words: readonly string[]): string | undefined {
 const nameIn = (name: string): Root | string => rootOfName(name) ?? `${shown(name)} is neither an IPNS key nor a domain`
 
 function blockIn(text: string): Root | string {
-  let cid: CID
-  try {
-    cid = parseCid(text)
-  } catch {
-    return `${shown(text)} is not a CID`
-  }
+  const cid = orUndefined(() => parseCid(text))
+  if (cid === undefined) return `${shown(text)} is not a CID`
   return isEmptyBlock(cid) ? `${text} is empty content, which is not denied` : { kind: 'block', cid }
 }

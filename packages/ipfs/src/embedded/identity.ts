@@ -3,11 +3,11 @@
  * node.
  */
 
-import { readFileSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
-import { errorCode, errorMessage, type Logger } from '@quorate/base'
+import { errorMessage, fallbackOn, type Logger } from '@quorate/base'
 import { nodeFileSystem, writeFileAtomically } from '@quorate/base/disk'
 
 const NAME = 'identity.key'
@@ -18,12 +18,7 @@ const NAME = 'identity.key'
  */
 export async function loadOrCreateIdentity(folder: string, logger: Logger): Promise<PrivateKey> {
   const path = join(folder, NAME)
-  let bytes: Uint8Array | undefined
-  try {
-    bytes = readFileSync(path)
-  } catch (error) {
-    if (errorCode(error) !== 'ENOENT') throw error
-  }
+  const bytes = await readFile(path).catch(fallbackOn('ENOENT'))
   if (bytes !== undefined) {
     try {
       const key = privateKeyFromProtobuf(bytes)

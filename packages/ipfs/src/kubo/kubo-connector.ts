@@ -25,6 +25,7 @@ import { hashFunctionOf, matchesCid, parseCid, RAW, SHA2_256 } from '../dag/cids
 import { checkDag, requirePin } from '../dag/dag-check.ts'
 import { isLeafCodec } from '../dag/links.ts'
 import { Pace } from '../embedded/store/pace.ts'
+import { peerOf } from '../embedded/transport/ip-network.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { isKuboRefusal } from '../foreign-errors.ts'
 import { assertMayUnpin, type ConnectorLimits, DEFAULT_LIMITS } from '../limits.ts'
@@ -510,9 +511,7 @@ class KuboConnector implements IpfsConnector, KuboFeatures {
     await Promise.all(
       this.#swarm.map(async (address) => {
         try {
-          const peer = multiaddr(address)
-            .getComponents()
-            .findLast(({ name }) => name === 'p2p')?.value
+          const peer = peerOf(multiaddr(address))
           if (peer === undefined || peer === id || connected.has(peer)) return
           await this.#connect(address, signal)
         } catch (error) {

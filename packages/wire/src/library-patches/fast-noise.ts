@@ -11,6 +11,7 @@
 
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto'
 import type { ConnectionEncrypter } from '@libp2p/interface'
+import { getOrCreate } from '@quorate/base'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { type Bytes, fewerCopies, partOf, SMALL_MESSAGE_BYTES, TAG_BYTES } from './fewer-copies.ts'
 import { quietLengths } from './quiet-lengths.ts'
@@ -27,14 +28,7 @@ interface NoiseCrypto {
 
 const keyObjects = new WeakMap<Uint8Array, KeyObject>()
 
-function keyObjectOf(key: Uint8Array): KeyObject {
-  let object = keyObjects.get(key)
-  if (object === undefined) {
-    object = createSecretKey(key)
-    keyObjects.set(key, object)
-  }
-  return object
-}
+const keyObjectOf = (key: Uint8Array): KeyObject => getOrCreate(keyObjects, key, () => createSecretKey(key))
 
 /**
  * A message with more chunks than this is concatenated first. Even a message of the maximum size usually arrives in

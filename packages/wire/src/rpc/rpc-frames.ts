@@ -47,10 +47,7 @@ const decoder = new TextDecoder()
 
 /** Encodes the type and the ID at the start of a frame. */
 export function frameHead(type: number, id: number): Uint8Array {
-  const head = Buffer.allocUnsafe(5)
-  head[0] = type
-  head.writeUInt32LE(id, 1)
-  return head
+  return new ByteWriter(5).u8(type).u32(id).finish()
 }
 
 export function creditFrame(id: number, bytes: number): Uint8Array {
@@ -66,13 +63,7 @@ export function requestHead(id: number, credit: number, method: string): Uint8Ar
   const name = encoder.encode(method)
   if (name.length > 255)
     throw new RangeError(`The name of a method may have at most 255 bytes, but this one has ${name.length}`)
-  const head = Buffer.allocUnsafe(10 + name.length)
-  head[0] = RpcFrame.request
-  head.writeUInt32LE(id, 1)
-  head.writeUInt32LE(credit, 5)
-  head[9] = name.length
-  head.set(name, 10)
-  return head
+  return new ByteWriter(10 + name.length).u8(RpcFrame.request).u32(id).u32(credit).u8(name.length).raw(name).finish()
 }
 
 export function failureFrame(id: number, failure: RpcFailure): Uint8Array {

@@ -257,9 +257,7 @@ export class FramedStream {
     while (count < this.#queue.length && (count === 0 || bytes < MAX_WRITE_BYTES)) {
       bytes += this.#queue[count++]!.bytes + FRAME_HEADER_BYTES
     }
-    const frames = this.#queue.slice(0, count)
-    if (count === this.#queue.length) this.#queue = []
-    else this.#queue.splice(0, count)
+    const frames = this.#queue.splice(0, count)
     this.#queuedBytes -= bytes
     try {
       const chunks = chunksOf(frames)

@@ -11,6 +11,7 @@
  *   it as missing, and do not send it.
  */
 
+import { ByteWriter } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { IDENTITY, inlineBytes, RAW, unpackCid } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
@@ -91,9 +92,7 @@ export const MAX_RELAYED_NODES = 1024
  */
 export function encodeRelayed(nodes: readonly string[], cids: readonly CID[]): Uint8Array {
   const ids = Buffer.from(nodes.join(' '), 'latin1')
-  const head = Buffer.allocUnsafe(4)
-  head.writeUInt32LE(ids.length)
-  return Buffer.concat([head, ids, encodeCids(cids)])
+  return new ByteWriter().u32(ids.length).raw(ids).raw(encodeCids(cids)).finish()
 }
 
 /**
@@ -167,9 +166,7 @@ export function malformed(what: string): IpfsRequestError {
 export const UPLOAD_ID_BYTES = 4
 
 export function encodeUploadId(id: number): Uint8Array {
-  const bytes = Buffer.allocUnsafe(UPLOAD_ID_BYTES)
-  bytes.writeUInt32LE(id % 2 ** 32, 0)
-  return bytes
+  return new ByteWriter(UPLOAD_ID_BYTES).u32(id % 2 ** 32).finish()
 }
 
 export function readUploadId(message: Uint8Array): number {

@@ -16,7 +16,7 @@ import {
 } from 'node:fs'
 import { cp, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, it } from 'node:test'
+import { afterEach, beforeEach, describe, it, type TestContext } from 'node:test'
 import { LevelDatastore } from 'datastore-level'
 import { CID } from 'multiformats/cid'
 import type { IpfsBlock } from '../../../src/connector.ts'
@@ -54,7 +54,7 @@ describe('BlockStore', () => {
     })
     store.open()
   }
-  const mockBatches = (t, write) => t.mock.method(database.db, 'batch', () => ({ put: () => {}, del: () => {}, write }))
+  const mockBatches = (t: TestContext, write: () => Promise<void>) => t.mock.method(database.db, 'batch', () => ({ put: () => {}, del: () => {}, write }))
   const close = async () => {
     await store.close()
     await database.close()
