@@ -395,9 +395,10 @@ const importOptions = {
 
 async function drainImport(importing: ReturnType<typeof import('../src/import/import-files.ts').importFiles>) {
   const blocks: ReturnType<typeof block>[] = []
-  for (;;) {
-    const step = await importing.next()
-    if (step.done === true) return { root: step.value, blocks }
-    if ('block' in step.value) blocks.push(step.value.block)
+  let root = ''
+  for await (const event of importing) {
+    if ('block' in event) blocks.push(event.block)
+    else root = event.output.cid!
   }
+  return { root, blocks }
 }

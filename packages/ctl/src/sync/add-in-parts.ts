@@ -133,7 +133,7 @@ async function* sendParts(
   } finally {
     // The command's own signal may be the reason for this.
     if (!isPinned) await uploads.cancel(id, { signal: AbortSignal.timeout(CANCEL_MS) }).catch(() => undefined)
-    await events.return('')
+    await events.return()
   }
 }
 

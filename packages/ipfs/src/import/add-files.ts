@@ -97,23 +97,14 @@ export async function* addFiles({
   let putting = copySmall === undefined ? putWhileReading() : undefined
   let bytes = 0
   const top = new Set<CidString>()
+  let root = ''
   let finished = false
   let blocks = 0
   const importing = encoded ? eventsOf(encoded) : importFiles(entries, options, { denyList, ...(signal && { signal }) })
   try {
-    for (;;) {
-      const step = await importing.next()
-      if (step.done === true) {
-        queue.end()
-        top.delete(step.value)
-        const isStored = putting === undefined && top.size === 0 && (await copySmall?.(step.value, queue.blocks))
-        if (!isStored) putting ??= put(signal)
-        const { release } = (await putting) ?? { release: () => undefined }
-        finished = true
-        return { root: step.value, others: [...top], release }
-      }
-      if ('block' in step.value) {
-        const some = blocksIn(step.value.block)
+    for await (const event of importing) {
+      if ('block' in event) {
+        const some = blocksIn(event.block)
         for (const block of some) {
           if (++blocks % BLOCKS_PER_TURN === 0) await threadTurns.next()
           const admitting = onBlock?.(block)
@@ -123,8 +114,9 @@ export async function* addFiles({
         if (blocks > SMALL_UPLOAD.blocks || bytes > SMALL_UPLOAD.bytes) putting ??= putWhileReading()
         await queue.push(some)
       } else {
-        const { output } = step.value
+        const { output } = event
         if (isTopEntry(output)) top.add(output.cid!)
+        root = output.cid ?? root
         if (top.size > MAX_TOP_ENTRIES) {
           throw new AddError(
             'unacceptable-content',
@@ -134,9 +126,15 @@ export async function* addFiles({
         yield output
       }
     }
+    queue.end()
+    top.delete(root)
+    const isStored = putting === undefined && top.size === 0 && (await copySmall?.(root, queue.blocks))
+    if (!isStored) putting ??= put(signal)
+    const { release } = (await putting) ?? { release: () => undefined }
+    finished = true
+    return { root, others: [...top], release }
   } finally {
     if (!finished) {
-      await importing.return('').catch(() => undefined)
       queue.end()
       abandoned?.abort()
       await putting?.then(
@@ -149,8 +147,7 @@ export async function* addFiles({
 
 async function* eventsOf(
   encoded: NonNullable<AddFilesInit['encoded']>
-): AsyncGenerator<{ block: IpfsBlock | readonly IpfsBlock[] } | { output: ImportOutput }, CidString> {
+): AsyncGenerator<{ block: IpfsBlock | readonly IpfsBlock[] } | { output: ImportOutput }> {
   for await (const block of encoded.blocks) yield { block }
   yield { output: { name: '', cid: encoded.root(), bytes: 0, size: 0 } }
-  return encoded.root()
 }

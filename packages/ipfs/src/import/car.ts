@@ -8,31 +8,30 @@ import { CarReader } from '../dag/car.ts'
 import { cidText } from '../dag/cid-text.ts'
 import { packCid } from '../dag/cids.ts'
 import { UnixFsBlock } from '../dag/unixfs-block.ts'
-import type { AddEntry, CidString, ImportOptions } from '../types.ts'
+import type { AddEntry, ImportOptions } from '../types.ts'
 import { AddError } from './errors.ts'
 import type { ImportEvent } from './refuse-blocks.ts'
 
 /**
  * Yields the blocks and the roots of the CAR files in an upload.
  *
- * @returns the last root, or an empty string if there is none
  * @throws {AddError} if the upload or an option is invalid
  */
 export async function* importCar(
   entries: AsyncIterable<AddEntry>,
   options: Pick<ImportOptions, 'wrapWithDirectory' | 'needsNoRoot'>,
   { signal }: AbortOptions
-): AsyncGenerator<ImportEvent, CidString> {
+): AsyncGenerator<ImportEvent, void> {
   if (options.wrapWithDirectory) throw new AddError('invalid-parameter', 'cannot wrap a CAR file upload')
-  let root: CidString | undefined
+  let hasArchive = false
   for await (const entry of entries) {
     if (entry.type !== 'file')
       throw new AddError('invalid-content', `expected a CAR file, but "${entry.path}" is a ${entry.type}`)
     await using reader = new CarReader(entry.content)
-    root = (yield* importArchive(entry.path, reader, options.needsNoRoot === true, signal)) ?? root ?? ''
+    yield* importArchive(entry.path, reader, options.needsNoRoot === true, signal)
+    hasArchive = true
   }
-  if (root === undefined) throw new AddError('invalid-content', 'the upload has no CAR file')
-  return root
+  if (!hasArchive) throw new AddError('invalid-content', 'the upload has no CAR file')
 }
 
 async function* importArchive(
@@ -40,7 +39,7 @@ async function* importArchive(
   reader: CarReader,
   needsNoRoot: boolean,
   signal: AbortSignal | undefined
-): AsyncGenerator<ImportEvent, CidString | undefined> {
+): AsyncGenerator<ImportEvent> {
   const archive = JSON.stringify(name)
   const roots = await refusing(`${archive} is not a CAR file`, reader.roots())
   if (roots.length === 0 && !needsNoRoot)
@@ -61,7 +60,6 @@ async function* importArchive(
     yield { block: { cid: text, packedCid: packCid(cid), bytes: data } }
   }
   for (const [cid, size] of sizes) yield { output: { name, cid, bytes, size } }
-  return [...sizes.keys()].at(-1)
 }
 
 /** Converts the reader's complaint about the file into an `AddError`. Errors of the upload itself stay unchanged. */

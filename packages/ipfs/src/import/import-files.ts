@@ -12,7 +12,7 @@
 import { type AbortOptions, readUpTo, threadTurns } from '@quorate/base'
 import { cidText } from '../dag/cid-text.ts'
 import type { DenyListSource } from '../deny/read-guard.ts'
-import type { AddEntry, CidString, FileStat, ImportOptions, ImportOutput, ImportPlace } from '../types.ts'
+import type { AddEntry, FileStat, ImportOptions, ImportOutput, ImportPlace } from '../types.ts'
 import { importCar } from './car.ts'
 import type { NamedNode } from './dag-pb.ts'
 import { Directory } from './directory.ts'
@@ -39,8 +39,8 @@ export interface ImportCall extends AbortOptions {
 }
 
 /**
- * Yields the blocks of an upload and the lines of its response, and returns its root CID. If the upload has several
- * top-level entries and `wrapWithDirectory` is off, the root of the last entry is returned.
+ * Yields the blocks of an upload and the lines of its response. The last line describes the root. If the upload has
+ * several top-level entries and `wrapWithDirectory` is off, that is the root of the last entry.
  *
  * If the upload has a directory entry with an empty name, all later entries are put into that directory, as in Kubo.
  * Kubo's Go client sends every folder this way.
@@ -52,7 +52,7 @@ export function importFiles(
   entries: AsyncIterable<AddEntry>,
   options: ImportOptions,
   call: ImportCall = {}
-): AsyncGenerator<ImportEvent, CidString> {
+): AsyncGenerator<ImportEvent, void> {
   const isCar = options.format === 'car'
   const events = isCar ? importCar(entries, options, call) : Importer.run(entries, options, call.signal)
   return call.denyList === undefined ? events : refuseBlocks(events, call.denyList, !isCar)
@@ -80,8 +80,6 @@ class Importer {
    * top-level directories. Each of them is completed before the next one starts.
    */
   #tree: { readonly name: string; readonly directory: Directory } | undefined
-  /** The root of the most recently completed top-level entry. */
-  #root: DagNode | undefined
 
   constructor(options: ImportOptions, signal: AbortSignal | undefined) {
     this.#options = options
@@ -94,7 +92,7 @@ class Importer {
     entries: AsyncIterable<AddEntry>,
     options: ImportOptions,
     signal: AbortSignal | undefined
-  ): AsyncGenerator<ImportEvent, CidString> {
+  ): AsyncGenerator<ImportEvent, void> {
     const importer = new Importer(options, signal)
     for await (const entry of entries) {
       if (importer.#mustGiveWay()) await importer.#giveWay()
@@ -117,8 +115,7 @@ class Importer {
       importer.#addFile(entry, top, path, node)
     }
     if (options.wrapWithDirectory || importer.#tree !== undefined) yield* importer.#finishTree()
-    if (importer.#root === undefined) throw new AddError('invalid-content', 'the upload has no files')
-    return importer.#root.cid.toString()
+    if (importer.#steps === 0) throw new AddError('invalid-content', 'the upload has no files')
   }
 
   /**
@@ -138,8 +135,8 @@ class Importer {
     if (path.length > 0) this.#treeOf(top).addFile(path, node)
     // A file without a name gets its CID as its name, as in Kubo.
     else if (this.#isWrapped) this.#treeOf('').addFile([node.cid.toString()], node)
-    else if (this.#tree === undefined) this.#root = node
-    else throw new AddError('invalid-content', `the upload has "${entry.path}" as a file and as a directory`)
+    else if (this.#tree !== undefined)
+      throw new AddError('invalid-content', `the upload has "${entry.path}" as a file and as a directory`)
   }
 
   async #discard({ content }: AddEntry): Promise<void> {
@@ -208,7 +205,7 @@ class Importer {
         isTop: path === name,
         topStat: top.stat
       })
-    this.#root = yield* top.make<ImportEvent>(name, make, this.#options.emptyDirs ?? true)
+    yield* top.make<ImportEvent>(name, make, this.#options.emptyDirs ?? true)
     this.#tree = undefined
   }
 

@@ -17,10 +17,10 @@ export type ImportEvent = { readonly block: IpfsBlock } | { readonly output: Imp
  * @throws {DeniedBlockError} if a block is denied
  */
 export async function* refuseBlocks(
-  events: AsyncGenerator<ImportEvent, CidString>,
+  events: AsyncIterable<ImportEvent>,
   source: DenyListSource,
   hasNames: boolean
-): AsyncGenerator<ImportEvent, CidString> {
+): AsyncGenerator<ImportEvent, void> {
   const deniedOf = (text: CidString | undefined, packed?: string): CID | undefined => {
     const list = source.get()
     if (list.isEmpty || text === undefined) return undefined
@@ -29,25 +29,15 @@ export async function* refuseBlocks(
   }
   let denied: CID | undefined
   let bytes: Uint8Array | undefined
-  try {
-    for (;;) {
-      const step = await events.next()
-      if (step.done === true) {
-        if (denied !== undefined) throw new DeniedBlockError(denied, '', bytes)
-        return step.value
-      }
-      const event = step.value
-      // The CIDs in output events are checked too, because a CAR file may name a denied root without containing its
-      // block.
-      denied ??= 'block' in event ? deniedOf(event.block.cid, event.block.packedCid) : deniedOf(event.output.cid)
-      // The error carries the bytes of the denied block. They are copied, because the upload's buffers are reused.
-      if (denied !== undefined && 'block' in event && matchesCid(denied, event.block.bytes))
-        bytes ??= Uint8Array.from(event.block.bytes)
-      if (denied === undefined) yield event
-      else if (!hasNames) throw new DeniedBlockError(denied, '', bytes)
-      else if ('output' in event) throw new DeniedBlockError(denied, event.output.name, bytes)
-    }
-  } finally {
-    await events.return('')
+  for await (const event of events) {
+    // The CIDs in output events are checked too, because a CAR file may name a denied root without containing its block.
+    denied ??= 'block' in event ? deniedOf(event.block.cid, event.block.packedCid) : deniedOf(event.output.cid)
+    // The error carries the bytes of the denied block. They are copied, because the upload's buffers are reused.
+    if (denied !== undefined && 'block' in event && matchesCid(denied, event.block.bytes))
+      bytes ??= Uint8Array.from(event.block.bytes)
+    if (denied === undefined) yield event
+    else if (!hasNames) throw new DeniedBlockError(denied, '', bytes)
+    else if ('output' in event) throw new DeniedBlockError(denied, event.output.name, bytes)
   }
+  if (denied !== undefined) throw new DeniedBlockError(denied, '', bytes)
 }

@@ -278,7 +278,7 @@ describe('importFiles', () => {
     const importing = importFiles(upload([{ path: 'f', type: 'file', content: endless() }]), defaults)
     for (let i = 0; i < 20; i++) await importing.next()
     assert.ok(readBytes <= 20 * 262_144 + 200_000)
-    await importing.return('')
+    await importing.return()
   })
 
   it('stops reading when it is aborted', async () => {

@@ -52,11 +52,9 @@ export interface Imported {
 export async function importAll(entries: readonly AddEntry[], options: Partial<ImportOptions> = {}): Promise<Imported> {
   const outputs: ImportOutput[] = []
   const blocks: IpfsBlock[] = []
-  const importing = importFiles(upload(entries), { ...defaults, ...options })
-  for (;;) {
-    const step = await importing.next()
-    if (step.done === true) return { root: step.value, outputs, blocks }
-    if ('block' in step.value) blocks.push(step.value.block)
-    else outputs.push(step.value.output)
+  for await (const event of importFiles(upload(entries), { ...defaults, ...options })) {
+    if ('block' in event) blocks.push(event.block)
+    else outputs.push(event.output)
   }
+  return { root: outputs.at(-1)?.cid ?? '', outputs, blocks }
 }

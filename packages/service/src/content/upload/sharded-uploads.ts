@@ -89,42 +89,36 @@ export class ShardedUploads {
     const abandoned = new AbortController()
     const signal = call.signal === undefined ? abandoned.signal : AbortSignal.any([call.signal, abandoned.signal])
     const upload = new Upload(this.#parts, { self: this.#self, taken: this.#taken, options, signal })
-    const importing = importFiles(entries, options, call)
     let last: AddedOutput | undefined
-    let hasTop = false
+    let root = ''
     let denied: CID | undefined
     try {
-      for (;;) {
-        const step = await importing.next()
-        if (step.done === true) {
-          await upload.finish(step.value, names?.nameOf)
-          const { shortfall } = upload
-          if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
-          return
-        }
-        if ('block' in step.value) await upload.add(step.value.block)
+      for await (const event of importFiles(entries, options, call)) {
+        if ('block' in event) await upload.add(event.block)
         else {
-          const { output } = step.value
+          const { output } = event
           if (isTopEntry(output)) {
             // Only one top-level file or directory is allowed. All shards of an upload belong to a single root. With
             // several top-level entries, unpinning that root would also remove the content of the other entries.
-            if (hasTop)
+            if (root !== '')
               throw new AddError(
                 'invalid-content',
                 'shard=true needs a single file or directory: wrap several in a directory, or add them one by one'
               )
-            hasTop = true
+            root = output.cid!
           }
           if (last !== undefined) yield last
           last = { ...output, allocations: [] }
         }
       }
+      await upload.finish(root, names?.nameOf)
+      const { shortfall } = upload
+      if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
     } catch (error) {
       if (error instanceof DeniedBlockError) denied = error.cid
       throw error
     } finally {
       abandoned.abort()
-      await importing.return('').catch(() => undefined)
       await upload.end()
       if (denied !== undefined) await this.#parts.onRefused?.({ cid: denied.toString(), shards: upload.shards })
     }

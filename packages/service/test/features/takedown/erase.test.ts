@@ -133,10 +133,12 @@ it('lists the blocks of the content, and computes the blocks of a variant that n
   async function add(isStored: boolean, options: object): Promise<string> {
     const file = { path: 'file', type: 'file', content: ReadableStream.from([Buffer.alloc(300_000, 1)]) } as const
     const events = importFiles(ReadableStream.from([file]), { ...defaultAddOptions, ...options })
-    for (let step = await events.next(); ; step = await events.next()) {
-      if (step.done === true) return step.value
-      if (isStored && 'block' in step.value) blocks.set(hashOfCid(step.value.block.cid), step.value.block.bytes)
+    let root = ''
+    for await (const event of events) {
+      if ('output' in event) root = event.output.cid!
+      else if (isStored) blocks.set(hashOfCid(event.block.cid), event.block.bytes)
     }
+    return root
   }
   const cids = [await add(true, {}), await add(false, { cidVersion: 1, rawLeaves: true })]
   await run({ variants: cids }, cids[0])

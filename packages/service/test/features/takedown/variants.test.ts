@@ -35,11 +35,12 @@ function cluster() {
         }) as const
     )
     const events = importFiles(ReadableStream.from(entries), { ...defaultAddOptions, ...options })
-    for (;;) {
-      const step = await events.next()
-      if (step.done === true) return step.value
-      if ('block' in step.value) blocks.set(hashOfCid(step.value.block.cid), step.value.block.bytes)
+    let root = ''
+    for await (const event of events) {
+      if ('output' in event) root = event.output.cid!
+      else blocks.set(hashOfCid(event.block.cid), event.block.bytes)
     }
+    return root
   }
   const read: ReadBlocks = async function* (cids) {
     for (const cid of cids) yield { cid, bytes: blocks.get(hashOfCid(String(cid))) }
