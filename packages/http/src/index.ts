@@ -17,14 +17,7 @@ export {
 export { withRootWarning, withWarning } from './api/pin-warning.ts'
 export { allowedName, checkRecordTimes, mayUseName, refuseKeysToDatacenter } from './api/publish-rights.ts'
 export { type Call, headersOf, METHODS, RouteServer, readsJson, roleOfRoute, ruleOfRoute } from './api/route-server.ts'
-export {
-  answerLines,
-  LineWriter,
-  linesOfItems,
-  linesOfPages,
-  mustHoldBack,
-  trailerHeader
-} from './api/stream-answer.ts'
+export { answerLines, linesOfItems, linesOfPages } from './api/stream-answer.ts'
 export { isMultipart, pacerOf, readUpload } from './api/upload.ts'
 export { AuditLog } from './audit-log.ts'
 export {

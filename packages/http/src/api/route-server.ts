@@ -56,7 +56,11 @@ export const roleOfRoute = (request: FastifyRequest): AccessRole | 'none' => con
 export const ruleOfRoute = (request: FastifyRequest): LimitRule | undefined => configOf(request).rule
 export const readsJson = (request: FastifyRequest): boolean => configOf(request).readsJson === true
 
-type Handler<P, Q, B> = (call: Call<P, Q, B>, request: FastifyRequest, reply: FastifyReply) => Promise<void>
+type Handler<P, Q, B, Result = Promise<void>> = (
+  call: Call<P, Q, B>,
+  request: FastifyRequest,
+  reply: FastifyReply
+) => Result
 
 /**
  * Registers route handlers with Fastify. There is one method for each kind of response: a JSON `object`, `none`, a
@@ -104,9 +108,9 @@ export class RouteServer {
     })
   }
 
-  object<P, Q, B, T>(route: Route<P, Q, B, ObjectAnswer<T>>, handler: (call: Call<P, Q, B>) => Promise<T>): void {
-    this.#register(route, async (call, _request, reply) => {
-      const body = encodeLine(route.answer.codec, await handler(call))
+  object<P, Q, B, T>(route: Route<P, Q, B, ObjectAnswer<T>>, handler: Handler<P, Q, B, Promise<T>>): void {
+    this.#register(route, async (call, request, reply) => {
+      const body = encodeLine(route.answer.codec, await handler(call, request, reply))
       reply.headers({ 'Content-Type': 'application/json', 'Content-Length': String(Buffer.byteLength(body)) })
       // Bypass Fastify, which would add a charset to the content type. Node sends the headers and a string body in a
       // single write.
@@ -130,17 +134,14 @@ export class RouteServer {
   /** Like `stream`, but for long lists: the handler yields many items at a time. */
   pages<P, Q, B, T>(
     route: Route<P, Q, B, StreamAnswer<T>>,
-    handler: (call: Call<P, Q, B>) => AsyncIterable<readonly T[]>
+    handler: Handler<P, Q, B, AsyncIterable<readonly T[]>>
   ): void {
-    this.#lines(route, (call) => threadTurns.pace(linesOfPages(route.answer.codec, handler(call))))
+    this.#lines(route, (...given) => threadTurns.pace(linesOfPages(route.answer.codec, handler(...given))))
   }
 
-  #lines<P, Q, B, T>(
-    route: Route<P, Q, B, StreamAnswer<T>>,
-    handler: (call: Call<P, Q, B>) => AsyncIterable<string>
-  ): void {
+  #lines<P, Q, B, T>(route: Route<P, Q, B, StreamAnswer<T>>, handler: Handler<P, Q, B, AsyncIterable<string>>): void {
     this.raw(route, async (call, request, reply) => {
-      const failed = await answerLines(reply.raw, headersOf(reply), handler(call), call.signal)
+      const failed = await answerLines(reply.raw, headersOf(reply), handler(call, request, reply), call.signal)
       if (failed !== undefined) this.#onFailure(request, failed.error)
     })
   }
@@ -153,6 +154,10 @@ export class RouteServer {
         await handler(call, request, reply)
       } catch (error) {
         this.#fail(request, reply, refusalOr(error, call.signal))
+      } finally {
+        // Discard the rest of the body. The caller would otherwise block while sending it, and a browser reads the
+        // response only after it has sent the whole body.
+        request.raw.resume()
       }
     })
   }

@@ -8,7 +8,7 @@
 
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { threadTurns } from '@quorate/base'
+import { threadTurns, Wakeup } from '@quorate/base'
 import { ApiError, type Codec, encodeLine, streamErrorTrailer } from '@quorate/client/api'
 import { holdMemory } from '@quorate/rules'
 import { refusalOr } from '../authenticate.ts'
@@ -32,7 +32,7 @@ const takesTrailers = ({ useChunkedEncodingByDefault, req }: ServerResponse): bo
  * Whether the response must be delayed until the whole request body has been read. This is necessary behind a proxy,
  * because most proxies stop forwarding the request body once the response begins.
  */
-export const mustHoldBack = (request: IncomingMessage): boolean =>
+const mustHoldBack = (request: IncomingMessage): boolean =>
   (request.httpVersion === '1.0' || mayBeForwarded(request)) &&
   (Number(request.headers['content-length']) > 0 || 'transfer-encoding' in request.headers)
 
@@ -59,16 +59,10 @@ async function* heldBack(lines: AsyncIterable<string>, signal: AbortSignal): Asy
 }
 
 /**
- * Returns the `Trailer` header that announces the error trailer, or no header if trailers would not reach the caller.
- */
-export const trailerHeader = (response: ServerResponse): Record<string, string> =>
-  takesTrailers(response) ? { Trailer: streamErrorTrailer } : {}
-
-/**
  * Combines lines into larger writes, and waits if the caller reads slowly. The code that creates a writer must call
  * `end`.
  */
-export class LineWriter {
+class LineWriter {
   readonly #response: ServerResponse
   readonly #signal: AbortSignal
   #waiting = ''
@@ -157,26 +151,31 @@ export async function* linesOfPages<T>(codec: Codec<T>, pages: AsyncIterable<rea
  * when the first string is available, so that an error before that can be sent with its own HTTP status. An empty list
  * gets status 200 and an empty body.
  *
+ * @param statusDelayMs - after this time, the response starts without a first string, unless it must be held back
  * @returns the error that ended the list early, if any. It has already been signalled to the HTTP caller
- * @throws any error that `texts` throws before its first line. The calling code must send the error response
+ * @throws any error that `texts` throws before the response starts. The calling code must send the error response
  */
 export async function answerLines(
   response: ServerResponse,
   headers: Readonly<Record<string, string | readonly string[]>>,
   texts: AsyncIterable<string>,
-  signal: AbortSignal
+  signal: AbortSignal,
+  statusDelayMs?: number
 ): Promise<{ readonly error: unknown } | undefined> {
-  const iterator = (mustHoldBack(response.req) ? heldBack(texts, signal) : texts)[Symbol.asyncIterator]()
+  const isHeld = mustHoldBack(response.req)
+  const startsEarly = statusDelayMs !== undefined && !isHeld
+  const iterator = (isHeld ? heldBack(texts, signal) : texts)[Symbol.asyncIterator]()
   try {
-    let step = await iterator.next()
-    response.writeHead(200, { ...headers, 'Content-Type': 'application/json', ...trailerHeader(response) })
+    const first = iterator.next()
+    const delay = new Wakeup()
+    await (startsEarly ? Promise.race([first, delay.wait(statusDelayMs)]).finally(() => delay.wake()) : first)
+    const trailer = takesTrailers(response) && { Trailer: streamErrorTrailer }
+    response.writeHead(200, { ...headers, 'Content-Type': 'application/json', ...trailer })
+    if (startsEarly) response.flushHeaders()
     const lines = new LineWriter(response, signal)
     let failed: { readonly error: unknown } | undefined
     try {
-      while (step.done !== true) {
-        await lines.write(step.value)
-        step = await iterator.next()
-      }
+      for (let step = await first; step.done !== true; step = await iterator.next()) await lines.write(step.value)
     } catch (error) {
       failed = { error: refusalOr(error, signal) }
     }

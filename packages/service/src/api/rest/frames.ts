@@ -99,8 +99,6 @@ export function framesRoute<P, Q, A extends BytesAnswer | ObjectAnswer<unknown>>
       reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': type, 'Content-Length': body.length }).end(body)
     } finally {
       running.delete(id)
-      // Discard the rest of the body, because the caller would otherwise block while sending it.
-      request.resume()
     }
   })
 }

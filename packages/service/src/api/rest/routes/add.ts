@@ -9,16 +9,12 @@
  * caller is still uploading. Closing the connection then would reset it, and the caller would never see the error.
  */
 
-import type { OutgoingHttpHeaders, ServerResponse } from 'node:http'
-import { Wakeup } from '@quorate/base'
 import {
   type AddAnswer,
   type AddedOutput,
   type AddOptions,
-  addedOutputCodec,
   BadRequestError,
   encodeJson,
-  encodeLine,
   type Route,
   routes
 } from '@quorate/client/api'
@@ -27,14 +23,10 @@ import {
   type Call,
   headersOf,
   isMultipart,
-  LineWriter,
   linesOfItems,
-  mustHoldBack,
   peerFor,
   type RouteServer,
   readUpload,
-  refusalOr,
-  trailerHeader,
   withRootWarning
 } from '@quorate/http'
 import type { ClusterPeer } from '@quorate/ports'
@@ -78,49 +70,16 @@ export function uploadRoute<Params, Query extends AddOptions>(
     const { codec, arrayCodec } = route.answer
     reply.headers({ 'Content-Type': 'application/json', 'Cache-Control': 'no-cache' })
     const outputs = add(readUpload(request.raw, signal), call)
-    try {
-      if (!query.streamChannels) {
-        const all = await collect(outputs, signal)
-        response.writeHead(200, headersOf(reply))
-        response.end(`${encodeJson(arrayCodec.encode(all))}\n`)
-        return
-      }
+    if (query.streamChannels) {
       const headers = { ...headersOf(reply), 'X-Chunked-Output': '1' }
-      if (mustHoldBack(request.raw)) await answerLines(response, headers, linesOfItems(codec, outputs), signal)
-      else await answerEarly(response, headers, outputs, signal, (error) => server.report(request, error))
-    } finally {
-      // Discard the rest of the body, because the caller would otherwise block while sending it.
-      request.raw.resume()
+      const failed = await answerLines(response, headers, linesOfItems(codec, outputs), signal, STATUS_DELAY_MS)
+      if (failed !== undefined) server.report(request, failed.error)
+    } else {
+      const all = await collect(outputs, signal)
+      response.writeHead(200, headersOf(reply))
+      response.end(`${encodeJson(arrayCodec.encode(all))}\n`)
     }
   })
-}
-
-/** Streams the response while the upload is still arriving. */
-async function answerEarly(
-  response: ServerResponse,
-  headers: OutgoingHttpHeaders,
-  outputs: AsyncIterable<AddedOutput>,
-  signal: AbortSignal,
-  report: (error: unknown) => void
-): Promise<void> {
-  const steps = outputs[Symbol.asyncIterator]()
-  let step = steps.next()
-  await withinDelay(step)
-  response.writeHead(200, { ...headers, ...trailerHeader(response) })
-  response.flushHeaders()
-  const lines = new LineWriter(response, signal)
-  let failed: { readonly error: unknown } | undefined
-  try {
-    for (let output = await step; output.done !== true; output = await step) {
-      await lines.write(encodeLine(addedOutputCodec, output.value))
-      step = steps.next()
-    }
-  } catch (error) {
-    failed = { error: refusalOr(error, signal) }
-    report(failed.error)
-    await steps.return?.()
-  }
-  lines.end(failed)
 }
 
 async function collect(outputs: AsyncIterable<AddedOutput>, signal: AbortSignal): Promise<readonly AddedOutput[]> {
@@ -133,14 +92,4 @@ async function collect(outputs: AsyncIterable<AddedOutput>, signal: AbortSignal)
     all.push(output)
   }
   return all
-}
-
-/**
- * Waits for the first item, but for at most `STATUS_DELAY_MS`.
- *
- * @throws the error of `first`, if it rejects within that time
- */
-async function withinDelay(first: Promise<unknown>): Promise<void> {
-  const delay = new Wakeup()
-  await Promise.race([first, delay.wait(STATUS_DELAY_MS)]).finally(() => delay.wake())
 }

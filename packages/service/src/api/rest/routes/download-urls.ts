@@ -13,7 +13,6 @@ import {
   ApiError,
   BadRequestError,
   type ContentFormat,
-  encodeLine,
   formatContentPath,
   parseContentPath,
   routes,
@@ -21,7 +20,7 @@ import {
 } from '@quorate/client/api'
 import type { RestApiSection } from '@quorate/config'
 import { contentDisposition, MEDIA_TYPES, mediaTypeOf, SNIFFED_BYTES } from '@quorate/gateway'
-import { allowsAnybody, headersOf, type RouteServer, requestBudget } from '@quorate/http'
+import { allowsAnybody, type RouteServer, requestBudget } from '@quorate/http'
 import { contentOf, openEntry } from '@quorate/ipfs/dag'
 import type { AccessTokens } from '@quorate/ports'
 import { clusterClock, orBadRequest } from '@quorate/rules'
@@ -119,13 +118,12 @@ export function downloadUrlRoutes(
     return ticket
   }
 
-  server.raw(routes.downloadUrl, async ({ body, sender, signal }, request, reply) => {
+  server.object(routes.downloadUrl, async ({ body, sender, signal }, request, reply) => {
     const { tokenId: token, user, owner, datacenter } = sender!
     // This cluster would not learn when a token of another datacenter is revoked.
     if (datacenter !== undefined) throw new ApiError('forbidden', 'another datacenter cannot create a download URL')
-    const response = reply.raw
     const asked = { path: checkedPath(body.path), isOwner: owner !== undefined, reads: readsOf(body.format) }
-    const content = await reader.open({ ...asked, response, signal })
+    const content = await reader.open({ ...asked, response: reply.raw, signal })
     const format = body.format ?? (await usualFormat(content))
     const { entries } = body
     if (entries !== undefined && format !== 'tar')
@@ -142,9 +140,7 @@ export function downloadUrlRoutes(
     // The length of the ticket has limited the number of entries.
     if (entries !== undefined) await findEntries(content, entries)
     const mediaType = format === 'file' ? (shownAs ?? BINARY) : type
-    const answer = { url: baseUrlFor(request, config.publicUrl) + path, path, mediaType, expireAtMs }
-    response.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
-    response.end(encodeLine(routes.downloadUrl.answer.codec, answer))
+    return { url: baseUrlFor(request, config.publicUrl) + path, path, mediaType, expireAtMs }
   })
 
   server.raw(routes.download, async ({ params, signal: gone }, _request, reply) => {

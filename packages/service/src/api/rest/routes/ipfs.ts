@@ -3,7 +3,7 @@
  * `/ipns/<name>`), and for listing folders (`/ls`).
  */
 
-import { BadRequestError, encodeLine, routes } from '@quorate/client/api'
+import { BadRequestError, routes } from '@quorate/client/api'
 import {
   answerBytes,
   type DeniedPathsComponents,
@@ -52,12 +52,10 @@ export function ipfsRoutes(
       await answerBytes(response, start, peerFor(peer, sender).content.cat(path, call), call.signal)
     })
 
-  server.raw(routes.listing, async ({ query, sender, signal }, _request, reply) => {
+  server.object(routes.listing, async ({ query, sender, signal }, _request, reply) => {
     const response = reply.raw
     const isOwner = sender?.owner !== undefined
     const content = await reader.open({ path: query.path, isOwner, reads: 'entry', response, signal })
-    const body = encodeLine(routes.listing.answer.codec, await listingOf(content, query))
-    const headers = { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(body) }
-    response.writeHead(200, { ...headersOf(reply), ...headers }).end(body)
+    return await listingOf(content, query)
   })
 }

@@ -9,16 +9,14 @@ import { asError } from '@quorate/base'
 import {
   BadRequestError,
   DecodeError,
-  encodeLine,
   ndjsonType,
   parseJson,
-  pinAnswerCodec,
   pinRequestCodec,
   routes,
   splitLines,
   statedOptions
 } from '@quorate/client/api'
-import { answerLines, headersOf, peerFor, type RouteServer, whileAdmitted } from '@quorate/http'
+import { peerFor, type RouteServer, whileAdmitted } from '@quorate/http'
 import type { ClusterPeer, PinLine } from '@quorate/ports'
 import { requireContentType } from '../frames.ts'
 
@@ -26,22 +24,11 @@ import { requireContentType } from '../frames.ts'
 const MAX_LINE_BYTES = 512 * 1024
 
 export function pinManyRoute(server: RouteServer, peer: ClusterPeer): void {
-  server.raw(routes.pinMany, async ({ sender, signal, query }, request, reply) => {
-    requireContentType(request.raw, ndjsonType)
-    try {
-      // The request may last for days, so `whileAdmitted` keeps checking that the caller's token is still valid.
-      const answers = peerFor(peer, sender).pins.pinMany(
-        whileAdmitted(sender, readPinLines(request.raw, query.merge === true)),
-        {
-          signal
-        }
-      )
-      const failed = await answerLines(reply.raw, headersOf(reply), textOf(answers), signal)
-      if (failed !== undefined) server.report(request, failed.error)
-    } finally {
-      // Discard the rest of the body, because the caller would otherwise block while sending it.
-      request.raw.resume()
-    }
+  server.pages(routes.pinMany, ({ sender, signal, query }, { raw }) => {
+    requireContentType(raw, ndjsonType)
+    // The request may last for days, so `whileAdmitted` keeps checking that the caller's token is still valid.
+    const lines = whileAdmitted(sender, readPinLines(raw, query.merge === true))
+    return peerFor(peer, sender).pins.pinMany(lines, { signal })
   })
 }
 
@@ -73,8 +60,4 @@ function readPinLine(text: string, merge: boolean): PinLine['request'] {
   } catch (error) {
     return asError(error)
   }
-}
-
-async function* textOf(answers: ReturnType<ClusterPeer['pins']['pinMany']>): AsyncGenerator<string> {
-  for await (const some of answers) yield some.map((answer) => encodeLine(pinAnswerCodec, answer)).join('')
 }

@@ -69,12 +69,11 @@ export function baseUrlFor({ raw, protocol }: FastifyRequest, publicUrl: string)
  *   request it
  */
 export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: AccessTokens, publicUrl: string): void {
-  server.raw(routes.uploadUrl, async ({ body, sender, signal }, request, reply) => {
+  server.object(routes.uploadUrl, async ({ body, sender, signal }, request) => {
     const terms = termsFor(sender!, body)
     const { token, expireAtMs } = await tokens.create(terms, { signal })
     const url = baseUrlFor(request, publicUrl) + routes.upload.path.replace(':name', token)
-    reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
-    reply.raw.end(encodeLine(routes.uploadUrl.answer.codec, { url, maxBytes: terms.upload!.maxBytes, expireAtMs }))
+    return { url, maxBytes: terms.upload!.maxBytes, expireAtMs }
   })
 
   server.app.addHook('onRequest', (request, _reply, done) => {
@@ -116,9 +115,6 @@ export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: 
       reply.raw.end(encodeLine(routes.upload.answer.codec, root!))
     } catch (error) {
       throw refusalOr(error, signal)
-    } finally {
-      // Discard the rest of the body, because a browser reads the response only after it has sent the whole body.
-      raw.resume()
     }
   })
 }
