@@ -17,10 +17,11 @@ import {
 } from '@quorate/client/api'
 import { withRootWarning } from '@quorate/http'
 import type { IpfsBlock } from '@quorate/ipfs'
-import { cidText, DeniedBlockError, type DenyListSource, isDenied, matchesCid, unpackCid } from '@quorate/ipfs/dag'
+import { cidText, DeniedBlockError, type DenyListSource, isDenied, matchesCid } from '@quorate/ipfs/dag'
 import { BlockQueue } from '@quorate/ipfs/import'
 import type { ContentApi, EncodedUpload } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
+import { cidOfFrame } from '../../content/upload/difference.ts'
 import type { FrameGroups } from './frames.ts'
 
 export interface PartedUploadInit {
@@ -36,7 +37,6 @@ export interface PartedUploadInit {
 
 /** The memory of a decoded frame, in addition to its content. */
 const FRAME_BYTES = 256
-const VERSION_0_BYTES = 34
 
 export class PartedUpload {
   /** Resolves once the upload takes blocks. */
@@ -125,8 +125,7 @@ export class PartedUpload {
       this.frames++
       if (binary.length === 0 && this.#denied !== undefined) this.#refuseDenied(new TextDecoder().decode(bytes))
       if (binary.length === 0 || this.#denied !== undefined) continue
-      const packedCid = String.fromCharCode.apply(undefined, binary as never)
-      const cid = cidOfFrame(packedCid)
+      const { cid, packedCid } = cidOfFrame(binary)
       if (list === undefined || !isDenied(list, cid))
         blocks.push({ cid: cidText(cid), packedCid, bytes, isTransferable: true })
       else this.#denied = { cid, bytes: matchesCid(cid, bytes) ? Uint8Array.from(bytes) : undefined }
@@ -136,17 +135,5 @@ export class PartedUpload {
 
   #refuseDenied(file: string): void {
     if (this.#denied !== undefined) throw new DeniedBlockError(this.#denied.cid, file, this.#denied.bytes)
-  }
-}
-
-function cidOfFrame(packedCid: string): CID {
-  try {
-    const cid = unpackCid(packedCid)
-    // A longer one cannot be right, and writing it in base 58 would take milliseconds.
-    if (cid.version === 0 && packedCid.length > VERSION_0_BYTES) throw new Error('it is too long')
-    return cid
-  } catch (cause) {
-    const hex = Buffer.from(packedCid.slice(0, 40), 'latin1').toString('hex')
-    throw new BadRequestError(`a frame has the bytes "${hex}", which are not a CID`, { cause })
   }
 }

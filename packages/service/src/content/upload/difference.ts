@@ -49,6 +49,7 @@ const STEPS_PER_TURN = 256
 /** A link may be repeated, as in a file of zeros, so there may be more steps than distinct blocks. */
 const MAX_STEPS = 8 * syncLimits.blocks
 const MAX_NOTE_BYTES = 64 * 1024
+const VERSION_0_BYTES = 34
 const NO_BYTES = new Uint8Array()
 const BACKSLASH = 0x5c
 const utf8 = new TextDecoder()
@@ -181,7 +182,7 @@ export class Difference {
       for (const { cid, bytes } of group) {
         notes = cid.length === 0 ? notes + 1 : 0
         if (notes > 2) throw new BadRequestError('more than two text frames follow each other')
-        const frame = cid.length === 0 ? noteOf(bytes) : { ...cidOf(cid), bytes }
+        const frame = cid.length === 0 ? noteOf(bytes) : { ...cidOfFrame(cid), bytes }
         if ('cid' in frame || frame.parts === undefined) frames.push(frame)
         else if (!isFirst || frame.root !== undefined)
           throw new BadRequestError('parts must be named alone, in the first frame')
@@ -299,9 +300,15 @@ export function readCid<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T):
   }
 }
 
-function cidOf(binary: Uint8Array): { readonly cid: CID; readonly packedCid: string } {
+/** Decodes the CID of a block that arrives in a frame. @throws {BadRequestError} */
+export function cidOfFrame(binary: Uint8Array): { readonly cid: CID; readonly packedCid: string } {
   const packedCid = String.fromCharCode.apply(undefined, binary as never)
-  return { cid: readCid(binary, () => unpackCid(packedCid)), packedCid }
+  return readCid(binary, () => {
+    const cid = unpackCid(packedCid)
+    // A longer one cannot be right, and writing it in base 58 would take milliseconds.
+    if (cid.version === 0 && binary.length > VERSION_0_BYTES) throw new Error('it is too long')
+    return { cid, packedCid }
+  })
 }
 
 /** Nearly every note names a file, and is not decoded here. */
