@@ -22,7 +22,7 @@ import { setImmediate } from 'node:timers/promises'
 import { bytesOfName, nameOfBytes, unescapeName } from '@quorate/base/byte-names'
 import type { AddSource } from '@quorate/client'
 import { CtlError } from './io.ts'
-import { isLastPiece, type PieceReader } from './piece-reader.ts'
+import { isLastPiece, PieceReader } from './piece-reader.ts'
 import { isSecret } from './secrets.ts'
 
 export interface WalkOptions {
@@ -165,23 +165,22 @@ export async function measureSources(
 /**
  * Yields the parts of the upload for the given paths and URLs.
  *
- * @param reader - for a consumer that copies the content as the importer does
+ * @param reusesBuffers - true for a consumer that copies the content as the importer does
  * @throws {CtlError} for the invalid paths that {@link measureSources} rejects, and if something cannot be read
  */
 export function* openSources(
   paths: readonly string[],
   options: WalkOptions,
-  reader?: PieceReader
+  { reusesBuffers = false } = {}
 ): Generator<AddSource> {
-  const small = new SmallFiles()
+  const reader = new PieceReader()
   for (const top of paths) {
     if (isUrl(top)) yield { path: nameOf(top), content: download(top, options.signal) }
     else if (isOpenFile(top)) yield { path: nameOf(top), content: readFile(top) }
     else {
       for (const { path, name, kind } of walk(top, options)) {
         const entry = options.withStats === true ? { path: name, ...statOf(path) } : { path: name }
-        if (kind.isFile() && reader !== undefined) yield* inPieces(entry, path, reader)
-        else if (kind.isFile()) yield { ...entry, content: small.read(path) ?? readFile(path) }
+        if (kind.isFile()) yield* inPieces(entry, path, reader, reusesBuffers)
         else if (kind.isDirectory()) yield { ...entry, type: 'directory' }
         else yield { ...entry, type: 'symlink', content: readlinkSync(onDisk(path), 'buffer') }
       }
@@ -189,8 +188,11 @@ export function* openSources(
   }
 }
 
-/** Yields one file, which stays open until the next source is requested. */
-function* inPieces(entry: AddSource, path: string, reader: PieceReader): Generator<AddSource> {
+/**
+ * Yields one file, which stays open until the next source is requested. It reads to the end of the file instead of
+ * asking for its size, which would be wrong for files in `/proc`.
+ */
+function* inPieces(entry: AddSource, path: string, reader: PieceReader, reusesBuffers: boolean): Generator<AddSource> {
   const file = orReadError(path, () => openSync(onDisk(path), 'r'))
   try {
     const pieces = reader.pieces((buffer) => orReadError(path, () => readSync(file, buffer)))
@@ -199,7 +201,8 @@ function* inPieces(entry: AddSource, path: string, reader: PieceReader): Generat
       yield first
       yield* pieces
     }
-    yield { ...entry, content: isLastPiece(first) ? first : all() }
+    if (reusesBuffers) yield { ...entry, content: isLastPiece(first) ? first : all() }
+    else yield { ...entry, content: isLastPiece(first) ? Buffer.from(first) : readFile(path) }
   } finally {
     closeSync(file)
   }
@@ -228,38 +231,7 @@ function statOf(path: string): Pick<AddSource, 'mode' | 'mtime' | 'mtimeNsecs'> 
   return { mode: Number(mode), ...splitTime(mtimeNs) }
 }
 
-const smallFileBytes = 256 * 1024
 const readBytes = 1024 * 1024
-
-/**
- * Reads small files into slices of a shared buffer. It reads to the end of each file instead of asking for its size,
- * which would be wrong for files in `/proc` anyway.
- */
-class SmallFiles {
-  #free = Buffer.alloc(0)
-
-  /** Returns the content of a file, or undefined if it has `smallFileBytes` or more. */
-  read(path: string): Uint8Array | undefined {
-    if (this.#free.length < smallFileBytes) this.#free = Buffer.allocUnsafe(readBytes)
-    const buffer = this.#free
-    let file: number | undefined
-    try {
-      file = openSync(onDisk(path), 'r')
-      for (let bytes = 0; bytes < smallFileBytes; ) {
-        const count = readSync(file, buffer, bytes, smallFileBytes - bytes, null)
-        bytes += count
-        if (count > 0) continue
-        this.#free = buffer.subarray(bytes)
-        return buffer.subarray(0, bytes)
-      }
-      return undefined
-    } catch (error) {
-      throw readError(path, error)
-    } finally {
-      if (file !== undefined) closeSync(file)
-    }
-  }
-}
 
 /** Streams a file. The file is opened only when it is sent, so that no file is left open if the upload stops early. */
 export async function* readFile(path: string): AsyncGenerator<Uint8Array> {
@@ -270,7 +242,7 @@ export async function* readFile(path: string): AsyncGenerator<Uint8Array> {
   }
 }
 
-export const readError = (path: string, cause: unknown): CtlError =>
+const readError = (path: string, cause: unknown): CtlError =>
   new CtlError(`cannot read ${JSON.stringify(path)}: ${(cause as Error).message}`, { cause })
 
 /** Returns the name that a path or URL from the command line gets in the upload. */

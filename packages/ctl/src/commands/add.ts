@@ -22,7 +22,6 @@ import { excludeFlags, readExclusions } from '../exclusions.ts'
 import { CtlError } from '../io.ts'
 import { layoutAdded, printable } from '../layout.ts'
 import { parseMtime } from '../moments.ts'
-import type { PieceReader } from '../piece-reader.ts'
 import { pinFlags, readPinFlags, readWaitTimeout, waitFlags, waitForCopies } from '../pin-flags.ts'
 import { openBar, type ProgressBar } from '../progress.ts'
 import { warnOfSecrets } from '../secrets.ts'
@@ -231,7 +230,7 @@ export const command: Command = {
     let root: AddedOutput | undefined
     try {
       const { client, signal } = context
-      const open = (reader?: PieceReader) => openSources(args.operands, walk, reader)
+      const open = (how?: { reusesBuffers: boolean }) => openSources(args.operands, walk, how)
       const call = { signal, onUpload: (sentBytes: number) => bar?.update(sentBytes) }
       const print = (outputs: AsyncIterable<AddedOutput>) => printOutputs(args, context, outputs, bar)
       if (toFiles !== undefined)

@@ -18,7 +18,6 @@ import {
   type QuorateClient,
   routes
 } from '@quorate/client'
-import { PieceReader } from '../piece-reader.ts'
 import { goModeOf } from '../sources.ts'
 import type { Encoder } from './local-folder.ts'
 import { Requests, type SyncContext } from './requests.ts'
@@ -34,7 +33,7 @@ type Entry = Parameters<Encoder['importFiles']>[0] extends AsyncIterable<infer O
 
 export interface AddRequest {
   /** Reads the files. It may be called more than once. */
-  readonly open: (reader?: PieceReader) => Iterable<AddSource>
+  readonly open: (how?: { reusesBuffers: boolean }) => Iterable<AddSource>
   readonly options: Partial<AddOptions>
   /** The name that the option `autoName` gives the pin. */
   readonly name: string
@@ -77,7 +76,7 @@ async function* attempts(context: AddContext, request: AddRequest): AsyncGenerat
     })
     if (upload === undefined) break
     const requests = new Requests(context)
-    const events = encoder.importFiles(entriesOf(open(new PieceReader()), onUpload), options, { signal })
+    const events = encoder.importFiles(entriesOf(open({ reusesBuffers: true }), onUpload), options, { signal })
     try {
       return yield* sendParts(client, requests, upload, events)
     } catch (error) {

@@ -11,7 +11,7 @@ import { nameOfBytes } from '@quorate/base/byte-names'
 import { mountPoints } from '../content/mounts.ts'
 import { CtlError } from '../io.ts'
 import { isSecret } from '../secrets.ts'
-import { listFolder, onDisk, readError, type WalkOptions } from '../sources.ts'
+import { listFolder, onDisk, orReadError, type WalkOptions } from '../sources.ts'
 
 /** The numbers in the *stamp* of an entry, by their position. An entry is unchanged only if all of them are. */
 const [SIZE, CTIME, INODE, MTIME, MODE] = [0, 1, 2, 3, 4]
@@ -102,14 +102,6 @@ export const folderOf = (path: string, names: string[], above?: Folder['above'])
   folders: new Map()
 })
 
-function reading<T>(path: string, read: () => T): T {
-  try {
-    return read()
-  } catch (error) {
-    throw readError(path, error)
-  }
-}
-
 /**
  * Lists a folder and everything below it.
  *
@@ -145,11 +137,11 @@ export async function scan(
   /** Returns the state of an entry, and the names in it if it is a folder. Returns undefined if it is skipped. */
   function look(path: string): readonly [BigIntStats, string[]?] | undefined {
     try {
-      const stats = reading(path, () => lstatSync(onDisk(path), { bigint: true }))
+      const stats = orReadError(path, () => lstatSync(onDisk(path), { bigint: true }))
       if (stats.isFile() || stats.isSymbolicLink()) return [stats]
       if (stats.isDirectory()) {
         const prefix = path === source ? '' : `${within(path)}/`
-        const entries = reading(path, () => listFolder(path)).filter(
+        const entries = orReadError(path, () => listFolder(path)).filter(
           ({ name, kind }) => (hidden || !name.startsWith('.')) && !excludes?.(prefix + name, kind.isDirectory())
         )
         return [stats, entries.map(({ name }) => name)]
