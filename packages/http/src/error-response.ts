@@ -28,8 +28,7 @@ const codeByName: Readonly<Record<string, ErrorCode>> = {
   IpfsTimeoutError: 'ipfs-timeout',
   NotEnoughAllocationsError: 'not-enough-allocations',
   RpcUnreachableError: 'peer-unreachable',
-  RpcTimeoutError: 'peer-unreachable',
-  UploadError: 'bad-request'
+  RpcTimeoutError: 'peer-unreachable'
 }
 
 /**

@@ -355,10 +355,9 @@ function refusalOf(path: string, commands: Commands): string {
  * it is not among `commands`.
  */
 function findCommand(request: IncomingMessage, commands: Commands) {
-  const path = pathOf(request)
-  if (!path.startsWith(PREFIX)) return undefined
+  const name = commandOf(request)
+  if (name === '') return undefined
   const { args, query } = argumentsOf(request)
-  const name = path.slice(PREFIX.length).replace(/\/$/, '')
   if (Object.hasOwn(commands, name)) return { found: commands[name]!, args, query }
   const cut = name.lastIndexOf('/')
   const shorter = name.slice(0, cut)

@@ -3,14 +3,14 @@
  * `shared-names.ts` decides which requests are handled here.
  */
 
-import { Deadline, orUndefined } from '@quorate/base'
+import { Deadline, fallbackOn, orUndefined } from '@quorate/base'
 import { ApiError, BadRequestError, keyFormatQuery, maxKeyFileBytes } from '@quorate/client/api'
 import { mayUseName, senderOf } from '@quorate/http'
 import type { OwnName, OwnNames } from '@quorate/ports'
 import { idIn, MAX_MESSAGE_BYTES, publicKeyIn, verifyMessage } from '@quorate/rules'
 import { base64url } from 'multiformats/bases/base64'
 import { type Commands, command, FOR_READERS, type ProxyCall } from './commands.ts'
-import { IPNS_BASE, isAdmin, KEY, keyNamed, kubosKey, SELF, unless } from './key-lookup.ts'
+import { IPNS_BASE, isAdmin, KEY, keyNamed, kubosKey, SELF } from './key-lookup.ts'
 import { flag, integer, noEffect, quoted, text } from './options.ts'
 import { baseNamed } from './read-call.ts'
 import { uploadedFile } from './uploaded-files.ts'
@@ -44,7 +44,7 @@ const existing = (label: string) => (error: unknown) => {
 export function keyCommands(names: OwnNames): Commands {
   /** Looks up a key that is about to be renamed or removed. Throws if the key does not exist or is `self`. */
   async function changeable(which: string, verb: string, signal: AbortSignal): Promise<OwnName> {
-    const name = await names.get(notSelf(which, verb), { signal }).catch(unless('name-not-found'))
+    const name = await names.get(notSelf(which, verb), { signal }).catch(fallbackOn('name-not-found'))
     if (name === undefined) throw new ApiError('name-not-found', `no key named ${which.slice(0, 200)} was found`)
     notSelf(name.label, verb)
     return name
@@ -125,7 +125,7 @@ export function keyCommands(names: OwnNames): Commands {
         const { id } = await changeable(was, 'rename', signal)
         // Try the rename first. With `--force`, this shows that the cluster accepts the change before the existing key
         // is deleted.
-        const isInUse = (await names.rename(id, to, { signal }).catch(unless('name-exists'))) === undefined
+        const isInUse = (await names.rename(id, to, { signal }).catch(fallbackOn('name-exists'))) === undefined
         if (isInUse) {
           if (!options.force)
             throw new ApiError('name-exists', 'key by that name already exists, refusing to overwrite')
@@ -169,10 +169,10 @@ export function keyCommands(names: OwnNames): Commands {
  */
 async function verifierOf(names: OwnNames, which: string, signal: AbortSignal) {
   const given = idIn(which)
-  const id = given ?? (await names.get(which, { signal }).catch(unless('name-not-found')))?.id
+  const id = given ?? (await names.get(which, { signal }).catch(fallbackOn('name-not-found')))?.id
   if (id === undefined)
     throw new BadRequestError(`'${quoted(which)}' is not a known key, an IPNS Name, or a valid PeerID`)
-  const publicKey = publicKeyIn(id) ?? (await names.publicKey(id, { signal }).catch(unless('name-not-found')))
+  const publicKey = publicKeyIn(id) ?? (await names.publicKey(id, { signal }).catch(fallbackOn('name-not-found')))
   if (publicKey === undefined) throw new BadRequestError(`public key is not embedded in peer ID ${id}`)
   return { id, label: given === undefined ? which : '', publicKey }
 }

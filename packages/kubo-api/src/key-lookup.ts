@@ -5,7 +5,7 @@
  * only one peer could sign would be lost with that peer. It is created when an admin first needs it.
  */
 
-import { errorCode } from '@quorate/base'
+import { fallbackOn } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import { senderOf } from '@quorate/http'
 import type { OwnName, OwnNames } from '@quorate/ports'
@@ -44,13 +44,6 @@ export const kubosKey = (
   options: { readonly 'ipns-base': (id: string) => string }
 ): KubosKey => ({ Name: label, Id: options['ipns-base'](id) })
 
-/** Creates a `catch` handler that returns undefined for an error with this code, and rethrows any other error. */
-export const unless =
-  (code: string) =>
-  (error: unknown): undefined => {
-    if (errorCode(error) !== code) throw error
-  }
-
 export function isAdmin({ request }: Pick<RawCall, 'request'>): boolean {
   const sender = senderOf(request)
   return sender?.role === 'admin' && !isLimited(sender)
@@ -63,7 +56,7 @@ export async function keyNamed(
   call: Pick<RawCall, 'request' | 'signal'>
 ): Promise<OwnName> {
   const { signal } = call
-  const found = await names.get(which, { signal }).catch(unless('name-not-found'))
+  const found = await names.get(which, { signal }).catch(fallbackOn('name-not-found'))
   if (found !== undefined) return found
   if (which !== SELF) throw new ApiError('name-not-found', `no key by the given name was found: ${quoted(which)}`)
   if (senderOf(call.request)?.owner !== undefined)
@@ -74,5 +67,5 @@ export async function keyNamed(
   if (!isAdmin(call))
     throw new ApiError('role-missing', 'the cluster has no key "self" yet. An admin creates it with "ipfs key ls"')
   // If several requests create `self` concurrently, only one succeeds. The others then read the key that it created.
-  return (await names.create(SELF, { signal }).catch(unless('name-exists'))) ?? (await names.get(SELF, { signal }))
+  return (await names.create(SELF, { signal }).catch(fallbackOn('name-exists'))) ?? (await names.get(SELF, { signal }))
 }

@@ -3,14 +3,14 @@
  * cluster's own names (see `shared-names.ts`).
  */
 
-import { Deadline, errorMessage } from '@quorate/base'
+import { Deadline, errorMessage, fallbackOn } from '@quorate/base'
 import { ApiError, BadRequestError, type ContentPath, formatContentPath } from '@quorate/client/api'
 import { allowedName, checkRecordTimes, senderOf } from '@quorate/http'
 import type { IpfsConnector } from '@quorate/ipfs'
 import { DeniedBlockError } from '@quorate/ipfs/dag'
 import type { Names, OwnNames } from '@quorate/ports'
 import { type Commands, command, FOR_PINNERS, FOR_READERS } from './commands.ts'
-import { IPNS_BASE, KEY, keyNamed, SELF, unless } from './key-lookup.ts'
+import { IPNS_BASE, KEY, keyNamed, SELF } from './key-lookup.ts'
 import { duration, flag, integer, noEffect, quoted, refused, text } from './options.ts'
 import { ipfsPath, withoutScheme } from './reading.ts'
 
@@ -84,7 +84,7 @@ export function nameCommands(names: Names, own: OwnNames, connector: IpfsConnect
       async run({ args, options, isOffline, signal }) {
         const timeoutMs = options['dht-timeout']
         if (timeoutMs < 0) throw new BadRequestError('DHT timeout value must be >= 0')
-        const given = args[0] || (await own.get(SELF, { signal }).catch(unless('name-not-found')))?.name
+        const given = args[0] || (await own.get(SELF, { signal }).catch(fallbackOn('name-not-found')))?.name
         if (given === undefined)
           throw new ApiError('content-not-found', 'could not resolve name: the cluster has no key "self" yet')
         const [name = '', ...below] = splitName(given)
