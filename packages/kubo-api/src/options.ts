@@ -67,15 +67,14 @@ export const duration = single('duration', (value) => orUndefined(() => parseDur
 export const noEffect: Option<undefined> = () => undefined
 
 /**
- * Declares an unsupported option. A request that sets it fails with `reason`, unless the value is the option's default
- * or is listed in `harmless`.
+ * Declares an unsupported option. A request that sets it fails with `reason`, unless the value is the option's default.
  *
  * @param option - parses the value and supplies the default
  */
-export function refused<T>(reason: string, option: Option<T>, ...harmless: readonly T[]): Option<undefined> {
+export function refused<T>(reason: string, option: Option<T>): Option<undefined> {
   return (values, name) => {
     const value = option(values, name)
-    if (value === option([], name) || harmless.includes(value)) return undefined
+    if (value === option([], name)) return undefined
     throw new BadRequestError(`--${name}=${String(value).slice(0, 80)} is not supported: ${reason}`)
   }
 }

@@ -167,8 +167,10 @@ export async function answerLines(
   const iterator = (isHeld ? heldBack(texts, signal) : texts)[Symbol.asyncIterator]()
   try {
     const first = iterator.next()
-    const delay = new Wakeup()
-    await (startsEarly ? Promise.race([first, delay.wait(statusDelayMs)]).finally(() => delay.wake()) : first)
+    if (startsEarly) {
+      const delay = new Wakeup()
+      await Promise.race([first, delay.wait(statusDelayMs)]).finally(() => delay.wake())
+    } else await first
     const trailer = takesTrailers(response) && { Trailer: streamErrorTrailer }
     response.writeHead(200, { ...headers, 'Content-Type': 'application/json', ...trailer })
     if (startsEarly) response.flushHeaders()

@@ -30,7 +30,7 @@ export async function* refuseBlocks(
   let denied: CID | undefined
   let bytes: Uint8Array | undefined
   for await (const event of events) {
-    // The CIDs in output events are checked too, because a CAR file may name a denied root without containing its block.
+    // The CIDs in outputs are checked too, because a CAR file may name a denied root without containing its block.
     denied ??= 'block' in event ? deniedOf(event.block.cid, event.block.packedCid) : deniedOf(event.output.cid)
     // The error carries the bytes of the denied block. They are copied, because the upload's buffers are reused.
     if (denied !== undefined && 'block' in event && matchesCid(denied, event.block.bytes))
