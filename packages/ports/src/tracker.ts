@@ -49,7 +49,7 @@ export interface StatusOptions extends AbortOptions {
 export interface CopyStatus extends PinInfo {
   /**
    * Number of blocks that the current pinning attempt has so far. Set only if the status was requested with
-   * `isAwaited`. Peers with older releases do not send it.
+   * `isAwaited`.
    */
   readonly blockCount?: number | undefined
   /** True if the last attempt has failed for lack of space. Set under the same conditions as `blockCount`. */

@@ -187,27 +187,13 @@ export class Comparisons {
 
   /** Runs one comparison, of a slice or else of all pins. */
   async #compareOnce(slice: Slice | undefined): Promise<void> {
-    const { store, runner, logger, peerId, pinset, listings, connector, stopping: signal } = this.#components
+    const { store, runner, logger, connector, stopping: signal } = this.#components
     const run = connector.embedded?.run()
-    const now = (): number => this.#components.clock.now()
     this.#lostChanges = false
     try {
       const hasLostIndex =
         run !== this.#reconciledRun && (await connector.embedded?.hasLostIndex?.({ signal })) === true
-      const { queued, lost, last } = await reconcile(
-        {
-          peerId,
-          pinset,
-          listings,
-          store,
-          hasLostIndex,
-          now,
-          onUpdate: (update) => runner.changed(update),
-          onVersion: (pin) => this.#components.versions.found(pin, { signal })
-        },
-        signal,
-        slice
-      )
+      const { queued, lost, last } = await reconcile({ ...this.#components, hasLostIndex }, signal, slice)
       this.#hasFailed = false
       this.#position = last
       // A node that has lost one pin may have lost many, for example because it was restored from an old backup.

@@ -24,7 +24,7 @@ export interface LeasesComponents
   readonly versions: Pick<LastVersions, 'has' | 'adopt'>
   /** Makes the cluster pass a fence. Returns the fence that it has reached, once the tracker has stored all changes. */
   readonly pass: (fence: number, options: AbortOptions) => Promise<number>
-  readonly fences: Pick<Fences, 'passed'> | undefined
+  readonly fences?: Pick<Fences, 'passed'> | undefined
 }
 
 /** A pin that was made for another database is left alone, like any pin that the tracker has not made. */

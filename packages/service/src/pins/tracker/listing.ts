@@ -30,8 +30,8 @@ export interface AskedPin {
   readonly mode: PinMode
 }
 
-/** Answers which CIDs the IPFS node has pinned. It must be closed after use. */
-export interface IpfsPins {
+/** Answers which CIDs the IPFS node has pinned. It must be disposed of after use. */
+export interface IpfsPins extends Disposable {
   /** Must be awaited before `states` is called for the same pins. It may be slow, so hold no lock meanwhile. */
   prepare?(pins: readonly AskedPin[]): Promise<void>
   /**
@@ -40,7 +40,6 @@ export interface IpfsPins {
    * @throws {IpfsUnavailableError | IpfsRequestError}
    */
   states(pins: readonly AskedPin[]): Promise<readonly IpfsPinState[]>
-  close(): void
 }
 
 /**
@@ -49,7 +48,8 @@ export interface IpfsPins {
  */
 export class Listings {
   readonly #connector: IpfsConnector
-  readonly #open = new Set<Listing>()
+  /** For each open listing of Kubo's pins, the IDs of the pins that have completed since it was opened. */
+  readonly #open = new Set<Set<string>>()
 
   constructor(connector: IpfsConnector) {
     this.#connector = connector
@@ -57,11 +57,11 @@ export class Listings {
 
   /** Adds a pin that has just completed to all open listings. */
   pinned(id: string): void {
-    for (const listing of this.#open) listing.pinned(id)
+    for (const since of this.#open) if (since.size < MAX_PINNED_SINCE) since.add(id)
   }
 
   /**
-   * Opens a listing of the IPFS node's pins. The caller must close it.
+   * Opens a listing of the IPFS node's pins. The caller must dispose of it.
    *
    * @param timeoutMs - how long the IPFS node may send no data before the call fails. With 0, only the connector's own
    *   timeout applies
@@ -76,19 +76,19 @@ export class Listings {
           const cids = pins.map(({ cid }) => cid)
           return (await connector.embedded!.pinLsMany(cids, options)).map((mode) => mode ?? 'absent')
         },
-        close: () => undefined
+        [Symbol.dispose]: () => undefined
       }
     }
-    const listing = new Listing(connector, options, () => this.#open.delete(listing))
-    this.#open.add(listing)
+    const modes = new Map<CidString, PinMode>()
+    const listing = this.#listing(modes, options)
     using deadline = ipfsDeadline('pin/ls', timeoutMs, signal)
     try {
       for await (const { cid, mode } of connector.pinLs({ signal: deadline.signal })) {
         deadline.resume()
-        listing.modes.set(cid, mode)
+        modes.set(cid, mode)
       }
     } catch (error) {
-      listing.close()
+      listing[Symbol.dispose]()
       throw error
     }
     return listing
@@ -98,49 +98,29 @@ export class Listings {
   async openPartial(signal: AbortSignal): Promise<IpfsPins> {
     const connector = this.#connector
     if (connector.embedded !== undefined) return await this.open(signal)
-    const listing = new Listing(connector, { signal }, () => this.#open.delete(listing))
-    this.#open.add(listing)
+    const modes = new Map<CidString, PinMode>()
     const ask = async ({ cid }: AskedPin): Promise<void> => {
       const mode = await connector.pinLsCid(cid, { signal })
-      if (mode !== undefined) listing.modes.set(cid, mode)
+      if (mode !== undefined) modes.set(cid, mode)
     }
-    return {
-      prepare: async (pins) => {
-        listing.modes.clear()
-        for (const batch of slicesOf(pins, ASKED_AT_ONCE)) await Promise.all(batch.map(ask))
-      },
-      states: (pins) => listing.states(pins),
-      close: listing.close
+    const prepare = async (pins: readonly AskedPin[]): Promise<void> => {
+      modes.clear()
+      for (const batch of slicesOf(pins, ASKED_AT_ONCE)) await Promise.all(batch.map(ask))
     }
-  }
-}
-
-class Listing implements IpfsPins {
-  readonly modes = new Map<CidString, PinMode>()
-  readonly close: () => void
-  readonly #connector: IpfsConnector
-  readonly #options: AbortOptions
-  readonly #since = new Set<string>()
-
-  constructor(connector: IpfsConnector, options: AbortOptions, close: () => void) {
-    this.#connector = connector
-    this.#options = options
-    this.close = close
+    return { ...this.#listing(modes, { signal }), prepare }
   }
 
-  pinned(id: string): void {
-    if (this.#since.size < MAX_PINNED_SINCE) this.#since.add(id)
-  }
-
-  states(pins: readonly AskedPin[]): Promise<readonly IpfsPinState[]> {
-    return Promise.all(pins.map((pin) => this.#state(pin)))
-  }
-
-  async #state(pin: AskedPin): Promise<IpfsPinState> {
-    const mode = this.modes.get(pin.cid)
-    if (mode !== undefined) return mode
-    if (this.#since.has(pin.id)) return pin.mode
-    if (this.#since.size < MAX_PINNED_SINCE) return 'absent'
-    return (await this.#connector.pinLsCid(pin.cid, this.#options)) ?? 'absent'
+  /** Opens a listing that answers from `modes`, which the caller fills with what Kubo reports from now on. */
+  #listing(modes: ReadonlyMap<CidString, PinMode>, options: AbortOptions): IpfsPins {
+    const since = new Set<string>()
+    this.#open.add(since)
+    const stateOf = async (pin: AskedPin): Promise<IpfsPinState> => {
+      const mode = modes.get(pin.cid)
+      if (mode !== undefined) return mode
+      if (since.has(pin.id)) return pin.mode
+      if (since.size < MAX_PINNED_SINCE) return 'absent'
+      return (await this.#connector.pinLsCid(pin.cid, options)) ?? 'absent'
+    }
+    return { states: (pins) => Promise.all(pins.map(stateOf)), [Symbol.dispose]: () => void this.#open.delete(since) }
   }
 }

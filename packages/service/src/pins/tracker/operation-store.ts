@@ -142,23 +142,15 @@ export interface LastVersion {
   readonly timestampMs: number
 }
 
-export interface Scheduled {
-  readonly id: string
-  readonly dueAtMs: number
-}
-
 /** The tracker's key for a CID: the hex of its bytes. Keys sort in the order of the pinset. */
 export function idOf(cid: string): string {
   return idOfCid(cidToBytes(cid))
 }
 
-/** A function that is called after each write to the store. */
-export type UpdateListener = (updates: readonly Update[]) => void
-
 export class OperationStore {
   id = ''
   /** Called after each successful write. Must not throw. */
-  onWritten: UpdateListener = () => undefined
+  onWritten: (updates: readonly Update[]) => void = () => undefined
   /**
    * Called with the error when writes start to fail, and without an argument when they succeed again. Must not throw.
    */
@@ -405,9 +397,8 @@ export class OperationStore {
    * Returns the first operation in a queue (lane) for which `skip` returns false, even if the operation is not due yet.
    * Calls for the same queue must not overlap.
    */
-  async next(lane: Lane, skip: (id: string) => boolean): Promise<Scheduled | undefined> {
-    const [stored] = await this.first(lane, 1, skip)
-    return stored && { id: stored.id, dueAtMs: stored.operation.dueAtMs }
+  async next(lane: Lane, skip: (id: string) => boolean): Promise<StoredOperation | undefined> {
+    return (await this.first(lane, 1, skip))[0]
   }
 
   /** Like `next`, for up to `count` operations. */
@@ -425,12 +416,12 @@ export class OperationStore {
    * The result comes from a short list in memory, so it can be undefined although the queue is not empty. The database
    * is not used, because LevelDB would have to skip all deleted keys to find the end of the queue.
    */
-  async takeNewest(lane: Lane, skip: (id: string) => boolean): Promise<Scheduled | undefined> {
+  async takeNewest(lane: Lane, skip: (id: string) => boolean): Promise<StoredOperation | undefined> {
     const recent = this.#recent.get(lane)
     for (let id = recent?.pop(); id !== undefined; id = recent?.pop()) {
       if (skip(id)) continue
       const operation = await this.get(id)
-      if (operation !== undefined && laneOf(operation, this.#config) === lane) return { id, dueAtMs: operation.dueAtMs }
+      if (operation !== undefined && laneOf(operation, this.#config) === lane) return { id, operation }
     }
     return undefined
   }

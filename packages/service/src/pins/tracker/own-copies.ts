@@ -4,9 +4,8 @@
  */
 
 import { type AbortOptions, Deadline } from '@quorate/base'
-import type { CidString, PinInfo } from '@quorate/client/api'
 import type { PinCheck, PinProgress, PinRoot } from '@quorate/ipfs'
-import type { PinsetReader } from '@quorate/ports'
+import type { PinTracker } from '@quorate/ports'
 import type { CheckAnswer } from '../../cluster/rpc/methods.ts'
 import { lineageOf } from '../../state/pins/marks.ts'
 import { latestRoot } from '../placement/latest-root.ts'
@@ -24,16 +23,12 @@ import type { TrackerParts } from './parts.ts'
 const STALL_MS = 30_000
 
 export interface OwnCopiesComponents
-  extends TrackerParts<'peerId' | 'connector' | 'store' | 'lookUp' | 'write' | 'clock' | 'logger'> {
-  readonly pinset: Pick<PinsetReader, 'get'>
-  readonly status: (cid: CidString, options: AbortOptions) => Promise<PinInfo>
-  readonly recover: (cid: CidString, options: AbortOptions) => Promise<PinInfo>
+  extends TrackerParts<'peerId' | 'pinset' | 'connector' | 'store' | 'lookUp' | 'write' | 'clock' | 'logger'> {
+  readonly tracker: Pick<PinTracker, 'status' | 'recover'>
   readonly repairInKubo: KuboRepair
 }
 
-export function ownCopies(
-  parts: OwnCopiesComponents
-): Pick<CopyChecksComponents, 'unsettled' | 'lineageOf' | 'verify' | 'keep'> {
+export function ownCopies(parts: OwnCopiesComponents): Omit<CopyChecksComponents, 'clock' | 'stopping'> {
   return {
     unsettled: (root, options) => unsettled(parts, root, options),
     async lineageOf({ cid }, options) {
@@ -42,7 +37,8 @@ export function ownCopies(
       return pin && (await latestRoot(parts.lookUp, pin, options))?.cid === cid ? lineageOf(pin) : undefined
     },
     verify: (root, signal) => verify(parts, root, signal),
-    keep: (root, signal) => keep(parts, root, signal)
+    keep: (root, signal) => keep(parts, root, signal),
+    knowsFetches: parts.connector.embedded !== undefined
   }
 }
 
@@ -54,8 +50,8 @@ async function unsettled(
   const pin = await parts.pinset.get(root.cid)
   if (pin === undefined || !concerns(pin, parts.peerId) || !covers(pin.mode, root))
     return { state: 'failed', detail: 'the pin is not allocated to it' }
-  let info = await parts.status(root.cid, options)
-  if (info.status === 'unexpectedly_unpinned') info = await parts.recover(root.cid, options)
+  let info = await parts.tracker.status(root.cid, options)
+  if (info.status === 'unexpectedly_unpinned') info = await parts.tracker.recover(root.cid, options)
   const { status, error, attemptCount } = info
   if (status === 'pinned') return undefined
   const isFetching = status === 'pinning' || status === 'pin_queued' || (status === 'pin_error' && attemptCount === 0)

@@ -11,22 +11,21 @@ import { defaultPinOptions, type Pin } from '@quorate/client/api'
 import { lineageOf } from '../../state/pins/marks.ts'
 import { cidFromBytes, decodePin, readPinHead } from '../../state/pins/pin-codec.ts'
 import { decideOnCompare } from './decide.ts'
+import type { LastVersions } from './last-versions.ts'
 import type { IpfsPins } from './listing.ts'
 import { mergePages } from './merge.ts'
 import type { Entry, Update } from './operation-store.ts'
 import type { TrackerParts } from './parts.ts'
+import type { Runner } from './runner.ts'
 
-export interface ReconcileComponents extends TrackerParts<'peerId' | 'pinset' | 'listings' | 'store'> {
+export interface ReconcileComponents extends TrackerParts<'peerId' | 'pinset' | 'listings' | 'store' | 'clock'> {
   /**
    * True if the IPFS node has lost its index since the last comparison. A missing pin then does not mean that its
    * content was lost.
    */
-  readonly hasLostIndex?: boolean
-  readonly now: () => number
-  /** Called for each update right after it is written, while the store is still locked. */
-  readonly onUpdate: (update: Update) => void
-  /** Called for each pin with the mark of a tree that the IPFS node has completely. The store is not locked. */
-  readonly onVersion?: (pin: Pin) => Promise<void>
+  readonly hasLostIndex: boolean
+  readonly runner: Pick<Runner, 'changed'>
+  readonly versions: Pick<LastVersions, 'found'>
 }
 
 /** A part of the pins, in the order of their IDs. */
@@ -59,35 +58,32 @@ export async function reconcile(
   const { peerId, pinset, listings, store } = components
   const peer = Buffer.from(peerId)
   const after = slice?.after
-  const ipfs = await (slice === undefined ? listings.open(signal) : listings.openPartial(signal))
-  try {
-    const result: Reconciled = { queued: 0, lost: 0, last: undefined }
-    let heldLeft = slice?.heldCount ?? Number.POSITIVE_INFINITY
-    for await (const page of mergePages([pinset.pages({ signal, after }), store.held(signal, after)])) {
-      // There is nothing to compare for a pin that this peer neither holds nor should hold.
-      const rows = page
-        .filter(([stored, held]) => held !== undefined || readPinHead(stored!.record, peer).isHeld)
-        .map(([stored, held]) => ({ id: (stored ?? held)!.id, pin: stored && decodePin(stored.record).pin }))
-      if (rows.length === 0) continue
-      const queued = await settle(components, ipfs, rows)
-      result.queued += queued.length
-      result.lost += queued.filter(({ after }) => after.operation?.phase === 'error').length
-      heldLeft -= page.filter(([, held]) => held !== undefined).length
-      if (heldLeft < 0) return { ...result, last: rows.at(-1)!.id }
-    }
-    return result
-  } finally {
-    ipfs.close()
+  using ipfs = await (slice === undefined ? listings.open(signal) : listings.openPartial(signal))
+  const result: Reconciled = { queued: 0, lost: 0, last: undefined }
+  let heldLeft = slice?.heldCount ?? Number.POSITIVE_INFINITY
+  for await (const page of mergePages([pinset.pages({ signal, after }), store.held(signal, after)])) {
+    // There is nothing to compare for a pin that this peer neither holds nor should hold.
+    const rows = page
+      .filter(([stored, held]) => held !== undefined || readPinHead(stored!.record, peer).isHeld)
+      .map(([stored, held]) => ({ id: (stored ?? held)!.id, pin: stored && decodePin(stored.record).pin }))
+    if (rows.length === 0) continue
+    const queued = await settle(components, ipfs, rows, signal)
+    result.queued += queued.length
+    result.lost += queued.filter(({ after }) => after.operation?.phase === 'error').length
+    heldLeft -= page.filter(([, held]) => held !== undefined).length
+    if (heldLeft < 0) return { ...result, last: rows.at(-1)!.id }
   }
+  return result
 }
 
 /** Compares one page of pins, and returns the updates that have queued an operation. */
 async function settle(
   components: ReconcileComponents,
   ipfs: IpfsPins,
-  rows: readonly { id: string; pin: Pin | undefined }[]
+  rows: readonly { id: string; pin: Pin | undefined }[],
+  signal: AbortSignal
 ): Promise<readonly Update[]> {
-  const { peerId, pinset, store, now } = components
+  const { peerId, pinset, store, runner, clock, hasLostIndex } = components
   const asked = rows.map(({ id, pin }) => {
     const { cid, mode } = pin ?? placeholderPin(id)
     return { id, cid, mode }
@@ -107,17 +103,18 @@ async function settle(
       if (listed && states[position] === 'recursive' && lineageOf(listed) !== undefined) versions.push(listed)
       const placeholder = (): Pin => placeholderPin(id)
       const decide = (pin: Pin | undefined): Entry =>
-        decideOnCompare(before, pin, states[position] ?? 'unknown', peerId, now(), placeholder, components.hasLostIndex)
+        decideOnCompare(before, pin, states[position] ?? 'unknown', peerId, clock.now(), placeholder, hasLostIndex)
       if (decide(listed) === before) continue
       // The pin from the list may be out of date, so decide again with the current pin.
       const after = decide(await pinset.get(listed?.cid ?? placeholder().cid))
       if (after !== before) updates.push({ id, before, after })
     }
     await store.write(updates)
-    for (const update of updates) components.onUpdate(update)
+    for (const update of updates) runner.changed(update)
     return updates.filter(({ before, after }) => after.operation !== undefined && after.operation !== before.operation)
   })
-  for (const pin of versions) await components.onVersion?.(pin)
+  // Recording a version takes the store's lock, so it must wait until here.
+  for (const pin of versions) await components.versions.found(pin, { signal })
   return queued
 }
 

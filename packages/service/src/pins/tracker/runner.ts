@@ -31,8 +31,8 @@ import type { StalledPin } from '@quorate/client/api'
 import { lineageOf } from '../../state/pins/marks.ts'
 import { IpfsWatch, isUnavailable } from './ipfs-watch.ts'
 import type { Attempt } from './next-step.ts'
-import { isDue, type Lane, type Operation, sameWork, type TrackerConfig } from './operation.ts'
-import type { Scheduled, Update } from './operation-store.ts'
+import { isDue, type Lane, type Operation, type StoredOperation, sameWork, type TrackerConfig } from './operation.ts'
+import type { Update } from './operation-store.ts'
 import type { TrackerParts } from './parts.ts'
 import { Rounds } from './rounds.ts'
 import { graceMsOf, Run, type RunComponents, TRIAL_MS } from './run.ts'
@@ -49,11 +49,9 @@ const MAX_WAITING_TREES = 10_000
  */
 const UNWRITTEN_PAUSE_MS = 10_000
 
-export interface RunnerComponents extends RunComponents, TrackerParts<'store' | 'logger'> {
+export interface RunnerComponents extends RunComponents, TrackerParts<'store' | 'listings' | 'logger'> {
   /** Called when the IPFS node is available again. */
   readonly onIpfsBack: () => void
-  /** Called when a pin has completed. */
-  readonly onPinned: (id: string) => void
 }
 
 /** An operation that the IPFS node has carried out. */
@@ -225,7 +223,7 @@ export class Runner {
     }
     if (!this.#active || this.#ipfs.error !== undefined) return
     const wakeAtMs = await this.#nextDue()
-    if (wakeAtMs === undefined || !this.#active) return
+    if (!Number.isFinite(wakeAtMs) || !this.#active) return
     // Cap the wait, because the system clock may have been set back since the due time was written.
     const delayMs = Math.max(pauseMs(), Math.min(Math.max(1, wakeAtMs - this.#now()), this.#config.recoverIntervalMs))
     this.#cancelWake = this.#components.clock.after(delayMs, () => this.poke())
@@ -305,7 +303,8 @@ export class Runner {
     if (!trial) this.#newestNext = !this.#newestNext
     for (const lane of ['fresh-priority', 'fresh'] as const) {
       const isNewest = trial || this.#newestNext || this.#rounds.isRunning
-      if (isNewest && (await this.#startNewest(lane, trial))) return true
+      const newest = isNewest ? await this.#components.store.takeNewest(lane, this.#isRunning) : undefined
+      if (await this.#start(newest, trial)) return true
       if (await this.#startFrom(lane, trial)) return true
     }
     return false
@@ -331,13 +330,9 @@ export class Runner {
   }
 
   /** Returns the first operation of a lane that is not running, unless the next round will take it. */
-  async #peek(lane: Lane): Promise<Scheduled | undefined> {
+  async #peek(lane: Lane): Promise<StoredOperation | undefined> {
     const next = await this.#components.store.next(lane, this.#isRunning)
     return next !== undefined && lane.startsWith('fresh') && this.#rounds.expects(next.id) ? undefined : next
-  }
-
-  async #startNewest(lane: Lane, trial: boolean): Promise<boolean> {
-    return await this.#start(await this.#components.store.takeNewest(lane, this.#isRunning), trial)
   }
 
   async #startFrom(lane: Lane, trial = false): Promise<boolean> {
@@ -348,29 +343,25 @@ export class Runner {
    * Starts the operation if it is due. Returns true if it was started. Also returns true if the operation has completed
    * or changed since it was chosen, so that the runner goes on to choose another.
    */
-  async #start(scheduled: Scheduled | undefined, trial: boolean): Promise<boolean> {
-    if (scheduled === undefined || !isDue(scheduled.dueAtMs, this.#config, this.#now())) return false
+  async #start(scheduled: StoredOperation | undefined, trial: boolean): Promise<boolean> {
+    if (scheduled === undefined || !isDue(scheduled.operation.dueAtMs, this.#config, this.#now())) return false
     const operation = await this.#components.store.get(scheduled.id)
     // The operation was completed or changed in the meantime.
-    if (operation === undefined || operation.dueAtMs !== scheduled.dueAtMs || operation.isErased === true) return true
+    if (operation?.dueAtMs !== scheduled.operation.dueAtMs || operation.isErased === true) return true
     if (!this.#active || this.#runs.has(scheduled.id)) return false
     this.#begin(scheduled.id, operation, trial)
     return true
   }
 
-  async #nextDue(): Promise<number | undefined> {
-    let earliest: number | undefined
+  /** Returns when the next operation that has a free slot is due, or infinity if there is none. */
+  async #nextDue(): Promise<number> {
     const lanes: Lane[] = []
     if (this.#running('unpin').length < CONCURRENT_UNPINS) lanes.push('unpin')
-    if (this.#running('pin').length < this.#config.concurrentPins) {
+    if (this.#running('pin').length < this.#config.concurrentPins)
       lanes.push('fresh-priority', 'fresh', 'retry-priority', 'retry')
-    }
-    for (const lane of lanes) {
-      const scheduled = await this.#peek(lane)
-      if (scheduled !== undefined && (earliest === undefined || scheduled.dueAtMs < earliest))
-        earliest = scheduled.dueAtMs
-    }
-    return earliest
+    let earliestMs = Number.POSITIVE_INFINITY
+    for (const lane of lanes) earliestMs = Math.min(earliestMs, (await this.#peek(lane))?.operation.dueAtMs ?? Infinity)
+    return earliestMs
   }
 
   /**
@@ -490,7 +481,7 @@ export class Runner {
       await store.write(updates)
       for (const { id, after } of updates) {
         this.#preferred.delete(id)
-        if (after.held) this.#components.onPinned(id)
+        if (after.held) this.#components.listings.pinned(id)
       }
     })
     return this.#completing

@@ -10,13 +10,14 @@
  * shown with.
  */
 
-import { type AbortOptions, errorMessage } from '@quorate/base'
+import { type AbortOptions, BoundedMap, errorMessage, getOrCreate } from '@quorate/base'
 import type { CidString, IpfsId, PeerIdString, Pin, PinInfo, TrackerStatus } from '@quorate/client/api'
 import { IpfsTimeoutError, ipfsDeadline } from '@quorate/ipfs'
 import type { CopyLabel, ListedCopy, PageOptions, PinRecord, UnsettledCopy } from '@quorate/ports'
 import { awaitsParts } from '../../state/pins/marks.ts'
 import { decodePin, encodePin, readPinHead } from '../../state/pins/pin-codec.ts'
-import { concerns, covers, type IpfsPinState, settledStatuses } from './decide.ts'
+import type { Comparisons } from './comparisons.ts'
+import { covers, type IpfsPinState, settledStatus, settledStatuses } from './decide.ts'
 import { answersWithin } from './ipfs-watch.ts'
 import type { AskedPin, IpfsPins } from './listing.ts'
 import { mergePages, noPages } from './merge.ts'
@@ -26,14 +27,13 @@ import { type Entry, idOf } from './operation-store.ts'
 import type { TrackerParts } from './parts.ts'
 import type { Runner } from './runner.ts'
 
-export interface StatusComponents extends TrackerParts<'peerId' | 'pinset' | 'connector' | 'listings' | 'store'> {
+export interface StatusComponents
+  extends TrackerParts<'peerId' | 'pinset' | 'connector' | 'listings' | 'store' | 'clock'> {
   readonly peername: () => string
   readonly ipfsId: () => IpfsId | undefined
   readonly runner: Runner
   readonly config: TrackerConfig
-  /** True if the last comparison with the IPFS node succeeded and the tracker has dropped no pinset change since. */
-  readonly isCompared: () => boolean
-  readonly now: () => number
+  readonly comparisons: Pick<Comparisons, 'isCompared'>
 }
 
 /** The part of a `PinInfo` that describes the copy on this peer. */
@@ -83,17 +83,16 @@ export class StatusReader {
    * @param isMade - true if the IPFS node has just completed the pin, so that it does not have to be asked again
    */
   async one(cid: CidString, options: AbortOptions, isMade = false): Promise<PinInfo> {
-    const { pinset, store } = this.#components
+    const { peerId, pinset, store, clock } = this.#components
     const id = idOf(cid)
     const pin = await pinset.get(cid)
     const [entry] = await store.entries([id])
     const operation = entry?.operation
     if (operation !== undefined) return this.#info(cid, pin ?? operation.pin, this.#fromOperation(id, operation))
-    const fromPinset = this.#fromPinset(pin)
-    if (pin !== undefined && fromPinset?.state === settledStates.remote)
-      return this.#info(cid, pin, this.#ofMoved(id, entry, () => pin) ?? fromPinset)
-    if (fromPinset !== undefined || pin === undefined) return this.#info(cid, pin, fromPinset ?? this.#unpinned())
-    if (isMade) return this.#info(cid, pin, settled('pinned', pin.timestampMs))
+    if (pin === undefined) return this.#info(cid, pin, settled('unpinned', clock.now()))
+    const status = settledStatus(pin, peerId)
+    const moved = status === 'remote' ? this.#ofMoved(id, entry, () => pin) : undefined
+    if (status !== 'pinned' || isMade) return this.#info(cid, pin, moved ?? settled(status, pin.timestampMs))
     const [copy] = await this.#fromIpfs([pin], async () => {
       using deadline = ipfsDeadline('pin/ls', IPFS_ANSWER_MS, options.signal)
       try {
@@ -117,30 +116,26 @@ export class StatusReader {
     const { store, pinset } = this.#components
     const { signal } = options
     const isWanted = (status: TrackerStatus): boolean => filter === undefined || filter.has(status)
-    const ipfs = askedOfIpfs.some(isWanted) ? this.#openIpfs(signal) : undefined
+    using ipfs = askedOfIpfs.some(isWanted) ? this.#openIpfs(signal) : undefined
     const label = this.#labelled()
     const pins = withoutOperation.some(isWanted) ? pinset.pages(options) : noPages<PinRecord>()
-    try {
-      for await (const page of mergePages([pins, store.operations(options)])) {
-        const rows = page.map(([stored, pending]) => this.#row(stored, pending?.operation))
-        const asked = ipfs === undefined ? [] : rows.filter(({ copy }) => copy === undefined)
-        const found = (await ipfs?.copiesOf(asked))?.values()
-        const remote = rows.filter(({ copy }) => copy?.state === settledStates.remote)
-        const entries = (await store.entries(remote.map(({ id }) => id))).values()
-        const listed: ListedCopy[] = []
-        for (const { id, record, copy: known } of rows) {
-          const moved =
-            known?.state === settledStates.remote
-              ? this.#ofMoved(id, entries.next().value, () => decodePin(record).pin)
-              : undefined
-          const copy = moved ?? known ?? found?.next().value
-          if (copy !== undefined && isWanted(copy.state.status))
-            listed.push({ id, record, copy: label(copy.state), timestampMs: copy.timestampMs })
-        }
-        yield listed
+    for await (const page of mergePages([pins, store.operations(options)])) {
+      const rows = page.map(([stored, pending]) => this.#row(stored, pending?.operation))
+      const asked = ipfs === undefined ? [] : rows.filter(({ copy }) => copy === undefined)
+      const found = (await ipfs?.copiesOf(asked))?.values()
+      const remote = rows.filter(({ copy }) => copy?.state === settledStates.remote)
+      const entries = (await store.entries(remote.map(({ id }) => id))).values()
+      const listed: ListedCopy[] = []
+      for (const { id, record, copy: known } of rows) {
+        const moved =
+          known?.state === settledStates.remote
+            ? this.#ofMoved(id, entries.next().value, () => decodePin(record).pin)
+            : undefined
+        const copy = moved ?? known ?? found?.next().value
+        if (copy !== undefined && isWanted(copy.state.status))
+          listed.push({ id, record, copy: label(copy.state), timestampMs: copy.timestampMs })
       }
-    } finally {
-      ipfs?.close()
+      yield listed
     }
   }
 
@@ -206,7 +201,7 @@ export class StatusReader {
         if (await connector.kubo?.hasAllPins(rows, { signal: deadline.signal })) return rows.map(({ mode }) => mode)
         ipfs = await listings.open(signal, IPFS_ANSWER_MS)
       } catch (error) {
-        ipfs = { states: await this.#withoutList(error, signal), close: () => undefined }
+        ipfs = { states: await this.#withoutList(error, signal), [Symbol.dispose]: () => undefined }
       }
       return await ipfs.states(rows)
     }
@@ -217,16 +212,13 @@ export class StatusReader {
       // A pin that the IPFS node lacks is not lost if an operation for it has been queued since the list of operations
       // was opened. So read the operations of those pins again.
       const doubtful = rows.filter((_row, at) => copies[at]!.state === lost)
-      const entries = new Map(
-        (await store.entries(doubtful.map(({ id }) => id))).map((entry, at) => [doubtful[at]!.id, entry])
-      )
+      const entries = (await store.entries(doubtful.map(({ id }) => id))).values()
       return copies.map((copy, at) => {
-        const { id } = rows[at]!
-        const begun = entries.get(id)?.operation
-        return begun === undefined ? copy : this.#fromOperation(id, begun)
+        const begun = copy.state === lost ? entries.next().value?.operation : undefined
+        return begun === undefined ? copy : this.#fromOperation(rows[at]!.id, begun)
       })
     }
-    return { copiesOf, close: () => ipfs?.close() }
+    return { copiesOf, [Symbol.dispose]: () => ipfs?.[Symbol.dispose]() }
   }
 
   /**
@@ -242,9 +234,11 @@ export class StatusReader {
     signal: AbortSignal | undefined
   ): Promise<(pins: readonly Pick<AskedPin, 'id' | 'mode'>[]) => Promise<readonly IpfsPinState[]>> {
     signal?.throwIfAborted()
-    const { store, connector, isCompared } = this.#components
+    const { store, connector, comparisons } = this.#components
     const isKnown =
-      error instanceof IpfsTimeoutError && isCompared() && (await answersWithin(connector, IPFS_SIGN_MS, signal))
+      error instanceof IpfsTimeoutError &&
+      comparisons.isCompared &&
+      (await answersWithin(connector, IPFS_SIGN_MS, signal))
     return async (pins) => {
       const entries = isKnown ? await store.entries(pins.map(({ id }) => id)) : []
       if (!isKnown || entries.some(({ held }) => !held)) throw error
@@ -253,7 +247,8 @@ export class StatusReader {
   }
 
   #fromOperation(id: string, operation: Operation): CopyStatus {
-    const { runner, store, config, now } = this.#components
+    const { runner, store, config, clock } = this.#components
+    const nowMs = clock.now()
     const attempt = runner.attemptOf(id)
     const waits = attempt === undefined ? runner.ipfsError : undefined
     const { kind } = operation
@@ -262,16 +257,16 @@ export class StatusReader {
       waitingCount: kind === 'pin' ? store.pinCount : store.count - store.pinCount,
       ipfsUnavailable: waits !== undefined,
       config,
-      nowMs: now()
+      nowMs
     })
     return {
       timestampMs: attempt?.beganAtMs ?? operation.changedAtMs,
       state: {
-        status: statusOf(operation, attempt !== undefined, now()),
+        status: statusOf(operation, attempt !== undefined, nowMs),
         error: waits === undefined ? operation.error : `waiting for the IPFS node, which cannot be reached: ${waits}`,
         next,
         attemptCount: operation.attempts,
-        priorityPin: hasPriority(operation, config, now())
+        priorityPin: hasPriority(operation, config, nowMs)
       }
     }
   }
@@ -284,13 +279,7 @@ export class StatusReader {
   #ofMoved(id: string, entry: Entry | undefined, pin: () => Pin): CopyStatus | undefined {
     if (entry?.operation !== undefined) return this.#fromOperation(id, entry.operation)
     if (entry?.held !== true) return undefined
-    return this.#fromOperation(id, queuedOperation('unpin', pin(), this.#components.now()))
-  }
-
-  #fromPinset(pin: Pin | undefined): CopyStatus | undefined {
-    if (pin === undefined) return this.#unpinned()
-    if (pin.type === 'meta-pin') return settled('sharded', pin.timestampMs)
-    return concerns(pin, this.#components.peerId) ? undefined : settled('remote', pin.timestampMs)
+    return this.#fromOperation(id, queuedOperation('unpin', pin(), this.#components.clock.now()))
   }
 
   /**
@@ -311,7 +300,7 @@ export class StatusReader {
       )
     } catch (error) {
       const reason = `cannot ask the IPFS node whether it is pinned: ${errorMessage(error)}`
-      const copy = { timestampMs: this.#components.now(), state: stateOf('cluster_error', reason) }
+      const copy = { timestampMs: this.#components.clock.now(), state: stateOf('cluster_error', reason) }
       return pins.map(() => copy)
     }
   }
@@ -322,21 +311,11 @@ export class StatusReader {
    */
   #labelled(): (state: CopyStatus['state']) => ListedCopy['copy'] {
     const label = this.label()
-    const copies = new Map<string, ListedCopy['copy']>()
+    const copies = new BoundedMap<string, ListedCopy['copy']>(MAX_SHARED_COPIES)
     return (state) => {
       const key = `${state.status} ${state.attemptCount} ${state.priorityPin} ${state.next} ${state.error}`
-      let copy = copies.get(key)
-      if (copy === undefined) {
-        copy = { ...label, ...state }
-        if (copies.size === MAX_SHARED_COPIES) copies.clear()
-        copies.set(key, copy)
-      }
-      return copy
+      return getOrCreate(copies, key, () => ({ ...label, ...state }))
     }
-  }
-
-  #unpinned(): CopyStatus {
-    return settled('unpinned', this.#components.now())
   }
 
   label(): CopyLabel {
@@ -346,14 +325,14 @@ export class StatusReader {
   }
 
   #info(cid: CidString, pin: Pin | undefined, copy: CopyStatus): PinInfo {
-    const { peerId, now } = this.#components
+    const { peerId, clock } = this.#components
     return {
       cid,
       name: pin?.name ?? '',
       peer: peerId,
       allocations: pin?.allocations ?? [],
       origins: pin?.origins ?? [],
-      createdMs: pin?.timestampMs ?? now(),
+      createdMs: pin?.timestampMs ?? clock.now(),
       metadata: pin?.metadata ?? {},
       ...this.label(),
       ...copy.state,

@@ -104,23 +104,15 @@ export interface TrackerComponents {
   readonly folder: string
   readonly logger: Logger
   /** Returns the ID and addresses of the IPFS node, if known. They are included in every status. */
-  readonly ipfsId?: () => IpfsId | undefined
-  /**
-   * Called before a copy is removed, to decide whether the removal must be postponed or the content retained.
-   *
-   * @default every copy may be removed
-   */
-  readonly reasonToKeep?: ReasonToKeep
-  /**
-   * Reads the pin of a CID, and how long the trash retains its content.
-   *
-   * @default no removed content is retained
-   */
-  readonly lookUp?: KeptLookUp
+  readonly ipfsId: () => IpfsId | undefined
+  /** Called before a copy is removed, to decide whether the removal must be postponed or the content retained. */
+  readonly reasonToKeep: ReasonToKeep
+  /** Reads the pin of a CID, and how long the trash retains its content. */
+  readonly lookUp: KeptLookUp
   readonly predecessorOf?: PredecessorOf
   readonly fences?: Fences | undefined
   /** Makes the cluster pass a fence. Returns the fence that it has reached, once `onChange` has got every change. */
-  readonly passFence?: (fence: number, options: AbortOptions) => Promise<number>
+  readonly passFence: (fence: number, options: AbortOptions) => Promise<number>
   /**
    * True on a client, which has no log from which it could learn after a restart that a pin was removed. The record of
    * a new copy must therefore be on disk before the node's pin is, or a power failure could leave that pin forever.
@@ -165,7 +157,6 @@ export class LocalPinTracker implements PinTracker {
   readonly #components: TrackerComponents
   readonly #config: TrackerConfig
   readonly #clock: TrackerClock
-  readonly #listings: Listings
   readonly #stopping = new AbortController()
   #parts: Parts | undefined
   #inbox: PinChange[] = []
@@ -200,89 +191,58 @@ export class LocalPinTracker implements PinTracker {
     this.#components = components
     this.#config = config
     this.#clock = components.clock ?? systemClock
-    this.#listings = new Listings(components.connector)
     this.#awaited = new AwaitedPins(this.#clock)
   }
 
   async start(): Promise<void> {
-    const { connector, logger, folder, peerId, peername, pinset, ipfsId = () => undefined } = this.#components
+    const { connector, logger, folder, missesChanges, passFence, onProblemsChanged } = this.#components
     // A damaged database is replaced with an empty one. The comparison with the IPFS node then queues the lost
     // operations again.
     const store = await openRenewable(folder, logger, () => OperationStore.open(folder, this.#config))
     store.onFailing = (error) => logWriteState(logger, error)
-    const now = (): number => this.#clock.now()
-    const { lookUp = async (cid) => ({ pin: await pinset.get(cid), kept: undefined }) } = this.#components
-    const repairInKubo = createKuboRepair(connector)
     const write = async (updates: readonly Update[]): Promise<void> => {
       await this.#write(store, runner, updates)
       runner.poke()
     }
-    const versions = new LastVersions({ store, connector, lookUp, write, clock: this.#clock }, await store.versions())
+    const shared = {
+      ...this.#components,
+      store,
+      write,
+      clock: this.#clock,
+      stopping: this.#stopping.signal,
+      listings: new Listings(connector),
+      repairInKubo: createKuboRepair(connector)
+    }
+    const versions = new LastVersions(shared, await store.versions())
     const runner: Runner = new Runner(
       {
-        store,
-        connector,
-        clock: this.#clock,
-        logger,
-        random: this.#components.random ?? Math.random,
-        onIpfsBack: () => comparisons.compare(),
-        onPinned: (id) => this.#listings.pinned(id),
-        onFetched: (root) => checks.fetched(root),
-        beforePin: this.#components.missesChanges ? () => store.whenHeldSynced() : undefined,
-        repairInKubo,
+        ...shared,
         versions,
-        reasonToKeep: this.#components.reasonToKeep ?? (async () => undefined),
-        lookUp,
-        predecessorOf: this.#components.predecessorOf,
+        random: this.#components.random ?? Math.random,
         advise: this.#components.advise ?? ((message) => message),
+        onIpfsBack: () => comparisons.compare(),
+        onFetched: (root) => checks.fetched(root),
+        beforePin: missesChanges ? () => store.whenHeldSynced() : undefined,
         allowedCount: () => this.#allowedCount
       },
       this.#config
     )
-    const status = new StatusReader({
-      peerId,
-      peername,
-      ipfsId,
-      pinset,
-      connector,
-      listings: this.#listings,
-      store,
-      runner,
-      config: this.#config,
-      isCompared: () => comparisons.isCompared,
-      now
-    })
-    const availability = new AvailabilityProbe({ store, runner, connector, clock: this.#clock })
-    const stopping = this.#stopping.signal
-    const shared = { peerId, store, lookUp, write, clock: this.#clock, logger, stopping }
-    const comparisons: Comparisons = new Comparisons(
-      { ...this.#components, ...shared, runner, versions, listings: this.#listings },
-      this.#config.recoverIntervalMs
-    )
+    const comparisons: Comparisons = new Comparisons({ ...shared, runner, versions }, this.#config.recoverIntervalMs)
+    const status = new StatusReader({ ...shared, runner, comparisons, config: this.#config })
+    const availability = new AvailabilityProbe({ ...shared, runner })
     const kept = new KeptCopies(shared)
     const pass = async (fence: number, options: AbortOptions): Promise<number> => {
-      const reached = (await this.#components.passFence?.(fence, options)) ?? 0
+      const reached = await passFence(fence, options)
       await this.#caughtUp()
       return reached
     }
-    const leases = new Leases({ ...shared, connector, versions, pass, fences: this.#components.fences })
-    const checks = new CopyChecks({
-      ...shared,
-      ...ownCopies({
-        ...shared,
-        connector,
-        pinset,
-        repairInKubo,
-        status: (cid, options) => this.status(cid, options),
-        recover: (cid, options) => this.recover(cid, options)
-      }),
-      knowsFetches: connector.embedded !== undefined
-    })
+    const leases = new Leases({ ...shared, versions, pass })
+    const checks = new CopyChecks({ ...shared, ...ownCopies({ ...shared, tracker: this }) })
     let hasFailed = store.failedPinCount > 0
     store.onWritten = (updates) => {
       if (hasFailed !== store.failedPinCount > 0) {
         hasFailed = !hasFailed
-        this.#components.onProblemsChanged?.()
+        onProblemsChanged?.()
       }
       availability.written(updates)
       kept.written(updates)
@@ -290,7 +250,7 @@ export class LocalPinTracker implements PinTracker {
       this.#tellFollowers(updates)
     }
     store.isBehind = () => this.#inbox.length >= DRAIN_CHANGES
-    const unexplained = { ...shared, connector, versions }
+    const unexplained = { ...shared, versions }
     this.#parts = { store, runner, availability, status, kept, leases, unexplained, versions, checks, comparisons }
     runner.start()
     void kept.releaseAll()
@@ -517,19 +477,15 @@ export class LocalPinTracker implements PinTracker {
     const missing = wanted && !covers((await connector.pinLsCid(cid, options).catch(() => undefined)) ?? 'absent', pin)
     await store.exclusive(async () => {
       const [before] = await store.entries([id])
-      if (before === undefined || (pin === undefined && before.operation === undefined)) throw new PinNotFoundError()
-      const { operation } = before
-      let after: Entry = before
-      if (operation?.phase === 'error') {
-        // Queue the operation like a new one, without the retry delay, because a user asked for it.
-        after = {
-          operation: queuedOperation(operation.kind, operation.pin, this.#clock.now(), operation),
-          held: before.held
-        }
-      } else if (operation === undefined && missing) {
-        after = { operation: queuedOperation('pin', pin, this.#clock.now()), held: true }
-      }
-      if (after !== before) await this.#write(store, runner, [{ id, before, after }])
+      const { operation, held } = before!
+      if (pin === undefined && operation === undefined) throw new PinNotFoundError()
+      const queue = (after: Entry) => this.#write(store, runner, [{ id, before: before!, after }])
+      const nowMs = this.#clock.now()
+      // Queue a failed operation like a new one, without the retry delay, because a user asked for it.
+      if (operation?.phase === 'error')
+        await queue({ operation: queuedOperation(operation.kind, operation.pin, nowMs, operation), held })
+      else if (operation === undefined && missing)
+        await queue({ operation: queuedOperation('pin', pin, nowMs), held: true })
     })
     runner.poke()
     return await status.one(cid, options)
@@ -658,9 +614,8 @@ export class LocalPinTracker implements PinTracker {
     const entries = await store.entries(ids)
     const updates: Update[] = []
     let hasMoves = false
-    for (const [position, id] of ids.entries()) {
-      const [before, change] = [entries[position], changes.get(id)]
-      if (before === undefined || change === undefined) continue
+    for (const [position, [id, change]] of [...changes].entries()) {
+      const before = entries[position]!
       const { pin, type } = change
       const lease = before.operation === undefined ? leased.get(pin.cid) : undefined
       // A version that was replaced before the tracker saw it ends with its lease.

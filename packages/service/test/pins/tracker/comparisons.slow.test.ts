@@ -7,7 +7,7 @@ import { idOf } from '../../../src/pins/tracker/operation-store.ts'
 import { LocalPinTracker } from '../../../src/pins/tracker/tracker.ts'
 import { encodePin } from '../../../src/state/pins/pin-codec.ts'
 import { temporaryFolder, testPin } from '../../state/fixtures.ts'
-import { FakeClock, FakeIpfs, FakeLogger, FakePinset } from './fakes.ts'
+import { FakeClock, FakeIpfs, FakeLogger, FakePinset, plainCluster } from './fakes.ts'
 
 const INTERVAL_MS = 12 * 60_000
 const HELD = 4_000
@@ -50,7 +50,16 @@ async function start(t: TestContext, total: number, isEmbedded = false, recoverI
   t.after(() => tracker?.stop())
   const folder = await temporaryFolder(t)
   tracker = new LocalPinTracker(
-    { peerId: 'self', peername: () => 'self', connector: ipfs, pinset, clock, logger: new FakeLogger(), folder },
+    {
+      ...plainCluster(pinset),
+      peerId: 'self',
+      peername: () => 'self',
+      connector: ipfs,
+      pinset,
+      clock,
+      logger: new FakeLogger(),
+      folder
+    },
     {
       concurrentPins: 10,
       priorityPinMaxAgeMs: 1,

@@ -10,6 +10,14 @@ import type { TrackerClock } from '../../../src/node/clock.ts'
 import { idOf } from '../../../src/pins/tracker/operation-store.ts'
 import { encodePin } from '../../../src/state/pins/pin-codec.ts'
 
+/** The components of a tracker in a cluster that has no trash and no leases, and that lets it drop every copy. */
+export const plainCluster = (pinset: Pick<PinRecordReader, 'get'>) => ({
+  ipfsId: () => undefined,
+  reasonToKeep: async () => undefined,
+  lookUp: async (cid: string) => ({ pin: await pinset.get(cid), kept: undefined }),
+  passFence: async () => 0
+})
+
 export class FakeClock implements TrackerClock {
   #nowMs = 1_700_000_000_000
   /** Waits until all work that a timer has started is done. */

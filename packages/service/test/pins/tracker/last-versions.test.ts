@@ -14,7 +14,7 @@ import { LocalPinTracker } from '../../../src/pins/tracker/tracker.ts'
 import { LINEAGE } from '../../../src/state/pins/marks.ts'
 import { EMPTY_ROOT } from '../../../src/state/trees/stored-tree.ts'
 import { temporaryFolder, testCid, testPin } from '../../state/fixtures.ts'
-import { FakeClock, FakeIpfs, FakeLogger, FakePinset } from './fakes.ts'
+import { FakeClock, FakeIpfs, FakeLogger, FakePinset, plainCluster } from './fakes.ts'
 
 const SELF = 'self'
 const MINUTE = 60_000
@@ -73,6 +73,7 @@ class Holder {
     }
     this.tracker = new LocalPinTracker(
       {
+        ...plainCluster(pinset),
         ...{ peerId: SELF, peername: () => SELF, connector, pinset, clock, folder, lookUp, logger: new FakeLogger() },
         reasonToKeep: (cid, signal, _waitedMs, removed) =>
           reasonToKeep({ ...rules, versions: this.tracker.versions }, cid, signal, removed)

@@ -10,7 +10,7 @@ import { LINEAGE, PARTS_UNTIL } from '../../../src/state/pins/marks.ts'
 import { cidFromBytes } from '../../../src/state/pins/pin-codec.ts'
 import { openLevelStore } from '../../../src/state/store/level-store.ts'
 import { collect, temporaryFolder, testCid, testPin } from '../../state/fixtures.ts'
-import { FakeClock, FakeIpfs, FakeLogger, FakePinset } from './fakes.ts'
+import { FakeClock, FakeIpfs, FakeLogger, FakePinset, plainCluster } from './fakes.ts'
 
 const SELF = 'peerSelf'
 const MINUTE = 60_000
@@ -59,6 +59,7 @@ class Peer {
     const { ipfs: connector, pinset, clock, logger, folder } = this
     this.tracker = new LocalPinTracker(
       {
+        ...plainCluster(pinset),
         peerId: SELF,
         peername: () => 'self',
         connector,
