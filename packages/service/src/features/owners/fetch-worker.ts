@@ -6,7 +6,7 @@
  * Only the pending pins are in the replicated state, so a new leader starts their attempts from the beginning.
  */
 
-import { Backoff, backoffMs, Deadline, errorMessage, LoopWorker, nextBeat } from '@quorate/base'
+import { backoffMs, Deadline, errorMessage, LoopWorker, nextBeat, retry } from '@quorate/base'
 import { ApiError, type CidString, formatDuration, type Pin } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import type { OwnedContent, PendingClaims } from '@quorate/ports'
@@ -260,14 +260,10 @@ export class FetchWorker extends LoopWorker {
    */
   async #awaitCopy(owner: string, cid: CidString, stopped: AbortSignal): Promise<void> {
     using deadline = new Deadline(KEEP_MS, stopped)
-    const backoff = new Backoff(FIRST_RETRY_MS, LONGEST_RETRY_MS)
-    do {
-      try {
-        return await this.#parts.contentOf(owner).awaitCopy(cid, { signal: deadline.signal })
-      } catch {
-        // Retry without reporting the error, because the pin's status already shows why no holder has the content.
-      }
-    } while (await backoff.wait(deadline.signal))
+    const { signal } = deadline
+    const pauses = { firstPauseMs: FIRST_RETRY_MS, longestPauseMs: LONGEST_RETRY_MS, signal }
+    // Errors are not reported, because the pin's status already shows why no holder has the content.
+    await retry(() => this.#parts.contentOf(owner).awaitCopy(cid, { signal }), pauses).catch(() => undefined)
   }
 }
 

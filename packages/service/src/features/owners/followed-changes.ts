@@ -1,6 +1,5 @@
 /** Streams the changes of an owner's pins from a server to a client. */
 
-import { pause } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import type { OwnedChange, OwnerClaims, PinsetChange } from '@quorate/ports'
 import type { ClientChecks } from '../../client-role/client-checks.ts'
@@ -9,6 +8,7 @@ import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { OWNERS_ARE_OFF } from '../../state/feature-levels.ts'
 import { decodePin, encodePin } from '../../state/pins/pin-codec.ts'
 import type { ServerCalls } from '../feature.ts'
+import { Arrivals } from './arrivals.ts'
 import { ownerMethods as methods } from './calls.ts'
 
 /**
@@ -29,40 +29,20 @@ export function answerChanges(rpc: PeerRpc, claims: OwnerClaims, { caughtUp }: C
       // Do not wait for `after`: it may come from a caller that reads events, and belong to another cluster. In that
       // case `changes` begins with a `restored` event.
       await caughtUp(0, signal)
-      yield* rowsOf((ended) => claims.changes(owner, after, ended), after, signal)
+      using groups = new Arrivals((ended) => claims.changes(owner, after, ended), signal)
+      for (let index = after; !signal.aborted; ) {
+        const group = await groups.next(HEARTBEAT_MS)
+        if (group === undefined) return
+        for (const owned of group) yield { index: owned.index, change: encodeChange(owned) }
+        index = group.at(-1)?.index ?? index
+        yield { index }
+      }
     },
     0
   )
 }
 
 type ChangeRow = RpcResponse<typeof methods.changes>[number]
-
-async function* rowsOf(
-  open: (signal: AbortSignal) => AsyncIterable<readonly OwnedChange[]>,
-  after: number,
-  signal: AbortSignal
-): AsyncGenerator<ChangeRow> {
-  const ended = new AbortController()
-  const groups = open(AbortSignal.any([signal, ended.signal]))[Symbol.asyncIterator]()
-  let index = after
-  try {
-    for (;;) {
-      const arrived = new AbortController()
-      const next = groups.next()
-      const wake = (): void => arrived.abort()
-      next.then(wake, wake)
-      do yield { index }
-      while (await pause(HEARTBEAT_MS, arrived.signal))
-      const { done, value } = await next
-      if (done === true) return
-      for (const owned of value) yield { index: owned.index, change: encodeChange(owned) }
-      index = value.at(-1)?.index ?? index
-    }
-  } finally {
-    ended.abort()
-    await groups.return?.()
-  }
-}
 
 function encodeChange({ change }: OwnedChange): ChangeRow['change'] {
   if (change.type === 'restored') return change
@@ -108,7 +88,7 @@ export function remoteChanges({ link, seen }: ServerCalls): OwnerClaims['changes
   return (owner, after, signal) => read(owner, after ?? seen.index, signal)
 }
 
-function decodeChange(change: NonNullable<RpcResponse<typeof methods.changes>[number]['change']>): PinsetChange {
+function decodeChange(change: NonNullable<ChangeRow['change']>): PinsetChange {
   if (change.type === 'restored') return change
   const { pin } = decodePin(change.pin)
   if (change.type === 'unpin') return { type: 'unpin', cid: pin.cid, pin }

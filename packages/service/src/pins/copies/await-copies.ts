@@ -1,5 +1,6 @@
 /** Waits for the copies of one pin, for as long as enough of its holders make progress. */
 
+import { once } from 'node:events'
 import { Backoff, errorMessage } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { CopyStatus } from '@quorate/ports'
@@ -78,37 +79,29 @@ export async function awaitCopies(init: AwaitCopiesInit): Promise<number> {
   let copies = 0
   /** Peers that may still complete their copy. */
   const hopeful = new Set(holders)
-  await new Promise<void>((resolve) => {
-    let giveUp: NodeJS.Timeout | undefined
-    const onChange = () => {
-      const isPossible = copies + hopeful.size >= count
-      if (isPossible) {
-        clearTimeout(giveUp)
-        giveUp = undefined
-      } else giveUp ??= setTimeout(finish, ABSENCE_MS)
-      if (copies >= count) finish()
-    }
-    const finish = () => {
+  let giveUp: NodeJS.Timeout | undefined
+  const onChange = () => {
+    if (copies >= count) finished.abort(ENOUGH)
+    else if (copies + hopeful.size < count) giveUp ??= setTimeout(() => finished.abort(ENOUGH), ABSENCE_MS)
+    else {
       clearTimeout(giveUp)
-      finished.abort(ENOUGH)
-      signal.removeEventListener('abort', finish)
-      resolve()
+      giveUp = undefined
     }
-    const watch = async (peer: PeerIdString) => {
-      for await (const { isPinned, isHopeful, cause } of watchCopy(peer, init, either)) {
-        if (either.aborted) return
-        if (isPinned) copies++
-        if (isHopeful) hopeful.add(peer)
-        else hopeful.delete(peer)
-        onStatus?.(peer, isPinned ? undefined : cause)
-        onChange()
-      }
+  }
+  const watch = async (peer: PeerIdString) => {
+    for await (const { isPinned, isHopeful, cause } of watchCopy(peer, init, either)) {
+      if (either.aborted) return
+      if (isPinned) copies++
+      if (isHopeful) hopeful.add(peer)
+      else hopeful.delete(peer)
+      onStatus?.(peer, isPinned ? undefined : cause)
+      onChange()
     }
-    signal.addEventListener('abort', finish)
-    onChange()
-    if (signal.aborted) finish()
-    for (const peer of holders) void watch(peer)
-  })
+  }
+  onChange()
+  for (const peer of holders) void watch(peer)
+  if (!either.aborted) await once(either, 'abort')
+  clearTimeout(giveUp)
   signal.throwIfAborted()
   return copies
 }

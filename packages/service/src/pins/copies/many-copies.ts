@@ -128,8 +128,7 @@ export class ManyCopies {
         pauseMs = Math.min(PAUSE_GROWTH * pauseMs, LONGEST_PAUSE_MS)
         continue
       }
-      // There is no progress, so one copy is watched in detail. Its content may be large, the peer may be down, or the
-      // peer's release may lack the call for many pins.
+      // There is no progress, so one copy is watched in detail. Its content may be large, or the peer may be down.
       const [first] = open()
       if (first === undefined) return
       const cause = await awaitCopy(peer, awaitedStatus(this.#parts, first.pin.cid), signal)

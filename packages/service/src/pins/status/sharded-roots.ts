@@ -4,7 +4,7 @@
  * changes. Used by `cluster-status.ts`.
  */
 
-import { type AbortOptions, threadTurns } from '@quorate/base'
+import { type AbortOptions, threadTurns, untilAborted } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import type { PinRecord, Pins, PinsetChange, ReplicatedPinset } from '@quorate/ports'
 import { cidToBytes, encodePin, idOfCid, readPinHead } from '../../state/pins/pin-codec.ts'
@@ -60,10 +60,7 @@ export class ShardedRoots {
    */
   async brokenCount({ signal }: Required<AbortOptions>): Promise<number> {
     if (!this.#isCounted) this.#counting ??= this.#count().finally(() => (this.#counting = undefined))
-    if (this.#counting !== undefined && signal?.aborted === false) {
-      const aborted = new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }))
-      await Promise.race([this.#counting, aborted])
-    }
+    if (this.#counting !== undefined) await untilAborted(this.#counting, signal).catch(() => undefined)
     return this.#brokenCount
   }
 

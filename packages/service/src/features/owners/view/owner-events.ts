@@ -6,10 +6,11 @@
  * another claimant has already pinned.
  */
 
-import { Backoff, BoundedMap, each, Wakeup } from '@quorate/base'
+import { Backoff, BoundedMap, each } from '@quorate/base'
 import { ApiError, type CidString, type ClusterEvent, type EventsQuery, type EventType } from '@quorate/client/api'
 import type { OwnedChange, PinsApi, SentEvent } from '@quorate/ports'
 import { eventOf, SILENCE_MS, sent } from '../../../api/events/sent-event.ts'
+import { Arrivals } from '../arrivals.ts'
 import type { OwnerViewComponents } from './components.ts'
 import { withHolders } from './view-status.ts'
 
@@ -46,16 +47,12 @@ export class OwnerEvents {
       )
     if (this.#readers.length >= MAX_READERS)
       throw new ApiError('too-many-streams', `this peer already sends ${MAX_READERS} streams of events to owners`)
-    const ending = new AbortController()
-    const running = AbortSignal.any([signal, ending.signal])
-    const changes = new Arrivals(this.#parts.peer.ownerClaims.changes(owner, query.after, running))
+    using changes = new Arrivals((ended) => this.#parts.peer.ownerClaims.changes(owner, query.after, ended), signal)
     this.#readers.push(owner)
     try {
-      yield* this.#read(owner, query, changes, running)
+      yield* this.#read(owner, query, changes, signal)
     } finally {
       this.#readers.splice(this.#readers.indexOf(owner), 1)
-      ending.abort()
-      changes.close()
     }
   }
 
@@ -75,7 +72,7 @@ export class OwnerEvents {
     const copies = new CopyWatch(peer.ofOwner(owner).pins, peer.id)
     // The first batch signals that the subscription is active. Send the state only after it, so that no later change is
     // missed.
-    let batch = await changes.next(SILENCE_MS, signal)
+    let batch = await changes.next(SILENCE_MS)
     yield await state()
     while (batch !== undefined && !signal.aborted) {
       const events = this.#eventsOf(batch).filter(({ type }) => isWanted(type))
@@ -83,7 +80,7 @@ export class OwnerEvents {
       if (events.length > 0) yield events
       const changed = isWanted('copy') ? await copies.look(batch, signal) : []
       if (changed.length > 0 || events.length === 0) yield changed.map((event) => sent(event, undefined))
-      batch = await changes.next(copies.pauseMs(), signal)
+      batch = await changes.next(copies.pauseMs())
     }
   }
 
@@ -92,45 +89,6 @@ export class OwnerEvents {
       const shown = change.type === 'pin' ? { ...change, pin: withHolders(change.pin, this.#parts.members) } : change
       return sent(eventOf(shown), batch[at + 1]?.index === index ? undefined : index)
     })
-  }
-}
-
-/** Reads batches from an async iterable, with a timeout for each read. */
-class Arrivals<T> {
-  readonly #source: AsyncIterator<readonly T[]>
-  readonly #wakeup = new Wakeup()
-  #reading: Promise<IteratorResult<readonly T[]>> | undefined
-  #hasArrived = false
-
-  constructor(source: AsyncIterable<readonly T[]>) {
-    this.#source = source[Symbol.asyncIterator]()
-  }
-
-  /**
-   * Waits for the next batch.
-   *
-   * @param signal - must be the signal that also ends the iterable
-   * @returns an empty batch after a timeout, and undefined when the iterable has ended
-   */
-  async next(limitMs: number, signal: AbortSignal): Promise<readonly T[] | undefined> {
-    if (this.#reading === undefined) {
-      const arrive = (): void => {
-        this.#hasArrived = true
-        this.#wakeup.wake()
-      }
-      this.#hasArrived = false
-      this.#reading = this.#source.next()
-      this.#reading.then(arrive, arrive)
-    }
-    if (!this.#hasArrived && !(await this.#wakeup.wait(limitMs, signal))) return []
-    const step = await this.#reading
-    this.#reading = undefined
-    return step.done === true ? undefined : step.value
-  }
-
-  /** Closes the iterable. Abort its signal first, because a read may still be in progress. */
-  close(): void {
-    this.#source.return?.().catch(() => undefined)
   }
 }
 

@@ -5,7 +5,7 @@
  */
 
 import { hash } from 'node:crypto'
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, slicesOf } from '@quorate/base'
 import {
   type CidString,
   type GlobalPinInfo,
@@ -99,8 +99,8 @@ export class OwnerStatus {
   async *all({ local, filter, after }: StatusQuery, call: AbortOptions = {}): AsyncIterable<readonly GlobalPinInfo[]> {
     const silentPeers = new Set<PeerIdString>()
     for await (const page of this.#parts.peer.ownerClaims.pages(this.#owner, { ...call, after })) {
-      for (let at = 0; at < page.length; at += PINS_AT_ONCE) {
-        const infos = await this.describe(page.slice(at, at + PINS_AT_ONCE), local, call, silentPeers)
+      for (const some of slicesOf(page, PINS_AT_ONCE)) {
+        const infos = await this.describe(some, local, call, silentPeers)
         yield filter === undefined ? infos : infos.flatMap((info) => filtered(info, filter))
       }
     }
@@ -140,12 +140,9 @@ export class OwnerStatus {
   }
 
   async *recoverAll({ local }: { local: boolean }, call: AbortOptions = {}): AsyncIterable<GlobalPinInfo> {
-    for await (const page of this.all({ local, filter: recoverable }, call)) {
-      for (let at = 0; at < page.length; at += CONCURRENT_RECOVERIES) {
-        const some = page.slice(at, at + CONCURRENT_RECOVERIES)
+    for await (const page of this.all({ local, filter: recoverable }, call))
+      for (const some of slicesOf(page, CONCURRENT_RECOVERIES))
         yield* await Promise.all(some.map(({ cid }) => this.recover(cid, { local }, call)))
-      }
-    }
   }
 
   /**
