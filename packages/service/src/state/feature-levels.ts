@@ -17,11 +17,15 @@ export const FEATURE_LEVELS = {
   claims: 8,
   owners: 9,
   denials: 9,
+  /** Claims that keep a replaced pin until its successor has its copies. */
   supersededClaims: 10,
   foundingId: 10,
   trees: 11,
+  /** The record of the purged files of a tree, and taking a tree back to an older version. */
   lastVersions: 12,
+  /** A tree's own retention period, the results of syncs, and claims beyond a quota. */
   syncHistory: 13,
+  /** The fence, which lets a write be copied before it is committed. */
   leases: 14
 } as const
 
@@ -45,6 +49,15 @@ export const ROLLBACKS_ARE_OFF =
 export const RETENTION_IS_OFF =
   'the retention period of a tree cannot be set yet: upgrade all servers to 0.19.0 or later, and start or remove those that are down'
 export const DENIALS_ARE_OFF = 'content cannot be denied yet: upgrade all servers, and start those that are down'
+
+/** The message of the `FeatureOffError` that `RaftConsensus.requireSupport` throws for a feature. */
+export const OFF_MESSAGES = {
+  owners: OWNERS_ARE_OFF,
+  denials: DENIALS_ARE_OFF,
+  trees: TREES_ARE_OFF,
+  lastVersions: ROLLBACKS_ARE_OFF,
+  syncHistory: RETENTION_IS_OFF
+} as const
 
 /** The highest feature level that this release supports. */
 export const SUPPORTED_LEVEL = 14

@@ -107,7 +107,7 @@ export async function openServer(t: TestContext, level = SUPPORTED_LEVEL) {
     pins,
     uploads,
     trash: new LocalTrash({ state, consensus, shards, pins, allocate, connector, content }),
-    backups: new LocalBackupState({ raft, consensus, state, pins, shards, allocate, mayImport }, 'cluster'),
+    backups: new LocalBackupState({ consensus, state, pins, shards, allocate, mayImport }, 'cluster'),
     list,
     pinned: async () => (await list()).map(({ cid }) => cid),
     claimants: async (cid: string) => (await pins.claims(cid)).claims.map(({ holder, id }) => `${holder} ${id}`.trim()),

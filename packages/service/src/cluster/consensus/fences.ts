@@ -11,11 +11,11 @@ const GRACE_MS = 1000
 
 export function createFences(
   state: Pick<PinsetState, 'fence' | 'appliedIndex'>,
-  consensus: Pick<RaftConsensus, 'hasLeases' | 'logFence' | 'slackMs'>
+  consensus: Pick<RaftConsensus, 'supports' | 'logFence' | 'slackMs'>
 ): Fences {
   return {
     async next(call: AbortOptions): Promise<number | undefined> {
-      if (!consensus.hasLeases()) return undefined
+      if (!consensus.supports('leases')) return undefined
       // An erasure moves the fence only in a state that has one, because an older server would not do that.
       if (state.fence() === 0) await consensus.logFence(1, call)
       return state.appliedIndex()
@@ -23,7 +23,7 @@ export function createFences(
     passed: async () => state.fence(),
     async pass(fence: number, call: AbortOptions): Promise<void> {
       if (state.fence() < fence) await pauseOrThrow(GRACE_MS + consensus.slackMs(), call.signal)
-      if (!consensus.hasLeases()) throw new FeatureOffError('there are no leases yet: upgrade all servers')
+      if (!consensus.supports('leases')) throw new FeatureOffError('there are no leases yet: upgrade all servers')
       if (state.fence() < fence) await consensus.logFence(fence, call)
     }
   }

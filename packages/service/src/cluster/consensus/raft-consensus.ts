@@ -34,13 +34,7 @@ import {
 } from '@quorate/raft'
 import { isLimited } from '@quorate/rules'
 import type { PeerRecord } from '../../state/access/peer-record.ts'
-import {
-  FEATURE_LEVELS,
-  FeatureOffError,
-  OWNERS_ARE_OFF,
-  TRASH_IS_OFF,
-  TREES_ARE_OFF
-} from '../../state/feature-levels.ts'
+import { FEATURE_LEVELS, FeatureOffError, OFF_MESSAGES, TRASH_IS_OFF } from '../../state/feature-levels.ts'
 import {
   batchLimits,
   type ClaimScope,
@@ -201,7 +195,7 @@ export class RaftConsensus {
     // A batch with `untilMs` does not overwrite the pins that were added or changed after that time. Every pin is newer
     // than time 0, so `untilMs: 0` leaves all existing pins alone, which is what `onlyNew` asks for. The field is sent
     // only if all servers support it, because a server of an older release would apply the command differently.
-    const isConditional = options.onlyNew === true && this.#knows('conditionalBatches')
+    const isConditional = options.onlyNew === true && this.supports('conditionalBatches')
     const condition = isConditional ? { untilMs: 0 } : {}
     const { result } = await this.#commit(
       () => ({ kind: 'batch', pins: records(), unpins: [], scope: this.#scope(options), ...condition }),
@@ -259,7 +253,7 @@ export class RaftConsensus {
    */
   async logUnpinUnchanged(pin: Pin, options: UnpinOptions = {}): Promise<boolean> {
     const { result } = await this.commit(
-      this.#knows('conditionalUnpins')
+      this.supports('conditionalUnpins')
         ? { kind: 'unpin-unchanged', pin, ...this.#ending(options) }
         : { kind: 'unpin', cid: pin.cid },
       options
@@ -278,7 +272,7 @@ export class RaftConsensus {
   async logImport(batch: Extract<Operation, { kind: 'batch' }>, options: RemovalOptions = {}): Promise<void> {
     const removal = batch.unpins.length === 0 ? undefined : this.removal(options)
     await this.commit(
-      this.#knows('conditionalBatches')
+      this.supports('conditionalBatches')
         ? { ...batch, removal, scope: this.#scope({}) }
         : { kind: 'batch', pins: batch.pins, unpins: batch.unpins },
       options
@@ -296,7 +290,7 @@ export class RaftConsensus {
     write: SeriesWrite,
     options: RemovalOptions & Pick<ClaimScope, 'bytes' | 'sharedBytes' | 'spareBytes' | 'replaces'> = {}
   ): Promise<OpResult> {
-    if (!this.#knows('names'))
+    if (!this.supports('names'))
       throw new ApiError('not-ready', 'names cannot be followed yet: a server runs an older version, or is down')
     if (write.pin !== undefined) checkPin(write.pin)
     const ending = { ...options, claimant: claimantOf(write.series) }
@@ -315,7 +309,7 @@ export class RaftConsensus {
    *   `content-denied` for an erased root, and `InvalidPinError` for more copies than the owner may have
    */
   async logTree(operation: TreeOperation, options: AbortOptions = {}): Promise<boolean> {
-    this.requireTrees()
+    this.requireSupport('trees')
     const { result } = await this.commit(operation, options)
     if (result.ok || result.code === 'TREE_CHANGED') return result.ok
     if (result.code === 'RESULT_GONE')
@@ -325,57 +319,20 @@ export class RaftConsensus {
 
   /** Moves the fence (`state/log/fence.ts`). Without `to`, no write that has begun so far can rely on its leases. */
   async logFence(to: number | undefined, options: AbortOptions): Promise<void> {
-    if (this.hasLeases()) await this.commit({ kind: 'fence', to: to ?? Number.MAX_SAFE_INTEGER }, options)
-  }
-
-  /** Whether all servers know the fence, so that a write can be copied before it is committed. */
-  hasLeases(): boolean {
-    return this.#knows('leases')
-  }
-
-  /** Whether all servers can record the purged files of a tree, and take a tree back to an older version. */
-  hasLastVersions(): boolean {
-    return this.#knows('lastVersions')
-  }
-
-  /** Whether all servers know a tree's own retention period, the results of syncs, and claims beyond a quota. */
-  hasSyncHistory(): boolean {
-    return this.#knows('syncHistory')
-  }
-
-  /** @throws {ApiError} `not-ready` unless all servers support trees */
-  requireTrees(): void {
-    if (!this.#knows('trees')) throw new FeatureOffError(TREES_ARE_OFF)
+    if (this.supports('leases')) await this.commit({ kind: 'fence', to: to ?? Number.MAX_SAFE_INTEGER }, options)
   }
 
   /**
    * Whether all servers support a feature. Until they do, the feature's commands must not be proposed, because a server
    * of an older release would apply them differently.
    */
-  #knows(feature: keyof typeof FEATURE_LEVELS): boolean {
+  supports(feature: keyof typeof FEATURE_LEVELS): boolean {
     return this.#components.raft.status().level >= FEATURE_LEVELS[feature]
   }
 
-  /**
-   * Whether all servers support claims. Until they do, commands about claims must not be proposed, because an older
-   * server would apply them differently.
-   */
-  hasClaims(): boolean {
-    return this.#knows('claims')
-  }
-
-  /** Whether all servers support superseded claims, which keep a replaced pin until its successor has its copies. */
-  hasSuperseded(): boolean {
-    return this.#knows('supersededClaims')
-  }
-
-  /**
-   * Checks that all servers support owners. An older server would apply commands about owners differently.
-   *
-   * @throws {ApiError} `not-ready` if a server lacks that support
-   */
-  requireOwners(): void {
-    if (!this.#knows('owners')) throw new FeatureOffError(OWNERS_ARE_OFF)
+  /** @throws {FeatureOffError} unless all servers support the feature */
+  requireSupport(feature: keyof typeof OFF_MESSAGES): void {
+    if (!this.supports(feature)) throw new FeatureOffError(OFF_MESSAGES[feature])
   }
 
   #scope({
@@ -387,28 +344,20 @@ export class RaftConsensus {
     spareBytes
   }: Partial<ClaimScope>): ClaimScope | undefined {
     if (isOfOwner({ claimant })) {
-      this.requireOwners()
+      this.requireSupport('owners')
       return {
         claimant,
         replaces,
         bytes,
-        ...(this.hasSuperseded() && { sharedBytes }),
-        ...(this.hasSyncHistory() && { spareBytes })
+        ...(this.supports('supersededClaims') && { sharedBytes }),
+        ...(this.supports('syncHistory') && { spareBytes })
       }
     }
-    return this.hasClaims() ? { claimant, replaces, reference } : undefined
+    return this.supports('claims') ? { claimant, replaces, reference } : undefined
   }
 
   #ending(options: UnpinOptions): { scope: ClaimScope | undefined; removal: Removal | undefined } {
     return { scope: this.#scope(options), removal: this.removal(options) }
-  }
-
-  /**
-   * Whether all servers support the trash. Until they do, commands about the trash must not be proposed, because an
-   * older server would apply them differently.
-   */
-  hasTrash(): boolean {
-    return this.#knows('trash')
   }
 
   /**
@@ -417,7 +366,7 @@ export class RaftConsensus {
    */
   removal({ by = '', leastKeptMs = 0 }: UnpinOptions): Removal | undefined {
     const { keepRemovedMs = 0 } = this.#init
-    if (!this.hasTrash()) {
+    if (!this.supports('trash')) {
       if (keepRemovedMs > 0 && !this.#hasWarnedOfTrash)
         this.#components.logger.warn(`cluster.keep_removed has no effect, because ${TRASH_IS_OFF}`)
       this.#hasWarnedOfTrash = true
@@ -441,7 +390,7 @@ export class RaftConsensus {
    * @throws {ApiError} `not-ready` if a server lacks that support
    */
   #requireProtection(): void {
-    if (this.#knows('protectedPins')) return
+    if (this.supports('protectedPins')) return
     throw new ApiError(
       'not-ready',
       'pins cannot be protected yet: a member of the cluster runs an older version, or is down'
@@ -489,7 +438,7 @@ export class RaftConsensus {
   }
 
   #checkLevelFor(record: StoredToken): void {
-    if (!isLimited(record) || this.#knows('owners')) return
+    if (!isLimited(record) || this.supports('owners')) return
     const what = record.upload === undefined ? 'tokens for an owner or for some names' : 'upload URLs'
     throw new FeatureOffError(`there are no ${what} yet: upgrade all servers, and start those that are down`)
   }
@@ -504,7 +453,7 @@ export class RaftConsensus {
   }
 
   async revokeToken(id: string, options: AbortOptions = {}): Promise<void> {
-    await this.commit({ kind: 'token-revoke', id, isRemembered: this.#knows('revokedTokens') }, options)
+    await this.commit({ kind: 'token-revoke', id, isRemembered: this.supports('revokedTokens') }, options)
   }
 
   /**
@@ -517,7 +466,7 @@ export class RaftConsensus {
     options: AbortOptions = {}
   ): Promise<'restored' | 'present' | 'revoked' | 'no-owner'> {
     this.#checkLevelFor(record)
-    if (!this.#knows('revokedTokens'))
+    if (!this.supports('revokedTokens'))
       throw new FeatureOffError('tokens cannot be restored yet: upgrade all servers, and start those that are down')
     const { result } = await this.commit({ kind: 'token-restore', record }, options)
     if (result.ok) return 'restored'

@@ -11,7 +11,6 @@ import { clusterClock } from '@quorate/rules'
 import { inBatches } from '../../client-role/relay.ts'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
-import { FEATURE_LEVELS } from '../../state/feature-levels.ts'
 import { type ClaimedPin, claimOf, merge, OPERATORS, withoutOwners } from '../../state/pins/claims.ts'
 import { LINEAGE, SHARD_OF, TREE_RETENTION, withoutLineage } from '../../state/pins/marks.ts'
 import { decodePin, encodePin } from '../../state/pins/pin-codec.ts'
@@ -35,10 +34,7 @@ import type { Server } from './needs.ts'
 
 const PINS_PER_TURN = 256
 
-type LocalBackupStateComponents = Pick<
-  Server,
-  'raft' | 'consensus' | 'state' | 'pins' | 'shards' | 'allocate' | 'mayImport'
->
+type LocalBackupStateComponents = Pick<Server, 'consensus' | 'state' | 'pins' | 'shards' | 'allocate' | 'mayImport'>
 
 export class LocalBackupState implements BackupState {
   readonly #parts: LocalBackupStateComponents & SavedSeriesComponents & SavedOwnersComponents
@@ -176,7 +172,7 @@ export class LocalBackupState implements BackupState {
     checkPin(saved)
     checkFactors(saved.replicationFactorMin, saved.replicationFactorMax)
     if (isExpired(saved)) throw new InvalidPinError(`it has expired at ${new Date(saved.expireAtMs!).toISOString()}`)
-    if (saved.protected === true && this.#parts.raft.status().level < FEATURE_LEVELS.protectedPins)
+    if (saved.protected === true && !this.#parts.consensus.supports('protectedPins'))
       throw new InvalidPinError('it is protected, which needs a newer release on every server')
     if (isEverywhere(saved) || saved.type === 'meta-pin') return { ...saved, allocations: [] }
     const allocations = this.#parts.allocate({
@@ -189,11 +185,11 @@ export class LocalBackupState implements BackupState {
   }
 
   async tokens({ signal }: Required<AbortOptions>): Promise<readonly StoredToken[]> {
-    const { pins, raft, state } = this.#parts
+    const { pins, consensus, state } = this.#parts
     await pins.refresh('linearizable', { signal })
     // Below this feature level, the cluster does not remember revocations. A token that is revoked after the backup
     // would become valid again in a restore.
-    if (raft.status().level < FEATURE_LEVELS.revokedTokens)
+    if (!consensus.supports('revokedTokens'))
       throw new ApiError(
         'bad-request',
         'tokens cannot be backed up yet: upgrade all servers, and start those that are down'

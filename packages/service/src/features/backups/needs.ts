@@ -25,7 +25,6 @@ export type Peer = Pick<
 >
 export type Server = Pick<
   ServerParts,
-  | 'raft'
   | 'consensus'
   | 'state'
   | 'pins'

@@ -11,7 +11,6 @@ import { answer } from '../../client-role/relay.ts'
 import { asApiError } from '../../client-role/server-link.ts'
 import { classifyFailure, LeaderReplacedError } from '../../cluster/consensus/failures.ts'
 import { isEverywhere, preparePin } from '../../pins/requests/pin-request.ts'
-import { FeatureOffError, RETENTION_IS_OFF, ROLLBACKS_ARE_OFF } from '../../state/feature-levels.ts'
 import { ownerClaimant, UPLOAD } from '../../state/pins/claims.ts'
 import { LINEAGE } from '../../state/pins/marks.ts'
 import { encodePin } from '../../state/pins/pin-codec.ts'
@@ -108,7 +107,7 @@ export class LocalTrees implements TreeLink {
 
   async plan(tree: string): Promise<Placement> {
     const { state, holders, consensus } = this.#parts
-    consensus.requireTrees()
+    consensus.requireSupport('trees')
     const stored = treeIn(state.trees(), tree)
     const { holders: peers, minimum } = await holders.place(stored, holders.copiesOf(stored), {})
     return { holders: peers, minimum }
@@ -116,7 +115,7 @@ export class LocalTrees implements TreeLink {
 
   async claim({ tree, cid, bytes, durationMs, placed, part }: TemporaryClaim, call: AbortOptions): Promise<Placement> {
     const { state, holders, consensus } = this.#parts
-    consensus.requireTrees()
+    consensus.requireSupport('trees')
     const stored = treeIn(state.trees(), tree)
     const copies = holders.copiesOf(stored)
     const { holders: peers, minimum } = await holders.place(stored, copies, { placed })
@@ -139,7 +138,7 @@ export class LocalTrees implements TreeLink {
       const mergedBytes = await uploadedBytes(state.owners, tree, part?.merged ?? [])
       if (mergedBytes === undefined) throw new ApiError('file-changed', `a part of ${cid} is no longer kept`)
       const replacedBytes = Math.min(part?.spareBytes ?? 0, state.owners.all.get(tree)?.quotaBytes ?? 0)
-      const spareBytes = consensus.hasSyncHistory() ? replacedBytes + mergedBytes : 0
+      const spareBytes = consensus.supports('syncHistory') ? replacedBytes + mergedBytes : 0
       const claim = { pin, bytes: bytes + mergedBytes, isUnpinned: true, spareBytes }
       const [refusal] = await new OwnerLog(this.#parts).claim(tree, [claim], call)
       if (refusal !== undefined) throw refusal
@@ -153,19 +152,19 @@ export class LocalTrees implements TreeLink {
   }
 
   async keep(tree: string, keepMs: number | undefined, call: AbortOptions): Promise<void> {
-    if (!this.#parts.consensus.hasSyncHistory()) throw new FeatureOffError(RETENTION_IS_OFF)
+    this.#parts.consensus.requireSupport('syncHistory')
     await this.#parts.consensus.logTree({ kind: 'tree-keep', tree, revision: 0, keepMs }, call)
   }
 
   async purged(tree: string): Promise<Uint8Array | undefined> {
-    if (!this.#parts.consensus.hasLastVersions()) throw new FeatureOffError(ROLLBACKS_ARE_OFF)
+    this.#parts.consensus.requireSupport('lastVersions')
     return await this.#parts.state.purgedFrom(tree)
   }
 
   change(request: ChangeRequest, call: AbortOptions): Promise<Verdict> {
     const { id, consensus, queue } = this.#parts
     const { signal = new AbortController().signal } = call
-    consensus.requireTrees()
+    consensus.requireSupport('trees')
     return this.#admission.run(request, async (inTurn) => {
       let { isRepeat } = request
       // The deadline of `withLeader` limits only the search for a leader. A leader that works on the change may take

@@ -143,7 +143,7 @@ export class OwnerLog {
 
   /** Whether all servers support leftovers. They were introduced at the same feature level as superseded claims. */
   canSweep(): boolean {
-    return this.#parts.consensus.hasSuperseded()
+    return this.#parts.consensus.supports('supersededClaims')
   }
 
   /**
@@ -211,11 +211,13 @@ export class OwnerLog {
    * if all servers support superseded claims.
    */
   #superseding({ sharedBytes = 0, ...claim }: NewClaim): NewClaim {
-    return claim.replaces !== undefined && this.#parts.consensus.hasSuperseded() ? { ...claim, sharedBytes } : claim
+    return claim.replaces !== undefined && this.#parts.consensus.supports('supersededClaims')
+      ? { ...claim, sharedBytes }
+      : claim
   }
 
   async #commit(operation: Operation, call: WriteOptions): Promise<OpResult> {
-    this.#parts.consensus.requireOwners()
+    this.#parts.consensus.requireSupport('owners')
     const { result } = await this.#parts.consensus.commit(operation, call)
     if (result.ok || result.code === 'RESULT_GONE') return result
     throw errorOfOwner(result) ?? new ApiError('bad-request', result.message)

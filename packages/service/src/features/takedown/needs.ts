@@ -24,5 +24,5 @@ export type Peer = Pick<
 >
 export type Server = Pick<
   ServerParts,
-  'raft' | 'consensus' | 'state' | 'pins' | 'shards' | 'monitor' | 'isAlive' | 'readiness' | 'checks'
+  'consensus' | 'state' | 'pins' | 'shards' | 'monitor' | 'isAlive' | 'readiness' | 'checks'
 >

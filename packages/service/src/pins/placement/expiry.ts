@@ -32,7 +32,7 @@ const REQUESTS = ''
 
 export interface ExpiryComponents {
   readonly raft: Raft<OpResult>
-  readonly consensus: Pick<RaftConsensus, 'hasClaims' | 'logUnpinUnchanged'>
+  readonly consensus: Pick<RaftConsensus, 'supports' | 'logUnpinUnchanged'>
   readonly pinset: Pick<PinsetState, 'claims' | 'listClaims' | 'count'> & {
     readonly owners: Pick<PinsetState['owners'], 'having' | 'onPending'>
   }
@@ -119,7 +119,7 @@ export class Expiry extends LoopWorker {
 
   #sweep(): void {
     if (this.tasks.signal.aborted || this.#isSweeping || this.#parts.raft.status().role !== 'leader') return
-    if (this.#hadClaims !== this.#parts.consensus.hasClaims()) this.#earliestMs = 0
+    if (this.#hadClaims !== this.#parts.consensus.supports('claims')) this.#earliestMs = 0
     if (this.#parts.pausedFor?.() !== undefined) return
     const nowMs = this.#now()
     const readsAll = this.#earliestMs <= nowMs
@@ -174,7 +174,7 @@ export class Expiry extends LoopWorker {
     // Reset the earliest expiry before the pinset is read, so that changes made during the sweep can lower it again.
     this.#earliestMs = Number.POSITIVE_INFINITY
     this.#remembered.clear()
-    this.#hadClaims = consensus.hasClaims()
+    this.#hadClaims = consensus.supports('claims')
     let needs: ShardNeeds | undefined
     for await (const listed of pinset.listClaims({ signal })) {
       this.activity.advance()
@@ -182,7 +182,7 @@ export class Expiry extends LoopWorker {
       // before any claim on a shard is removed, or a shard that such a root needs could be unpinned.
       if (isPart(listed.pin)) needs ??= await shards.settle({ signal })
       if ((await this.#ended(listed.claims, sweptAtMs, needs)).length === 0) continue
-      if (isPart(listed.pin)) needs = consensus.hasClaims() ? await shards.settle({ signal }) : needs
+      if (isPart(listed.pin)) needs = consensus.supports('claims') ? await shards.settle({ signal }) : needs
       unpinned += await this.#end(listed.pin.cid, sweptAtMs, needs)
     }
     unpinned += await this.#endRequests(sweptAtMs, signal)
@@ -218,7 +218,7 @@ export class Expiry extends LoopWorker {
   async #end(cid: CidString, nowMs: number, needs: ShardNeeds | undefined): Promise<number> {
     const { pinset, consensus, shards, logger } = this.#parts
     const call = { signal: this.tasks.signal, by: 'expiry' }
-    const hasClaims = consensus.hasClaims()
+    const hasClaims = consensus.supports('claims')
     // Read the claims again, because the CID may have been pinned again during the sweep.
     const claimed = await pinset.claims(cid)
     const ended = await this.#ended(claimed?.claims ?? [], nowMs, needs)

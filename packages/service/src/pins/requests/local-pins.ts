@@ -81,8 +81,7 @@ export interface LocalPinsComponents {
     | 'logUnpin'
     | 'logProtection'
     | 'readBarrier'
-    | 'hasClaims'
-    | 'hasSuperseded'
+    | 'supports'
     | 'commit'
     | 'removal'
   > &
@@ -207,7 +206,7 @@ export class LocalPins implements Pins {
     const { state, consensus } = this.#parts
     this.#refuseErased(cid)
     const before = await state.withEntry(cid)
-    if ((before.pin ?? before.entry) !== undefined || !consensus.hasClaims()) return undefined
+    if ((before.pin ?? before.entry) !== undefined || !consensus.supports('claims')) return undefined
     const pin = this.#prepare({ cid, options }, undefined, undefined)
     await consensus.logNewPin(pin, call).catch(unlessErased)
     this.#refuseErased(cid)
@@ -218,7 +217,7 @@ export class LocalPins implements Pins {
 
   async #replace(old: CidString, pin: Pin, call: WriteOptions & RemovalOptions): Promise<void> {
     const { state, consensus } = this.#parts
-    if (consensus.hasSuperseded()) return await logReplace(consensus, old, pin, call)
+    if (consensus.supports('supersededClaims')) return await logReplace(consensus, old, pin, call)
     // While any server runs an earlier release, a replacement is a pin followed by an unpin. Check first that the unpin
     // is allowed, so that it is not rejected after the pin has been committed.
     const claimed = await state.claims(old)
@@ -258,7 +257,7 @@ export class LocalPins implements Pins {
         const source = options.pinUpdate === undefined ? undefined : unlessHidden(pins.get(options.pinUpdate))
         const existing = pins.get(cid)
         const prepared =
-          claimant === OPERATORS || !consensus.hasClaims()
+          claimant === OPERATORS || !consensus.supports('claims')
             ? this.#prepare(request, existing, source)
             : this.#claimOfOther(request, existing?.pin)
         // A request that changes no option keeps the pin's timestamp, unless a staged import would then remove the pin.

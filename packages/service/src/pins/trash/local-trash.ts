@@ -35,7 +35,7 @@ import { type FoundContent, type KeptContent, worstContent } from './kept-conten
 export interface LocalTrashComponents {
   readonly state: Pick<PinsetState, 'withEntry' | 'latestRoot' | 'treeOf' | 'trashPages' | 'get' | 'claims' | 'denials'>
   readonly shards: Pick<ShardClaims, 'finish'>
-  readonly consensus: Pick<RaftConsensus, 'hasTrash' | 'logPins' | 'commit'>
+  readonly consensus: Pick<RaftConsensus, 'supports' | 'logPins' | 'commit'>
   readonly pins: Pick<Pins, 'refresh'>
   readonly allocate: AllocatePin
   readonly connector: Pick<IpfsConnector, 'getBlock'>
@@ -137,7 +137,7 @@ export class LocalTrash implements Trash {
    */
   async #begin(consistency: 'default' | 'linearizable', call: AbortOptions): Promise<void> {
     await this.#parts.pins.refresh(consistency, call)
-    if (!this.#parts.consensus.hasTrash()) throw new ApiError('not-ready', TRASH_IS_OFF)
+    if (!this.#parts.consensus.supports('trash')) throw new ApiError('not-ready', TRASH_IS_OFF)
   }
 
   async *#selected(selection: TrashSelection, call: PageOptions): AsyncGenerator<readonly TrashEntry[]> {

@@ -22,7 +22,7 @@ const LONGEST_INTERVAL_MS = 24 * 3_600_000
 
 export interface OldEntriesComponents {
   readonly state: Pick<PinsetState, 'trashPages' | 'owners' | 'claims'>
-  readonly consensus: Pick<RaftConsensus, 'hasTrash' | 'commit'>
+  readonly consensus: Pick<RaftConsensus, 'supports' | 'commit'>
   readonly isLeader: () => boolean
   /**
    * Returns the current time as agreed by the members. The leader's own clock is not used, because it could be days
@@ -49,14 +49,14 @@ export class OldEntries extends LoopWorker {
 
   override status(): WorkerStatus {
     const status = this.activity.status()
-    if (!this.#parts.consensus.hasTrash()) return { ...status, state: 'off', detail: TRASH_IS_OFF }
+    if (!this.#parts.consensus.supports('trash')) return { ...status, state: 'off', detail: TRASH_IS_OFF }
     return this.#parts.isLeader() ? status : this.activity.standby()
   }
 
   protected async run(signal: AbortSignal): Promise<void> {
     const { isLeader, consensus, logger } = this.#parts
     while (await pause(this.#intervalMs, signal, { ref: false })) {
-      if (performance.now() < this.#nextSweepMs || !isLeader() || !consensus.hasTrash()) continue
+      if (performance.now() < this.#nextSweepMs || !isLeader() || !consensus.supports('trash')) continue
       await this.#purgeOld({ signal }).catch((error: unknown) => {
         this.activity.fail(error)
         if (!signal.aborted)

@@ -142,8 +142,7 @@ function setUp({
           logUnpin: async (cid) => (await state.get(cid)) ?? Promise.reject(new PinNotFoundError()),
           logProtection: async () => undefined,
           readBarrier: async () => undefined,
-          hasClaims: () => true,
-          hasSuperseded: () => true,
+          supports: () => true,
           commit: () => assert.fail('not used'),
           removal: () => undefined,
           ...consensus

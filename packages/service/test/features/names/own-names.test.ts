@@ -39,9 +39,8 @@ async function setUp(t: TestContext) {
   const nothing = async () => undefined
   const names = new LocalNames({
     state,
-    consensus: { commit, requireOwners: () => undefined },
+    consensus: { commit, supports: () => true, requireSupport: () => undefined },
     routing,
-    isSupported: () => true,
     catchUp: nothing,
     refresh: nothing,
     announcements: async () => republisher.announcements()

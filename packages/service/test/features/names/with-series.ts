@@ -23,7 +23,6 @@ export async function openAt(level: number, t: TestContext) {
   const names = new LocalNames({
     state,
     consensus,
-    isSupported: () => true,
     catchUp: nothing,
     refresh: nothing,
     routing: undefined,

@@ -50,7 +50,7 @@ async function start(t: TestContext, setting: Partial<World>) {
   const parts = {
     raft: { on, status: () => ({ role: world.role }) },
     consensus: {
-      hasClaims: () => world.hasClaims,
+      supports: () => world.hasClaims,
       async logUnpinUnchanged(pin: Pin, { claimant }: Claim) {
         if (world.command === 'failed') throw new Error('no quorum')
         if (world.command === 'ignored') return false

@@ -32,7 +32,7 @@ class Leader {
         }
       } as unknown as ExpiryComponents['raft'],
       consensus: {
-        hasClaims: () => true,
+        supports: () => true,
         logUnpinUnchanged: async ({ cid }: Pin) => {
           this.unpin(cid)
           return true

@@ -20,7 +20,7 @@ async function open(t: TestContext, ...operations: readonly Operation[]) {
   const worker = new OldEntries(
     {
       state: server.state,
-      consensus: { hasTrash: () => world.hasTrash, commit },
+      consensus: { supports: () => world.hasTrash, commit },
       isLeader: () => world.isLeader,
       commonTime: async () => world.nowMs,
       logger: { ...silent, warn }

@@ -18,7 +18,7 @@ export function claimsOfMirror(
   // Below feature level 8 there are no separate claims, and a copy would replace another claimant's pin. The mirror
   // must then see that pin, so that it can leave it alone.
   const own = (claimed: ClaimedPin | undefined): Pin | undefined =>
-    consensus.hasClaims() ? claimOf(claimed, claimant) : claimed?.pin
+    consensus.supports('claims') ? claimOf(claimed, claimant) : claimed?.pin
   return {
     ours: {
       get: async (cid) => own(await state.claims(cid)),
@@ -31,13 +31,13 @@ export function claimsOfMirror(
       pinMany: (requests, call) => pins.pinMany(requests, { ...call, claimant }),
       follow: (listener, after) =>
         pins.follow((change, index) => {
-          const replacesNothing = change.type === 'pin' && consensus.hasClaims()
+          const replacesNothing = change.type === 'pin' && consensus.supports('claims')
           listener(replacesNothing ? { type: 'pin', pin: change.pin } : change, index)
         }, after)
     },
     async unpinUnchanged(pin, options, successor) {
       const call = { ...options, claimant, by: 'mirror' }
-      if (successor === undefined || pin.type !== 'pin' || !consensus.hasSuperseded())
+      if (successor === undefined || pin.type !== 'pin' || !consensus.supports('supersededClaims'))
         return await consensus.logUnpinUnchanged(pin, call)
       return await logReplace(consensus, pin.cid, successor, call).then(
         () => true,

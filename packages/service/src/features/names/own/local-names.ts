@@ -51,9 +51,7 @@ const ERROR_CODES: Partial<Record<OpErrorCode, ErrorCode>> = {
 
 export interface LocalNamesComponents {
   readonly state: Pick<PinsetState, 'names' | 'series'>
-  readonly consensus: Pick<RaftConsensus, 'commit' | 'requireOwners'>
-  /** Whether all servers support names. */
-  readonly isSupported: () => boolean
+  readonly consensus: Pick<RaftConsensus, 'commit' | 'supports' | 'requireSupport'>
   /**
    * Resolves once this server has applied everything that is committed. Like a write, it waits until there is a leader.
    */
@@ -229,7 +227,7 @@ export class LocalNames implements OwnNames {
 
   async #beforeChange({ signal }: AbortOptions): Promise<void> {
     await this.#parts.catchUp({ ...(signal && { signal }) })
-    for (let waitedMs = 0; !this.#parts.isSupported(); waitedMs += LEVEL_PAUSE_MS) {
+    for (let waitedMs = 0; !this.#parts.consensus.supports('names'); waitedMs += LEVEL_PAUSE_MS) {
       if (waitedMs >= LEVEL_WAIT_MS)
         throw new FeatureOffError('names cannot be used yet: upgrade all servers, and start those that are down')
       await pauseOrThrow(LEVEL_PAUSE_MS, signal)
@@ -267,7 +265,8 @@ export class LocalNames implements OwnNames {
    */
   async #commit(operation: NameOperation, { signal }: AbortOptions): Promise<number | undefined> {
     // Require that all servers support owners, because an older server would not check that the owner exists.
-    if ('name' in operation && ownerIn(operation.name.label) !== undefined) this.#parts.consensus.requireOwners()
+    if ('name' in operation && ownerIn(operation.name.label) !== undefined)
+      this.#parts.consensus.requireSupport('owners')
     const { index, result } = await this.#parts.consensus.commit(operation, { ...(signal && { signal }) })
     if (result.ok) return index
     if (result.code === 'NAME_CHANGED' || result.code === 'RESULT_GONE') return undefined

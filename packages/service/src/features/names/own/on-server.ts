@@ -3,7 +3,6 @@
 import type { AbortOptions } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Announcement } from '@quorate/ports'
-import { FEATURE_LEVELS } from '../../../state/feature-levels.ts'
 import { nameMethods } from '../calls.ts'
 import type { Peer, Server } from '../needs.ts'
 import { nameRoutingOf } from '../resolve/resolving-connector.ts'
@@ -14,7 +13,7 @@ const LEADER_TIMEOUT_MS = 2_000
 
 export function createOwnNames(
   { id, rpc, config, connector, loggerFor }: Peer,
-  { state, raft, consensus, pins, isLeader }: Server
+  { state, consensus, pins, isLeader }: Server
 ): { ownNames: LocalNames; republisher: Republisher } {
   const routing = nameRoutingOf(config, connector)
   const announcements = async (options: AbortOptions): Promise<ReadonlyMap<PeerIdString, Announcement>> => {
@@ -28,7 +27,6 @@ export function createOwnNames(
     consensus,
     routing,
     announcements,
-    isSupported: () => raft.status().level >= FEATURE_LEVELS.names,
     catchUp: (options) =>
       consensus.withLeader('read the names', options, (_leader, signal) => consensus.readBarrier({ signal })),
     refresh: (options) => pins.refresh('default', options)

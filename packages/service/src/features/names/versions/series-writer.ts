@@ -153,7 +153,7 @@ export class SeriesWriter {
 
   async #planned(cid: CidString, options: PinOptions): Promise<Pin> {
     const existing = await this.state.get(cid)
-    if (existing !== undefined && !this.#parts.consensus.hasClaims()) checkLasting(existing, options)
+    if (existing !== undefined && !this.#parts.consensus.supports('claims')) checkLasting(existing, options)
     return await this.#parts.pins.plan(withCopiesOfRoot(options, existing))
   }
 

@@ -7,11 +7,11 @@ import { clusterClock } from '@quorate/rules'
 import type { WriteOptions } from '../../../cluster/consensus/raft-consensus.ts'
 import { hashOfCid, newDenial, type StoredDenials, shownDenial } from '../../../state/takedown/stored-denial.ts'
 import type { ServerParts } from '../../feature.ts'
-import { commitDenial, requireDenials } from './denial-log.ts'
+import { commitDenial } from './denial-log.ts'
 
 const PAGE_DENIALS = 256
 
-export interface LocalDenialsComponents extends Pick<ServerParts, 'raft' | 'consensus' | 'state' | 'pins'> {
+export interface LocalDenialsComponents extends Pick<ServerParts, 'consensus' | 'state' | 'pins'> {
   /** Resolves once this server is ready to answer requests from its state. */
   readonly answers: Promise<void>
 }
@@ -65,7 +65,7 @@ export class LocalDenials implements Denials {
   }
 
   async remove(cid: CidString, call: WriteOptions = {}): Promise<Denial> {
-    requireDenials(this.#parts.raft)
+    this.#parts.consensus.requireSupport('denials')
     await this.#parts.pins.refresh('default', call.signal && { signal: call.signal })
     const before = this.#get(cid)
     // A client's request is committed even if the denial is gone. It may be a retry of a removal that another server

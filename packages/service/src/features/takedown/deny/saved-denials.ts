@@ -13,7 +13,7 @@ import { commitDenial } from './denial-log.ts'
 const WITHOUT_REASON = 'restored from a backup that was made without the reasons'
 const MAX_NAMED = 10
 
-type SavedDenialsComponents = Pick<Server, 'raft' | 'consensus' | 'state'>
+type SavedDenialsComponents = Pick<Server, 'consensus' | 'state'>
 
 /**
  * Returns the denials as lines of JSON. The reason, the author and the path are left out, because only admins may see

@@ -14,7 +14,7 @@ import type { ClaimRemoval } from '../../../state/takedown/erase-ops.ts'
 import { protectedMessage } from '../../../state/takedown/erase-writes.ts'
 import { hashOfCid, newDenial } from '../../../state/takedown/stored-denial.ts'
 import type { PeerParts, ServerParts } from '../../feature.ts'
-import { commitDenial, requireDenials } from '../deny/denial-log.ts'
+import { commitDenial } from '../deny/denial-log.ts'
 
 /**
  * Maximum size of the claim removals in one command, which is half the size limit of a log entry.
@@ -26,7 +26,7 @@ import { commitDenial, requireDenials } from '../deny/denial-log.ts'
 const COMMAND_CHARACTERS = 512 * 1024
 
 type LocalErasuresComponents = Pick<PeerParts, 'connector'> &
-  Pick<ServerParts, 'raft' | 'consensus' | 'state' | 'pins' | 'shards'>
+  Pick<ServerParts, 'consensus' | 'state' | 'pins' | 'shards'>
 
 interface Removals {
   readonly endings: ClaimRemoval[]
@@ -94,9 +94,9 @@ export class LocalErasures implements ErasureLog {
    * @throws {ApiError} `pin-protected`
    */
   async #endingsOf(found: readonly CidString[], uploaded: readonly CidString[], call: AbortOptions): Promise<Removals> {
-    const { raft, state, pins } = this.#parts
+    const { consensus, state, pins } = this.#parts
     await pins.refresh('linearizable', call)
-    requireDenials(raft)
+    consensus.requireSupport('denials')
     const roots = new Set(found)
     const { endings, shared } = await this.#withSharded(roots, uploaded, call)
     for (const cid of roots) {
