@@ -5,14 +5,7 @@
 
 import { orUndefined } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
-import {
-  checkSchema,
-  MAX_PUBLISHED_TEXT,
-  metaSchema,
-  type NodeServices,
-  type Service,
-  serviceSchema
-} from '@quorate/config'
+import { checkSchema, metaSchema, type NodeServices, serviceSchema } from '@quorate/config'
 import type { Informer } from '@quorate/ports'
 import * as z from 'zod'
 import { measured } from './measured.ts'
@@ -22,8 +15,8 @@ export const SERVICES_METRIC = 'services'
 const MAX_CHARACTERS = 64 * 1024
 
 /**
- * Earlier releases refuse tags above a certain length. Such tags are therefore sent in the separate field `longTags`,
- * which those releases ignore. Each entry is a tag's position in the full list, followed by the tag.
+ * Releases up to 0.24.0 send tags above a certain length in the separate field `longTags`. Each entry is a tag's
+ * position in the full list, followed by the tag.
  */
 const longTagsSchema = z.array(z.tuple([z.int().min(0), z.string()])).optional()
 
@@ -38,19 +31,12 @@ const schema = z.object({
   meta: metaSchema.optional()
 })
 
-function withLongTagsApart(service: Service): object {
-  const isLong = (tag: string): boolean => tag.length > MAX_PUBLISHED_TEXT
-  const longTags = [...service.tags.entries()].filter(([, tag]) => isLong(tag))
-  return longTags.length === 0 ? service : { ...service, tags: service.tags.filter((tag) => !isLong(tag)), longTags }
-}
-
 export function createServicesInformer(source: { published(): NodeServices }, ttlMs: number): Informer {
   return {
     name: SERVICES_METRIC,
     ttlMs,
     measure: async () => {
-      const published = source.published()
-      const all = { ...published, services: published.services.map(withLongTagsApart) }
+      const all = source.published()
       const full = JSON.stringify(all)
       const withoutOutput = { ...all, checks: all.checks.map((check) => ({ ...check, output: '' })) }
       const value = full.length > MAX_CHARACTERS ? JSON.stringify(withoutOutput) : full
