@@ -20,6 +20,7 @@ export { freeBytes, mappedBuffer, noteShortLived } from './free-bytes.ts'
 export { limitGarbage, limitGarbageInSteps } from './garbage-limit.ts'
 export { returnMemoryWhenIdle } from './idle-memory.ts'
 export { InvariantWatch, invariant } from './invariants.ts'
+export { joinSorted } from './join-sorted.ts'
 export { Lock } from './lock.ts'
 export {
   isContainerBridge,

@@ -163,9 +163,9 @@ async function exportStopped(
         'export from the peer whose log ends last, or from a running one.\n'
     )
   }
-  noteNames(stored.nameCount, io)
+  noteNames(stored.pinset.names().size, io)
   noteDenials([...stored.pinset.denials.all.values()], io)
-  checkOwners(stored.ownerCount, withoutOwners, io)
+  checkOwners(stored.pinset.owners.all.size, withoutOwners, io)
   const { decodePin } = await import('../state/pins/pin-codec.ts')
   async function* ofOperators(): AsyncGenerator<Pin> {
     for await (const [, record] of stored.pinset.recordsWithoutOwners()) yield decodePin(record).pin

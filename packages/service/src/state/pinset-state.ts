@@ -92,11 +92,10 @@ export interface StateView extends PinsetView {
   treePages(options?: AbortOptions): AsyncIterable<readonly StoredTree[]>
 }
 
-export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecordReader {
-  /** Yields the encoded pins with their database keys, in the same order as `list`. */
-  records(options?: AbortOptions): AsyncIterable<[key: string, record: Uint8Array]>
+export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecordReader, AsyncDisposable {
   /**
-   * Like `records`, but each pin is derived without the claims of owners.
+   * Yields the encoded pins with their database keys, in the same order as `list`. Each pin is derived without the
+   * claims of owners.
    *
    * @param withSuperseded - whether to include superseded claims and the operators' tree. The default is true
    */
@@ -372,14 +371,10 @@ class LevelPinsetState implements PinsetState {
 
   async *supersededPages(options: AbortOptions = {}): AsyncGenerator<readonly ClaimedPin[]> {
     const store = this.#store
-    const done = store.use()
-    try {
-      for await (const page of scanPages(store.store, SUPERSEDED_PREFIX, options)) {
-        const values = await store.getMany(page.map(([key]) => PIN_PREFIX + key.slice(SUPERSEDED_PREFIX.length)))
-        yield values.flatMap((stored) => (hasSuperseded(stored) ? decodeClaims(stored!, this.#series) : []))
-      }
-    } finally {
-      done()
+    using _use = store.use()
+    for await (const page of scanPages(store.store, SUPERSEDED_PREFIX, options)) {
+      const values = await store.getMany(page.map(([key]) => PIN_PREFIX + key.slice(SUPERSEDED_PREFIX.length)))
+      yield values.flatMap((stored) => (hasSuperseded(stored) ? decodeClaims(stored!, this.#series) : []))
     }
   }
 
@@ -390,20 +385,12 @@ class LevelPinsetState implements PinsetState {
     } catch {
       return undefined
     }
-    const done = this.#store.use()
-    try {
-      return await this.#store.get(key)
-    } finally {
-      done()
-    }
+    using _use = this.#store.use()
+    return await this.#store.get(key)
   }
 
   async *list(options: AbortOptions = {}): AsyncGenerator<Pin> {
     for await (const page of this.#pages(options)) for (const [, record] of page) yield decodePin(record).pin
-  }
-
-  async *records(options: AbortOptions = {}): AsyncGenerator<[key: string, record: Uint8Array]> {
-    for await (const page of this.#pages(options)) for (const entry of page) yield entry
   }
 
   async *pages({ after, ...options }: PageOptions = {}): AsyncGenerator<readonly PinRecord[]> {
@@ -456,16 +443,12 @@ class LevelPinsetState implements PinsetState {
 
   async withEntry(cid: CidString): Promise<PinAndEntry> {
     const cidBytes = cidToBytes(cid)
-    const done = this.#store.use()
-    try {
-      // Read the pin first and the trash entry second, because the pin may be removed between the two reads. In the
-      // opposite order, the first read could come before the removal and the second after it, and neither would find
-      // anything.
-      const [record, entry] = await this.#store.getMany([pinKey(cidBytes), trashKey(cidBytes)])
-      return { pin: record && decodePin(recordIn(record)).pin, entry: entry && decodeEntry(entry) }
-    } finally {
-      done()
-    }
+    using _use = this.#store.use()
+    // Read the pin first and the trash entry second, because the pin may be removed between the two reads. In the
+    // opposite order, the first read could come before the removal and the second after it, and neither would find
+    // anything.
+    const [record, entry] = await this.#store.getMany([pinKey(cidBytes), trashKey(cidBytes)])
+    return { pin: record && decodePin(recordIn(record)).pin, entry: entry && decodeEntry(entry) }
   }
 
   async *trashPages({ after, ...options }: PageOptions = {}): AsyncGenerator<readonly TrashEntry[]> {
@@ -484,12 +467,8 @@ class LevelPinsetState implements PinsetState {
 
   async *#storedPages(prefix: string, options: Range): AsyncGenerator<[key: string, record: Uint8Array][]> {
     const store = this.#store
-    const done = store.use()
-    try {
-      yield* scanPages(store.store, prefix, options)
-    } finally {
-      done()
-    }
+    using _use = store.use()
+    yield* scanPages(store.store, prefix, options)
   }
 
   count(): number {
@@ -578,16 +557,12 @@ class LevelPinsetState implements PinsetState {
 
   async #view() {
     const store = this.#store
-    const done = store.use()
-    const { snapshot, totals } = await store.view().catch((error: unknown) => {
-      done()
-      throw error
-    })
-    const close = async (): Promise<void> => {
-      await snapshot.close()
-      done()
-    }
-    return { store, snapshot, totals, close }
+    await using held = new AsyncDisposableStack()
+    held.use(store.use())
+    const { snapshot, totals } = await store.view()
+    held.defer(() => snapshot.close())
+    const kept = held.move()
+    return { store, snapshot, totals, close: () => kept.disposeAsync() }
   }
 
   restore(index: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
@@ -644,6 +619,10 @@ class LevelPinsetState implements PinsetState {
         await this.#store.close()
       }
     })
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 }
 

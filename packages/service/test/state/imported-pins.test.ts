@@ -50,17 +50,18 @@ describe('an imported pinset', () => {
       imported.length
     )
     assert.deepEqual(byCid(await collect(stagedPins(imports))), byCid(imported))
-    const operations: Operation[] = []
+    const operations: Extract<Operation, { kind: 'batch' }>[] = []
     let turn = Promise.resolve()
-    const outcome = await commitStagedPins(imports, {
-      records: (options) => state.records(options),
+    await commitStagedPins(imports, {
+      records: (options) => state.recordsWithoutOwners(options),
       commit: (operation) => {
         operations.push(operation)
         turn = turn.then(() => commit(operation))
         return turn
       }
     })
-    assert.deepEqual(outcome, { pinned: 5_010, unpinned: 50 })
+    assert.equal(operations.flatMap(({ pins }) => pins).length, 5_010)
+    assert.equal(operations.flatMap(({ unpins }) => unpins).length, 50)
     assert.deepEqual(byCid(await collect(state.list())), byCid(imported))
     assert.equal(state.count(), imported.length)
     assert.ok(operations.every((operation) => encodeOperation(operation).length < 100_000))
@@ -76,7 +77,7 @@ describe('an imported pinset', () => {
     ])
     const imports = join(folder, 'import')
     await stagePins(imports, stream([[testPin(2), testPin(4)]]), NOW)
-    await commitStagedPins(imports, { records: (options) => state.records(options), commit })
+    await commitStagedPins(imports, { records: (options) => state.recordsWithoutOwners(options), commit })
     assert.deepEqual(
       byCid(await collect(state.list())),
       byCid([testPin(1, { timestampMs: later }), testPin(2, { timestampMs: later, name: 'new' }), testPin(4)])
@@ -89,7 +90,7 @@ describe('an imported pinset', () => {
     const imports = join(folder, 'import')
     await stagePins(imports, stream([[testPin(2, { name: 'imported' }), testPin(3)]]), NOW)
     await commitStagedPins(imports, {
-      records: (options) => state.records(options),
+      records: (options) => state.recordsWithoutOwners(options),
       commit: async (batch) => {
         for (const pin of changed) await commit({ kind: 'pin', pin })
         await commit(batch)
@@ -104,8 +105,8 @@ describe('an imported pinset', () => {
     const { folder, state, commit } = await stateWith(t, [testPin(1, { timestampMs: NOW + 5000 }), later])
     const imports = join(folder, 'import')
     await stagePins(imports, stream([]), NOW)
-    const outcome = await commitStagedPins(imports, { records: (options) => state.records(options), commit })
-    assert.deepEqual([outcome, await collect(state.list())], [{ pinned: 0, unpinned: 1 }, [later]])
+    await commitStagedPins(imports, { records: (options) => state.recordsWithoutOwners(options), commit })
+    assert.deepEqual(await collect(state.list()), [later])
   })
 
   it('replaces an earlier and an interrupted import, and commits nothing if the pinset is equal', async (t) => {
@@ -114,8 +115,7 @@ describe('an imported pinset', () => {
     await stagePins(imports, stream([[testPin(1)]]), NOW)
     await cp(imports, `${imports}.tmp`, { recursive: true })
     await stagePins(imports, stream([[testPin(2, { name: 'earlier' })], [testPin(2)]]), NOW)
-    const outcome = await commitStagedPins(imports, { records: () => state.records(), commit: () => assert.fail() })
-    assert.deepEqual(outcome, { pinned: 0, unpinned: 0 })
+    await commitStagedPins(imports, { records: () => state.recordsWithoutOwners(), commit: () => assert.fail() })
   })
 
   it('fills each command up to the limit of changes', async (t) => {
@@ -128,7 +128,7 @@ describe('an imported pinset', () => {
     await stagePins(imports, stream([numbers.slice(300).map((number) => testPin(number))]), NOW)
     const sizes: number[] = []
     await commitStagedPins(imports, {
-      records: () => state.records(),
+      records: () => state.recordsWithoutOwners(),
       commit: async ({ pins, unpins }) => void sizes.push(pins.length + unpins.length)
     })
     assert.deepEqual(sizes, [batchLimits.changes, 1])
@@ -150,14 +150,15 @@ describe('an imported pinset', () => {
     await until(() => sizes.length >= 8)
     const runningCount = sizes.length
     gate.resolve()
-    assert.deepEqual([await committing, runningCount, sizes], [{ pinned: 20, unpinned: 0 }, 8, Array(10).fill(2)])
+    await committing
+    assert.deepEqual([runningCount, sizes], [8, Array(10).fill(2)])
   })
 
   it('is kept until it is committed completely', async (t) => {
     const { folder, state, commit } = await stateWith(t, [testPin(1)])
     const imports = join(folder, 'import')
     await stagePins(imports, stream([[testPin(2)]]), NOW)
-    const target = { records: (options?: object) => state.records(options) }
+    const target = { records: (options?: object) => state.recordsWithoutOwners(options) }
     const fails = (): Promise<void> => Promise.reject(new Error('no leader'))
     await assert.rejects(commitStagedPins(imports, { ...target, commit: fails }), { message: 'no leader' })
     await access(imports)

@@ -41,13 +41,9 @@ export async function saveKeysOfBackup(backup: string): Promise<string | undefin
   const folder = join(backup, 'state')
   if (!(await exists(folder))) return undefined
   try {
-    const state = await openPinsetState({ folder })
-    try {
-      if (state.discarded) throw new Error('its state is damaged')
-      return await saveOldKeys(backup, state.names())
-    } finally {
-      await state.close()
-    }
+    await using state = await openPinsetState({ folder })
+    if (state.discarded) throw new Error('its state is damaged')
+    return await saveOldKeys(backup, state.names())
   } catch (error) {
     return `If the old cluster has IPNS names, keep ${backup}. Their keys cannot be read from it: ${errorMessage(error)}`
   }

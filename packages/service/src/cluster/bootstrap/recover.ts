@@ -147,8 +147,6 @@ async function prepare(at: RecoverFolder, awaited: readonly string[], work: stri
 /** The pinset of a stopped peer, read from a temporary copy. Disposing of this object deletes the copy. */
 export interface StoredPinset extends AsyncDisposable {
   readonly pinset: PinsetState
-  readonly nameCount: number
-  readonly ownerCount: number
   readonly position: FolderPosition
 }
 
@@ -163,17 +161,11 @@ export async function openStoredPinset(at: RecoverFolder): Promise<StoredPinset>
   await using parts = new AsyncDisposableStack()
   parts.defer(() => rm(join(at.folder, PREPARING), { recursive: true, force: true }))
   const { log, state, position } = await open(at)
-  parts.defer(() => state.close())
+  parts.use(state)
   const snapshots = openSnapshotStore({ folder: at.dataFolder })
   await replayLog({ log, snapshots, stateMachine: state, supportedLevel: SUPPORTED_LEVEL })
   const opened = parts.move()
-  return {
-    pinset: state,
-    nameCount: state.names().size,
-    ownerCount: state.owners.all.size,
-    position,
-    [Symbol.asyncDispose]: () => opened.disposeAsync()
-  }
+  return { pinset: state, position, [Symbol.asyncDispose]: () => opened.disposeAsync() }
 }
 
 /**

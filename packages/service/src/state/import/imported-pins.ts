@@ -10,7 +10,7 @@
 
 import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { AbortOptions } from '@quorate/base'
+import { type AbortOptions, joinSorted } from '@quorate/base'
 import { exists, syncFolder } from '@quorate/base/disk'
 import type { Pin } from '@quorate/client/api'
 import { clusterClock } from '@quorate/rules'
@@ -78,13 +78,9 @@ export async function openPins(folder: string): Promise<StateStore> {
 }
 
 /** Yields the pins that `stagePins` has stored in `folder`. */
-export async function* stagedPins(folder: string, options: AbortOptions = {}): AsyncGenerator<Pin> {
-  const store = await openPins(folder)
-  try {
-    for await (const [, record] of scan(store.store, PIN_PREFIX, options)) yield decodePin(record).pin
-  } finally {
-    await store.close()
-  }
+export async function* stagedPins(folder: string): AsyncGenerator<Pin> {
+  await using store = await openPins(folder)
+  for await (const [, record] of scan(store.store, PIN_PREFIX)) yield decodePin(record).pin
 }
 
 export const isStaged = (folder: string): Promise<boolean> => exists(folder)
@@ -99,11 +95,6 @@ export interface ImportTarget {
   commit(operation: Extract<Operation, { kind: 'batch' }>): Promise<void>
 }
 
-export interface ImportOutcome {
-  readonly pinned: number
-  readonly unpinned: number
-}
-
 /**
  * Makes the pinset equal to the import in `folder`, then deletes the import. After an interruption, this function must
  * be called again.
@@ -112,19 +103,16 @@ export async function commitStagedPins(
   folder: string,
   { records, commit }: ImportTarget,
   options: AbortOptions = {}
-): Promise<ImportOutcome> {
+): Promise<void> {
   // `state import` recorded the time by the system clock, but pins carry the cluster's time, so the offset is added.
   const startedAtMs = Number(await readFile(join(folder, STARTED_AT), 'utf8')) + clusterClock.offsetMs()
   const store = await openPins(folder)
-  const outcome = { pinned: 0, unpinned: 0 }
   try {
     const running = new Set<Promise<void>>()
     const send = async (pins: readonly Uint8Array[], unpins: readonly Uint8Array[]): Promise<void> => {
       if (running.size >= CONCURRENCY) await Promise.race(running)
       const sending = commit({ kind: 'batch', pins, unpins, untilMs: startedAtMs }).then(() => {
         running.delete(sending)
-        outcome.pinned += pins.length
-        outcome.unpinned += unpins.length
       })
       running.add(sending)
       // This only prevents an unhandled rejection. The next `race`, or the code after the loop, throws the error.
@@ -133,7 +121,9 @@ export async function commitStagedPins(
     let pins: Uint8Array[] = []
     let unpins: Uint8Array[] = []
     let bytes = 0
-    for await (const { imported, present } of merge(scan(store.store, PIN_PREFIX, options), records(options))) {
+    const pairs = joinSorted(scan(store.store, PIN_PREFIX, options), records(options), byKey)
+    for await (const [staged, stored] of pairs) {
+      const [imported, present] = [staged?.[1], stored?.[1]]
       if (present !== undefined && (imported === undefined || !equal(imported, present))) {
         const { pin, cidBytes } = decodePin(present)
         if (pin.timestampMs > startedAtMs) continue
@@ -154,33 +144,8 @@ export async function commitStagedPins(
   }
   await rm(folder, { recursive: true })
   await syncFolder(join(folder, '..'))
-  return outcome
 }
+
+const byKey = ([a]: [string, Uint8Array], [b]: [string, Uint8Array]): number => (a < b ? -1 : a > b ? 1 : 0)
 
 const equal = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0
-
-interface Pair {
-  readonly imported: Uint8Array | undefined
-  readonly present: Uint8Array | undefined
-}
-
-/** Joins two sequences that are sorted by key. */
-async function* merge(
-  imported: AsyncIterable<[key: string, record: Uint8Array]>,
-  present: AsyncIterable<[key: string, record: Uint8Array]>
-): AsyncGenerator<Pair> {
-  const [left, right] = [imported[Symbol.asyncIterator](), present[Symbol.asyncIterator]()]
-  try {
-    let [a, b] = [await left.next(), await right.next()]
-    while (a.done !== true || b.done !== true) {
-      const order =
-        a.done === true ? 1 : b.done === true ? -1 : a.value[0] < b.value[0] ? -1 : a.value[0] > b.value[0] ? 1 : 0
-      yield { imported: order <= 0 ? a.value[1] : undefined, present: order >= 0 ? b.value[1] : undefined }
-      if (order <= 0) a = await left.next()
-      if (order >= 0) b = await right.next()
-    }
-  } finally {
-    await left.return?.()
-    await right.return?.()
-  }
-}

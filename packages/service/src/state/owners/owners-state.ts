@@ -247,17 +247,13 @@ export class OwnersState {
 
   async #getMany(keys: string[]): Promise<(Uint8Array | undefined)[]> {
     const store = this.#current()
-    const done = store.use()
-    try {
-      return await store.getMany(keys)
-    } finally {
-      done()
-    }
+    using _use = store.use()
+    return await store.getMany(keys)
   }
 
   async *#scan(kind: string, owner: string, { after, signal }: PageOptions): ReturnType<typeof scanPages> {
     const store = this.#current()
-    const done = store.use()
+    using _use = store.use()
     const prefix = `${kind}${owner}/`
     const pages = scanPages(store.store, prefix, { ...(signal && { signal }), ...(after && { after: prefix + after }) })
     const next = (): ReturnType<typeof pages.next> =>
@@ -265,7 +261,7 @@ export class OwnersState {
     try {
       for (let page = await next(); page.done !== true; page = await next()) yield page.value
     } finally {
-      await pages.return(undefined).finally(done)
+      await pages.return(undefined)
     }
   }
 }

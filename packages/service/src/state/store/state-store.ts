@@ -223,15 +223,10 @@ export class StateStore {
     return { snapshot, totals: await readTotals(this.store, snapshot) }
   }
 
-  /** Prevents `retire` from closing the database until the returned function is called. */
-  use(): () => void {
+  /** Prevents `retire` from closing the database until the result is disposed of, which must happen only once. */
+  use(): Disposable {
     this.#users++
-    let released = false
-    return () => {
-      if (released) return
-      released = true
-      this.#release()
-    }
+    return { [Symbol.dispose]: () => this.#release() }
   }
 
   /** Waits until the last reader has finished, and then closes the database. */
@@ -244,6 +239,10 @@ export class StateStore {
   /** Closes the database immediately. Active readers get an error from LevelDB. */
   async close(): Promise<void> {
     await this.store.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 
   #release(): void {

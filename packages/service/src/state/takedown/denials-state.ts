@@ -30,8 +30,8 @@ export class DenialsState {
    */
   async chunk(erased: CidString, number: number): Promise<readonly Uint8Array[] | undefined> {
     const store = this.#current()
-    const done = store.use()
-    const record = await store.get(chunkKey(erased, number)).finally(done)
+    using _use = store.use()
+    const record = await store.get(chunkKey(erased, number))
     return record && decodeChunk(record).blocks
   }
 

@@ -12,6 +12,7 @@ import {
   errorCode,
   errorMessage,
   fallbackOn,
+  joinSorted,
   type Logger,
   pause,
   pauseOrThrow,
@@ -34,7 +35,7 @@ import { clusterClock } from '@quorate/rules'
 import { compareCids } from '../../../state/pins/cid-order.ts'
 import { MIRRORED_FROM } from '../../../state/pins/marks.ts'
 import { type MirrorPosition, orphanAlert } from './mirrors-metric.ts'
-import { copyOf, isSelected, joinPins, type MirrorSource, planSteps } from './plan.ts'
+import { copyOf, isSelected, type MirrorSource, planSteps } from './plan.ts'
 import { Source } from './source.ts'
 import type { SourceRecord, SourceRecordStore } from './source-record.ts'
 import { MAX_SUCCESSORS, Successors } from './successors.ts'
@@ -269,7 +270,8 @@ export class Mirror {
     const removed = new Set<CidString>()
     const unnamed: CidString[] = []
     let different = new Map<CidString, Pin | undefined>()
-    for await (const { cid, their, our } of joinPins(list, ours.list({ signal }), compareCids)) {
+    for await (const [their, our] of joinSorted(list, ours.list({ signal }), (a, b) => compareCids(a.cid, b.cid))) {
+      const { cid } = (their ?? our)!
       if (their !== undefined) this.#successors.noteCompared(their, our === undefined)
       if (this.#steps(source, cid, their, our).length === 0) continue
       if (our === undefined && their?.name === '' && unnamed.length < MAX_SUCCESSORS) unnamed.push(cid)

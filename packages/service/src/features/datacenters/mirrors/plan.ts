@@ -127,31 +127,3 @@ const isSame = (wanted: PinOptions, held: Pin): boolean =>
 
 const contains = (metadata: Readonly<Record<string, string>>, wanted: Readonly<Record<string, string>>): boolean =>
   Object.entries(wanted).every(([key, value]) => metadata[key] === value)
-
-/**
- * Merges the pin lists of two datacenters. Both lists must be sorted by `compare`.
- *
- * @yields each CID once, with its pin in each datacenter, or undefined where it is not pinned
- */
-export async function* joinPins(
-  theirs: AsyncIterable<Pin>,
-  ours: AsyncIterable<Pin>,
-  compare: (a: CidString, b: CidString) => number
-): AsyncGenerator<{ readonly cid: CidString; readonly their: Pin | undefined; readonly our: Pin | undefined }> {
-  const [left, right] = [theirs[Symbol.asyncIterator](), ours[Symbol.asyncIterator]()]
-  try {
-    let [their, our] = [(await left.next()).value as Pin | undefined, (await right.next()).value as Pin | undefined]
-    while (their !== undefined || our !== undefined) {
-      const order = their === undefined ? 1 : our === undefined ? -1 : compare(their.cid, our.cid)
-      yield {
-        cid: (order <= 0 ? their : our)!.cid,
-        their: order <= 0 ? their : undefined,
-        our: order >= 0 ? our : undefined
-      }
-      if (order <= 0) their = (await left.next()).value as Pin | undefined
-      if (order >= 0) our = (await right.next()).value as Pin | undefined
-    }
-  } finally {
-    await Promise.all([left.return?.(), right.return?.()])
-  }
-}

@@ -6,14 +6,12 @@ import type { MirrorRule } from '../../../../../config/src/sections/mirror-rules
 import {
   copyOf,
   followsSource,
-  joinPins,
   type MirrorSource,
   planSteps
 } from '../../../../src/features/datacenters/mirrors/plan.ts'
 import { preparePin } from '../../../../src/pins/requests/pin-request.ts'
-import { compareCids } from '../../../../src/state/pins/cid-order.ts'
 import { LINEAGE, MANAGED_BY, MIRRORED_CLUSTER, MIRRORED_FROM } from '../../../../src/state/pins/marks.ts'
-import { collect, stream, testCid, testPin } from '../../../state/fixtures.ts'
+import { testCid, testPin } from '../../../state/fixtures.ts'
 
 const everything: MirrorRule = { from: 'dc1', name: '', metadata: {} }
 const dc1: MirrorSource = { name: 'dc1', clusterId: 'c1' }
@@ -146,32 +144,6 @@ describe('a mirror', () => {
       assert.equal(steps.map(({ type }) => type).join(), expected, `case ${at}`)
     }
     assert.deepEqual(planSteps(testCid(1), releasing, undefined, undefined), [])
-  })
-
-  it('closes both lists when the reader of the join stops early', async () => {
-    const lists = [stream([testPin(1), testPin(2)]), stream([testPin(1), testPin(2)])] as const
-    for await (const _row of joinPins(...lists, compareCids)) break
-    assert.deepEqual(await Promise.all(lists.map(collect)), [[], []])
-  })
-
-  it('joins two lists in the order of the CIDs', async () => {
-    const numbers = fc.uniqueArray(fc.nat(30))
-    await fc.assert(
-      fc.property(numbers, numbers, async (theirs, ours) => {
-        const pins = (list: number[]) => list.map((number) => testPin(number)).sort((a, b) => compareCids(a.cid, b.cid))
-        const rows = await collect(joinPins(stream(pins(theirs)), stream(pins(ours)), compareCids))
-        assert.deepEqual(
-          new Set(rows.map(({ cid, their, our }) => `${cid} ${their?.cid} ${our?.cid}`)),
-          new Set(
-            [...theirs, ...ours].map((number) => {
-              const cid = testCid(number)
-              return `${cid} ${theirs.includes(number) ? cid : undefined} ${ours.includes(number) ? cid : undefined}`
-            })
-          )
-        )
-        assert.equal(rows.length, new Set([...theirs, ...ours]).size)
-      })
-    )
   })
 
   it('makes the datacenters agree whatever the rules and the order of events, and never changes what a user has pinned', async () => {
