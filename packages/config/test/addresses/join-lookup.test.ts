@@ -8,8 +8,8 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import * as fc from 'fast-check'
-import { autoJoinFlags, joinListValue } from '../../../service/src/cli/join-flags.ts'
-import { lookupFault, lookupLabel, parseLookup } from '../../src/addresses/join-lookup.ts'
+import { autoJoinFlags } from '../../../service/src/cli/join-flags.ts'
+import { joinListText, lookupFault, lookupLabel, parseLookup } from '../../src/addresses/join-lookup.ts'
 import { defaultDocument } from '../../src/document.ts'
 import type { JsonObject } from '../../src/field.ts'
 import { mergeDocuments } from '../../src/files/merge.ts'
@@ -82,7 +82,7 @@ describe('a lookup', () => {
   })
 
   it('keeps its commas in options and variables', () => {
-    const value = joinListValue(['a,b', `${AWS},w`, 'exec=list\n  --fields=c,d', 'e'])
+    const value = joinListText(['a,b', `${AWS},w`, 'exec=list\n  --fields=c,d', 'e'])
     const { retryJoin, wan } = read({ CLUSTER_RETRYJOIN: value, CLUSTER_WAN_RETRYJOIN: `a, ${AWS},w` })
     assert.deepEqual(retryJoin, ['a', 'b', `${AWS},w`, 'exec=list   --fields=c,d', 'e'])
     assert.deepEqual(wan.retryJoin, ['a', `${AWS},w`])

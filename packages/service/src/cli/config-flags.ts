@@ -4,10 +4,10 @@
  */
 
 import { hkdfSync } from 'node:crypto'
-import { type ConfigFlag, defaultDomains, type Environment } from '@quorate/config'
+import { type ConfigFlag, defaultDomains, type Environment, joinListText } from '@quorate/config'
 import { portOf, wideAreaAddress } from './address-options.ts'
 import type { GivenOptions } from './given-options.ts'
-import { autoJoinFlags, joinListValue } from './join-flags.ts'
+import { autoJoinFlags } from './join-flags.ts'
 
 /**
  * Converts an option that was given to the value of its variable. Returns undefined if the variable is not to be set.
@@ -17,7 +17,7 @@ type Read = (given: GivenOptions, option: string) => string | undefined
 const asText: Read = (given, option) => given.text(option)
 
 const asAddresses: Read = (given, option) => {
-  const value = joinListValue(given.all(option))
+  const value = joinListText(given.all(option))
   if (value === '') throw given.error(option, 'it has no value')
   return value
 }

@@ -1,15 +1,6 @@
-/**
- * Converts the values of `--join`, `--retry-join` and `--auto-join` to configuration variables. Called by
- * `config-flags.ts`.
- */
+/** Converts the value of `--auto-join` to configuration variables. Called by `config-flags.ts`. */
 
-import { type ConfigFlag, joinListText } from '@quorate/config'
-
-/**
- * Combines the values of a repeated `--join` or `--retry-join` into the text of one variable. The text is empty if the
- * option has no value.
- */
-export const joinListValue = (values: string[]): string => joinListText(values)
+import type { ConfigFlag } from '@quorate/config'
 
 /**
  * Converts `--auto-join [NAME]`. The values `true` and `false` are not taken as names, because the option also works as
