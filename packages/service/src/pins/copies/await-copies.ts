@@ -51,11 +51,7 @@ export interface AwaitCopiesInit {
 
 type Answer = Pick<CopyStatus, 'status' | 'error' | 'blockCount'>
 
-const unreachable = (error: unknown): Answer => ({
-  status: 'cluster_error',
-  error: errorMessage(error),
-  blockCount: 0
-})
+const unreachable = (error: unknown): Answer => ({ status: 'cluster_error', error: errorMessage(error) })
 
 function causeOf({ status, error }: Answer, idleMs: number): string {
   if (status === 'cluster_error') return `its status is unknown: ${error}`
@@ -150,10 +146,10 @@ async function* watchCopy(
     const answer: Answer = await statusOf(peer, signal).catch(unreachable)
     if (signal.aborted) return
     const isPinned = answer.status === 'pinned'
-    const { blockCount } = answer
+    const { blockCount = 0 } = answer
     waitedMs += performance.now() - askedAtMs
-    if (blockCount === undefined || blockCount > mostBlocks) progressAtMs = waitedMs
-    mostBlocks = Math.max(mostBlocks, blockCount ?? 0)
+    if (blockCount > mostBlocks) progressAtMs = waitedMs
+    mostBlocks = Math.max(mostBlocks, blockCount)
     const idleMs = waitedMs - progressAtMs
     // If blocks are arriving, discard any earlier finding of a blocked port.
     if (idleMs < SUSPECT_MS) blocker = undefined

@@ -28,6 +28,7 @@ describe('the wait for one copy', () => {
     'never starts': [() => answer('pin_queued'), false, 15],
     'never starts, and answers slowly': [() => pause(5000).then(() => answer('pin_queued')), false, 15],
     'gets its last block after ten seconds': [(ms) => answer('pinning', ms < 10_000 ? 1 : 2), false, 75],
+    'reports no number of blocks': [() => ({ ...answer('pinning'), blockCount: undefined }), false, 65],
     'recovers in time': [(ms) => answer(ms < 4000 ? 'pin_error' : ms < 20_000 ? 'pinning' : 'pinned'), true, 20],
     'recovers and fails again': [(ms) => answer(ms > 3000 && ms < 4000 ? 'pinning' : 'pin_error'), false, 9]
   }
