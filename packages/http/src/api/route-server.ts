@@ -154,10 +154,6 @@ export class RouteServer {
         await handler(call, request, reply)
       } catch (error) {
         this.#fail(request, reply, refusalOr(error, call.signal))
-      } finally {
-        // Discard the rest of the body. The caller would otherwise block while sending it, and a browser reads the
-        // response only after it has sent the whole body.
-        request.raw.resume()
       }
     })
   }
@@ -274,6 +270,9 @@ export class RouteServer {
     } finally {
       response.off('close', onClose)
       this.#running.delete(gone)
+      // Discard the rest of the body. The caller would otherwise block while sending it, and a browser reads the
+      // response only after it has sent the whole body.
+      request.raw.resume()
     }
   }
 }

@@ -26,7 +26,6 @@ import {
   codeOf,
   confirmAdmitted,
   headersOf,
-  linesOfPages,
   type RouteServer,
   refuseKeysToDatacenter,
   type Sender,
@@ -105,25 +104,15 @@ export function backupRoutes(server: RouteServer, { peer, denyList }: RestApiCom
     response.end()
   })
 
-  server.raw(routes.backupStored, async ({ sender, signal }, request, reply) => {
+  server.object(routes.backupStored, async ({ sender, signal }, request) => {
     const owners: (string | undefined)[] = []
     const cids = await readCids(request.raw, sender, cidFromBytes, owners)
     if (owners.some(Boolean)) await refuseIfOwners(sender, signal)
-    const stored = await peer.backup.stored(cids, signal, owners)
-    reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
-    reply.raw.end(encodeLine(routes.backupStored.answer.codec, stored))
+    return await peer.backup.stored(cids, signal, owners)
   })
 
-  server.raw(routes.backupRestore, async ({ sender, query, signal }, request, reply) => {
-    async function* outcomes() {
-      yield await peer.backup.restore(() => readRestore(request.raw, sender, signal), query, signal)
-    }
-    try {
-      const lines = linesOfPages(routes.backupRestore.answer.codec, outcomes())
-      await answerLines(reply.raw, headersOf(reply), lines, signal)
-    } finally {
-      discardRest(request.raw)
-    }
+  server.pages(routes.backupRestore, async function* ({ sender, query, signal }, request) {
+    yield await peer.backup.restore(() => readRestore(request.raw, sender, signal), query, signal)
   })
 
   server.stream(routes.backupOwners, async function* ({ sender, signal }) {
@@ -180,9 +169,6 @@ async function send(response: ServerResponse, part: Uint8Array, signal: AbortSig
   await threadTurns.next()
 }
 
-/** Drains the rest of a request body. Otherwise the caller would block while sending it. */
-const discardRest = (request: IncomingMessage): void => void request.resume()
-
 /** Number of CID lists that are currently being received. */
 let listCount = 0
 
@@ -210,7 +196,6 @@ async function readCids<T>(
     }
   } finally {
     listCount--
-    discardRest(request)
   }
   return cids
 }

@@ -7,7 +7,6 @@ import {
   ApiError,
   BadRequestError,
   blockFramesType,
-  encodeLine,
   type FileCondition,
   formatContentPath,
   type ObjectAnswer,
@@ -21,7 +20,6 @@ import {
   codeOf,
   confirmAdmitted,
   type DeniedPathsComponents,
-  headersOf,
   peerFor,
   type RouteServer,
   readUpload,
@@ -63,12 +61,8 @@ export function fileRoutes(
     }
   }
   server.object(routes.filesStatus, (call) => filesOf(call).state({ signal: call.signal }))
-  server.raw(routes.filesStat, async (call, _request, reply) => {
-    answer(reply, routes.filesStat, await fileStatOf(await open(call, reply)))
-  })
-  server.raw(routes.filesList, async (call, _request, reply) =>
-    answer(reply, routes.filesList, await listingOf(await open(call, reply), call.query))
-  )
+  server.object(routes.filesStat, async (call, _request, reply) => await fileStatOf(await open(call, reply)))
+  server.object(routes.filesList, async (call, _request, reply) => await listingOf(await open(call, reply), call.query))
   server.raw(routes.filesRead, async (call, _request, reply) => {
     const { format } = call.query
     const content = await open(call, reply, readsOf(format))
@@ -80,17 +74,12 @@ export function fileRoutes(
     if (routeOptions.url === routes.filesWrite.path && !isForm(raw)) raw.headers['content-type'] = blockFramesType
     done()
   })
-  server.raw(routes.filesWrite, async (call, { raw }, reply) => {
+  server.object(routes.filesWrite, async (call, { raw }) => {
     const { query, sender, signal } = call
-    try {
-      const entries = isForm(raw)
-        ? readUpload(raw, signal)
-        : plainBody(raw, '', signal, () => confirmAdmitted(sender, signal))
-      answer(reply, routes.filesWrite, await filesOf(call).write(onlyFile(entries), asEdit(query), { signal }))
-    } finally {
-      // Discard the rest of the body, because the caller would otherwise block while sending it.
-      raw.resume()
-    }
+    const entries = isForm(raw)
+      ? readUpload(raw, signal)
+      : plainBody(raw, '', signal, () => confirmAdmitted(sender, signal))
+    return await filesOf(call).write(onlyFile(entries), asEdit(query), { signal })
   })
   uploadRoute(server, routes.filesAdd, async function* (entries, call) {
     const { path, parents, overwrite, ifCid, ...options } = asEdit(call.query)
@@ -224,10 +213,4 @@ async function* onlyFile(entries: AsyncIterable<AddEntry>): AsyncGenerator<Uint8
     yield* content
   }
   if (count === 0) throw new BadRequestError('the form has no file')
-}
-
-function answer<T>(reply: FastifyReply, route: { readonly answer: ObjectAnswer<T> }, value: T): void {
-  const body = encodeLine(route.answer.codec, value)
-  const headers = { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(body) }
-  reply.raw.writeHead(200, { ...headersOf(reply), ...headers }).end(body)
 }
