@@ -113,7 +113,6 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Consensus.hasImport': null,
     'Consensus.status': null,
     'Tracker.status': { cid },
-    'Tracker.statusAll': { filter: ['pinned'] },
     'Tracker.count': null,
     'Tracker.releaseKept': null,
     'Series.list': { which: 'blog' },

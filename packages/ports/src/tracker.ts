@@ -70,11 +70,9 @@ export interface PinTracker extends Startable {
   /** Returns the status of this peer's copy of a pin. The status is `unpinned` if the CID is not in the pinset. */
   status(cid: CidString, options?: StatusOptions): Promise<CopyStatus>
   /**
-   * Yields the status of every copy, or only of the copies whose status is in `filter`. Pins that are being removed are
-   * included.
+   * Yields pages with the status of every copy, or only of the copies whose status is in `filter`. Pins that are being
+   * removed are included.
    */
-  statusAll(filter: ReadonlySet<TrackerStatus> | undefined, options?: AbortOptions): AsyncIterable<PinInfo>
-  /** Like `statusAll`, but yields batches, which is faster for long lists. */
   statusPages(
     filter: ReadonlySet<TrackerStatus> | undefined,
     options?: PageOptions

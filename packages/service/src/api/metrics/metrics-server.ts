@@ -40,7 +40,7 @@ export interface MetricsServerComponents {
   /** The Raft node. Undefined on a client. */
   readonly raft: Pick<Raft<OpResult>, 'metrics'> | undefined
   readonly pinset: Pick<PinsetReader, 'count'>
-  readonly tracker: Pick<PinTracker, 'statusAll'>
+  readonly tracker: Pick<PinTracker, 'statusPages'>
   readonly monitor: Pick<PeerMonitor, 'lastOf'>
   /** Returns the metrics that the members have published. On a client, this sends a request to a server. */
   readonly report?: ClusterHealth['report']
@@ -143,9 +143,9 @@ export class MetricsServer implements Startable {
   async #countPins(): Promise<void> {
     const counts = { pin_queued: 0, pinning: 0, pin_error: 0 }
     try {
-      for await (const { status } of this.#parts.tracker.statusAll(counted, { signal: this.#stopping.signal })) {
-        if (status === 'pin_queued' || status === 'pinning' || status === 'pin_error') counts[status]++
-      }
+      for await (const page of this.#parts.tracker.statusPages(counted, { signal: this.#stopping.signal }))
+        for (const { status } of page.map(({ copy }) => copy))
+          if (status === 'pin_queued' || status === 'pinning' || status === 'pin_error') counts[status]++
       this.#pinStates = { queued: counts.pin_queued, pinning: counts.pinning, error: counts.pin_error }
     } catch (error) {
       // The tracker has not started yet, or the peer is stopping. The next count may succeed.

@@ -228,7 +228,6 @@ export const rpcMethods = {
       { cids: z.array(cid).min(1).max(MAX_CIDS) },
       { statuses: z.array(status), ipfsPeerId: z.string().optional(), ipfsPeerAddresses: z.array(z.string()) }
     ),
-    statusAll: stream('Tracker.statusAll', 'member', { filter: z.array(status).optional() }, listedPinInfo),
     /** The number of copies in each state. */
     count: unary('Tracker.count', 'member', nothing, z.partialRecord(status, count)),
     /**
@@ -237,8 +236,7 @@ export const rpcMethods = {
      */
     removals: unary('Tracker.removals', 'member', nothing, { count }),
     /**
-     * Lists the status of copies like `statusAll`, but in a compact form for long lists: each row is a page with many
-     * pins.
+     * Lists the status of copies in a compact form for long lists: each row is a page with many pins.
      *
      * If `index` is set, the calling peer has the pinset as of that log index, and wants only the copies whose status
      * it cannot derive from the pinset. A peer sends all copies if it does not have the same pinset yet, or if its

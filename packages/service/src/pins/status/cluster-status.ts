@@ -414,9 +414,6 @@ export class ClusterStatus {
     )
     rpc.handle(rpcMethods.tracker.count, (_request, { signal }) => this.#countAt(this.#init.id, { signal }))
     rpc.handle(rpcMethods.tracker.recover, ({ cid }, { signal }) => tracker.recover(cid, { signal }))
-    rpc.handleStream(rpcMethods.tracker.statusAll, ({ filter }, { signal }) =>
-      tracker.statusAll(filter === undefined ? undefined : new Set(filter), { signal })
-    )
     // Send each page immediately, without buffering. Pages without the settled copies are nearly empty, so a buffer
     // would fill slowly, and the requester treats a long silence as a failure.
     rpc.handleStream(

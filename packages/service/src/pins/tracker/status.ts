@@ -11,7 +11,7 @@
  */
 
 import { type AbortOptions, BoundedMap, errorMessage, getOrCreate } from '@quorate/base'
-import type { CidString, IpfsId, PeerIdString, Pin, PinInfo, TrackerStatus } from '@quorate/client/api'
+import type { CidString, IpfsId, Pin, PinInfo, TrackerStatus } from '@quorate/client/api'
 import { IpfsTimeoutError, ipfsDeadline } from '@quorate/ipfs'
 import type { CopyLabel, ListedCopy, PageOptions, PinRecord, UnsettledCopy } from '@quorate/ports'
 import { awaitsParts } from '../../state/pins/marks.ts'
@@ -339,12 +339,6 @@ export class StatusReader {
       timestampMs: copy.timestampMs
     }
   }
-}
-
-/** Expands an item of a status list into a full `PinInfo`. It decodes the whole pin, so it is meant for short lists. */
-export function pinInfoOf(peer: PeerIdString, { record, copy, timestampMs }: ListedCopy): PinInfo {
-  const { cid, name, allocations, origins, timestampMs: createdMs, metadata } = decodePin(record).pin
-  return { cid, name, peer, allocations, origins, createdMs, metadata, ...copy, timestampMs }
 }
 
 const stateOf = (status: TrackerStatus, error = ''): CopyStatus['state'] => ({

@@ -19,7 +19,7 @@
  * If changes are lost in a crash or because the inbox overflows, the next comparison finds them.
  */
 
-import { type AbortOptions, errorMessage, type Logger, limitGarbageInSteps, Wakeup } from '@quorate/base'
+import { type AbortOptions, errorMessage, fallbackOn, type Logger, limitGarbageInSteps, Wakeup } from '@quorate/base'
 import {
   ApiError,
   type CidString,
@@ -48,7 +48,7 @@ import type {
 import type { CheckAnswer, CheckRequest } from '../../cluster/rpc/methods.ts'
 import { systemClock, type TrackerClock } from '../../node/clock.ts'
 import { lineageOf } from '../../state/pins/marks.ts'
-import { cidFromBytes } from '../../state/pins/pin-codec.ts'
+import { cidFromBytes, decodePin } from '../../state/pins/pin-codec.ts'
 import { openRenewable } from '../../state/store/renewable-store.ts'
 import { AvailabilityProbe } from './availability-probe.ts'
 import { AwaitedPins } from './awaited.ts'
@@ -65,7 +65,7 @@ import { type Entry, idOf, OperationStore, type Update } from './operation-store
 import { ownCopies } from './own-copies.ts'
 import type { PredecessorOf, ReasonToKeep } from './run.ts'
 import { Runner } from './runner.ts'
-import { pinInfoOf, StatusReader, statusOf } from './status.ts'
+import { StatusReader, statusOf } from './status.ts'
 import { listUnexplained, releaseUnexplained, type UnexplainedComponents } from './unexplained.ts'
 
 /** Maximum number of changes that are written to disk in one batch. */
@@ -421,14 +421,6 @@ export class LocalPinTracker implements PinTracker {
     return { ...info, blockCount: runner.attemptOf(id)?.blocks ?? 0, ...(isFull && { isFull }) }
   }
 
-  async *statusAll(
-    filter: ReadonlySet<TrackerStatus> | undefined,
-    options: AbortOptions = {}
-  ): AsyncGenerator<PinInfo> {
-    for await (const page of this.statusPages(filter, options))
-      for (const listed of page) yield pinInfoOf(this.#components.peerId, listed)
-  }
-
   async *statusPages(
     filter: ReadonlySet<TrackerStatus> | undefined,
     options: PageOptions = {}
@@ -493,14 +485,12 @@ export class LocalPinTracker implements PinTracker {
 
   async *recoverAll(options: AbortOptions = {}): AsyncGenerator<PinInfo> {
     const filter = new Set<TrackerStatus>(['pin_error', 'unpin_error', 'unexpectedly_unpinned'])
-    for await (const { cid } of this.statusAll(filter, options)) {
-      try {
-        yield await this.recover(cid, options)
-      } catch (error) {
+    for await (const page of this.statusPages(filter, options))
+      for (const { record } of page) {
         // Skip a CID that was unpinned in the meantime.
-        if (!(error instanceof PinNotFoundError)) throw error
+        const info = await this.recover(decodePin(record).pin.cid, options).catch(fallbackOn(PinNotFoundError))
+        if (info !== undefined) yield info
       }
-    }
   }
 
   /**

@@ -4,8 +4,9 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { get } from 'node:http'
 import { describe, it } from 'node:test'
-import type { PinInfo, TrackerStatus } from '@quorate/client/api'
+import type { TrackerStatus } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
+import type { ListedCopy } from '@quorate/ports'
 import { MetricsServer, type MetricsServerComponents } from '../../../src/api/metrics/metrics-server.ts'
 import { meterConnector } from '../../../src/node/telemetry/metrics/metered-connector.ts'
 import { silent, until } from '../../cluster/consensus/fakes.ts'
@@ -13,8 +14,8 @@ import { observed, raftMetrics } from '../../node/telemetry/metrics/observed.ts'
 
 const section = { prometheusEndpoint: '/ip4/127.0.0.1/tcp/0', reportingIntervalMs: 5 }
 
-async function* states(...list: TrackerStatus[]): AsyncGenerator<PinInfo> {
-  for (const status of list) yield { status } as PinInfo
+async function* states(...list: TrackerStatus[]): AsyncGenerator<ListedCopy[]> {
+  yield list.map((status) => ({ copy: { status } }) as ListedCopy)
 }
 
 function serverOf(
@@ -26,7 +27,7 @@ function serverOf(
     {
       raft: { metrics: () => raftMetrics },
       pinset: { count: () => 31 },
-      tracker: { statusAll: () => states('pinning', 'pin_error', 'pin_error') },
+      tracker: { statusPages: () => states('pinning', 'pin_error', 'pin_error') },
       monitor: {
         lastOf: (name, peer) => ({ weight: name === 'freespace' && peer === 'a' ? 9 : 0 }) as never
       },
@@ -78,7 +79,7 @@ describe('the metrics server', () => {
     let counts = 0
     const server = serverOf({
       tracker: {
-        statusAll: (filter) => {
+        statusPages: (filter) => {
           assert.deepEqual([...filter!].sort(), ['pin_error', 'pin_queued', 'pinning'])
           counts++
           return counts === 1 ? states('pinning') : states('pin_queued', 'pin_queued', 'pin_error')
@@ -129,7 +130,7 @@ describe('the metrics server', () => {
         }
       },
       tracker: {
-        statusAll: () => {
+        statusPages: () => {
           throw new Error('not started')
         }
       }
@@ -167,7 +168,7 @@ describe('the metrics server', () => {
     const begun = Promise.withResolvers<void>()
     const server = serverOf({
       tracker: {
-        async *statusAll(_filter, options) {
+        async *statusPages(_filter, options) {
           begun.resolve()
           await new Promise((resolve) => options!.signal!.addEventListener('abort', resolve))
           options!.signal!.throwIfAborted()

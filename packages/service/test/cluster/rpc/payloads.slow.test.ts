@@ -117,11 +117,11 @@ describe('the bytes of a call', () => {
 
   it('may be millions of wrong values: they are not looked at, and not listed', () => {
     const bytes = encode({ filter: Array.from({ length: 1_000_000 }, () => null) })
-    const sent = (): unknown => readPayload(rpcMethods.tracker.statusAll, 'request', bytes, 'a peer')
+    const sent = (): unknown => readPayload(rpcMethods.tracker.statusPages, 'request', bytes, 'a peer')
     assert.throws(sent, { name: 'MalformedRpcError', message: /more than 131072 values/ })
     const fewer = encode({ filter: Array.from({ length: 100_000 }, () => null) })
     assert.throws(
-      () => readPayload(rpcMethods.tracker.statusAll, 'request', fewer, 'a peer'),
+      () => readPayload(rpcMethods.tracker.statusPages, 'request', fewer, 'a peer'),
       (error: Error) => error.name === 'MalformedRpcError' && error.message.length < 1000
     )
   })

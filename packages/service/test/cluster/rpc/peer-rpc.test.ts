@@ -92,7 +92,7 @@ describe('a call between peers', () => {
           calledCount++
           return info(cid)
         })
-        rpc.handleStream(rpcMethods.tracker.statusAll, async function* () {
+        rpc.handleStream(rpcMethods.tracker.recoverAll, async function* () {
           calledCount++
           yield info(testCid(1))
         })
@@ -102,7 +102,7 @@ describe('a call between peers', () => {
         const forbidden = { name: 'RpcRefusedError', code: 'forbidden' }
         await assert.rejects(rpc.call(b.id, rpcMethods.tracker.status, { cid: testCid(1) }), forbidden)
         await assert.rejects(
-          rpc.stream(b.id, rpcMethods.tracker.statusAll, {})[Symbol.asyncIterator]().next(),
+          rpc.stream(b.id, rpcMethods.tracker.recoverAll, null)[Symbol.asyncIterator]().next(),
           forbidden
         )
         for (const method of ['toString', '__proto__', 'constructor', 'Peer', ''])
@@ -155,7 +155,7 @@ describe('a call between peers', () => {
     const raw = createRpc({ libp2p: hostB.libp2p, protocol: RPC_PROTOCOL, authorize: () => true })
     let answer = Buffer.from('nonsense') as Uint8Array
     raw.handle('Peer.duplicates', async () => answer)
-    raw.handle('Tracker.statusAll', async () =>
+    raw.handle('Tracker.recoverAll', async () =>
       (async function* () {
         yield encode([{ ...info('x'), ipfsPeerId: null }])
       })()
@@ -168,7 +168,7 @@ describe('a call between peers', () => {
     answer = encode({ duplicates: Array.from({ length: 65 }, () => ({ session, address: '' })) })
     await assert.rejects(rpc.call(hostB.id, rpcMethods.peer.duplicates, { session }), malformed)
     await assert.rejects(
-      rpc.stream(hostB.id, rpcMethods.tracker.statusAll, {})[Symbol.asyncIterator]().next(),
+      rpc.stream(hostB.id, rpcMethods.tracker.recoverAll, null)[Symbol.asyncIterator]().next(),
       malformed
     )
     await rpc.stop()
@@ -177,7 +177,7 @@ describe('a call between peers', () => {
 
   it('may have a row that cannot be read: it is shown as an error, and the others follow', async () => {
     const rows = [info(testCid(1)), { ...info(testCid(2)), status: 'resting' }, info(testCid(3))]
-    const [first, second, third] = readPayload(rpcMethods.tracker.statusAll, 'response', encode(rows), 'a peer')
+    const [first, second, third] = readPayload(rpcMethods.tracker.recoverAll, 'response', encode(rows), 'a peer')
     assert.deepEqual([first, third], [rows[0], rows[2]])
     assert.deepEqual([second?.cid, second?.status], [testCid(2), 'cluster_error'])
     assert.match(second?.error ?? '', /cannot read/)
@@ -205,15 +205,13 @@ describe('a call between peers', () => {
     let given = 0
     await withPeers(
       (rpc) =>
-        rpc.handleStream(rpcMethods.tracker.statusAll, async function* ({ filter }) {
-          assert.deepEqual(filter, ['pinned'])
+        rpc.handleStream(rpcMethods.tracker.recoverAll, async function* () {
           for (; given < count; given++) yield info(testCid(given))
         }),
       async ({ rpc, raw }, b, members) => {
         members.has = () => true
         const rows: string[] = []
-        for await (const { cid } of rpc.stream(b.id, rpcMethods.tracker.statusAll, { filter: ['pinned'] }))
-          rows.push(cid)
+        for await (const { cid } of rpc.stream(b.id, rpcMethods.tracker.recoverAll, null)) rows.push(cid)
         assert.deepEqual(
           rows,
           Array.from({ length: count }, (_, index) => testCid(index))
@@ -221,7 +219,7 @@ describe('a call between peers', () => {
         given = 0
         let rowsInFrames = 0
         let frames = 0
-        for await (const frame of raw.stream(b.id, 'Tracker.statusAll', encode({ filter: ['pinned'] }))) {
+        for await (const frame of raw.stream(b.id, 'Tracker.recoverAll', encode(null))) {
           assert.ok(frame.length < 128 * 1024, `a frame of ${frame.length} bytes`)
           rowsInFrames += (decode(frame) as unknown[]).length
           frames++

@@ -7,7 +7,7 @@ import type { ListedCopy } from '@quorate/ports'
 import { rpcMethods } from '../../../src/cluster/rpc/methods.ts'
 import { readPayload, writePayload } from '../../../src/cluster/rpc/payloads.ts'
 import { listedCopyOf, packPage, unpackPage } from '../../../src/pins/status/status-pages.ts'
-import { pinInfoOf } from '../../../src/pins/tracker/status.ts'
+import { decodePin } from '../../../src/state/pins/pin-codec.ts'
 
 const peer = '12D3KooWCryG7Mon9orvQxcS1rYZjotPgpwoJNHHKcLLfE4Hf5mV'
 
@@ -37,6 +37,11 @@ const cids = [
   'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG'
 ] as const
 
+function pinInfoOf({ record, copy, timestampMs }: ListedCopy): PinInfo {
+  const { cid, name, allocations, origins, timestampMs: createdMs, metadata } = decodePin(record).pin
+  return { cid, name, peer, allocations, origins, createdMs, metadata, ...copy, timestampMs }
+}
+
 /** As the other peer receives it. */
 const received = (infos: readonly PinInfo[]) => {
   const bytes = writePayload([packPage({ copies: infos.map(listedCopyOf) })])
@@ -50,7 +55,7 @@ it('gives the pins back as they were', () => {
     infoOf(cids[2])
   ]
   assert.deepEqual(
-    unpackPage(peer, received(infos)).copies.map((listed) => pinInfoOf(peer, listed as ListedCopy)),
+    unpackPage(peer, received(infos)).copies.map((listed) => pinInfoOf(listed as ListedCopy)),
     infos
   )
 })

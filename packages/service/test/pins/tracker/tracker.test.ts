@@ -7,7 +7,7 @@ import { IpfsRequestError } from '@quorate/ipfs'
 import type { TrackerConfig } from '../../../src/pins/tracker/operation.ts'
 import { LocalPinTracker } from '../../../src/pins/tracker/tracker.ts'
 import { LINEAGE, PARTS_UNTIL } from '../../../src/state/pins/marks.ts'
-import { cidFromBytes } from '../../../src/state/pins/pin-codec.ts'
+import { cidFromBytes, decodePin } from '../../../src/state/pins/pin-codec.ts'
 import { openLevelStore } from '../../../src/state/store/level-store.ts'
 import { collect, temporaryFolder, testCid, testPin } from '../../state/fixtures.ts'
 import { FakeClock, FakeIpfs, FakeLogger, FakePinset, plainCluster } from './fakes.ts'
@@ -107,8 +107,8 @@ class Peer {
   }
 
   async all(...filter: TrackerStatus[]): Promise<Record<string, TrackerStatus>> {
-    const infos = await collect(this.tracker.statusAll(filter.length === 0 ? undefined : new Set(filter)))
-    return Object.fromEntries(infos.map((info) => [info.cid, info.status]))
+    const pages = await collect(this.tracker.statusPages(filter.length === 0 ? undefined : new Set(filter)))
+    return Object.fromEntries(pages.flat().map(({ record, copy }) => [decodePin(record).pin.cid, copy.status]))
   }
 }
 
