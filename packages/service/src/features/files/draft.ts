@@ -20,7 +20,7 @@ export interface DraftComponents extends Pick<Peer, 'connector' | 'denyList'> {
   /** How long deleted and overwritten files are kept. */
   readonly keepMs: number
   /** Whether the results of syncs are saved. A leader of an earlier release would not let them expire. */
-  readonly savesResults?: boolean
+  readonly savesResults: boolean
 }
 
 export async function openDraft(

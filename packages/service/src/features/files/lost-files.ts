@@ -5,8 +5,8 @@
 
 import { type AbortOptions, orUndefined, pause } from '@quorate/base'
 import type { CidString, PeerIdString } from '@quorate/client/api'
-import { type IpfsConnector, IpfsRequestError, type TreeEdit } from '@quorate/ipfs'
-import { DAG_PB, inlineBytes, NodeSet, PbNode, parseCid, UnixFsBlock, unpackCid } from '@quorate/ipfs/dag'
+import type { IpfsConnector, TreeEdit } from '@quorate/ipfs'
+import { DAG_PB, inlineBytes, localBlock, NodeSet, PbNode, parseCid, UnixFsBlock, unpackCid } from '@quorate/ipfs/dag'
 import { LOST_TREE_ADVICE } from '@quorate/rules'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import { awaitedStatus } from '../../pins/copies/ask.ts'
@@ -62,13 +62,6 @@ export class LostFilesError extends MissingCopiesError {
 export const removalsOf = (files: readonly LostFile[]): TreeEdit[] =>
   files.map(({ path, cid }) => ({ op: 'rm', path, ifCid: cid, force: true }))
 
-/** Returns undefined only if this node is certain that it lacks the block. */
-const readLocal = (connector: IpfsConnector, cid: CidString, call: AbortOptions): Promise<Uint8Array | undefined> =>
-  connector.getBlock(cid, { ...call, isLocal: true }).catch((error: unknown) => {
-    if (error instanceof IpfsRequestError && error.code === 'not-found') return undefined
-    throw error
-  })
-
 /**
  * Lists the entries of a version that are incomplete on this node. It does not read the chunks of files.
  *
@@ -103,7 +96,7 @@ export async function listIncomplete(
     }
     const isUnread = isLeaf || cid.code !== DAG_PB
     if (isUnread && (await connector.embedded?.hasStored?.(cid, call))) return true
-    const bytes = inlineBytes(cid) ?? (await readLocal(connector, cid.toString(), call))
+    const bytes = inlineBytes(cid) ?? (await localBlock(connector, cid.toString(), call))
     if (bytes === undefined) note(names, entry, cid)
     if (bytes === undefined || isUnread) return bytes !== undefined
     const block = orUndefined(() => new UnixFsBlock(cid, bytes))
@@ -141,7 +134,7 @@ async function lackingOf(connector: IpfsConnector, blocks: readonly CidString[],
       throw new Error('the index of blocks was lost, and is still being rebuilt')
   }
   const lacking: CidString[] = []
-  for (const cid of blocks) if ((await readLocal(connector, cid, call)) === undefined) lacking.push(cid)
+  for (const cid of blocks) if ((await localBlock(connector, cid, call)) === undefined) lacking.push(cid)
   return lacking
 }
 

@@ -68,7 +68,7 @@ export interface TreeQueueComponents {
   readonly trees: () => StoredTrees
   readonly consensus: Pick<RaftConsensus, 'readBarrier' | 'logTree' | 'logFence'>
   readonly isLeader: () => boolean
-  readonly holders: Pick<TreeHolders, 'copiesOf' | 'place' | 'measure'> & Partial<Pick<TreeHolders, 'findLost'>>
+  readonly holders: Pick<TreeHolders, 'copiesOf' | 'place' | 'measure' | 'findLost'>
   readonly space: TreeSpace
   readonly draft: (tree: StoredTree, signal: AbortSignal) => Promise<Draft>
   /** @throws if the change brings in content that is denied */
@@ -416,7 +416,7 @@ export class TreeQueue {
     }
     const find = async (signal: AbortSignal): Promise<readonly LostFile[]> => {
       const holders = [...new Set([...placement.from, ...placement.holders])]
-      return (current && (await this.#parts.holders.findLost?.({ current, version, holders }, newBlocks, signal))) ?? []
+      return current ? await this.#parts.holders.findLost({ current, version, holders }, newBlocks, signal) : []
     }
     await unlessLost(wait, find, version.signal)
     invariant(lacking.size === 0, () => `a tree was about to switch to ${[...lacking]} without its copies`)

@@ -153,14 +153,10 @@ export class TreeFiles implements FilesApi {
     return new Upload(this.#parts, { tree, placement, owned: counting, send, spareBytes, name, signal })
   }
 
-  #editor(root: CidString, call: AbortOptions): ThreadEditor {
-    const { connector, denyList } = this.#parts
-    return openEditor(connector, root, signalOf(call), (cid) => refuseDenied(denyList, cid), this.#tree)
-  }
-
   async #formatOf(options: WriteOptions, call: AbortOptions): ReturnType<ThreadEditor['writeFormat']> {
+    const { connector, denyList } = this.#parts
     return await this.lookInto(async (root) => {
-      using editor = this.#editor(root, call)
+      using editor = openEditor(connector, root, signalOf(call), (cid) => refuseDenied(denyList, cid), this.#tree)
       return await editor.writeFormat(options)
     }, call)
   }

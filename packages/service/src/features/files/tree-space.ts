@@ -22,7 +22,7 @@ export interface TreeSpaceComponents extends NonNullable<Hooks['strays']> {
   /** Returns what an owner's claim on a CID counts for its quota. */
   readonly claimedBytes: (owner: string, cid: CidString) => Promise<number>
   /** Throws if an owner that is beyond its quota would stay so after adding this much. */
-  readonly refuseExcess?: (owner: string, addedBytes: number) => void
+  readonly refuseExcess: (owner: string, addedBytes: number) => void
 }
 
 export class TreeSpace {
@@ -58,7 +58,7 @@ export class TreeSpace {
   async refuseGrowth(tree: StoredTree, changes: readonly Change[], bytes: number): Promise<void> {
     if (tree.id === '' || bytes <= tree.bytes || this.isUnlimited(tree, changes, bytes)) return
     const releases = [...new Set(changes.flatMap(({ releases = [] }) => releases))]
-    this.#parts.refuseExcess?.(tree.id, bytes - tree.bytes - (await this.broughtBytes(tree, [{ releases }])))
+    this.#parts.refuseExcess(tree.id, bytes - tree.bytes - (await this.broughtBytes(tree, [{ releases }])))
   }
 
   /** Returns the size of the content that was stored for the changes. Call it before their temporary claims end. */

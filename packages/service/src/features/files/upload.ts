@@ -40,7 +40,7 @@ export interface UploadInit {
   readonly owned: OwnedUpload | undefined
   readonly send: (change: Change) => Promise<Changed>
   /** By how much the claims of `keep` may exceed an owner's quota. */
-  readonly spareBytes?: number
+  readonly spareBytes: number
   readonly name?: string | undefined
   readonly signal: AbortSignal
 }
@@ -94,7 +94,7 @@ export class Upload implements TreeUpload {
   }
 
   async keep(root: CidString, merged: readonly CidString[] = []): Promise<void> {
-    const { owned, spareBytes = 0, name, signal } = this.#init
+    const { owned, spareBytes, name, signal } = this.#init
     const bytes = merged.length > 0 ? this.#count.bytes : ((await owned?.measure(root)) ?? 0)
     await this.#asClaimed(() => this.#claim(root, bytes, DAY_MS, { spareBytes, merged, name }))
     this.#kept.push(root)

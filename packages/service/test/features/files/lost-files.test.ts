@@ -47,7 +47,13 @@ class Holder {
   readonly queue = new TreeQueue({
     trees: () => this.trees,
     isLeader: () => true,
-    space: new TreeSpace({ add() {}, async whenSwept() {}, quotaOf: () => 0, claimedBytes: async () => 0 }),
+    space: new TreeSpace({
+      add() {},
+      async whenSwept() {},
+      quotaOf: () => 0,
+      claimedBytes: async () => 0,
+      refuseExcess() {}
+    }),
     consensus: {
       readBarrier: async () => undefined,
       logFence: async () => undefined,
@@ -65,7 +71,10 @@ class Holder {
       findLost: (...call) => new TreeHolders(this.parts as never).findLost(...call)
     },
     draft: (...draft) =>
-      openDraft({ connector: this.connector, denyList: { get: () => DenyList.empty }, keepMs: 8e12 }, ...draft),
+      openDraft(
+        { connector: this.connector, denyList: { get: () => DenyList.empty }, keepMs: 8e12, savesResults: false },
+        ...draft
+      ),
     refuseDenied: () => undefined,
     logPurged: async () => undefined,
     lease: async () => undefined,

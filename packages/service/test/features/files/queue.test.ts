@@ -101,7 +101,13 @@ class Cluster {
     this.queue = new TreeQueue({
       trees: () => this.trees,
       isLeader: () => true,
-      space: new TreeSpace({ add() {}, async whenSwept() {}, quotaOf: () => 0, claimedBytes: async () => 0 }),
+      space: new TreeSpace({
+        add() {},
+        async whenSwept() {},
+        quotaOf: () => 0,
+        claimedBytes: async () => 0,
+        refuseExcess() {}
+      }),
       consensus: {
         readBarrier: () => this.#step('barrier'),
         logTree: (operation) => this.#apply(operation),
@@ -113,10 +119,15 @@ class Cluster {
           const left = this.peers.filter((peer) => !failed?.has(peer))
           return { holders: (left.length >= 2 ? left : this.peers).slice(0, 2), minimum: 2, from: [] }
         },
+        findLost: async () => [],
         measure: (cid) => this.#step('measure').then(async () => (await this.names(cid)).length)
       },
       draft: (tree, signal) =>
-        openDraft({ connector, denyList: { get: () => DenyList.empty }, keepMs: this.keepMs }, tree, signal),
+        openDraft(
+          { connector, denyList: { get: () => DenyList.empty }, keepMs: this.keepMs, savesResults: false },
+          tree,
+          signal
+        ),
       refuseDenied: ({ edits = [] }) => {
         if (edits.some(({ path }) => this.denied.has(path))) throw new ApiError('content-denied', 'it is denied')
       },
