@@ -8,7 +8,6 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import * as fc from 'fast-check'
-import { autoJoinFlags } from '../../../service/src/cli/join-flags.ts'
 import { joinListText, lookupFault, lookupLabel, parseLookup } from '../../src/addresses/join-lookup.ts'
 import { defaultDocument } from '../../src/document.ts'
 import type { JsonObject } from '../../src/field.ts'
@@ -114,12 +113,4 @@ describe('a lookup', () => {
     const { cluster } = await loadConfig(folder, { CLUSTER_RETRYJOIN: 'exec=true' }, { files: [file] })
     assert.deepEqual([cluster.retryJoin, cluster.wan.retryJoin], [['exec=true'], [AWS]])
   })
-})
-
-it('--auto-join takes a name, and stays a switch', () => {
-  const values = (given: unknown): string[] => autoJoinFlags(given).map(({ value }) => value)
-  assert.deepEqual([undefined, false, 'false', '', 'true', 'blue'].map(values), [
-    ...[[], [], []],
-    ...[['true'], ['true'], ['true', 'blue']]
-  ])
 })

@@ -7,7 +7,6 @@ import { hkdfSync } from 'node:crypto'
 import { type ConfigFlag, defaultDomains, type Environment, joinListText } from '@quorate/config'
 import { portOf, wideAreaAddress } from './address-options.ts'
 import type { GivenOptions } from './given-options.ts'
-import { autoJoinFlags } from './join-flags.ts'
 
 /**
  * Converts an option that was given to the value of its variable. Returns undefined if the variable is not to be set.
@@ -99,7 +98,14 @@ export function configFlags(given: GivenOptions, env: Environment): ConfigFlag[]
     const value = read(given, option)
     return value === undefined ? [] : [{ name: given.nameOf(option), variable, value }]
   })
-  const option = given.has('auto-join-name') ? 'auto-join-name' : 'auto-join'
-  const autoJoin = autoJoinFlags(given.text('auto-join-name') ?? given.truth('auto-join'))
-  return [...flags, ...autoJoin.map((flag) => ({ ...flag, name: given.nameOf(option) }))]
+  return [...flags, ...autoJoinFlags(given)]
+}
+
+/** Converts `--auto-join [NAME]`. The values `true` and `false` are no names, because the option is also a switch. */
+function autoJoinFlags(given: GivenOptions): ConfigFlag[] {
+  const value = given.text('auto-join-name') ?? String(given.truth('auto-join') === true)
+  if (value === 'false') return []
+  const name = given.nameOf(given.has('auto-join-name') ? 'auto-join-name' : 'auto-join')
+  const on = { name, variable: 'CLUSTER_AUTOJOIN', value: 'true' }
+  return value === 'true' ? [on] : [on, { name, variable: 'CLUSTER_AUTOJOINNAME', value }]
 }

@@ -114,6 +114,15 @@ describe('the options of consul agent', () => {
     await refused(['agent', '-frob'], /Unknown argument: frob/)
   })
 
+  it('--auto-join takes a name, and stays a switch', async () => {
+    const valuesOf = async (word: string) => Object.values(variables(await accepted('agent', word)))
+    for (const word of ['-server', '--auto-join=false', '--auto-join-name=false'])
+      assert.deepEqual(await valuesOf(word), [])
+    for (const word of ['--auto-join', '--auto-join=true', '--auto-join-name=true'])
+      assert.deepEqual(await valuesOf(word), ['true'])
+    assert.deepEqual(await valuesOf('--auto-join=blue'), ['true', 'blue'])
+  })
+
   it('-atlas-join explains that --auto-join replaces it', async () => {
     for (const word of ['-atlas-join', '-atlas=a/b', '-atlas-token=hunter2'])
       assert.doesNotMatch(await refused(['agent', word], /--auto-join replaces it/), /hunter2/)
