@@ -5,6 +5,7 @@
 
 import { fallbackOf, type JsonObject, type JsonValue, jsonKey, type Shape } from './field.ts'
 import { type SectionSpec, sections } from './schema.ts'
+import { writeAt } from './settings.ts'
 
 /** Which IPFS node a new peer uses: the embedded node, or a Kubo daemon whose RPC API is at `nodeMultiaddress`. */
 export type IpfsChoice =
@@ -20,12 +21,7 @@ export function defaultDocument(ipfs: IpfsChoice): JsonObject {
     const values = defaultsOf(section.shape)
     if ((name === 'ipfshttp' || name === 'ipfsproxy') && ipfs.kind === 'ipfshttp')
       values.node_multiaddress = ipfs.nodeMultiaddress
-    const [first, second] = section.path
-    if (second === undefined) {
-      document[first] = values
-    } else {
-      document[first] = { ...(document[first] as JsonObject | undefined), [second]: values }
-    }
+    writeAt(document, section.path, values)
   }
   return document
 }

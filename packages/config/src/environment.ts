@@ -10,10 +10,10 @@
  * `CLUSTER_BACKUP_TARGET` and the variable in `kubo-variable.ts`. Each variable that has no effect produces a warning.
  */
 
-import { type Field, isObject, type JsonObject } from './field.ts'
-import { keysOf } from './keys.ts'
+import { isObject, type JsonObject } from './field.ts'
+import { keysBelow } from './keys.ts'
 import { similarName } from './parse.ts'
-import { ignoredPlaces, objectAt, type SectionSpec, type ServiceConfig, sections } from './schema.ts'
+import { ignoredPlaces, objectAt, type ServiceConfig, sections } from './schema.ts'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
@@ -45,21 +45,6 @@ const foreignParts: readonly (readonly [prefix: string, reason: string])[] = [
  */
 export const textOf = (env: Environment, name: string): string | undefined => env[name]?.replace(/[\r\n]+$/, '')
 
-/** An environment variable, and the configuration key that it overrides. */
-interface Variable {
-  readonly name: string
-  /** The key, as a path inside its section. */
-  readonly keys: readonly string[]
-  readonly field: Field<unknown>
-}
-
-/** Lists the environment variables that can override the keys of a section. */
-export function variablesOf(section: SectionSpec): readonly Variable[] {
-  return keysOf(section).flatMap(({ variable, path, field }) =>
-    variable === undefined ? [] : { name: variable, keys: path.slice(section.path.length), field }
-  )
-}
-
 /**
  * Writes the values of the environment variables into `document`, which is modified in place.
  *
@@ -79,19 +64,17 @@ export function applyEnvironment(
   const ignore = (name: string, reason: string, list = warnings): number =>
     list.push(`${optionOf.get(name) ?? `the environment variable ${name}`} is ignored: ${reason}`)
   if (textOf(env, `${sections.backup.prefix}TARGET`)) document.backup ??= {}
-  const apply = (path: readonly string[], { name, keys, field }: Variable): void => {
+  for (const { name: key, variable: name, path, section, field } of keysBelow('')) {
+    if (name === undefined) continue
     known.add(name)
     const text = textOf(env, name)
-    if (text === undefined) return
-    const target = objectAt(document, path)
-    const key = [...path, ...keys].join('.')
+    if (text === undefined) continue
+    const target = objectAt(document, section.path)
     if (field.options.inert === true) ignore(name, `${key} has no effect in Quorate`, notices)
-    else if (target === undefined) ignore(name, `the section ${path.join('.')} is not in use`)
-    if (target !== undefined && setAt(target, keys, field.fromText(text)))
+    else if (target === undefined) ignore(name, `the section ${section.path.join('.')} is not in use`)
+    if (target !== undefined && setAt(target, path.slice(section.path.length), field.fromText(text)))
       variableOf.set(key, optionOf.get(name) ?? name)
   }
-  for (const section of Object.values<SectionSpec>(sections))
-    for (const variable of variablesOf(section)) apply(section.path, variable)
   for (const [name, text] of Object.entries(env)) {
     if (text === undefined || !/^CLUSTER_/i.test(name) || known.has(name)) continue
     const [, reason] = foreignParts.find(([prefix]) => name.startsWith(prefix)) ?? []

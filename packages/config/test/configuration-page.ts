@@ -1,7 +1,7 @@
 /** Generates the tables of `docs/reference/configuration.md` from the schema. A test checks that the page is current, and can update it. */
 
-import { variablesOf } from '../src/environment.ts'
 import { type Field, fallbackOf, jsonKey, type Shape } from '../src/field.ts'
+import { keysOf } from '../src/keys.ts'
 import { type SectionSpec, sections } from '../src/schema.ts'
 
 interface Row {
@@ -22,7 +22,9 @@ export function configurationTables(): string {
 
 function sectionText(section: SectionSpec): string {
   const rows = rowsOf(section.shape)
-  const variables = new Map(variablesOf(section).map(({ keys, name }) => [keys.join('.'), name]))
+  const variables = new Map(
+    keysOf(section).map(({ path, variable }) => [path.slice(section.path.length).join('.'), variable])
+  )
   const lines = [`### ${section.path.join('.')}`, '', section.meaning, '']
   if (section.status === 'accepted') {
     const keys = rows.map(({ key }) => `\`${key}\``).join(', ')

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { parseSize } from '@quorate/base/format-bytes'
 import { defaultDocument } from '../src/document.ts'
-import { variablesOf } from '../src/environment.ts'
 import { isObject, type JsonObject, type JsonValue, jsonKey, type Shape } from '../src/field.ts'
+import { keysOf } from '../src/keys.ts'
 import { objectAt, type SectionSpec, sections } from '../src/schema.ts'
 import { ipfsClusterDocument } from './ipfs-cluster-folder.ts'
 
@@ -27,7 +27,7 @@ describe('the tables of keys', () => {
 
   it('have the same environment variables as IPFS Cluster', () => {
     const names = Object.values<SectionSpec>(sections).flatMap((section) =>
-      variablesOf(section).map((variable) => variable.name)
+      keysOf(section).flatMap(({ variable }) => variable ?? [])
     )
     assert.equal(new Set(names).size, names.length)
     const expected = [

@@ -3,8 +3,8 @@
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { routes } from '../../../packages/client/src/api/routes.ts'
-import { variablesOf } from '../../../packages/config/src/environment.ts'
 import { jsonKey, type Shape } from '../../../packages/config/src/field.ts'
+import { keysBelow } from '../../../packages/config/src/keys.ts'
 import { type SectionSpec, sections } from '../../../packages/config/src/schema.ts'
 import { pinningRoutes } from '../../../packages/service/src/api/pinning-service/pinning-api.ts'
 import { metricTable } from '../../../packages/service/src/node/telemetry/metrics/table.ts'
@@ -38,7 +38,7 @@ export async function programFacts(root: string): Promise<Map<string, Facts>> {
     [
       'Environment',
       names([
-        ...specs.flatMap((section) => variablesOf(section).map(({ name }) => name)),
+        ...keysBelow('').flatMap(({ variable }) => variable ?? []),
         ...find(
           '{service,config,http,discovery,ctl}/src/**/*.ts',
           /(?:env\.|')((?:QUORATE|IPFS_CLUSTER|CLUSTER)_[A-Z_]*[A-Z])\b/g

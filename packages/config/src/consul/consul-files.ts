@@ -10,8 +10,9 @@ import type { ConfigProblem } from '../errors.ts'
 import { isObject, type JsonObject, type JsonValue } from '../field.ts'
 import { type ConfigFile, placeOf } from '../files/config-files.ts'
 import { mergeDocuments } from '../files/merge.ts'
+import { writtenAt } from '../keys.ts'
 import { show, unknownKey } from '../parse.ts'
-import { ignoredPlaces, objectAt, type SectionSpec, sections } from '../schema.ts'
+import { ignoredPlaces, type SectionSpec, sections } from '../schema.ts'
 import {
   addressKeys,
   ignoredKeys,
@@ -71,7 +72,7 @@ export function readConsulKeys(files: readonly ConfigFile[]): ConsulFiles {
       if (ownKeys.has(written) || DEFINITION_KEYS.includes(key)) document = mergeDocuments(document, { [key]: value })
       else if (path === undefined) {
         if (!file.isHidden) collect(file, [written], written, value, entries)
-      } else if (valueAt(file.document, path) !== undefined) {
+      } else if (writtenAt(file.document, path.split('.')) !== undefined) {
         warnings.push(`${origin} is ignored, because the file also sets ${path}`)
       } else if (value !== null) {
         if (key.includes('_join')) joinLists.set(key, [...new Set([...(joinLists.get(key) ?? []), value].flat())])
@@ -93,7 +94,8 @@ export function withMovedKeys(file: ConfigFile): ConfigFile {
   let { document } = file
   for (const [key, path] of movedKeys) {
     const { [key]: value, ...rest } = document
-    if (value !== undefined && valueAt(rest, path) === undefined) document = mergeDocuments(nested(path, value), rest)
+    if (value !== undefined && writtenAt(rest, path.split('.')) === undefined)
+      document = mergeDocuments(nested(path, value), rest)
   }
   return { ...file, document }
 }
@@ -206,11 +208,6 @@ function convert(type: ValueType, value: JsonValue): OptionValue | undefined {
   if (!/^-?\d+$/.test(text) || Number(text) > 65_535) return undefined
   // In Consul, every number below 1 turns the listener off.
   return Number(text) < 1 ? '-1' : String(Number(text))
-}
-
-function valueAt(document: JsonObject, path: string): JsonValue | undefined {
-  const keys = path.split('.')
-  return objectAt(document, keys.slice(0, -1))?.[keys.at(-1) ?? '']
 }
 
 const nested = (path: string, value: JsonValue): JsonObject =>

@@ -5,7 +5,7 @@
  * @see https://developer.hashicorp.com/consul/api-docs/features/blocking
  */
 
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { orUndefined } from '@quorate/base'
 import { ApiError, parseDuration } from '@quorate/client/api'
 import type { Revisions } from '../catalog/revisions.ts'
@@ -109,10 +109,7 @@ function waitOf(query: URLSearchParams): { readonly index: number; readonly wait
   return { index: Number(index), waitMs: Math.ceil(waitMs + (Math.random() * waitMs) / 16) }
 }
 
-const digest = (value: unknown): string =>
-  createHash('sha1')
-    .update(JSON.stringify(value) ?? '')
-    .digest('base64')
+const digest = (value: unknown): string => hash('sha1', JSON.stringify(value) ?? '', 'base64')
 
 export const badRequest = (message: string): ApiError => new ApiError('bad-request', message)
 
