@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { ByteReader, ByteWriter } from '@quorate/base'
 import { cidToBytes } from '../../packages/service/src/state/pins/pin-codec.ts'
 import { pinKey } from '../../packages/service/src/state/pins/pin-writes.ts'
-import { levelKey, openLevelStore, readKey } from '../../packages/service/src/state/store/level-store.ts'
+import { openLevelStore, readKey } from '../../packages/service/src/state/store/level-store.ts'
 import { after, before, describe, it } from '../platform/suite.ts'
 import { allocationsOf } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, until } from './support/daemon.ts'
@@ -60,12 +60,12 @@ async function breakState(daemon: Daemon, lost: string): Promise<void> {
   const folder = join(daemon.folder, 'state')
   const current = (await readFile(join(folder, 'current'), 'utf8')).trim()
   const store = await openLevelStore(join(folder, current))
-  await store.delete(levelKey(pinKey(cidToBytes(lost))))
+  await store.db.del(pinKey(cidToBytes(lost)))
   const books = new ByteReader((await readKey(store, '/m/books'))!)
   const [version, appliedIndex, pinCount, digest] = [books.varint(), books.varint(), books.varint(), books.varint()]
   assert.ok(digest > 0, 'the state has no digest')
   const writer = new ByteWriter()
   for (const number of [version, appliedIndex, pinCount - 1, digest - 1]) writer.varint(number)
-  await store.put(levelKey('/m/books'), writer.finish())
+  await store.db.put('/m/books', writer.finish())
   await store.close()
 }

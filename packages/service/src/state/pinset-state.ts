@@ -16,7 +16,7 @@
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type AbortOptions, Lock } from '@quorate/base'
+import { type AbortOptions, Lock, orUndefined } from '@quorate/base'
 import { assertFree, isDamage, spaceOf } from '@quorate/base/disk'
 import type { CidString, PeerIdString, Pin, PinPage, PinSearch } from '@quorate/client/api'
 import type { PageOptions, PinRecord, PinRecordReader, PinsetListener, PinsetView, TrashEntry } from '@quorate/ports'
@@ -34,7 +34,7 @@ import { decodeOwned, type OwnedContent } from './owners/owned-content.ts'
 import { OwnersState } from './owners/owners-state.ts'
 import type { ClaimedPin } from './pins/claims.ts'
 import { isOuterLineage, lineageFor } from './pins/marks.ts'
-import { cidToBytes, decodePin } from './pins/pin-codec.ts'
+import { cidToBytes, decodePin, idOfCid } from './pins/pin-codec.ts'
 import { scanPins } from './pins/pin-scan.ts'
 import { pinKey, trashKey } from './pins/pin-writes.ts'
 import { decodeEntry } from './pins/removed-pin.ts'
@@ -379,12 +379,8 @@ class LevelPinsetState implements PinsetState {
   }
 
   async #stored(cid: CidString): Promise<Uint8Array | undefined> {
-    let key: string
-    try {
-      key = pinKey(cidToBytes(cid))
-    } catch {
-      return undefined
-    }
+    const key = orUndefined(() => pinKey(cidToBytes(cid)))
+    if (key === undefined) return undefined
     using _use = this.#store.use()
     return await this.#store.get(key)
   }
@@ -393,14 +389,11 @@ class LevelPinsetState implements PinsetState {
     for await (const page of this.#pages(options)) for (const [, record] of page) yield decodePin(record).pin
   }
 
-  async *pages({ after, ...options }: PageOptions = {}): AsyncGenerator<readonly PinRecord[]> {
-    for await (const page of this.#pages({ ...options, ...afterKey(after) })) yield page.map(toRecord)
+  async *pages(options: PageOptions = {}): AsyncGenerator<readonly PinRecord[]> {
+    for await (const page of this.#pages(options)) yield page.map(toRecord)
   }
 
-  async *recordsWithoutOwners(
-    options: AbortOptions = {},
-    withSuperseded = true
-  ): AsyncGenerator<[key: string, record: Uint8Array]> {
+  async *recordsWithoutOwners(options: AbortOptions = {}, withSuperseded = true): AsyncGenerator<Entry> {
     for await (const page of this.#storedPages(PIN_PREFIX, options))
       for (const [key, stored] of page) {
         const record = recordWithoutOwners(stored, withSuperseded)
@@ -410,35 +403,22 @@ class LevelPinsetState implements PinsetState {
 
   async view(): Promise<StateView> {
     const { store, snapshot, totals, close } = await this.#view()
+    async function* read<T>(prefix: string, options: PageOptions | undefined, convert: (page: Entry[]) => T[]) {
+      for await (const page of scanPages(store.store, prefix, { ...options, snapshot })) yield convert(page)
+    }
     return {
       index: totals.appliedIndex,
-      pages: async function* ({ after, ...options } = {}) {
-        const range = { ...options, ...afterKey(after), snapshot }
-        for await (const page of scanPages(store.store, PIN_PREFIX, range)) yield page.map(toRecord)
-      },
-      pagesWithoutOwners: async function* (options = {}) {
-        for await (const page of scanPages(store.store, PIN_PREFIX, { ...options, snapshot })) {
-          yield page.flatMap(([key, stored]) => {
-            const record = recordWithoutOwners(stored, true, false)
-            return record === undefined ? [] : { id: key.slice(PIN_PREFIX.length), record }
-          })
-        }
-      },
-      ownedPages: async function* (options = {}) {
-        for await (const page of scanPages(store.store, OWNED_PREFIX, { ...options, snapshot }))
-          yield page.map(([, value]) => decodeOwned(value))
-      },
-      treePages: async function* (options = {}) {
-        for await (const page of scanPages(store.store, TREE_PREFIX, { ...options, snapshot }))
-          yield page.map(([, value]) => decodeTree(value))
-      },
+      pages: (options) => read(PIN_PREFIX, options, (page) => page.map(toRecord)),
+      pagesWithoutOwners: (options) => read(PIN_PREFIX, options, (page) => page.flatMap(toRecordWithoutOwners)),
+      ownedPages: (options) => read(OWNED_PREFIX, options, (page) => page.map(([, value]) => decodeOwned(value))),
+      treePages: (options) => read(TREE_PREFIX, options, (page) => page.map(([, value]) => decodeTree(value))),
       close
     }
   }
 
   async scan(query: PinSearch, options: AbortOptions = {}): Promise<PinPage> {
-    const after = query.after === undefined ? {} : { after: pinKey(cidToBytes(query.after)) }
-    return await scanPins(this.#pages({ ...options, ...after }, false), query)
+    const after = query.after === undefined ? undefined : idOfCid(cidToBytes(query.after))
+    return await scanPins(this.#pages({ ...options, after }, false), query)
   }
 
   async withEntry(cid: CidString): Promise<PinAndEntry> {
@@ -451,12 +431,11 @@ class LevelPinsetState implements PinsetState {
     return { pin: record && decodePin(recordIn(record)).pin, entry: entry && decodeEntry(entry) }
   }
 
-  async *trashPages({ after, ...options }: PageOptions = {}): AsyncGenerator<readonly TrashEntry[]> {
-    const range = after === undefined ? options : { ...options, after: TRASH_PREFIX + after }
-    for await (const page of this.#storedPages(TRASH_PREFIX, range)) yield page.map(([, entry]) => decodeEntry(entry))
+  async *trashPages(options: PageOptions = {}): AsyncGenerator<readonly TrashEntry[]> {
+    for await (const page of this.#storedPages(TRASH_PREFIX, options)) yield page.map(([, entry]) => decodeEntry(entry))
   }
 
-  async *#pages(options: Range, withHidden = true): AsyncGenerator<[key: string, record: Uint8Array][]> {
+  async *#pages(options: PageOptions, withHidden = true): AsyncGenerator<Entry[]> {
     for await (const all of this.#storedPages(PIN_PREFIX, options)) {
       const page = withHidden ? all : all.filter(([, stored]) => !isHidden(stored))
       if (page.length === 0) continue
@@ -465,7 +444,7 @@ class LevelPinsetState implements PinsetState {
     }
   }
 
-  async *#storedPages(prefix: string, options: Range): AsyncGenerator<[key: string, record: Uint8Array][]> {
+  async *#storedPages(prefix: string, options: PageOptions): AsyncGenerator<Entry[]> {
     const store = this.#store
     using _use = store.use()
     yield* scanPages(store.store, prefix, options)
@@ -626,14 +605,14 @@ class LevelPinsetState implements PinsetState {
   }
 }
 
-type Range = AbortOptions & { readonly after?: string }
+type Entry = [key: string, record: Uint8Array]
 
-const afterKey = (id: string | undefined): { after?: string } => (id === undefined ? {} : { after: PIN_PREFIX + id })
+const toRecord = ([key, stored]: Entry): PinRecord => ({ id: key.slice(PIN_PREFIX.length), record: recordIn(stored) })
 
-const toRecord = ([key, record]: [key: string, record: Uint8Array]): PinRecord => ({
-  id: key.slice(PIN_PREFIX.length),
-  record: recordIn(record)
-})
+function toRecordWithoutOwners([key, stored]: Entry): PinRecord | [] {
+  const record = recordWithoutOwners(stored, true, false)
+  return record === undefined ? [] : { id: key.slice(PIN_PREFIX.length), record }
+}
 
 async function* sessionRows(store: StateStore): AsyncGenerator<{ key: string; value: Uint8Array }> {
   for await (const [key, value] of scan(store.store, SESSION_PREFIX)) {

@@ -5,13 +5,14 @@ import { readdir, rm, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { LevelDatastore } from 'datastore-level'
+import { Key } from 'interface-datastore'
 import { openAddressStore } from '../../src/cluster/network/address-store.ts'
-import { levelKey, makeDurable, openLevelStore } from '../../src/state/store/level-store.ts'
+import { makeDurable, openLevelStore } from '../../src/state/store/level-store.ts'
 import { openRenewable, openRepaired } from '../../src/state/store/renewable-store.ts'
 import { temporaryFolder } from './fixtures.ts'
 
 const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
-const key = levelKey('/key')
+const key = new Key('/key')
 
 it('a damaged database starts again empty', async (t) => {
   const folder = join(await temporaryFolder(t), 'store')
@@ -60,7 +61,7 @@ for (const file of ['CURRENT', 'MANIFEST', 'ldb'])
     await openRepaired(store, folder, logger, onDamage)
     assert.equal(damages, 0)
     for (const name of ['/first', '/second']) {
-      await store.put(levelKey(name), Uint8Array.of(1))
+      await store.put(new Key(name), Uint8Array.of(1))
       await makeDurable(store)
     }
     await store.close()
@@ -70,7 +71,7 @@ for (const file of ['CURRENT', 'MANIFEST', 'ldb'])
     const again = new LevelDatastore(folder)
     await openRepaired(again, folder, logger, onDamage)
     assert.equal(damages, 1)
-    assert.equal(await again.has(levelKey('/second')), true)
-    assert.equal(await again.has(levelKey('/first')), file !== 'ldb')
+    assert.equal(await again.has(new Key('/second')), true)
+    assert.equal(await again.has(new Key('/first')), file !== 'ldb')
     await again.close()
   })

@@ -442,9 +442,8 @@ export class OperationStore {
   }
 
   /** Yields all operations in pages, sorted by CID. */
-  async *operations({ after, ...options }: PageOptions = {}): AsyncGenerator<readonly StoredOperation[]> {
-    const range = after === undefined ? options : { ...options, after: OPERATION_PREFIX + after }
-    for await (const page of scanPages(this.#store, OPERATION_PREFIX, range)) {
+  async *operations(options: PageOptions = {}): AsyncGenerator<readonly StoredOperation[]> {
+    for await (const page of scanPages(this.#store, OPERATION_PREFIX, options)) {
       yield page.flatMap(([key, value]) => {
         const operation = readOperation(value)
         return operation === undefined ? [] : [{ id: key.slice(OPERATION_PREFIX.length), operation }]
@@ -454,8 +453,7 @@ export class OperationStore {
 
   /** Yields the CIDs that this peer has pinned for the cluster or has started to pin, in pages and sorted by CID. */
   async *held(signal?: AbortSignal, after = ''): AsyncGenerator<readonly { readonly id: string }[]> {
-    const range = { after: HELD_PREFIX + after, ...(signal && { signal }) }
-    for await (const page of scanPages(this.#store, HELD_PREFIX, range))
+    for await (const page of scanPages(this.#store, HELD_PREFIX, { after, signal }))
       yield page.map(([key]) => ({ id: key.slice(HELD_PREFIX.length) }))
   }
 

@@ -20,6 +20,7 @@ const PLAIN = {
   'peer-forget': Uint8Array.of(CODE.peerForget),
   token: Uint8Array.of(CODE.token)
 } as const
+const PLAIN_KINDS = Object.keys(PLAIN) as (keyof typeof PLAIN)[]
 
 /** The result of a command that can be part of a session. */
 export type SessionResult = Exclude<OpResult, { readonly kind: 'session-open' }>
@@ -84,17 +85,10 @@ export function encodeResult(result: SessionResult, record: Uint8Array | undefin
 /** @throws {MalformedError} if the bytes are not a result */
 export function decodeResult(bytes: Uint8Array): OpResult {
   const reader = new ByteReader(bytes)
-  switch (reader.u8()) {
-    case CODE.pin:
-      return { ok: true, kind: 'pin' }
-    case CODE.batch:
-      return { ok: true, kind: 'batch' }
-    case CODE.peerRecord:
-      return { ok: true, kind: 'peer-record' }
-    case CODE.peerForget:
-      return { ok: true, kind: 'peer-forget' }
-    case CODE.token:
-      return { ok: true, kind: 'token' }
+  const code = reader.u8()
+  const kind = PLAIN_KINDS.find((plain) => PLAIN[plain][0] === code)
+  if (kind !== undefined) return { ok: true, kind }
+  switch (code) {
     case CODE.claims: {
       const read = () => ({ at: reader.varint(), code: reader.string() as OpErrorCode, message: reader.string() })
       return { ok: true, kind: 'claims', refusals: Array.from({ length: reader.count(3) }, read) }

@@ -254,8 +254,7 @@ export class OwnersState {
   async *#scan(kind: string, owner: string, { after, signal }: PageOptions): ReturnType<typeof scanPages> {
     const store = this.#current()
     using _use = store.use()
-    const prefix = `${kind}${owner}/`
-    const pages = scanPages(store.store, prefix, { ...(signal && { signal }), ...(after && { after: prefix + after }) })
+    const pages = scanPages(store.store, `${kind}${owner}/`, { after, signal })
     const next = (): ReturnType<typeof pages.next> =>
       this.#reads.run(owner, () => threadTurns.next().then(() => pages.next()))
     try {

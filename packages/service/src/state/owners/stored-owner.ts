@@ -37,20 +37,7 @@ const COUNTERS = [
  * - `abandoned` is the number of leftovers that cannot be restored from the trash.
  */
 export type Usage = Readonly<Record<(typeof COUNTERS)[number], number>>
-export const NO_USAGE: Usage = {
-  pins: 0,
-  bytes: 0,
-  pending: 0,
-  failed: 0,
-  unpinned: 0,
-  trashed: 0,
-  superseded: 0,
-  supersededBytes: 0,
-  recordBytes: 0,
-  leftovers: 0,
-  leftoverBytes: 0,
-  abandoned: 0
-}
+export const NO_USAGE = Object.fromEntries(COUNTERS.map((counter) => [counter, 0])) as Usage
 
 /**
  * An owner as the state stores it. `isCounted` changes from 0 to 1 at the owner's first `owner-sweep`, which requires

@@ -92,8 +92,8 @@ export function encodePin(pin: Pin): Uint8Array {
   writer.varint(pin.expireAtMs === undefined ? 0 : Math.max(0, Math.floor(pin.expireAtMs / 1000)))
   writer.varint(Math.max(0, Math.floor(pin.timestampMs / 1000)))
   writer.string(pin.name)
-  writeStrings(writer, pin.allocations)
-  writeStrings(writer, pin.origins)
+  codec.strings.write(writer, pin.allocations)
+  codec.strings.write(writer, pin.origins)
   const metadata = Object.entries(pin.metadata)
   // Sort by code unit and not by locale, because all peers must produce the same bytes.
   metadata.sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0))
@@ -220,11 +220,6 @@ export const idOfCid = (cidBytes: Uint8Array): string =>
   (Buffer.isBuffer(cidBytes) ? cidBytes : Buffer.from(cidBytes)).toString('hex')
 
 const modeOf = (maxDepth: number): PinMode => (maxDepth === 0 ? 'direct' : 'recursive')
-
-function writeStrings(writer: ByteWriter, items: readonly string[]): void {
-  writer.varint(items.length)
-  for (const item of items) writer.string(item)
-}
 
 function readStrings(reader: ByteReader): readonly string[] {
   const count = reader.count(1)

@@ -8,6 +8,7 @@
 import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { nodeFileSystem, writeFileAtomically } from '@quorate/base/disk'
+import { ifMissing } from './level-tables.ts'
 
 const CURRENT = 'current'
 /** The folder that keeps the most recent damaged database. */
@@ -60,14 +61,6 @@ export async function makeCurrent(folder: string, name: string): Promise<void> {
 
 /** @returns the name in the file `current`, or undefined if the file is missing, unreadable or invalid */
 async function readCurrent(folder: string): Promise<string | undefined> {
-  let text: string
-  try {
-    text = await readFile(join(folder, CURRENT), 'utf8')
-  } catch (error) {
-    // EIO means that the file is on a bad sector.
-    if (['ENOENT', 'EIO'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined
-    throw error
-  }
-  const name = text.trim()
+  const name = (await readFile(join(folder, CURRENT), 'utf8').catch(ifMissing(''))).trim()
   return NAME.test(name) ? name : undefined
 }

@@ -7,7 +7,6 @@
 import { limitGarbageInSteps } from '@quorate/base'
 import { FEW_MAPPED_TABLES, openDatabase, reserveBytes, writeSafely } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
-import { Key } from 'interface-datastore'
 import { KeyFilter } from './key-filter.ts'
 
 export { makeDurable } from '@quorate/base/disk'
@@ -30,14 +29,6 @@ const ALL_PAGES_ENTRIES = 16 * 1024
 const SHORTEST_PAGE_ENTRIES = 8
 /** A scan limits the garbage in the heap each time it has read this many pages. */
 const PAGES_PER_GARBAGE_CHECK = 16
-
-/**
- * Converts a string to a datastore key without normalizing it. The string must begin with `/` and must not contain
- * `//`.
- */
-export function levelKey(key: string): Key {
-  return new Key(key, false)
-}
 
 /**
  * LevelDB settings for a large pinset. Compression is off, because CIDs and the other short values do not compress. The
@@ -221,9 +212,10 @@ export class ShortReads {
 }
 
 interface ScanOptions {
-  readonly after?: string
+  /** If set, the scan starts after the key that consists of the prefix and this text. */
+  readonly after?: string | undefined
   readonly snapshot?: LevelSnapshot
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
 }
 
 /**
@@ -253,7 +245,7 @@ export async function* scanPages(
   const { after, snapshot, signal } = options
   const iterator = store.db.iterator<string, Uint8Array>({
     // The upper bound replaces the final `/` of the prefix with `0`, which is the next character in ASCII.
-    ...(after === undefined ? { gte: prefix } : { gt: after }),
+    ...(after === undefined ? { gte: prefix } : { gt: prefix + after }),
     lt: `${prefix.slice(0, -1)}0`,
     highWaterMarkBytes: PAGE_BYTES,
     ...(snapshot === undefined ? {} : { snapshot })

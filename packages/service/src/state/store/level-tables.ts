@@ -58,7 +58,8 @@ export async function openVerifiedStore(folder: string): Promise<LevelDatastore>
   }
 }
 
-const ifMissing =
+/** Returns a handler for `catch` that tolerates a missing file, and one on a bad sector (`EIO`). */
+export const ifMissing =
   <T>(value: T) =>
   (error: NodeJS.ErrnoException): T => {
     if (error.code === 'ENOENT' || error.code === 'EIO') return value

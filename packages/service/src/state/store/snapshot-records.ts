@@ -21,7 +21,7 @@ import { chunkKey, decodeChunk } from '../takedown/erase-ops.ts'
 import { decodeDenial, hashOfCid } from '../takedown/stored-denial.ts'
 import { decodePurged, decodeTree, purgedKey, treeKey } from '../trees/stored-tree.ts'
 import { type LevelSnapshot, scan } from './level-store.ts'
-import { RECORD_KINDS, readSnapshot, type SnapshotRecord, type StoredRecord } from './snapshot-format.ts'
+import { RECORD_KINDS, readSnapshot, type StoredRecord } from './snapshot-format.ts'
 import {
   DENIAL_PREFIX,
   ERASED_PREFIX,
@@ -123,69 +123,36 @@ export async function* recordsOf(
  * @throws {SnapshotUnreadableError} if the snapshot is invalid
  */
 export async function fill(store: StateStore, index: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-  const filling = new Filling()
+  const writes: StoreWrite[] = []
+  /** Collected for validation. There are at most a few hundred, because the size of the session table is limited. */
+  const sessions: Extract<StoredRecord, { kind: 'session' }>[] = []
+  let [batchBytes, pinCount] = [0, 0]
+  let digest: number | undefined
   try {
     // Only the last batch writes the index, the pin count and the digest. This is safe, because nothing reads the
     // database before `makeCurrent`.
     for await (const record of readSnapshot(index, chunks)) {
-      filling.add(record)
-      if (filling.writes.length < RESTORE_BATCH_ENTRIES && filling.bytes < RESTORE_BATCH_BYTES) continue
-      await store.load(filling.writes)
-      filling.begin()
+      if (record.kind === 'digest') {
+        digest = record.digest
+        continue
+      }
+      const { kind, value } = record
+      const [key, indexKey] = kind === 'session' ? [SESSION_PREFIX + record.key] : STORAGE[kind].keysOf(value)
+      writes.push({ key, value })
+      if (indexKey !== undefined) writes.push({ key: indexKey, value: new Uint8Array(0) })
+      if (kind === 'session') sessions.push(record)
+      if (kind === 'pin') pinCount++
+      batchBytes += value.length
+      if (writes.length < RESTORE_BATCH_ENTRIES && batchBytes < RESTORE_BATCH_BYTES) continue
+      await store.load(writes.splice(0))
+      batchBytes = 0
     }
-    SessionTable.of(filling.sessions)
+    SessionTable.of(sessions)
   } catch (error) {
     // These errors come from decoding the records or from building the session table, so the snapshot has an invalid
     // record.
     if (!(error instanceof MalformedError || error instanceof RangeError)) throw error
     throw new SnapshotUnreadableError(`cannot read the snapshot at index ${index}: ${error.message}`, { cause: error })
   }
-  await store.write(filling.writes, {
-    appliedIndex: index,
-    pinCount: filling.pinCount,
-    digest: filling.digest
-  })
-}
-
-class Filling {
-  /** The writes of the current batch, and the size of their values. */
-  writes: StoreWrite[] = []
-  bytes = 0
-  pinCount = 0
-  digest: number | undefined = 0
-  /**
-   * The session records, collected for validation. There are at most a few hundred, because the size of the session
-   * table is limited.
-   */
-  readonly sessions: { readonly key: string; readonly value: Uint8Array }[] = []
-
-  /** Starts the next batch. */
-  begin(): void {
-    this.writes = []
-    this.bytes = 0
-  }
-
-  /** @throws {MalformedError} if it is not a valid record of its kind */
-  add(record: SnapshotRecord): void {
-    switch (record.kind) {
-      case 'digest':
-        this.digest = record.digest
-        break
-      case 'session':
-        this.#write(SESSION_PREFIX + record.key, record.value)
-        this.sessions.push(record)
-        break
-      default: {
-        const [key, indexKey] = STORAGE[record.kind].keysOf(record.value)
-        this.#write(key, record.value)
-        if (indexKey !== undefined) this.#write(indexKey, new Uint8Array(0))
-        if (record.kind === 'pin') this.pinCount++
-      }
-    }
-  }
-
-  #write(key: string, value: Uint8Array): void {
-    this.writes.push({ key, value })
-    this.bytes += value.length
-  }
+  await store.write(writes, { appliedIndex: index, pinCount, digest })
 }
