@@ -92,72 +92,10 @@ export interface StateView extends PinsetView {
   treePages(options?: AbortOptions): AsyncIterable<readonly StoredTree[]>
 }
 
-export interface PinsetState extends Required<StateMachine<OpResult>>, PinRecordReader, AsyncDisposable {
-  /**
-   * Yields the encoded pins with their database keys, in the same order as `list`. Each pin is derived without the
-   * claims of owners.
-   *
-   * @param withSuperseded - whether to include superseded claims and the operators' tree. The default is true
-   */
-  recordsWithoutOwners(
-    options?: AbortOptions,
-    withSuperseded?: boolean
-  ): AsyncIterable<[key: string, record: Uint8Array]>
-  /** Searches the pins by name and metadata. Pins that have only superseded claims are omitted. */
-  scan(query: PinSearch, options?: AbortOptions): Promise<PinPage>
-  view(): Promise<StateView>
+/** The state without the methods that only this file may call. */
+export interface PinsetState extends Omit<LevelPinsetState, 'load' | 'owners' | 'denials'> {
   readonly owners: Omit<OwnersState, 'load' | 'publish'>
   readonly denials: Omit<DenialsState, 'load' | 'publish'>
-  claims(cid: CidString): Promise<ClaimedPin | undefined>
-  /** Like `list`, but yields each pin with its claims. */
-  listClaims(options?: AbortOptions): AsyncIterable<ClaimedPin>
-  /** Yields pages of the pins that have a superseded claim. */
-  supersededPages(options?: AbortOptions): AsyncIterable<readonly ClaimedPin[]>
-  /** Like `get`, but ignores superseded claims. Returns undefined if the pin has only superseded claims. */
-  listed(cid: CidString): Promise<Pin | undefined>
-  isHidden(cid: CidString): Promise<boolean>
-  withEntry(cid: CidString): Promise<PinAndEntry>
-  /**
-   * Yields all entries of the trash, in the same order as `list`. This includes entries whose CID has been pinned
-   * again.
-   */
-  trashPages(options?: PageOptions): AsyncIterable<readonly TrashEntry[]>
-  readonly peerRecords: PeerRecords
-  /** Returns the access tokens and upload URLs. Each change produces a new table. */
-  tokens(): TokenTable
-  /**
-   * Returns the cluster's own IPNS names with their private keys. Each change produces a new map, in which the
-   * unchanged names are still the same objects.
-   */
-  names(): StoredNames
-  /** Returns all series (`series.ts`) by ID. Each change produces a new map. */
-  series(): ReadonlyMap<string, Series>
-  /** Returns the records of all trees by ID. The map is updated in place, and each change produces a new record. */
-  trees(): StoredTrees
-  /** See `log/fence.ts`. */
-  fence(): number
-  /** Returns the pin of the current root of the tree with this lineage (`marks.ts`), if there is such a tree. */
-  latestRoot(lineage: string): Promise<Pin | undefined>
-  /** Returns the record of the tree with this lineage, if there is such a tree. */
-  treeOf(lineage: string): StoredTree | undefined
-  /** Returns the record of the files that were purged from a tree (`purged-files.ts`), if it has one. */
-  purgedFrom(tree: string): Promise<Uint8Array | undefined>
-  /**
-   * Calls `listener` after each change of the names. The listener must not throw.
-   *
-   * @returns a function that unsubscribes the listener
-   */
-  watchNames(listener: () => void): () => void
-  /** Calls `listener` after each change of the access tokens. @returns a function that unsubscribes the listener */
-  watchTokens(listener: () => void): () => void
-  /**
-   * True if the state on disk was found damaged, for example after a power loss, and was discarded. The new state
-   * starts empty at index 0. It is rebuilt from the log and the newest snapshot, which comes from another peer if
-   * necessary. The damaged database is kept in the folder `damaged`.
-   */
-  readonly discarded: boolean
-  /** Flushes and closes the state. Lists that are still being read fail. */
-  close(): Promise<void>
 }
 
 export interface PinsetStateInit {
@@ -222,7 +160,12 @@ async function openGeneration({
   }
 }
 
-class LevelPinsetState implements PinsetState {
+class LevelPinsetState implements Required<StateMachine<OpResult>>, PinRecordReader, AsyncDisposable {
+  /**
+   * True if the state on disk was found damaged, for example after a power loss, and was discarded. The new state
+   * starts empty at index 0. It is rebuilt from the log and the newest snapshot, which comes from another peer if
+   * necessary. The damaged database is kept in the folder `damaged`.
+   */
   readonly discarded: boolean
   readonly peerRecords: PeerRecords = { list: () => this.#listPeers(), get: (peer) => this.#peers.get(peer) }
   readonly owners = new OwnersState(() => this.#store)
@@ -258,36 +201,47 @@ class LevelPinsetState implements PinsetState {
     this.#onChange = onChange
   }
 
+  /** Returns the access tokens and upload URLs. Each change produces a new table. */
   tokens(): TokenTable {
     return this.#tokens
   }
 
+  /**
+   * Returns the cluster's own IPNS names with their private keys. Each change produces a new map, in which the
+   * unchanged names are still the same objects.
+   */
   names(): StoredNames {
     return this.#names
   }
 
+  /** Returns all series (`series.ts`) by ID. Each change produces a new map. */
   series(): ReadonlyMap<string, Series> {
     return this.#series
   }
 
+  /** See `log/fence.ts`. */
   fence(): number {
     return decodeFence(this.#fence)
   }
 
+  /** Returns the records of all trees by ID. The map is updated in place, and each change produces a new record. */
   trees(): StoredTrees {
     return this.#trees
   }
 
+  /** Returns the record of the tree with this lineage, if there is such a tree. */
   treeOf(lineage: string): StoredTree | undefined {
     const id = this.#lineages.get(lineage.replace(/^outer/, 'files'))
     return id === undefined ? undefined : this.#trees.get(id)
   }
 
+  /** Returns the record of the files that were purged from a tree (`purged-files.ts`), if it has one. */
   async purgedFrom(tree: string): Promise<Uint8Array | undefined> {
     const record = await readKey(this.#store.store, purgedKey(tree))
     return record && decodePurged(record).purged
   }
 
+  /** Returns the pin of the current root of the tree with this lineage (`marks.ts`), if there is such a tree. */
   async latestRoot(lineage: string): Promise<Pin | undefined> {
     for (;;) {
       const version = this.treeOf(lineage)?.current
@@ -300,11 +254,17 @@ class LevelPinsetState implements PinsetState {
     }
   }
 
+  /**
+   * Calls `listener` after each change of the names. The listener must not throw.
+   *
+   * @returns a function that unsubscribes the listener
+   */
   watchNames(listener: () => void): () => void {
     this.#nameListeners.add(listener)
     return () => void this.#nameListeners.delete(listener)
   }
 
+  /** Calls `listener` after each change of the access tokens. @returns a function that unsubscribes the listener */
   watchTokens(listener: () => void): () => void {
     this.#tokenListeners.add(listener)
     return () => void this.#tokenListeners.delete(listener)
@@ -354,11 +314,13 @@ class LevelPinsetState implements PinsetState {
     return stored && decodeClaims(stored, this.#series)
   }
 
+  /** Like `list`, but yields each pin with its claims. */
   async *listClaims(options: AbortOptions = {}): AsyncGenerator<ClaimedPin> {
     for await (const page of this.#storedPages(PIN_PREFIX, options))
       for (const [, stored] of page) yield decodeClaims(stored, this.#series)
   }
 
+  /** Like `get`, but ignores superseded claims. Returns undefined if the pin has only superseded claims. */
   async listed(cid: CidString): Promise<Pin | undefined> {
     const stored = await this.#stored(cid)
     const record = stored && listedRecordIn(stored)
@@ -369,6 +331,7 @@ class LevelPinsetState implements PinsetState {
     return isHidden(await this.#stored(cid))
   }
 
+  /** Yields pages of the pins that have a superseded claim. */
   async *supersededPages(options: AbortOptions = {}): AsyncGenerator<readonly ClaimedPin[]> {
     const store = this.#store
     using _use = store.use()
@@ -393,6 +356,12 @@ class LevelPinsetState implements PinsetState {
     for await (const page of this.#pages(options)) yield page.map(toRecord)
   }
 
+  /**
+   * Yields the encoded pins with their database keys, in the same order as `list`. Each pin is derived without the
+   * claims of owners.
+   *
+   * @param withSuperseded - whether to include superseded claims and the operators' tree. The default is true
+   */
   async *recordsWithoutOwners(options: AbortOptions = {}, withSuperseded = true): AsyncGenerator<Entry> {
     for await (const page of this.#storedPages(PIN_PREFIX, options))
       for (const [key, stored] of page) {
@@ -416,6 +385,7 @@ class LevelPinsetState implements PinsetState {
     }
   }
 
+  /** Searches the pins by name and metadata. Pins that have only superseded claims are omitted. */
   async scan(query: PinSearch, options: AbortOptions = {}): Promise<PinPage> {
     const after = query.after === undefined ? undefined : idOfCid(cidToBytes(query.after))
     return await scanPins(this.#pages({ ...options, after }, false), query)
@@ -431,6 +401,10 @@ class LevelPinsetState implements PinsetState {
     return { pin: record && decodePin(recordIn(record)).pin, entry: entry && decodeEntry(entry) }
   }
 
+  /**
+   * Yields all entries of the trash, in the same order as `list`. This includes entries whose CID has been pinned
+   * again.
+   */
   async *trashPages(options: PageOptions = {}): AsyncGenerator<readonly TrashEntry[]> {
     for await (const page of this.#storedPages(TRASH_PREFIX, options)) yield page.map(([, entry]) => decodeEntry(entry))
   }
@@ -590,6 +564,7 @@ class LevelPinsetState implements PinsetState {
     })
   }
 
+  /** Flushes and closes the state. Lists that are still being read fail. */
   close(): Promise<void> {
     return this.#lock.run(async () => {
       try {
