@@ -115,15 +115,12 @@ describe('waiting for copies', () => {
     assert.equal(copies(), 2)
   })
 
-  it('continues while a peer of an earlier release is fetching the content, because its progress is unknown', async (context) => {
-    const statuses: Record<string, TrackerStatus | 'away'> = { a: 'pinned', b: 'pinning', c: 'away' }
-    const { done, pass, copies } = start(context, statuses)
-    await pass(120_000)
+  it('ends after a minute if a peer that is fetching the content reports no number of blocks', async (context) => {
+    const { pass, copies } = start(context, { a: 'pinned', b: 'pinning', c: 'away' })
+    await pass(50_000)
     assert.equal(copies(), undefined)
-    statuses.b = 'pinned'
-    await pass(500)
-    await done
-    assert.equal(copies(), 2)
+    await pass(20_000)
+    assert.equal(copies(), 1)
   })
 
   it('continues while a slow peer gets blocks, and ends a minute after its last one', async (context) => {
