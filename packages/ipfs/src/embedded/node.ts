@@ -12,7 +12,7 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { errorMessage, InvariantWatch, type Logger, SendLimit, type WorkerStatus } from '@quorate/base'
-import { ballastFolderFor, FEW_MAPPED_TABLES, isDamage, keepReserve } from '@quorate/base/disk'
+import { ballastFolderFor, FEW_MAPPED_TABLES, isDamage, keepReserve, spaceOf } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
 import { DenyList } from '../deny/deny-list.ts'
 import { releaseTables } from '../deny/rule-table.ts'
@@ -46,7 +46,7 @@ import { noteDamagedIndex, openIndex } from './store/open-index.ts'
 import { PackSealer } from './store/pack-sealer.ts'
 import { StoredSizes } from './store/pin-sizes.ts'
 import { PinStore } from './store/pin-store.ts'
-import { RepoLimit, spaceOf } from './store/repo-limit.ts'
+import { RepoLimit } from './store/repo-limit.ts'
 import { Scrubber } from './store/scrubber.ts'
 import { Upkeep } from './store/upkeep.ts'
 
@@ -320,7 +320,7 @@ export class EmbeddedNode {
     const progress = { done: this.#invariants?.failureCount ?? 0, unit: 'internal checks failed' }
     return [
       this.#scrubber.status(),
-      this.collector.status(),
+      this.garbage.status(),
       this.#rebuild.activity.status(),
       this.#sealer.status(),
       this.sizes.worker.status(),

@@ -84,7 +84,7 @@ export class LineageTurns {
     return await untilAborted(this.#begin(lineage, signal, nextReport(), fetch), signal)
   }
 
-  #begin(
+  async #begin(
     lineage: string,
     wanted: AbortSignal,
     ownReport: Report,
@@ -120,23 +120,17 @@ export class LineageTurns {
       requests += step
     }
     this.#turns.set(lineage, turn)
-    const work = async (): Promise<boolean> => {
-      try {
-        const result = await fetch({ signal, report, onRequest })
-        this.#stalls.delete(lineage)
-        return result
-      } catch (error) {
-        if (!ending.signal.aborted) throw error
-        return false
-      } finally {
-        clearInterval(watch)
-        this.#turns.delete(lineage)
-        ended.resolve()
-      }
+    try {
+      const result = await fetch({ signal, report, onRequest })
+      this.#stalls.delete(lineage)
+      return result
+    } catch (error) {
+      if (!ending.signal.aborted) throw error
+      return false
+    } finally {
+      clearInterval(watch)
+      this.#turns.delete(lineage)
+      ended.resolve()
     }
-    const result = work()
-    // Nobody waits for the result of a cancelled pin.
-    result.catch(() => undefined)
-    return result
   }
 }

@@ -31,7 +31,7 @@ import type { Garbage } from '../store/garbage.ts'
 import type { IndexRebuild } from '../store/index-rebuild.ts'
 import type { LeaseStore } from '../store/lease-store.ts'
 import { isComplete } from '../store/pin-audit.ts'
-import { type PinLine, type PinStore, pinLine, type StoredPin } from '../store/pin-store.ts'
+import type { PinStore, StoredPin } from '../store/pin-store.ts'
 import { type FetchControl, LineageTurns } from './lineage-turns.ts'
 import type { FetchBlock, FetchedDag, PinFetcher } from './pin-fetcher.ts'
 
@@ -265,9 +265,9 @@ export class Pinner {
   }
 
   /** Lists the pins, except those that have lost blocks. */
-  async *list(): AsyncGenerator<PinLine> {
+  async *list(): AsyncGenerator<PinRoot> {
     const { pins } = this.#parts
-    for await (const pin of pins.list()) if (!pins.isIncomplete(pin.cid)) yield pinLine(pin)
+    for await (const { cid, mode } of pins.list()) if (!pins.isIncomplete(cid)) yield { cid: cid.toString(), mode }
   }
 
   /**

@@ -27,9 +27,8 @@ import { dirname, join } from 'node:path'
 import { errorCode, invariant } from '@quorate/base'
 import { isDiskFull, repairLog, syncFolder } from '@quorate/base/disk'
 import type { LevelDatastore } from 'datastore-level'
-import { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
-import { blockKey, matchesCid, RAW } from '../../dag/cids.ts'
+import type { CID } from 'multiformats/cid'
+import { blockKey, matchesCid, rawCidOf } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import { BlockIndex, type Change, PLACE_PREFIX, packChange, placeChange } from './block-index.ts'
 import { COPY_SHARE, type SweptStore } from './compaction.ts'
@@ -149,10 +148,7 @@ export class BlockStore {
   readonly pace = new Pace()
   readonly written = new WrittenLists()
   readonly #database: LevelDatastore['db']
-  readonly #onStuck: BlockStoreInit['onStuck']
-  readonly #onLoss: BlockStoreInit['onLoss']
-  readonly #onPackBack: BlockStoreInit['onPackBack']
-  readonly #onRemoval: BlockStoreInit['onRemoval']
+  readonly #init: BlockStoreInit
   readonly #fullPackBytes: number
   /**
    * Packs that may contain blocks that are not indexed. Compaction skips these packs, because it would destroy such
@@ -197,12 +193,9 @@ export class BlockStore {
     this.leaves = new LeafNotes(this.index, () => this.#gather())
     this.tables = new PackTables(init.folder, this.packs, this.index)
     this.origin = new PackOrigin(init.folder)
-    this.#onLoss = init.onLoss
-    this.#onPackBack = init.onPackBack
-    this.#onRemoval = init.onRemoval
+    this.#init = init
     this.#database = init.database.db
     this.#next = new Group(this.#pool)
-    this.#onStuck = init.onStuck
     this.#fullPackBytes = Math.min(MAX_PACK_BYTES, (init.maxBytes ?? Number.POSITIVE_INFINITY) * COPY_SHARE)
   }
 
@@ -226,16 +219,12 @@ export class BlockStore {
 
   /** Size of the store in bytes: all packs including their garbage, plus the buffered blocks. */
   get bytes(): number {
-    return this.packs.bytes + (this.#writing?.isInPack === true ? this.#next.bytes : this.#unwrittenBytes)
+    return this.packs.bytes + this.#next.bytes + (this.#writing?.isInPack === false ? this.#writing.bytes : 0)
   }
 
   /** The number of the pack that new blocks are appended to. */
   get newestPack(): number | undefined {
     return this.#newest?.number
-  }
-
-  get #unwrittenBytes(): number {
-    return this.#next.bytes + (this.#writing?.bytes ?? 0)
   }
 
   has(cid: CID): boolean {
@@ -470,7 +459,7 @@ export class BlockStore {
     if (bytesOnDisk <= (this.packs.sizes.get(pack) ?? bytesOnDisk)) return false
     this.packs.closePack(pack)
     this.packs.setSize(pack, bytesOnDisk)
-    this.#onPackBack?.()
+    this.#init.onPackBack?.()
     return true
   }
 
@@ -515,8 +504,8 @@ export class BlockStore {
     this.written.clear()
     this.#next.notes.push({ type: 'put', key: LOSS_KEY, value: Uint8Array.of(1) })
     this.#gather()
-    this.#onRemoval?.()
-    this.#onLoss?.()
+    this.#init.onRemoval?.()
+    this.#init.onLoss?.()
   }
 
   // --- locations -----------------------------------------------------------------------------------------------------
@@ -546,7 +535,7 @@ export class BlockStore {
     permit.assertValid()
     if (this.#unwritten(key) !== undefined || this.#find(key) === undefined) return false
     this.#next.deleted.add(key)
-    this.#onRemoval?.()
+    this.#init.onRemoval?.()
     this.#gather()
     return true
   }
@@ -555,7 +544,7 @@ export class BlockStore {
 
   #remove(pack: number, permit: DeletionPermit): void {
     this.packs.remove(pack, permit)
-    this.#onRemoval?.()
+    this.#init.onRemoval?.()
     this.#next.notes.push(packChange(pack), tableChange(pack))
     this.#gather()
   }
@@ -694,7 +683,7 @@ export class BlockStore {
   }
 
   #failed(error: unknown): never {
-    if (this.#database.status === 'closed' && isDiskFull(error)) this.#onStuck?.(error)
+    if (this.#database.status === 'closed' && isDiskFull(error)) this.#init.onStuck?.(error)
     throw error
   }
 
@@ -725,8 +714,7 @@ export class BlockStore {
  * this function returns true. Otherwise it is treated as missing, and must be fetched again.
  */
 function isEmptyBlock(key: string): boolean {
-  const multihash = Digest.decode(Buffer.from(key, 'latin1'))
-  return matchesCid(CID.createV1(RAW, multihash), new Uint8Array())
+  return matchesCid(rawCidOf(Buffer.from(key, 'latin1')), new Uint8Array())
 }
 
 function writeError(error: unknown): Error {

@@ -3,7 +3,7 @@
  * which blocks are deleted.
  */
 
-import { type BackgroundWorker, errorMessage, type Logger, pause, type WorkerStatus } from '@quorate/base'
+import { errorMessage, type Logger, pause } from '@quorate/base'
 import type { RepoStat } from '../../connector.ts'
 import { COPY_SHARE } from './compaction.ts'
 import type { Garbage } from './garbage.ts'
@@ -33,7 +33,7 @@ export interface CollectorComponents {
   readonly logger: Logger
 }
 
-export class Collector implements BackgroundWorker {
+export class Collector {
   readonly #parts: CollectorComponents
   readonly #stopping = new AbortController()
   #isStarted = false
@@ -64,10 +64,6 @@ export class Collector implements BackgroundWorker {
     this.#stopping.abort()
     await this.#collecting
     await this.#nextLook
-  }
-
-  status(): WorkerStatus {
-    return this.#parts.garbage.status()
   }
 
   /** Why the last automatic collection failed. Undefined if none has failed, or if a collection has succeeded since. */

@@ -6,6 +6,7 @@
 
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { fallbackOn } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
 
 /**
@@ -25,10 +26,7 @@ export const clustersFileIn = (folder: string): string => join(folder, 'clusters
 
 /** Reads a text file. Resolves to undefined if the file is missing. */
 export const readNote = (path: string): Promise<string | undefined> =>
-  readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ENOENT') throw error
-    return undefined
-  })
+  readFile(path, 'utf8').catch(fallbackOn('ENOENT'))
 
 export const readClusters = async (folder: string): Promise<readonly string[]> =>
   ((await readNote(clustersFileIn(folder))) ?? '').split('\n').filter((line) => line !== '')

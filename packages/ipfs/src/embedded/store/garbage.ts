@@ -217,8 +217,7 @@ export class Garbage {
    */
   async remove(cids: readonly CID[], signal: AbortSignal): Promise<BlockRemoval[]> {
     const { blocks } = this.#components
-    const done = await this.#one.acquire()
-    try {
+    return await this.#one.run(async () => {
       signal.throwIfAborted()
       // Write the buffered blocks first, because only a block that is on disk can be deleted.
       await blocks.commit()
@@ -236,9 +235,7 @@ export class Garbage {
         if (removed.delete(key)) return { state: 'removed' }
         return { state: blocks.has(cid) ? 'kept' : 'absent', via: vias.get(key)?.toString() }
       })
-    } finally {
-      done()
-    }
+    })
   }
 
   /** Deletes the unneeded blocks of specific content, and frees their space. See `EmbeddedFeatures.discard`. */
@@ -291,8 +288,7 @@ export class Garbage {
   async wipe(keys: AsyncIterable<string>, isComplete: boolean, signal: AbortSignal): Promise<WipeResult> {
     const { blocks } = this.#components
     const { folder, freeBytes, markBytes = MARK_BYTES } = this.#init
-    const done = await this.#one.acquire()
-    try {
+    return await this.#one.run(async () => {
       signal.throwIfAborted()
       await using scratch = new Scratch(folder, freeBytes)
       const list = new WipeList(blocks, scratch, markBytes / 2, isComplete)
@@ -312,9 +308,7 @@ export class Garbage {
       let wiped = 0
       for await (const _multihash of this.#passes(deletion, signal)) wiped++
       return { wiped, ...(await list.remaining(blocks.pace.turn(signal))) }
-    } finally {
-      done()
-    }
+    })
   }
 
   async *#passes<T>(deletion: Deletion<T>, signal: AbortSignal): AsyncGenerator<T> {

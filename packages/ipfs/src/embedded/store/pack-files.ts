@@ -97,14 +97,10 @@ export class PackFiles {
 
   open(): void {
     mkdirSync(this.folder, { recursive: true })
-    const folder = opendirSync(this.folder, { bufferSize: 1024 })
-    try {
-      for (let entry = folder.readSync(); entry !== null; entry = folder.readSync()) {
-        const pack = packNumber(entry.name)
-        if (pack !== undefined) this.add(pack, this.builtIn)
-      }
-    } finally {
-      folder.closeSync()
+    using folder = opendirSync(this.folder, { bufferSize: 1024 })
+    for (let entry = folder.readSync(); entry !== null; entry = folder.readSync()) {
+      const pack = packNumber(entry.name)
+      if (pack !== undefined) this.add(pack, this.builtIn)
     }
   }
 

@@ -8,9 +8,8 @@
  */
 
 import { orUndefined } from '@quorate/base'
-import { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
-import { MAX_BLOCK_BYTES, matchesCid, RAW } from '../../dag/cids.ts'
+import type { CID } from 'multiformats/cid'
+import { MAX_BLOCK_BYTES, matchesCid, rawCidOf } from '../../dag/cids.ts'
 import { type DiskIo, directIo } from './disk-io.ts'
 import { HEADER_BYTES, PADDING_KEY, type Place, readBlock, TABLE_KEY } from './pack-format.ts'
 
@@ -39,7 +38,7 @@ export interface ScanInit {
 
 /** Converts a `blockKey` into a CID with the codec `raw`. Returns undefined if the key is not a valid multihash. */
 export function cidOfKey(key: string): CID | undefined {
-  return orUndefined(() => CID.createV1(RAW, Digest.decode(Buffer.from(key, 'latin1'))))
+  return orUndefined(() => rawCidOf(Buffer.from(key, 'latin1')))
 }
 
 /**

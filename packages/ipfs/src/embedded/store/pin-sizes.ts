@@ -6,18 +6,15 @@
 import type { LevelDatastore } from 'datastore-level'
 import type { CID } from 'multiformats/cid'
 import type { LargestQuery, PinSizes } from '../../connector.ts'
-import { blockKey, inlineBytes } from '../../dag/cids.ts'
-import { walkDag } from '../../dag/dag-walk.ts'
-import { isLeafCodec } from '../../dag/links.ts'
-import { MultihashSet, NodeSet } from '../../dag/multihash-set.ts'
+import { blockKey } from '../../dag/cids.ts'
+import { MultihashSet } from '../../dag/multihash-set.ts'
 import { pinOfSizeId, SizeTable, sizeIdOf } from '../../sizes/size-table.ts'
 import { SizeWorker } from '../../sizes/size-worker.ts'
 import type { PinRoot } from '../../types.ts'
 import type { BlockStore } from './block-store.ts'
 import type { Turn } from './pace.ts'
+import { isComplete } from './pin-audit.ts'
 import type { PinStore, StoredPin } from './pin-store.ts'
-
-const MISSING = new Error('a block is missing')
 
 /** Adds up the sizes of blocks, counting each distinct block once. */
 export class SizeCount {
@@ -81,29 +78,13 @@ export class StoredSizes {
    * Computes the size of a pin. Resolves to undefined if a block is missing. In that case, the size is stored later,
    * when the pin is fetched again.
    */
-  async #measure({ cid: root, mode }: StoredPin, signal: AbortSignal): Promise<number | undefined> {
+  async #measure(pin: StoredPin, signal: AbortSignal): Promise<number | undefined> {
     const { blocks, pins } = this.#parts
     const size = new SizeCount(new MultihashSet())
-    const read = async (cid: CID): Promise<Uint8Array> => {
-      const bytes = inlineBytes(cid) ?? (await blocks.read(cid, signal))
-      if (bytes === undefined) throw MISSING
-      return bytes
-    }
-    const visit = async (cid: CID): Promise<Uint8Array | undefined> => {
-      await this.#pause(signal)
-      if (inlineBytes(cid) !== undefined) return await read(cid)
-      const bytes = blocks.sizeOf(cid)
-      if (bytes === undefined) throw MISSING
+    const isWhole = await isComplete(blocks, pin, signal, (cid, bytes) => {
       size.add(cid, bytes)
-      return mode === 'direct' || blocks.leaves.isLeaf(cid) ? undefined : await read(cid)
-    }
-    try {
-      if (mode === 'direct' || isLeafCodec(root)) await visit(root)
-      else await walkDag({ root, seen: new NodeSet(), visit, reread: read, concurrency: () => 1, signal })
-    } catch (error) {
-      if (error !== MISSING) throw error
-      return undefined
-    }
-    return pins.get(root) === mode ? size.bytes : undefined
+      return this.#pause(signal)
+    })
+    return isWhole && pins.get(pin.cid) === pin.mode ? size.bytes : undefined
   }
 }

@@ -170,16 +170,12 @@ export class PinStore {
     let count = 0
     for await (const value of this.#database.values({ gt: PREFIX, lt: PREFIX_END })) {
       if (++count % PAGE_PINS === 0) limitGarbageInSteps()
-      yield decode(value)
+      yield { mode: modeOf(value), cid: CID.decode(value.slice(1)) }
     }
   }
 }
 
 const keyOf = (cid: CID): string => PREFIX + base32.encode(cid.bytes)
-
-function decode(value: Uint8Array): StoredPin {
-  return { mode: modeOf(value), cid: CID.decode(value.slice(1)) }
-}
 
 /**
  * Whether an index entry is a damaged pin: it has the key prefix of pins, but its mode is invalid or its key does not
@@ -191,13 +187,3 @@ export function isMalformedPin(key: string, value: Uint8Array): boolean {
 }
 
 const modeOf = (value: Uint8Array): PinMode => (value[0] === RECURSIVE ? 'recursive' : 'direct')
-
-/** A pin in the result of `pinLs`. */
-export interface PinLine {
-  readonly cid: CidString
-  readonly mode: PinMode
-}
-
-export function pinLine(pin: StoredPin): PinLine {
-  return { cid: pin.cid.toString(), mode: pin.mode }
-}

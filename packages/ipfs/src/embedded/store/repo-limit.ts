@@ -6,8 +6,6 @@
 
 import type { DiskSpace } from '@quorate/base/disk'
 
-export { type DiskSpace, spaceOf } from '@quorate/base/disk'
-
 /**
  * The repository leaves this much of the disk free. That is more than the embedder needs to keep accepting writes
  * (`disk-reserve.ts` in `@quorate/base`).

@@ -96,9 +96,7 @@ export class Scrubber extends LoopWorker {
     const { blocks, logger, intervalMs } = this.#init
     const pass = progress.pass ?? { beganAtMs: Date.now(), tookMs: 0, pack: -1, unlisted: [] }
     const turn = blocks.pace.turn(signal)
-    const packs = Uint32Array.from(blocks.packs.sizes.keys())
-      .filter((pack) => pack > pass.pack)
-      .sort()
+    const packs = Uint32Array.from(blocks.packs.sizes.keys()).filter((pack) => pack > pass.pack)
     const sizeOf = (pack: number): number => blocks.packs.sizes.get(pack) ?? 0
     const totalBytes = packs.reduce((sum, pack) => sum + sizeOf(pack), 0)
     const rate = scrubRate(blocks.packs.bytes, intervalMs)

@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { type DiskSpace, RepoLimit } from '../../../src/embedded/store/repo-limit.ts'
+import type { DiskSpace } from '@quorate/base/disk'
+import { RepoLimit } from '../../../src/embedded/store/repo-limit.ts'
 
 const MIB = 1024 * 1024
 const GIB = 1024 * MIB
