@@ -23,4 +23,14 @@ export class BoundedMap<Key, Value> extends Map<Key, Value> {
     } else this.#oldest = undefined
     return this
   }
+
+  // The built-in versions of these two methods do not call `set`, and would ignore the limit.
+  override getOrInsert(key: Key, value: Value): Value {
+    return this.getOrInsertComputed(key, () => value)
+  }
+
+  override getOrInsertComputed(key: Key, create: (key: Key) => Value): Value {
+    if (!this.has(key)) this.set(key, create(key))
+    return this.get(key) as Value
+  }
 }

@@ -6,7 +6,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { addToCount, getOrCreate } from '@quorate/base'
+import { addToCount } from '@quorate/base'
 import { type AccessRole, ApiError, accessRoles } from '@quorate/client/api'
 import type { HttpDatacenters } from '@quorate/ports'
 import { abortWithToken, refusalOr, senderOf, whileAdmitted } from './authenticate.ts'
@@ -91,7 +91,7 @@ function waits(url: string): boolean {
  * @throws {ApiError} `too-many-streams` if the limit has been reached
  */
 function countWaiting(datacenters: HttpDatacenters, name: string, response: ServerResponse): void {
-  const counts = getOrCreate(waiting, datacenters, () => new Map<string, number>())
+  const counts = waiting.getOrInsertComputed(datacenters, () => new Map<string, number>())
   const count = counts.get(name) ?? 0
   if (count >= MAX_WAITING)
     throw new ApiError('too-many-streams', `${count} requests wait for changes in datacenter '${name}' already`)

@@ -11,7 +11,7 @@
  */
 
 import { randomInt } from 'node:crypto'
-import { ByteReader, getOrCreate } from '@quorate/base'
+import { ByteReader } from '@quorate/base'
 import { DAG_PB, IDENTITY, isLeafCodec } from '@quorate/ipfs/blocks'
 import { CID } from 'multiformats/cid'
 import type { IndexEntry } from './block-index.ts'
@@ -97,7 +97,7 @@ export class BlockGraph {
   add(car: number, { cid, offset, length, links }: IndexEntry): void {
     const node = this.node(cid)
     if (this.#get(node, CAR) !== NONE) {
-      getOrCreate(this.#copies, node, () => []).push({ car, offset, length })
+      this.#copies.getOrInsertComputed(node, () => []).push({ car, offset, length })
       return
     }
     this.#set(node, CAR, car)

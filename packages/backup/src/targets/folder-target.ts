@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto'
 import type { Stats } from 'node:fs'
 import { lchown, mkdir, open, readdir, readFile, rename, rm, stat, unlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { errorMessage, fallbackOn, getOrCreate, slicesOf } from '@quorate/base'
+import { errorMessage, fallbackOn, slicesOf } from '@quorate/base'
 import { isDiskFull, syncFolder } from '@quorate/base/disk'
 import type { Target, TargetEntry } from '../ports.ts'
 import { isListed, splitFolder, splitPath } from './location.ts'
@@ -195,7 +195,7 @@ export class FolderTarget implements Target {
       await syncFolder(dirname(folder))
       if (names[0] === TEMPORARY) await removeAbandoned(folder)
     }
-    return getOrCreate(this.#folders, folder, () =>
+    return this.#folders.getOrInsertComputed(folder, () =>
       make().catch((error: unknown) => {
         this.#folders.delete(folder)
         throw error

@@ -3,7 +3,7 @@
  * Damaged files are marked, so that the next backup stores their content again.
  */
 
-import { each, errorCode, errorMessage, getOrCreate } from '@quorate/base'
+import { each, errorCode, errorMessage } from '@quorate/base'
 import { BackupError } from '../errors.ts'
 import { BlockGraph } from '../format/block-graph.ts'
 import {
@@ -264,7 +264,7 @@ class PinCheck {
   #affect({ cid, name }: PinRoot, gap: Gap, id: string): void {
     this.#parts.content.reportMissingFile(gap)
     if (gap.path !== undefined) this.needed.add(gap.path)
-    const pin = getOrCreate(this.affected, cid, () => ({ cid, name, reason: gap.reason, backups: [] }))
+    const pin = this.affected.getOrInsertComputed(cid, () => ({ cid, name, reason: gap.reason, backups: [] }))
     pin.backups.push(id)
   }
 

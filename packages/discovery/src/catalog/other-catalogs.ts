@@ -1,7 +1,7 @@
 /** Fetches the catalogs of other datacenters when a DNS query needs them, and caches each for two seconds. */
 
 import { addAbortSignal } from 'node:stream'
-import { BoundedMap, errorCode, errorMessage, getOrCreate, type Logger, readUpTo } from '@quorate/base'
+import { BoundedMap, errorCode, errorMessage, type Logger, readUpTo } from '@quorate/base'
 import { errorCodeHeader } from '@quorate/client/api'
 import { checkSchema, metaSchema, serviceSchema } from '@quorate/config'
 import type { HttpDatacenters } from '@quorate/ports'
@@ -52,7 +52,7 @@ export class OtherCatalogs implements OtherCatalogReader {
     if (datacenter === this.#datacenters.local) return undefined
     const known = this.#known.get(datacenter)
     if (known !== undefined && performance.now() - known.atMs < KEEP_MS) return known.catalog
-    return getOrCreate(this.#loading, datacenter, () =>
+    return this.#loading.getOrInsertComputed(datacenter, () =>
       this.#load(datacenter).finally(() => this.#loading.delete(datacenter))
     )
   }

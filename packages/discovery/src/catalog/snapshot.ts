@@ -4,7 +4,6 @@
  */
 
 import { isIP, isIPv4, isIPv6 } from 'node:net'
-import { getOrCreate } from '@quorate/base'
 import type { GroupMember, PeerIdString } from '@quorate/client/api'
 import { type Check, type CheckStatus, checkStatuses, type NodeServices, type Service } from '@quorate/config'
 import { isBuiltIn, isOnlyLocal, listed, type NodeAddresses, withoutLocal } from './built-in.ts'
@@ -115,7 +114,7 @@ function addInstance(services: Map<string, ServiceInstance[]>, node: CatalogNode
   const key = service.name.toLowerCase()
   const checks = node.checks.filter(({ serviceId }) => serviceId === '' || serviceId === service.id)
   const instance = { node, service, checks, status: worstStatus(checks) }
-  getOrCreate(services, key, () => []).push(instance)
+  services.getOrInsertComputed(key, () => []).push(instance)
 }
 
 export const worstStatus = (checks: readonly Check[]): CheckStatus =>

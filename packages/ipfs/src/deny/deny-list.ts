@@ -75,8 +75,7 @@ export class DenyList {
   static of(listed: readonly ListedBlock[], tables: readonly RuleTable[] = []): DenyList {
     const blocks = new Map<string, 'denied' | 'erased'>()
     for (const block of listed) {
-      if (!keys.has(block)) keys.set(block, blockKey(parseCid(block.cid)))
-      const key = keys.get(block)!
+      const key = keys.getOrInsertComputed(block, ({ cid }) => blockKey(parseCid(cid)))
       if (blocks.get(key) !== 'erased') blocks.set(key, block.erasedIndex > 0 ? 'erased' : 'denied')
     }
     return new DenyList({ blocks, tables, isPending: false })

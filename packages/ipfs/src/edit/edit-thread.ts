@@ -61,8 +61,7 @@ class Session {
 const sessions = new Map<number, Session>()
 
 parentPort!.on('message', (message: ToEditor) => {
-  if (message.type === 'call' && !sessions.has(message.session))
-    sessions.set(message.session, new Session(message.session))
+  if (message.type === 'call') sessions.getOrInsertComputed(message.session, (id) => new Session(id))
   const session = sessions.get(message.session)
   if (session === undefined) return
   if (message.type === 'call') void session.answer(message)

@@ -103,8 +103,7 @@ export class Folder {
     const { link, format } = this.#state
     if (link !== undefined) return link.packedCid.length
     const key = `${format.version} ${format.hash.name}`
-    if (!cidLengths.has(key)) cidLengths.set(key, cidOf(new Uint8Array(), format).bytes.length)
-    return cidLengths.get(key)!
+    return cidLengths.getOrInsertComputed(key, () => cidOf(new Uint8Array(), format).bytes.length)
   }
 
   /** Changes the format of the folder's CID, and the given parts of its mode and time. */

@@ -11,7 +11,6 @@
 
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto'
 import type { ConnectionEncrypter } from '@libp2p/interface'
-import { getOrCreate } from '@quorate/base'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { type Bytes, fewerCopies, partOf, SMALL_MESSAGE_BYTES, TAG_BYTES } from './fewer-copies.ts'
 import { quietLengths } from './quiet-lengths.ts'
@@ -28,7 +27,7 @@ interface NoiseCrypto {
 
 const keyObjects = new WeakMap<Uint8Array, KeyObject>()
 
-const keyObjectOf = (key: Uint8Array): KeyObject => getOrCreate(keyObjects, key, () => createSecretKey(key))
+const keyObjectOf = (key: Uint8Array): KeyObject => keyObjects.getOrInsertComputed(key, () => createSecretKey(key))
 
 /**
  * A message with more chunks than this is concatenated first. Even a message of the maximum size usually arrives in

@@ -7,7 +7,7 @@ import https from 'node:https'
 import { isIP } from 'node:net'
 import { Duplex } from 'node:stream'
 import { connect } from 'node:tls'
-import { errorMessage, getOrCreate } from '@quorate/base'
+import { errorMessage } from '@quorate/base'
 import { bareHost, type ProxyServer, portOf } from './proxy.ts'
 
 const POOL = { keepAlive: true, maxSockets: 16 }
@@ -98,7 +98,7 @@ export class Connections implements Disposable {
 
   request(url: URL, proxy: ProxyServer | undefined, options: RequestOptions): ClientRequest {
     const isTunnel = proxy !== undefined && url.protocol === 'https:'
-    const agent = getOrCreate(this.#agents, url.origin, () =>
+    const agent = this.#agents.getOrInsertComputed(url.origin, () =>
       isTunnel ? new TunnelAgent(proxy, url) : new (moduleOf(proxy?.url ?? url).Agent)(POOL)
     )
     if (proxy === undefined || isTunnel) return moduleOf(url).request(url, { ...options, agent })

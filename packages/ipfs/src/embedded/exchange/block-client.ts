@@ -15,7 +15,6 @@
  * This file chooses the source for each block. `block-source.ts` makes the requests to one source.
  */
 
-import { getOrCreate } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { ByteCache } from '../../dag/byte-cache.ts'
 import { blockKey, matchesCid } from '../../dag/cids.ts'
@@ -186,7 +185,7 @@ export class BlockClient {
   }
 
   #source(id: string): BlockSource {
-    return getOrCreate(this.#sources, id, () => new BlockSource(id, this.#shared))
+    return this.#sources.getOrInsertComputed(id, () => new BlockSource(id, this.#shared))
   }
 
   /**

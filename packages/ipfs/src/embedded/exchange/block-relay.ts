@@ -9,7 +9,7 @@
  * @see docs/decisions/0044-servers-pass-on.md
  */
 
-import { getOrCreate, Semaphore } from '@quorate/base'
+import { Semaphore } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../../errors.ts'
@@ -55,7 +55,7 @@ export function relayBlocks(
   const transfers = new Semaphore(TRANSFERS)
   const calls = new Map<string, { readonly has: Semaphore; readonly get: Semaphore }>()
   const callsOf = (node: string) =>
-    getOrCreate(calls, node, () => ({ has: new Semaphore(CALLS_OF_NODE), get: new Semaphore(CALLS_OF_NODE) }))
+    calls.getOrInsertComputed(node, () => ({ has: new Semaphore(CALLS_OF_NODE), get: new Semaphore(CALLS_OF_NODE) }))
 
   rpc.handle('find', async (request) => {
     const { nodes, cids } = decodeRelayed(request)

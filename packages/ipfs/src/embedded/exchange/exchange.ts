@@ -8,7 +8,7 @@
  * including an upload. A block that the sources deliver at once needs no signal, listener or timer of its own.
  */
 
-import { backoffMs, getOrCreate, pause } from '@quorate/base'
+import { backoffMs, pause } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { blockKey, matchesCid } from '../../dag/cids.ts'
 import { IpfsUnavailableError } from '../../errors.ts'
@@ -97,13 +97,13 @@ export class Exchange {
       if (matchesCid(cid, NO_BYTES)) return resolve(take(NO_BYTES))
       const key = blockKey(cid)
       const create = (): Want => ({ cid, key, caller: signal, waiters: new Set(), isAsked: false, missed: undefined })
-      const want = getOrCreate(this.#wants, key, create)
+      const want = this.#wants.getOrInsertComputed(key, create)
       const onBlock = (bytes: Uint8Array): void => resolve(take(bytes))
       const waiter: Waiter = { want, signal, fallback, onBlock, reject, supplying: undefined }
       // The waiter must be registered before the sources are asked, because the block may arrive synchronously.
       want.waiters.add(waiter)
       if (!this.#bySignal.has(signal)) signal.addEventListener('abort', this.#onAbort)
-      getOrCreate(this.#bySignal, signal, () => new Set()).add(waiter)
+      this.#bySignal.getOrInsertComputed(signal, () => new Set()).add(waiter)
       if (fallback === 'nobody')
         void this.#components.askSources(cid, signal).then(() => this.#reject(waiter, NOT_AT_HAND))
       else if (want.missed !== undefined) supply(waiter)
@@ -196,7 +196,7 @@ export class Exchange {
    * request. The pause cannot be aborted, because aborting a timer costs more than processing a small block.
    */
   #sharedPause(pauseMs: number): Promise<unknown> {
-    return getOrCreate(this.#pauses, pauseMs, () =>
+    return this.#pauses.getOrInsertComputed(pauseMs, () =>
       pause(pauseMs - (performance.now() % pauseMs), undefined, { ref: false }).then(() => this.#pauses.delete(pauseMs))
     )
   }

@@ -9,7 +9,7 @@
 import type { Libp2p, PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { backoffMs, errorMessage, getOrCreate, type Logger, untilAborted, Wakeup } from '@quorate/base'
+import { backoffMs, errorMessage, type Logger, untilAborted, Wakeup } from '@quorate/base'
 import { hostOf } from '@quorate/wire/hosts'
 import type { SwarmRoles } from '../../connector.ts'
 import { peerOf } from '../transport/ip-network.ts'
@@ -233,7 +233,7 @@ function addByPeer(peers: Map<string, Multiaddr[]>, addresses: readonly string[]
       if (peer === undefined) throw new Error('it does not end in /p2p/<peer ID>')
       if (peer === self) continue
       const name = peerIdFromString(peer).toString()
-      getOrCreate(peers, name, () => []).push(address)
+      peers.getOrInsertComputed(name, () => []).push(address)
     } catch (error) {
       logger.warn({ address: text, error: (error as Error).message }, 'ignored an address of an IPFS node')
     }

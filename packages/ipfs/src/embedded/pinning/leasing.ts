@@ -6,7 +6,7 @@
  * size of its content plus one, or 0 if it was not granted. Writes that wait for the same node share a request.
  */
 
-import { ByteReader, ByteWriter, CallGroups, Deadline, getOrCreate, Semaphore, untilAborted } from '@quorate/base'
+import { ByteReader, ByteWriter, CallGroups, Deadline, Semaphore, untilAborted } from '@quorate/base'
 import type { Lease, Leased, LeaseRequest } from '../../connector.ts'
 import { decodeRecords, type ReceivedRecord } from '../exchange/block-frames.ts'
 import type { Network } from '../network/network.ts'
@@ -106,7 +106,7 @@ export class Leasing {
   /** Never rejects. */
   async #ask(node: string, write: Write): Promise<Sizes> {
     const { network, stopped } = this.#parts
-    const target = getOrCreate(this.#targets, node, () => ({ groups: this.#groupsFor(node), bytes: 0 }))
+    const target = this.#targets.getOrInsertComputed(node, () => ({ groups: this.#groupsFor(node), bytes: 0 }))
     if (target.bytes >= MAX_WAITING_BYTES) return []
     target.bytes += write.bytes
     using deadline = new Deadline(ANSWER_MS + 4 * network().roundTripMs(node), stopped)

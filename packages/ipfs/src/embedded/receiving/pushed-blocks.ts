@@ -6,7 +6,6 @@
  * too long. The sender ends the upload after enough peers have pinned the root.
  */
 
-import { getOrCreate } from '@quorate/base'
 import type { RpcEndpoint } from '@quorate/wire'
 import { IpfsRequestError } from '../../errors.ts'
 import { BULK_BYTES, decodeRecords, decodeRelayed, readUploadId, UPLOAD_ID_BYTES } from '../exchange/block-frames.ts'
@@ -74,7 +73,7 @@ export class PushedBlocks {
   }
 
   #upload(peer: string, id: number): Upload {
-    const uploads = getOrCreate(this.#uploads, peer, () => new Map<number, Upload>())
+    const uploads = this.#uploads.getOrInsertComputed(peer, () => new Map<number, Upload>())
     let upload = uploads.get(id)
     if (upload === undefined) {
       if (uploads.size >= MAX_UPLOADS) {

@@ -8,7 +8,7 @@
  * around the key the lookup has covered.
  */
 
-import { getOrCreate, Wakeup } from '@quorate/base'
+import { Wakeup } from '@quorate/base'
 import type { DhtAnswer, NamedPeer } from './dht-messages.ts'
 import { closestTo, commonPrefixBits, keyOfMultihash } from './key-space.ts'
 
@@ -103,7 +103,7 @@ export async function lookUp(init: LookupInit): Promise<Neighbourhood> {
   const candidates = new Map<string, Candidate>()
   const note = (server: Server): Candidate => {
     const state = init.isDead(server) ? 'dead' : 'new'
-    return getOrCreate(candidates, server.name, () => ({ key: server.key, server, state, isNamed: false }))
+    return candidates.getOrInsertComputed(server.name, () => ({ key: server.key, server, state, isNamed: false }))
   }
   const closest = (keep: (candidate: Candidate) => boolean): Candidate[] =>
     closestTo(key, [...candidates.values()].filter(keep), REPLICATION)

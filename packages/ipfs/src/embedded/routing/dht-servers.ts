@@ -8,7 +8,7 @@ import type { Connection, Libp2p, PeerId, PeerInfo } from '@libp2p/interface'
 import { peerIdFromMultihash } from '@libp2p/peer-id'
 import { lpStream } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { BoundedMap, ByteWriter, Deadline, getOrCreate, orUndefined, Semaphore, untilAborted } from '@quorate/base'
+import { BoundedMap, ByteWriter, Deadline, orUndefined, Semaphore, untilAborted } from '@quorate/base'
 import * as Digest from 'multiformats/hashes/digest'
 import { lookUp, type Neighbourhood, REPLICATION, type Server, serverOf } from './dht-lookup.ts'
 import { type DhtAnswer, decodeAnswer, findNode, getProviders, isEchoedRecord, type NamedPeer } from './dht-messages.ts'
@@ -68,7 +68,7 @@ export class DhtServers {
    * dials. A host takes part in only one DHT.
    */
   static of(libp2p: Libp2p, protocol: string): DhtServers {
-    return getOrCreate(instances, libp2p, () => new DhtServers(libp2p, protocol))
+    return instances.getOrInsertComputed(libp2p, () => new DhtServers(libp2p, protocol))
   }
 
   /**

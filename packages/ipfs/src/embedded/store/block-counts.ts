@@ -155,14 +155,10 @@ export class BlockCounts implements Totals {
   }
 
   #entryOf(cid: CID): Entry {
-    const name = shortened(blockKey(cid))
-    let entry = this.#changed.get(name)
-    if (entry === undefined) {
+    return this.#changed.getOrInsertComputed(shortened(blockKey(cid)), (name) => {
       const stored = this.#stored(name)
-      entry = { stored, value: stored }
-      this.#changed.set(name, entry)
-    }
-    return entry
+      return { stored, value: stored }
+    })
   }
 
   #stored(name: string): string {

@@ -13,6 +13,8 @@ interface Page {
   readonly sizes: Uint32Array
 }
 
+const emptyPage = (): Page => ({ disks: new Uint8Array(PAGE_PACKS), sizes: new Uint32Array(PAGE_PACKS) })
+
 export class PackCatalog {
   /** The highest pack number that has ever been in the catalog. */
   last = 0
@@ -38,11 +40,7 @@ export class PackCatalog {
   /** @param bytes - the size of the pack, or undefined if it is not known yet */
   set(pack: number, disk: Disk, bytes: number | undefined): void {
     this.delete(pack)
-    let page = this.#pageOf(pack)
-    if (page === undefined) {
-      page = { disks: new Uint8Array(PAGE_PACKS), sizes: new Uint32Array(PAGE_PACKS) }
-      this.#pages.set(Math.floor(pack / PAGE_PACKS), page)
-    }
+    const page = this.#pages.getOrInsertComputed(Math.floor(pack / PAGE_PACKS), emptyPage)
     page.disks[pack % PAGE_PACKS] = this.#positionOf(disk)
     page.sizes[pack % PAGE_PACKS] = bytes === undefined ? UNKNOWN : Math.min(bytes, UNKNOWN - 1)
     this.last = Math.max(this.last, pack)

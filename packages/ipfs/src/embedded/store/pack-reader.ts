@@ -10,7 +10,7 @@
 
 import { close, open, read } from 'node:fs'
 import { promisify } from 'node:util'
-import { getOrCreate, Lock } from '@quorate/base'
+import { Lock } from '@quorate/base'
 import { takeBlockBuffer } from '../../dag/block-buffers.ts'
 import { ByteCache } from '../../dag/byte-cache.ts'
 import { checksumOf } from './checksum.ts'
@@ -277,6 +277,6 @@ function runsOf(places: readonly Place[]): Place[][] {
 
 function release(pack: OpenPack): void {
   if (--pack.users > 0) return
-  const lock = getOrCreate(closing, pack.folder, () => new Lock())
+  const lock = closing.getOrInsertComputed(pack.folder, () => new Lock())
   lock.run(async () => closeFile(await pack.file)).catch(() => undefined)
 }

@@ -27,9 +27,7 @@ class PackSums {
   }
 
   add(pack: number, more: number): void {
-    const number = Math.floor(pack / PAGE_PACKS)
-    const page = this.#pages.get(number) ?? new Float64Array(PAGE_PACKS)
-    this.#pages.set(number, page)
+    const page = this.#pages.getOrInsertComputed(Math.floor(pack / PAGE_PACKS), () => new Float64Array(PAGE_PACKS))
     page[pack % PAGE_PACKS]! += more
   }
 }

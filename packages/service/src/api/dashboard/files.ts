@@ -10,7 +10,7 @@ import { extname, join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
-import { fallbackOn, getOrCreate } from '@quorate/base'
+import { fallbackOn } from '@quorate/base'
 
 export interface DashboardFile {
   readonly type: string
@@ -50,7 +50,7 @@ const loaded = new Map<Site, Promise<Files>>()
  * again.
  */
 export const filesOf = (site: Site): Promise<Files> =>
-  getOrCreate(loaded, site, () =>
+  loaded.getOrInsertComputed(site, () =>
     load(site).catch((error: unknown) => {
       loaded.delete(site)
       throw error

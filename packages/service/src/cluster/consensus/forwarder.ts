@@ -9,7 +9,6 @@
  * (`proposals.ts` of `@quorate/raft`).
  */
 
-import { getOrCreate } from '@quorate/base'
 import { ApiError, type PeerIdString } from '@quorate/client/api'
 import { RpcRemoteError } from '@quorate/wire'
 import { MAX_PROPOSED_OPS, type ProposeOutcome } from '../rpc/schemas.ts'
@@ -72,7 +71,7 @@ export class Forwarder {
       write.onAbandoned?.()
     }
     signal.addEventListener('abort', onAbort, { once: true })
-    const lane = getOrCreate(this.#lanes, leader, () => ({ queued: [], sent: 0 }))
+    const lane = this.#lanes.getOrInsertComputed(leader, () => ({ queued: [], sent: 0 }))
     lane.queued.push(write)
     this.#send(leader, lane)
     try {

@@ -7,7 +7,7 @@
  * cluster.
  */
 
-import { type AbortOptions, errorCode, errorMessage, getOrCreate, retry } from '@quorate/base'
+import { type AbortOptions, errorCode, errorMessage, retry } from '@quorate/base'
 import { ApiError, describePortCheck, type NodeCheck, type PeerIdString, type StalledPin } from '@quorate/client/api'
 import type { Datacenters, Member, Members } from '@quorate/ports'
 import { nameOfPeer } from '../peer-names.ts'
@@ -89,7 +89,7 @@ export class Checks {
    * asked.
    */
   async run({ local }: { readonly local: boolean }, call: AbortOptions = {}): Promise<readonly NodeCheck[]> {
-    const run = getOrCreate(this.#runs, local, () => this.#run(local).finally(() => this.#runs.delete(local)))
+    const run = this.#runs.getOrInsertComputed(local, () => this.#run(local).finally(() => this.#runs.delete(local)))
     const found = await run
     call.signal?.throwIfAborted()
     return found

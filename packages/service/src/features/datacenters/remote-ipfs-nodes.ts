@@ -8,7 +8,7 @@
  *   to the nodes of members.
  */
 
-import { getOrCreate, nextBeat, readUpTo } from '@quorate/base'
+import { nextBeat, readUpTo } from '@quorate/base'
 import type { MultiaddrString, PeerIdString } from '@quorate/client/api'
 import type { HttpDatacenters, Informer } from '@quorate/ports'
 import * as z from 'zod'
@@ -94,7 +94,7 @@ export class RemoteIpfsNodes {
     const never = Number.NEGATIVE_INFINITY
     const all = new Map(this.#found)
     const asking = others.map(async ({ name, reachable }) => {
-      const found = getOrCreate(all, name, () => ({ nodes: [], nodesAtMs: never, ids: [], idsAtMs: never }))
+      const found = all.getOrInsertComputed(name, () => ({ nodes: [], nodesAtMs: never, ids: [], idsAtMs: never }))
       if (reachable) await Promise.all([this.#askPeers(name, found, signal), this.#askIds(name, found, signal)])
     })
     await Promise.all(asking)

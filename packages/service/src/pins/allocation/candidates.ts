@@ -12,7 +12,6 @@
  *   receives an upload may be a few turns ahead, because an upload is cheaper if its receiver is a holder.
  */
 
-import { getOrCreate } from '@quorate/base'
 import type { PeerIdString, Pin } from '@quorate/client/api'
 import { MAX_BLOCK_BYTES } from '@quorate/ipfs/dag'
 import type { Metric, PeerMonitor, PinsetChange } from '@quorate/ports'
@@ -194,7 +193,7 @@ export class Candidates {
 
   /** Returns the account of a member, after bringing it up to date with the member's last report. */
   #accountOf(peer: PeerIdString): DiskAccount {
-    const account = getOrCreate(this.#accounts, peer, () => new DiskAccount())
+    const account = this.#accounts.getOrInsertComputed(peer, () => new DiskAccount())
     // A new report ends the reservations, so the weights of the previous report must not be used any longer.
     if (account.update(this.#parts.monitor, peer)) this.#collected = undefined
     return account

@@ -4,7 +4,7 @@
  * not asked again.
  */
 
-import { type AbortOptions, errorMessage, getOrCreate, pauseOrThrow, slicesOf } from '@quorate/base'
+import { type AbortOptions, errorMessage, pauseOrThrow, slicesOf } from '@quorate/base'
 import type { CidString, PeerIdString, Pin, PinInfo, StatusCounts } from '@quorate/client/api'
 import { clusterClock } from '@quorate/rules'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
@@ -102,7 +102,7 @@ export class CopySurvey {
   }
 
   #isSettled(peer: PeerIdString): Promise<boolean> {
-    return getOrCreate(this.#settled, peer, () =>
+    return this.#settled.getOrInsertComputed(peer, () =>
       this.#parts.countAt(peer).then(
         (counts) => Object.entries(counts).every(([status, count]) => status === 'pinned' || count === 0),
         () => false

@@ -10,7 +10,7 @@
  * fuller peers before the moves are planned, and again after their copies have been removed.
  */
 
-import { type AbortOptions, getOrCreate, pauseOrThrow } from '@quorate/base'
+import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import type { CidString, DiskUse, PeerIdString, Pin, RebalanceProgress } from '@quorate/client/api'
 import type { Metric, PinsetReader } from '@quorate/ports'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
@@ -214,7 +214,7 @@ export async function* rebalance(parts: RebalanceComponents, options: AbortOptio
       const lineage = lineageOf(pin)
       if (giver === undefined || isOuterLineage(lineage) || (lineage !== undefined && trees.has(lineage))) continue
       if (lineage !== undefined) trees.add(lineage)
-      const pins = getOrCreate(waiting, giver, () => [])
+      const pins = waiting.getOrInsertComputed(giver, () => [])
       pins.push(pin)
       if (pins.length < MAX_PIN_SIZES) continue
       waiting.delete(giver)

@@ -5,7 +5,7 @@
  * sent once per page.
  */
 
-import { ByteReader, ByteWriter, getOrCreate } from '@quorate/base'
+import { ByteReader, ByteWriter } from '@quorate/base'
 import { defaultPinOptions, type PeerIdString, type PinInfo, type PinInfoShort } from '@quorate/client/api'
 import type { CopyPage, ListedCopy, UnsettledCopy } from '@quorate/ports'
 import type { StatusPage } from '../../cluster/rpc/schemas.ts'
@@ -43,7 +43,7 @@ export function packPage({ copies: page, others }: CopyPage): StatusPage {
   const positions = new Map<ListedCopy['copy'], number>()
   const writer = new ByteWriter(page.length * 128)
   for (const { id, record, copy, timestampMs } of page) {
-    const position = getOrCreate(positions, copy, () => positions.size)
+    const position = positions.getOrInsertComputed(copy, () => positions.size)
     writer.varint(position)
     writer.varint(Math.max(0, Math.floor(timestampMs)))
     writer.bytes(record ?? NO_RECORD)

@@ -4,7 +4,7 @@
  * would cost more than copying the file. Used by `tracker.ts`.
  */
 
-import { type AbortOptions, getOrCreate } from '@quorate/base'
+import type { AbortOptions } from '@quorate/base'
 import type { TrackerClock } from '../../node/clock.ts'
 import type { Update } from './operation-store.ts'
 
@@ -55,7 +55,7 @@ export class AwaitedPins {
     const { promise: isMade, resolve } = Promise.withResolvers<boolean>()
     const giveUp = (): void => resolve(false)
     const cancelTimer = this.#clock.after(LONGEST_WAIT_MS, giveUp)
-    const waits = getOrCreate(this.#waits, id, () => new Set()).add(resolve)
+    const waits = this.#waits.getOrInsertComputed(id, () => new Set()).add(resolve)
     options.signal?.addEventListener('abort', giveUp)
     this.#count++
     try {

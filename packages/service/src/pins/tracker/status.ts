@@ -10,7 +10,7 @@
  * shown with.
  */
 
-import { type AbortOptions, BoundedMap, errorMessage, getOrCreate } from '@quorate/base'
+import { type AbortOptions, BoundedMap, errorMessage } from '@quorate/base'
 import type { CidString, IpfsId, Pin, PinInfo, TrackerStatus } from '@quorate/client/api'
 import { IpfsTimeoutError, ipfsDeadline } from '@quorate/ipfs'
 import type { CopyLabel, ListedCopy, PageOptions, PinRecord, UnsettledCopy } from '@quorate/ports'
@@ -314,7 +314,7 @@ export class StatusReader {
     const copies = new BoundedMap<string, ListedCopy['copy']>(MAX_SHARED_COPIES)
     return (state) => {
       const key = `${state.status} ${state.attemptCount} ${state.priorityPin} ${state.next} ${state.error}`
-      return getOrCreate(copies, key, () => ({ ...label, ...state }))
+      return copies.getOrInsertComputed(key, () => ({ ...label, ...state }))
     }
   }
 

@@ -8,7 +8,7 @@
  */
 
 import { hash } from 'node:crypto'
-import { type ByteReader, type ByteWriter, errorMessage, getOrCreate, MalformedError, orUndefined } from '@quorate/base'
+import { type ByteReader, type ByteWriter, errorMessage, MalformedError, orUndefined } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import type { Claimant } from '@quorate/ports'
 import { ownerIn } from '@quorate/rules'
@@ -151,7 +151,7 @@ export function seriesWith(all: ReadonlyMap<string, Series>, cid: CidString): re
     // Sort, because the order of the map depends on when the peer loaded it, and the digest must be the same on all
     // peers.
     for (const series of [...all.values()].sort((a, b) => (a.id < b.id ? -1 : 1))) {
-      for (const listed of new Set(listedBy(series))) getOrCreate(lists, listed, () => []).push(series)
+      for (const listed of new Set(listedBy(series))) lists.getOrInsertComputed(listed, () => []).push(series)
     }
     byCid = lists
     listings.set(all, byCid)
