@@ -31,7 +31,7 @@ export {
   type MachineAddress,
   machineAddresses
 } from './machine.ts'
-export { addToCount, getOrCreate } from './maps.ts'
+export { addToCount } from './maps.ts'
 export { Backoff, backoffMs, pause, pauseOrThrow } from './pause.ts'
 export { readUpTo } from './read-up-to.ts'
 export { type RetryInit, retry } from './retry.ts'

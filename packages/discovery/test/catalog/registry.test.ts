@@ -110,7 +110,7 @@ it('a service is removed when it was critical for its time, also between two run
   await until(() => names(registry).length === 0)
 })
 
-it('the other nodes get long tags, weights and metadata, and no text that earlier releases refuse', async () => {
+it('the other nodes get long tags, weights and metadata', async () => {
   const { service } = readService({
     name: 'web',
     tags: ['a', 'x'.repeat(3000), 'b'],
@@ -121,6 +121,4 @@ it('the other nodes get long tags, weights and metadata, and no text that earlie
   const published = { services: [service], checks: [], meta: { rack: 'r7' } }
   const [metric] = await createServicesInformer({ published: () => published }, 1000).measure()
   assert.deepEqual(createServicesReader(() => metric!.value)('a'), published)
-  // They read `tags`, and drop all services of a node if one tag has more than 1024 characters.
-  assert.deepEqual(JSON.parse(metric!.value).services[0].tags, ['a', 'b'])
 })

@@ -4,7 +4,6 @@
  * others see.
  */
 
-import { getOrCreate } from '@quorate/base'
 import type { Member } from '../../../gossip/src/api.ts'
 import { encodeMessage } from '../../../gossip/src/codec.ts'
 import { conflictOf } from '../../../gossip/src/conflicts.ts'
@@ -316,7 +315,7 @@ export class GossipGroup {
       backlog: []
     }
     this.#nodes.push(node)
-    getOrCreate(this.#byPeerId, peerId, () => []).push(node)
+    this.#byPeerId.getOrInsert(peerId, []).push(node)
     this.#start(node)
     return node
   }

@@ -54,7 +54,8 @@ describe('BlockStore', () => {
     })
     store.open()
   }
-  const mockBatches = (t: TestContext, write: () => Promise<void>) => t.mock.method(database.db, 'batch', () => ({ put: () => {}, del: () => {}, write }))
+  const mockBatches = (t: TestContext, write: () => Promise<void>) =>
+    t.mock.method(database.db, 'batch', (list?: unknown) => (list ? write() : { put: () => {}, del: () => {}, write }))
   const close = async () => {
     await store.close()
     await database.close()

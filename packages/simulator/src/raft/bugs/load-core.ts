@@ -9,7 +9,6 @@
 
 import { readFileSync } from 'node:fs'
 import { createRequire, registerHooks } from 'node:module'
-import { getOrCreate } from '@quorate/base'
 import * as soundCore from '../../../../raft/src/core/raft.ts'
 import { CORE_PATCHES, type CoreBug, type Patch } from './core-patches.ts'
 import type { Mutation } from './mutations.ts'
@@ -36,7 +35,7 @@ export function loadCore(mutations: Iterable<Mutation>): CoreModule {
     .join()
   if (names === '') return soundCore
   if (loaded.size === 0) registerHooks({ resolve, load })
-  return getOrCreate(loaded, names, () => require(`${prefix}${names}/raft.ts`) as CoreModule)
+  return loaded.getOrInsertComputed(names, () => require(`${prefix}${names}/raft.ts`) as CoreModule)
 }
 
 const resolve: Parameters<typeof registerHooks>[0]['resolve'] = (specifier, context, next) => {
