@@ -4,6 +4,7 @@
  */
 
 import { readFileSync } from 'node:fs'
+import { orUndefined } from './thrown.ts'
 
 const SHARES = { http: 0.4, ipfsStrangers: 0.2, greetings: 0.05, dns: 0.05 } as const
 
@@ -14,11 +15,8 @@ let limit: number | undefined
  * unknown and counts as infinite.
  */
 function readLimit(): number {
-  try {
-    return Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? Infinity)
-  } catch {
-    return Infinity
-  }
+  const limits = orUndefined(() => readFileSync('/proc/self/limits', 'latin1')) ?? ''
+  return Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Infinity)
 }
 
 /** Returns how many connections of a kind may be open. */

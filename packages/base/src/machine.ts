@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
+import { orUndefined } from './thrown.ts'
 
 export interface MachineAddress {
   /** The name of the network interface. */
@@ -26,13 +27,8 @@ export function machineAddresses(): readonly MachineAddress[] {
 }
 
 function defaultInterfaces(): ReadonlySet<string> {
-  const find = (file: string, pattern: RegExp): string[] => {
-    try {
-      return [...readFileSync(file, 'latin1').matchAll(pattern)].map(([, name = '']) => name)
-    } catch {
-      return []
-    }
-  }
+  const find = (file: string, pattern: RegExp): string[] =>
+    Array.from(orUndefined(() => readFileSync(file, 'latin1'))?.matchAll(pattern) ?? [], ([, name = '']) => name)
   return new Set([
     ...find('/proc/net/route', /^(\S+)\t0{8}\t(?:\S+\t){5}0{8}\t/gm),
     ...find('/proc/net/ipv6_route', /^0{32} 00 .* (\S+)$/gm)

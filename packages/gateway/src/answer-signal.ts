@@ -10,11 +10,8 @@ const CLIENT_GONE = new DOMException('the client went away', 'AbortError')
 /** For each outer signal, the controllers of the responses that end with it. */
 const followers = new WeakMap<AbortSignal, Set<AbortController>>()
 
-function followersOf(signal: AbortSignal): Set<AbortController> {
-  const known = followers.get(signal)
-  if (known !== undefined) return known
+function follow(signal: AbortSignal): Set<AbortController> {
   const all = new Set<AbortController>()
-  followers.set(signal, all)
   signal.addEventListener('abort', () => {
     for (const controller of all) controller.abort(signal.reason)
   })
@@ -32,10 +29,10 @@ export function answerSignal(
 ): AbortSignal {
   for (const signal of outer) {
     if (signal.aborted) controller.abort(signal.reason)
-    followersOf(signal).add(controller)
+    followers.getOrInsertComputed(signal, follow).add(controller)
   }
   const close = (): void => {
-    for (const signal of outer) followersOf(signal).delete(controller)
+    for (const signal of outer) followers.get(signal)?.delete(controller)
     // Also abort if the response has ended with an error status. The HTTP listener may have sent that error itself, for
     // example on a timeout, while the handler is still working.
     if (!response.writableEnded || response.statusCode >= 400) controller.abort(CLIENT_GONE)

@@ -3,6 +3,7 @@
  * reading any of them again. A caller that gets no proof here must walk the DAG.
  */
 
+import { orUndefined } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
 import { packCid } from './cids.ts'
 import { isPlainLeaf, packedLinksOf } from './links.ts'
@@ -37,12 +38,9 @@ export class OpenLinks {
     else this.#roots++
     if (packedCid.length > MAX_CID_BYTES) return false
     if (isPlainLeaf(cid, bytes)) return true
-    try {
-      return bytes.length <= MAX_DECODED_BYTES && packedLinksOf(cid, bytes).every((link) => this.#link(link))
-    } catch {
-      // If a pin needs this block, its walk reports the error.
-      return false
-    }
+    // If a pin needs a malformed block, its walk reports the error.
+    const links = bytes.length <= MAX_DECODED_BYTES ? orUndefined(() => packedLinksOf(cid, bytes)) : undefined
+    return links?.every((link) => this.#link(link)) ?? false
   }
 
   #link(packedCid: string): boolean {

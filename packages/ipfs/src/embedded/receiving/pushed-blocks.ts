@@ -74,14 +74,12 @@ export class PushedBlocks {
 
   #upload(peer: string, id: number): Upload {
     const uploads = this.#uploads.getOrInsertComputed(peer, () => new Map<number, Upload>())
-    let upload = uploads.get(id)
-    if (upload === undefined) {
+    const upload = uploads.getOrInsertComputed(id, () => {
       if (uploads.size >= MAX_UPLOADS) {
         throw new IpfsRequestError(`node ${peer} already has ${uploads.size} uploads on this node`, 'failed')
       }
-      upload = { receipt: this.#sink.receipts.open(), silence: setTimeout(() => this.#end(peer, id), SILENCE_MS) }
-      uploads.set(id, upload)
-    }
+      return { receipt: this.#sink.receipts.open(), silence: setTimeout(() => this.#end(peer, id), SILENCE_MS) }
+    })
     upload.silence.refresh()
     return upload
   }

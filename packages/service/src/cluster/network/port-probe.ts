@@ -93,14 +93,11 @@ export class PortProbe {
   }
 
   #attempt(endpoint: Endpoint): Promise<string> {
-    const key = formatEndpoint(endpoint)
-    let attempt = this.#attempts.get(key)
-    if (attempt === undefined) {
-      attempt = dial(endpoint)
+    return this.#attempts.getOrInsertComputed(formatEndpoint(endpoint), (key) => {
+      const attempt = dial(endpoint)
       void Promise.all([attempt, pause(REUSE_MS, undefined, { ref: false })]).then(() => this.#attempts.delete(key))
-      this.#attempts.set(key, attempt)
-    }
-    return attempt
+      return attempt
+    })
   }
 }
 

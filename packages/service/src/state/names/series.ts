@@ -145,17 +145,15 @@ const listings = new WeakMap<ReadonlyMap<string, Series>, ReadonlyMap<CidString,
  * @param all - all series. The map is the key of the cache, so it must not be modified afterwards
  */
 export function seriesWith(all: ReadonlyMap<string, Series>, cid: CidString): readonly Series[] {
-  let byCid = listings.get(all)
-  if (byCid === undefined) {
+  const byCid = listings.getOrInsertComputed(all, () => {
     const lists = new Map<CidString, Series[]>()
     // Sort, because the order of the map depends on when the peer loaded it, and the digest must be the same on all
     // peers.
     for (const series of [...all.values()].sort((a, b) => (a.id < b.id ? -1 : 1))) {
       for (const listed of new Set(listedBy(series))) lists.getOrInsertComputed(listed, () => []).push(series)
     }
-    byCid = lists
-    listings.set(all, byCid)
-  }
+    return lists
+  })
   return byCid.get(cid) ?? []
 }
 

@@ -10,7 +10,7 @@
 import { open, readdir } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { ByteReader, MalformedError } from '@quorate/base'
+import { ByteReader, MalformedError, orUndefined } from '@quorate/base'
 import type { LevelDatastore } from 'datastore-level'
 import { openLevelStore } from './level-store.ts'
 
@@ -142,9 +142,6 @@ function crc32c(bytes: Uint8Array): number {
  * has binaries only for common systems.
  */
 function fastestCrc32c(): Crc32c {
-  try {
-    return (createRequire(import.meta.url)('@node-rs/crc32') as typeof import('@node-rs/crc32')).crc32c
-  } catch {
-    return crc32c
-  }
+  const load = () => createRequire(import.meta.url)('@node-rs/crc32') as typeof import('@node-rs/crc32')
+  return orUndefined(load)?.crc32c ?? crc32c
 }
