@@ -138,6 +138,7 @@ describe('members that are restarted with the options of their first start', () 
     await client.start(['--client', '--bootstrap', a.address]).ready()
     await writeFile(join(a.folder, 'file'), CONTENT)
     cid = (await a.ctl('add', '-Q', join(a.folder, 'file'))).stdout.trim()
+    await a.client.files.write('/note', CONTENT, { create: true })
     await untilStatus([a, b, c, client], cid, 'pinned')
     await Promise.all(daemons.map((daemon) => daemon.stop()))
     b.start(['--bootstrap', a.address])
@@ -218,6 +219,16 @@ describe('a peer that is restarted without a majority', () => {
     await Promise.all([a, client].map((peer) => assert.rejects(peer.client.pin(absentCid(), {}), { message: missing })))
     await assert.rejects(a.client.ready(), { status: 503, message: missing })
     assert.equal((await ask(a.apiPort, '/health')).status, 204)
+  })
+
+  it('says how to read the last known version of a path in the tree', async () => {
+    const reads = [a.ctl('ls', '/note'), a.ctl('get', '/note', '-o', join(a.folder, 'got')), client.ctl('cat', '/note')]
+    for (const { code, stdout, stderr } of await Promise.all(reads)) {
+      assert.equal(code, 2, stdout + stderr)
+      const [, path] =
+        /last known version.* (\/ipfs\/\w+\/note)$/m.exec(stdout + stderr) ?? assert.fail(stdout + stderr)
+      assert.equal((await a.ctl('cat', path!)).stdout, CONTENT)
+    }
   })
 
   it('is READY when a majority is back', async () => {

@@ -4,7 +4,9 @@ import { readUpTo } from '@quorate/base'
 import { decodeText } from '@quorate/client'
 import type { Options } from 'yargs'
 import type { Arguments } from './arguments.ts'
-import { CtlError } from './io.ts'
+import type { Context } from './context.ts'
+import { CtlError, isYes } from './io.ts'
+import { printable } from './layout.ts'
 import { readFile, type WalkOptions } from './sources.ts'
 
 const MAX_FILE_BYTES = 1024 * 1024
@@ -29,13 +31,40 @@ async function readPatterns(path: string): Promise<string> {
   return decodeText(bytes)
 }
 
-/** Returns undefined without patterns. If patterns conflict, `--exclude` overrides `--exclude-from`. */
-export async function readExclusions(args: Arguments): Promise<WalkOptions['excludes']> {
-  const texts = [...(await Array.fromAsync(args.all('exclude-from'), readPatterns)), ...args.all('exclude')]
-  if (texts.length === 0) return undefined
-  const { default: ignore } = await import('ignore')
+/**
+ * Returns undefined without patterns. If patterns conflict, `--exclude` overrides `--exclude-from`. It warns of each
+ * pattern on the command line that cannot match, and then asks in a terminal whether to continue.
+ *
+ * @param sources - the paths to which the patterns apply
+ */
+export async function readExclusions(
+  args: Arguments,
+  { warn, io }: Pick<Context, 'warn' | 'io'>,
+  sources: readonly string[]
+): Promise<WalkOptions['excludes']> {
+  const [files, typed] = [await Array.fromAsync(args.all('exclude-from'), readPatterns), args.all('exclude')]
+  if (files.length + typed.length === 0) return undefined
+  const [{ default: ignore }, { faultOf }] = await Promise.all([import('ignore'), import('./pattern-faults.ts')])
   // macOS and other systems write the same accented letter with different code points.
-  const lines = texts.flatMap((text) => text.normalize().split(/\r\n?|\n/))
-  const rules = ignore({ ignoreCase: false, allowRelativePaths: true }).add(lines)
+  const rulesOf = (...texts: readonly string[]) =>
+    ignore({ ignoreCase: false, allowRelativePaths: true }).add(texts.flatMap((text) => linesOf(text.normalize())))
+  const matches = (pattern: string, path: string): boolean => rulesOf(pattern).ignores(path.normalize())
+  let hasFault = false
+  // An argument with several lines has the content of a file, with its comments and empty lines.
+  for (const [at, pattern] of typed.entries()) {
+    const followsOthers = files.length > 0 || typed.slice(0, at).some((one) => !one.startsWith('!'))
+    const fault = linesOf(pattern).length > 1 ? undefined : faultOf(pattern, { sources, followsOthers, matches })
+    if (fault === undefined) continue
+    hasFault = true
+    const advice = fault.instead.map((one) => ` --exclude ${quoted(one)}`).join('')
+    await warn(printable(`--exclude ${quoted(pattern)} has no effect: ${fault.why}${advice && `. Write${advice}`}`))
+  }
+  const asks = hasFault && !['force', 'dry-run', 'only-hash'].some((name) => args.flag(name))
+  if (asks && io.ask !== undefined && !isYes(await io.ask('Continue anyway? [y/N] ')))
+    throw new CtlError('nothing was changed')
+  const rules = rulesOf(...files, ...typed)
   return (path, isFolder) => rules.ignores(path.normalize() + (isFolder ? '/' : ''))
 }
+
+const linesOf = (text: string): string[] => text.split(/\r\n?|\n/)
+const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`

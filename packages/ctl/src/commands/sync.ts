@@ -49,7 +49,7 @@ export const command: Command = {
       )
     const report = await syncFolder(context, {
       source: checkedFolder(folder),
-      excludes: await readExclusions(args),
+      excludes: await readExclusions(args, context, [folder]),
       deleteExcluded: args.flag('delete-excluded'),
       maxDelete,
       path,

@@ -1,13 +1,14 @@
 /** Implements the operations on one tree, in the same way on servers and clients. `link.ts` hides the difference. */
 
 import { randomUUID } from 'node:crypto'
-import { type AbortOptions, errorCode, FairSlots } from '@quorate/base'
+import { type AbortOptions, Deadline, errorCode, errorMessage, FairSlots } from '@quorate/base'
 import { listShares } from '@quorate/client'
 import {
   type AddedOutput,
   type AddOptions,
   BadRequestError,
   type CidString,
+  ConsensusUnavailableError,
   defaultPinSearch
 } from '@quorate/client/api'
 import type { AddEntry, TreeEdit, WriteOptions } from '@quorate/ipfs'
@@ -56,6 +57,8 @@ import { SMALL, Upload } from './upload.ts'
 const SOURCE_MS = 60_000
 /** A look-up that has waited longer reads the root again, because the blocks of a replaced version may be deleted. */
 const FRESH_MS = 20
+/** How long a client without a majority waits for a server to name the last version that it knows. */
+const LAST_KNOWN_MS = 3000
 /** A request keeps the list of a folder's versions in memory, so each owner gets only a few at a time. */
 const histories = new FairSlots(Number.POSITIVE_INFINITY, 4)
 /** A purge compares folders for as long as it runs, so only a few owners purge at a time. */
@@ -121,7 +124,17 @@ export class TreeFiles implements FilesApi {
 
   async resolve(path: string, call: AbortOptions = {}): Promise<string> {
     const names = splitPath(path)
-    return ['/ipfs', (await this.version(call)).root, ...names].join('/')
+    const pathIn = ({ root }: TreeVersion): string => ['/ipfs', root, ...names].join('/')
+    try {
+      return pathIn(await this.version(call))
+    } catch (cause) {
+      if (errorCode(cause) !== 'consensus-unavailable') throw cause
+      using deadline = new Deadline(LAST_KNOWN_MS, call.signal)
+      const last = await this.#parts.link.read(this.#tree, false, { signal: deadline.signal }).catch(() => undefined)
+      if (last === undefined || last.revision === 0) throw cause
+      const advice = `To read the last known version, which may be out of date, use the path ${pathIn(last)}`
+      throw new ConsensusUnavailableError(`${errorMessage(cause).replace(/\.$/, '')}. ${advice}`, { cause })
+    }
   }
 
   async edit(edits: readonly TreeEdit[], call: AbortOptions = {}): Promise<TreeVersion> {

@@ -1,0 +1,85 @@
+/**
+ * Finds the patterns of `--exclude` that cannot do what they seem to. A shell completes paths from the current folder,
+ * but a pattern has the syntax of `.gitignore`, and is relative to the source. Used by `exclusions.ts`.
+ */
+
+import { lstatSync, realpathSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { isAbsolute, join, posix, relative, sep } from 'node:path'
+import { orUndefined } from '@quorate/base'
+
+export interface PatternFault {
+  readonly why: string
+  /** The patterns that were probably meant. */
+  readonly instead: readonly string[]
+}
+
+export interface PatternSetting {
+  /** The paths on the command line. */
+  readonly sources: readonly string[]
+  /** Whether an earlier pattern excludes anything, which a pattern with `!` could include again. */
+  readonly followsOthers: boolean
+  readonly matches: (pattern: string, path: string) => boolean
+}
+
+const WILDCARD = /[*?[\\]/
+const RELATIVE = 'a pattern is relative to the source, and has no "." or ".." in it'
+
+const escaped = (path: string): string => path.replace(/[\\*?[\]]|^[#!]| $/g, '\\$&')
+const entryAt = (path: string) => orUndefined(() => lstatSync(path))
+
+/** Returns undefined if the pattern can match. */
+export function faultOf(pattern: string, setting: PatternSetting): PatternFault | undefined {
+  const { sources, followsOthers, matches } = setting
+  if (pattern.trim() === '') return { why: 'it is empty', instead: [] }
+  if (pattern.startsWith('#')) return { why: 'a "#" begins a comment', instead: [`\\${pattern}`] }
+  if (pattern.startsWith('!')) {
+    if (!followsOthers) return { why: 'a "!" includes again what earlier patterns exclude', instead: [`\\${pattern}`] }
+    const fault = /^!#/.test(pattern) ? undefined : faultOf(pattern.slice(1), setting)
+    return fault && { ...fault, instead: fault.instead.map((one) => `!${one}`) }
+  }
+  const hasDots = /(?:^|\/)\.\.?(?:\/|$)|\/\//.test(pattern)
+  const parts = pattern.split('/')
+  const literal = parts
+    .slice(
+      0,
+      [...parts, '*'].findIndex((part) => WILDCARD.test(part))
+    )
+    .join('/')
+  const meant = sources.map((source) => pathInSource(parts, source)).find((path) => path !== undefined)
+  const isAsMeant = meant === undefined || meant === posix.join('/', pattern)
+  if (hasDots || (!isAsMeant && !sources.some((source) => entryAt(join(source, literal))))) {
+    const path = meant ?? (parts.includes('..') ? '/' : posix.join(pattern.startsWith('./') ? '/' : '', pattern))
+    const entry = sources.map((source) => entryAt(join(source, path))).find(Boolean)
+    return { why: RELATIVE, instead: /^[./]+$/.test(path) ? [] : [entry ? escaped(path) : path] }
+  }
+  const name = pattern.replace(/^\/|\/$/g, '')
+  const entry = sources.map((source) => entryAt(join(source, name))).find(Boolean)
+  if (entry !== undefined) {
+    if (matches(pattern, entry.isDirectory() ? `${name}/` : name)) return undefined
+    const isSlash = pattern.endsWith('/') && !entry.isDirectory()
+    const why = isSlash ? 'a "/" at its end matches only folders' : 'some of its characters have a special meaning'
+    return { why, instead: [escaped(isSlash ? pattern.slice(0, -1) : pattern)] }
+  }
+  const bare = pattern.replace(/\\./g, '_')
+  if (/\\$|\[[^\]]*$/.test(bare)) return { why: 'it has a lone "[" or "\\"', instead: [escaped(pattern)] }
+  const [, before, list, after] = (bare.includes('{') && /^([^{]*)\{([^{}]*,[^{}]*)\}([^{]*)$/.exec(pattern)) || []
+  if (list === undefined) return undefined
+  return { why: 'braces are not expanded', instead: list.split(',').map((one) => before + one + after) }
+}
+
+/** Reads a pattern as a shell would read a path. If that leads into the source, returns the path from its top. */
+function pathInSource(parts: readonly string[], source: string): string | undefined {
+  const top = orUndefined(() => realpathSync(source))
+  // A name without a slash matches in every folder.
+  if (top === undefined || parts.slice(1).every((part) => part === '')) return undefined
+  const first = parts[0] === '~' ? homedir() : parts[0] || '/'
+  for (let count = 1; count <= parts.length; count++) {
+    const place = orUndefined(() => realpathSync(join(first, ...parts.slice(1, count))))
+    if (place === undefined) return undefined
+    const path = relative(top, place)
+    const inner = posix.join(...path.split(sep), parts.slice(count).join('/'))
+    if (!isAbsolute(path) && !/^\.\.(?:\/|$)/.test(inner)) return posix.join('/', inner)
+  }
+  return undefined
+}

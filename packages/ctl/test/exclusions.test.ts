@@ -1,0 +1,87 @@
+/** Patterns of `--exclude` that cannot match. */
+
+import assert from 'node:assert/strict'
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join, relative } from 'node:path'
+import { after, describe, it } from 'node:test'
+import * as fc from 'fast-check'
+import ignore from 'ignore'
+import { faultOf } from '../src/pattern-faults.ts'
+import { FakePeer, run } from './harness.ts'
+
+const top = mkdtempSync(join(tmpdir(), 'quorate-exclusions-'))
+after(() => rmSync(top, { recursive: true }))
+const source = join(top, 'data')
+for (const path of ['payroll/2026.csv', 'docs/a.txt', '#draft#', '!urgent', 'photo [1].jpg', 'notes']) {
+  mkdirSync(dirname(join(source, path)), { recursive: true })
+  writeFileSync(join(source, path), path)
+}
+symlinkSync(source, join(top, 'link'))
+
+const matches = (pattern: string, path: string) => ignore({ allowRelativePaths: true }).add(pattern).ignores(path)
+const check = (pattern: string, followsOthers = false) =>
+  faultOf(pattern, { sources: [source], followsOthers, matches })
+
+describe('a pattern on the command line', () => {
+  it('gets a spelling that matches, if it cannot match as it is', () => {
+    const cases = [
+      ['./payroll', '/payroll', 'payroll/'],
+      ['./payroll/', '/payroll/', 'payroll/'],
+      ['./*.csv', '/*.csv', 'a.csv'],
+      ['docs//a.txt', 'docs/a.txt', 'docs/a.txt'],
+      [join(source, 'payroll'), '/payroll', 'payroll/'],
+      [join(source, 'payroll/*.csv'), '/payroll/*.csv', 'payroll/2026.csv'],
+      [join(source, 'later'), '/later', 'later'],
+      [join(top, 'link/payroll'), '/payroll', 'payroll/'],
+      [relative('', join(source, 'payroll')), '/payroll', 'payroll/'],
+      ['./photo [1].jpg', '/photo \\[1\\].jpg', 'photo [1].jpg'],
+      ['#draft#', '\\#draft#', '#draft#'],
+      ['!urgent', '\\!urgent', '!urgent'],
+      ['photo [1].jpg', 'photo \\[1\\].jpg', 'photo [1].jpg'],
+      ['notes/', 'notes', 'notes']
+    ] as const
+    for (const [pattern, instead, path] of cases) {
+      assert.deepEqual(check(pattern)?.instead, [instead], pattern)
+      assert.equal(matches(pattern, path), false, pattern)
+      assert.equal(matches(instead, path), true, instead)
+      assert.equal(check(instead), undefined, instead)
+    }
+    assert.deepEqual(check('*.{jpg,png}')?.instead, ['*.jpg', '*.png'])
+    assert.deepEqual(check('!./docs', true)?.instead, ['!/docs'])
+    for (const pattern of ['', '.', '../other']) assert.deepEqual(check(pattern)?.instead, [], pattern)
+  })
+
+  it('is accepted if it can match', () => {
+    const patterns = ['payroll', '/payroll', 'payroll/', 'docs/*.txt', '**/cache', '*.tmp', '.git', '/tmp', '/var/log']
+    for (const pattern of [...patterns, '*.[oa]', '.*', '*', '/*', 'a..b'])
+      assert.equal(check(pattern), undefined, pattern)
+    assert.equal(check('!docs', true), undefined)
+  })
+
+  it('is checked without an error, whatever its characters', () => {
+    const text = fc.string({ unit: fc.constantFrom(...'./\\*?[]{},!#~ a\0', 'docs', source), maxLength: 8 })
+    fc.assert(
+      fc.property(text, (pattern) => !check(pattern, true)?.instead.includes(pattern)),
+      { seed: 1, numRuns: 500 }
+    )
+  })
+
+  for (const words of [
+    ['add', '-r', source],
+    ['sync', source, '/data'],
+    ['publish', '--name', 'site', source]
+  ])
+    it(`makes ${words[0]} warn, and ask in a terminal before it sends anything`, async () => {
+      await using peer = await FakePeer.start({})
+      const all = [...words, '--exclude', './payroll']
+      const asked = await run(peer, all, { ask: async () => 'n' })
+      assert.match(
+        asked.err,
+        /--exclude '.\/payroll' has no effect: .* Write --exclude '\/payroll'\n.*nothing was changed/
+      )
+      assert.deepEqual([asked.code, peer.requests], [1, []])
+      assert.match((await run(peer, all)).err, /has no effect/)
+      assert.notDeepEqual(peer.requests, [])
+    })
+})
