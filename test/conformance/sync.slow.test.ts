@@ -25,6 +25,7 @@ import { linksOf, parseCid } from '@quorate/ipfs/dag'
 import { importFiles } from '@quorate/ipfs/import'
 import type { BlockReader } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
+import { isRestoredTime, setAttributes } from '../../packages/ctl/src/content/attributes.ts'
 import type { Io } from '../../packages/ctl/src/io.ts'
 import { isSettled } from '../../packages/ctl/src/sync/local-folder.ts'
 import { type SyncRequest, syncFolder } from '../../packages/ctl/src/sync/sync-folder.ts'
@@ -67,7 +68,11 @@ class Destination {
   read: string[] = []
   warnings: string[] = []
   beforeStoring: () => unknown = () => {}
+  beforeSwitch: () => unknown = () => {}
+  afterSwitch: () => unknown = () => {}
   maxRequestBytes = Infinity
+  /** An older peer has no ID for its tree. */
+  tree: string | undefined = 'tree'
   ask: Io['ask']
   readonly folder = fs.mkdtempSync(join(scratch, 'case-'))
   readonly source = join(this.folder, 'source')
@@ -120,7 +125,8 @@ class Destination {
     return difference
   }
 
-  sync(request: Partial<SyncRequest> = {}) {
+  /** @param cache - another folder stands for another machine */
+  sync(request: Partial<SyncRequest> = {}, cache = join(this.folder, 'cache')) {
     const checked = ({ base }: DifferenceTarget): string | undefined => {
       if (base !== this.root) throw new ApiError('file-changed', 'the destination has changed')
       return base
@@ -129,6 +135,7 @@ class Destination {
       status: async () => ({ isPublic: true, isWorking: true }),
       base: async (_path: string, parts: readonly string[]) => ({
         ...(this.root && { cid: this.root }),
+        ...(this.tree && { tree: this.tree }),
         parts: this.parts.filter((part) => parts.includes(part))
       }),
       open: async (target: DifferenceTarget, frames: Frames) => await this.differenceOf(checked(target), frames).open(),
@@ -141,15 +148,17 @@ class Destination {
       send: async (target: DifferenceTarget, frames: Frames) => {
         await this.beforeStoring()
         const { root, parts } = await this.store(checked(target), frames)
+        await this.beforeSwitch()
         this.root = root
         this.parts = this.parts.filter((part) => !parts.includes(part))
         this.blocks = this.reachable([root, ...this.parts])
+        await this.afterSwitch()
         return { cid: root, problems: [] }
       }
     }
     this.sent = []
     this.read = []
-    const io = { ask: this.ask, env: { XDG_CACHE_HOME: join(this.folder, 'cache') } } as unknown as Io
+    const io = { ask: this.ask, env: { XDG_CACHE_HOME: cache } } as unknown as Io
     const context = { client: { differences }, io, signal, warn: async (text: string) => void this.warnings.push(text) }
     return syncFolder(context, { source: this.source, path: '/mirror', options: SMALL, tree: [], ...request })
   }
@@ -276,7 +285,7 @@ describe('sync', () => {
     const caches = fs.readdirSync(folder).map((name) => join(folder, name))
     assert.deepEqual(
       caches.map((cache) => fs.statSync(cache).mode & 0o777),
-      [0o600, 0o600]
+      [0o600, 0o600, 0o600]
     )
     for (const cache of caches) fs.writeFileSync(cache, 'x', { flag: 'a' })
     assert.partialDeepStrictEqual(await peer.sync(), { cid: root, readFiles: 61, sentBlocks: 0 })
@@ -438,6 +447,220 @@ describe('sync', () => {
     fs.rmdirSync(join(peer.source, 'lost+found'))
     assert.equal(peer.root, root)
     assert.equal((await peer.sync({ force: true })).cid, 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn')
+  })
+})
+
+describe('sync from several machines and folders', () => {
+  const strict = { failOnConflict: true }
+  const timed = { options: { ...SMALL, preserveMode: true, preserveMtime: true } }
+
+  /** Returns a destination, and another machine with an equal folder. Both have synced. */
+  async function laptops() {
+    const [peer, other] = [new Destination(), new Destination()]
+    for (const one of [peer, other]) for (const name of ['a', 'b', 'c', 'sub/d']) one.write(name, name)
+    const theirs = (request = {}) => peer.sync({ source: other.source, ...request }, join(other.folder, 'cache'))
+    await peer.sync(strict)
+    await theirs(strict)
+    return { peer, other, theirs }
+  }
+
+  it('names exactly the changes of others that a run would undo, and refuses, asks or warns', async () => {
+    const { peer, other, theirs } = await laptops()
+    for (const name of ['a', 'both', 'excluded', 'sub/new']) other.write(name, 'theirs')
+    fs.rmSync(join(other.source, 'b'))
+    await theirs(strict)
+    for (const name of ['c', 'mine']) peer.write(name, 'mine')
+    peer.write('both', 'theirs')
+    fs.rmSync(join(peer.source, 'sub/d'))
+    const [{ root }, excludes] = [peer, (path: string) => path === 'excluded']
+    const named = /somebody else has changed \/mirror .* 3 files: a, b, sub\/new/
+    for (const force of [false, true, false]) await assert.rejects(peer.sync({ ...strict, excludes, force }), named)
+    const dry = await peer.sync({ ...strict, excludes, dryRun: true })
+    assert.deepEqual([dry.conflicts, named.test(String(dry.refusal))], [['a', 'b', 'sub/new'], true])
+    peer.ask = async () => 'n'
+    await assert.rejects(peer.sync({ excludes }), /nothing was changed/)
+    assert.equal(peer.root, root)
+    Object.assign(peer, { ask: undefined, warnings: [] })
+    await peer.sync({ excludes })
+    assert.match(peer.warnings.join(), named)
+    peer.write('a', 'again')
+    await peer.sync(strict)
+  })
+
+  it('notices that somebody has put the version before back', async () => {
+    const { peer, theirs } = await laptops()
+    peer.write('a', 'mine')
+    await peer.sync(strict)
+    await theirs()
+    await assert.rejects(peer.sync(strict), /1 file: a/)
+  })
+
+  it('refuses once without a record, and for good if the destination changes again', async () => {
+    const { peer, other, theirs } = await laptops()
+    for (const one of [peer, other]) fs.rmSync(join(one.folder, 'cache'), { recursive: true })
+    peer.write('a', 'mine')
+    await peer.sync({ ...strict, dryRun: true })
+    await assert.rejects(peer.sync(strict), /no record .* 1 file: a.*NEXT RUN WILL REPLACE/)
+    assert.deepEqual((await peer.sync(strict)).conflicts, ['a'])
+    await assert.rejects(theirs(strict), /NEXT RUN WILL REPLACE/)
+    peer.write('b', 'mine')
+    await peer.sync(strict)
+    for (const _ of [1, 2]) await assert.rejects(theirs(strict), /2 files: a, b.*without --fail-on-conflict/)
+  })
+
+  it('recognizes its own version after a lost answer', async () => {
+    const { peer } = await laptops()
+    peer.afterSwitch = () => assert.fail('killed')
+    for (const text of ['one', 'two', 'three']) {
+      peer.write('a', text)
+      await assert.rejects(peer.sync(strict), /killed/)
+      assert.equal(peer.root, await added(peer.source))
+    }
+  })
+
+  for (const trees of [['one', 'two'], []])
+    it(`keeps a record for each tree, at any address (IDs: ${trees})`, async () => {
+      const [peer, second] = [new Destination(), new Destination()]
+      for (const [round, text] of ['a', 'b', 'c'].entries())
+        for (const [at, one] of [peer, second].entries()) {
+          one.tree = trees[at]
+          one.write('file', text + at)
+          const [address, path] = [`${at} ${round % 2}`, round === 1 ? '//mirror/' : '/mirror']
+          await one.sync({ ...strict, address, path }, join(peer.folder, 'cache'))
+        }
+    })
+
+  for (const newest of ['newest', 'a'])
+    it(`stops if a newer run has stored "${newest}" from another snapshot`, async () => {
+      const { peer, other } = await laptops()
+      peer.write('a', 'older')
+      other.write('a', newest)
+      peer.beforeStoring = async () => {
+        peer.beforeStoring = () => {}
+        await peer.settle()
+        await peer.sync({ ...strict, source: other.source })
+      }
+      await assert.rejects(peer.sync(), /a newer sync from .* has overtaken this one/)
+      assert.equal(peer.root, await added(other.source))
+      await peer.sync(strict)
+    })
+
+  for (const isSame of [true, false])
+    it(`notices a newer run that changed nothing while its request was on the way (same source: ${isSame})`, async () => {
+      const { peer, other } = await laptops()
+      const source = isSame ? peer.source : other.source
+      peer.write('a', 'older')
+      peer.beforeSwitch = async () => {
+        peer.beforeSwitch = () => {}
+        const { blocks } = peer
+        peer.write('a', 'a')
+        await peer.settle()
+        await peer.sync({ source })
+        peer.blocks = blocks
+      }
+      await (isSame ? peer.sync() : assert.rejects(peer.sync(), /Run that sync again/))
+      if (!isSame) await peer.sync({ ...strict, source })
+      assert.equal(peer.root, await added(source))
+    })
+
+  it('lets a newer run finish after an older one from another snapshot', async () => {
+    const { peer, other } = await laptops()
+    peer.write('a', 'older')
+    other.write('a', 'newer')
+    const hasBegun = Promise.withResolvers<void>()
+    let newer: Promise<unknown> | undefined
+    peer.beforeStoring = async () => {
+      peer.beforeStoring = () => {
+        hasBegun.resolve()
+        return older
+      }
+      await peer.settle()
+      newer = peer.sync({ ...strict, source: other.source })
+      await hasBegun.promise
+    }
+    const older = peer.sync(strict)
+    await older
+    await newer
+    assert.equal(peer.root, await added(other.source))
+  })
+
+  /** Returns a destination whose source has the times that `get` would restore, instead of the stored ones. */
+  async function restored(): Promise<Destination> {
+    const peer = new Destination()
+    for (let at = 0; at < 12; at++) peer.write(`sub/file${at}`, String(at % 9))
+    peer.write('large', seeded('large').bytes(9000))
+    peer.write('empty', '')
+    fs.symlinkSync('large', join(peer.source, 'link'))
+    await peer.sync(timed)
+    for (const name of ['', ...fs.readdirSync(peer.source, { recursive: true, encoding: 'utf8' })]) {
+      const path = Buffer.from(join(peer.source, name))
+      setAttributes(path, { mtimeSeconds: Number(fs.lstatSync(path, { bigint: true }).mtimeNs) / 1e9 })
+    }
+    await peer.settle()
+    return peer
+  }
+
+  it('sends nothing of a restored folder, and says if only times differ', async () => {
+    const peer = await restored()
+    const same = { cid: peer.root, sentBlocks: 0, changed: 0 }
+    assert.deepEqual((await peer.sync({ ...timed, dryRun: true }, join(peer.folder, 'new'))).changes, [])
+    assert.partialDeepStrictEqual(await peer.sync(timed), same)
+    assert.partialDeepStrictEqual(await peer.sync(timed), { ...same, readFiles: 0 })
+    assert.partialDeepStrictEqual(await peer.sync({ ...timed, checksum: true }), same)
+    for (const name of ['large', 'sub/file1']) fs.utimesSync(join(peer.source, name), 1e9, 1e9)
+    fs.chmodSync(join(peer.source, 'sub/file2'), 0o700)
+    const edited = join(peer.source, 'sub/file3')
+    const { mtimeMs } = fs.statSync(edited)
+    fs.writeFileSync(edited, 'x')
+    fs.utimesSync(edited, mtimeMs / 1000, mtimeMs / 1000)
+    assert.partialDeepStrictEqual(await peer.sync(timed), { changed: 4, touched: 2 })
+  })
+
+  it('accepts only the errors that Node and a coarse file system make in a time', () => {
+    const second = 1_800_000_001_000_000_000n
+    const is = (late: bigint, ctimeNs = 7n) => isRestoredTime(second - late, { mtimeNs: second, ctimeNs })
+    const results = [is(740n), is(-990n), is(5000n), is(-5000n), is(-900_000_000n, second), is(5000n, second)]
+    assert.deepEqual(results, [true, true, false, false, true, false])
+  })
+
+  it('matches moved files one to one, and does not count them for the limit', async () => {
+    const peer = await restored()
+    const move = (from: string, to: string) => fs.renameSync(join(peer.source, from), join(peer.source, to))
+    const limited = { ...timed, maxDelete: 0 }
+    peer.ask = () => assert.fail('asked')
+    move('sub', 'renamed')
+    move('large', 'renamed/big')
+    const { changes } = await peer.sync({ ...limited, dryRun: true })
+    assert.equal(changes?.find(({ path }) => path === 'renamed/file9')?.from, 'sub/file9')
+    assert.partialDeepStrictEqual(await peer.sync(limited), { added: 13, deleted: 13, moved: 13 })
+    assert.ok(peer.sent.every((cid) => linksOf(parseCid(cid), peer.blocks.get(cid)!).length > 0))
+    move('renamed', 'again')
+    assert.partialDeepStrictEqual(await peer.sync(limited), { deleted: 13, moved: 13, changed: 0 })
+
+    fs.cpSync(join(peer.source, 'again'), join(peer.source, 'copy'), { recursive: true })
+    await peer.sync({ force: true })
+    fs.rmSync(join(peer.source, 'copy'), { recursive: true })
+    move('again', 'last')
+    await assert.rejects(peer.sync({ maxDelete: 12 }), /would delete 13 files/)
+  })
+
+  it('refuses to replace a folder that has excluded files with a file', async () => {
+    const { peer } = await laptops()
+    fs.rmSync(join(peer.source, 'sub'), { recursive: true })
+    peer.write('sub', 'a file')
+    for (const excludes of [(path: string) => path === 'sub/d', (_: string, isFolder: boolean) => isFolder])
+      await assert.rejects(peer.sync({ excludes, force: true }), /cannot stay in the destination: sub/)
+    await peer.sync({ excludes: (path) => path === 'sub/d', deleteExcluded: true })
+    assert.equal(peer.root, await added(peer.source))
+  })
+
+  it('does not store its own cache', async () => {
+    const peer = new Destination()
+    peer.write('file', 'content')
+    fs.symlinkSync(peer.source, join(peer.folder, 'home'))
+    const sync = () => peer.sync(timed, join(peer.folder, 'home/.cache'))
+    const { cid } = await sync()
+    assert.partialDeepStrictEqual(await sync(), { cid, files: 1, sentBlocks: 0 })
   })
 })
 

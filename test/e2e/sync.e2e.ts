@@ -58,7 +58,7 @@ it('continues a killed sync, and then sends only what has changed', async () => 
   const continued = await sync(1, join(folder, 'link'), '/a/mirror')
   assert.ok(continued.sentBytes < 64e6, String(continued.sentBytes))
   assert.equal(continued.cid, await hashOf(source))
-  assert.deepEqual([await pinCount(), (await readdir(join(folder, 'cache/quorate/sync'))).length], [1, 2])
+  assert.deepEqual([await pinCount(), (await readdir(join(folder, 'cache/quorate/sync'))).length], [1, 3])
 
   await rename(join(source, 'huge'), join(source, 'sub/moved'))
   await writeFile(join(source, 'sub/.hidden'), 'two')
@@ -68,6 +68,29 @@ it('continues a killed sync, and then sends only what has changed', async () => 
   const refused = await run(commandAt(0), ['sync', source, '/a/mirror/sub/.hidden/below'], { env })
   assert.match(refused.stdout + refused.stderr, /\.hidden.* not a (directory|folder)/)
   await peers[0]!.client.files.stat('/other')
+})
+
+it('knows its own version at every peer and for each owner, and sends nothing of a restored folder', async () => {
+  const [mine, restored] = [join(folder, 'mine'), join(folder, 'restored')]
+  const strict = ['-a', '--fail-on-conflict']
+  await mkdir(join(mine, 'sub'), { recursive: true })
+  await ctl(0, 'owner', 'create', 'cat')
+  for (const at of [0, 1]) {
+    await writeFile(join(mine, 'sub/file'), `version ${at}`)
+    await sync(at, ...strict, mine, '/team')
+    await sync(at, '--owner', 'cat', '--fail-on-conflict', mine, '/team')
+  }
+  await ctl(2, 'get', '/team', '--output', restored)
+  const laptop = (...args: string[]) =>
+    run(commandAt(2), ['sync', ...strict, ...args, restored, '/team'], {
+      env: { XDG_CACHE_HOME: join(folder, 'other') }
+    })
+  assert.match((await laptop()).stderr, /sent 0 B.*\nFiles: 0 added, 0 changed, 0 deleted\./)
+  await rename(join(restored, 'sub'), join(restored, 'new'))
+  assert.match((await laptop('--dry-run')).stdout, /^moved sub\/file -> new\/file$/m)
+  assert.match((await laptop('--max-delete', '0')).stderr, /0 added, 0 changed, 0 deleted, 1 moved/)
+  const { code, stdout, stderr } = await run(commandAt(2), ['sync', ...strict, mine, '/team'], { env })
+  assert.match(`${code} ${stdout}${stderr}`, /^1 [\s\S]*somebody else .* 2 files: new\/file, sub\/file/)
 })
 
 it('publishes only the changes with a token that is limited to the name', async () => {

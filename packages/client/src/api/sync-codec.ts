@@ -37,7 +37,9 @@ const syncBase = {
   /** How many bytes further parts may have within an owner's quota. Absent if there is no limit. */
   roomBytes: s.optional(s.integer),
   /** How long the tree keeps removed files. Absent before release 0.19.0. */
-  keepMs: s.optional(s.integer)
+  keepMs: s.optional(s.integer),
+  /** Identifies the cluster and the owner of the tree, and is the same at every peer. Older peers omit it. */
+  tree: s.optional(s.text)
 }
 /** What a new difference may build on. */
 export interface SyncBase extends s.Shape<typeof syncBase> {}
@@ -46,6 +48,8 @@ export const syncBaseCodec: Codec<SyncBase> = s.object('base', syncBase)
 const syncNote = {
   /** The parts that the request builds on. Only the first frame may have this field. */
   parts: s.optional(s.strings(s.cid)),
+  /** Together with `parts`, asks `/sync/open` for the outlines of the files that have one block. */
+  outlines: s.optional(s.boolean),
   /** The file to which the following blocks belong. It is used only in error messages. */
   file: s.optional(s.text),
   /** The root of the new version. It ends the request. */
@@ -57,6 +61,17 @@ const syncNote = {
 export interface SyncNote extends s.Shape<typeof syncNote> {}
 export const syncNoteCodec: Codec<SyncNote> = s.object('a text frame', syncNote)
 
+const syncOutline = {
+  /** A hash of the content, without the mode and the time. */
+  digest: s.text,
+  mode: s.optional(s.integer),
+  /** The modification time, in seconds since 1970 and nanoseconds. */
+  mtime: s.integer,
+  mtimeNsecs: s.integer
+}
+/** The JSON that stands for a file with a modification time in an answer of `/sync/open`. */
+export const syncOutlineCodec: Codec<s.Shape<typeof syncOutline>> = s.object('an outline', syncOutline)
+
 const storedDifference = {
   cid: s.cid,
   /** After a check, a sentence for each holder without an intact copy. For a name, why it has too few copies. */
@@ -64,6 +79,16 @@ const storedDifference = {
 }
 export interface StoredDifference extends s.Shape<typeof storedDifference> {}
 export const storedDifferenceCodec: Codec<StoredDifference> = s.object('the difference', storedDifference)
+
+const syncChange = {
+  change: s.oneOf(['added', 'changed', 'deleted']),
+  path: s.text,
+  /** A moved file is listed twice: as added with its old path in `from`, and as deleted with its new path in `to`. */
+  from: s.optional(s.text),
+  to: s.optional(s.text),
+  /** True for a changed file or folder of which only the modification time differs. */
+  onlyTime: s.optional(s.boolean)
+}
 
 const syncReport = {
   cid: s.cid,
@@ -78,8 +103,14 @@ const syncReport = {
   added: s.optional(s.integer),
   changed: s.optional(s.integer),
   deleted: s.optional(s.integer),
+  /** How many of the deleted files were added at another path. They count in `added` and in `deleted` too. */
+  moved: s.optional(s.integer),
+  /** How many of the changed files differ only in their modification time. */
+  touched: s.optional(s.integer),
+  /** The files in which the run undoes somebody else's change. Absent if there are none. */
+  conflicts: s.optional(s.strings()),
   /** Only in a dry run. The path of a folder ends with a slash. */
-  changes: s.optional(s.list(s.object('a change', { change: s.oneOf(['added', 'changed', 'deleted']), path: s.text })))
+  changes: s.optional(s.list(s.object('a change', syncChange)))
 }
 /** What `quorate-ctl sync` prints as JSON. */
 export interface SyncReport extends s.Shape<typeof syncReport> {}

@@ -1,11 +1,13 @@
 /** `sync`: makes a folder in the tree equal to a local folder. `ipfs-cluster-ctl` has no equivalent. */
 
+import { hash } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { ApiError, addDefaultsOf, syncReportCodec } from '@quorate/client'
+import type { Arguments } from '../arguments.ts'
 import type { Command } from '../command.ts'
-import type { Context } from '../context.ts'
+import { type Context, hostsOf } from '../context.ts'
 import { excludeFlags, readExclusions } from '../exclusions.ts'
 import { CtlError, errorMessage, exitCodes } from '../io.ts'
 import { counted, printable } from '../layout.ts'
@@ -22,14 +24,24 @@ export const command: Command = {
     'sync --checksum ./mirror /mirror'
   ],
   options: {
-    'dry-run': { type: 'boolean', describe: 'List what would be added, changed and deleted, and change nothing' },
+    'dry-run': {
+      type: 'boolean',
+      describe: 'List what would be added, changed, moved and deleted, and change nothing'
+    },
     checksum: { type: 'boolean', describe: 'Read every file, and also check and repair the copies' },
     force: {
       type: 'boolean',
       describe:
-        'Do not ask, and replace the destination even if it is a file, or if the source or a mount in it is empty'
+        'Do not ask, and replace the destination even if it is a file, or if the source or a mount in it is empty or not mounted'
     },
-    'max-delete': { type: 'string', describe: 'Fail and change nothing if more files than this would be deleted' },
+    'fail-on-conflict': {
+      type: 'boolean',
+      describe: 'Fail and change nothing if the sync would undo what somebody else has changed in the destination'
+    },
+    'max-delete': {
+      type: 'string',
+      describe: 'Fail and change nothing if more files than this would be deleted. Moved files do not count'
+    },
     ...excludeFlags,
     'delete-excluded': { type: 'boolean', describe: 'Also delete the excluded files from the destination' },
     quiet: { alias: 'q', type: 'boolean', describe: 'Print only the CID, without the progress and the summary' },
@@ -55,6 +67,8 @@ export const command: Command = {
       path,
       options: { ...addDefaultsOf(shape.profile), ...shape, hidden: true },
       tree: [args.text('dc'), args.text('owner')],
+      address: addressOf(args, context),
+      failOnConflict: args.flag('fail-on-conflict'),
       checksum,
       dryRun: args.flag('dry-run'),
       force: args.flag('force'),
@@ -64,19 +78,18 @@ export const command: Command = {
       throw new CtlError('sync needs a peer of release 0.14.0 or later', { exitCode: exitCodes.refused, cause })
     })
     await context.print(syncReportCodec, report, ({ cid, changes = [] }) =>
-      [...(quiet ? [] : changes.map(({ change, path }) => `${change} ${printable(path.toWellFormed())}`)), cid].join(
-        '\n'
-      )
+      [...(quiet ? [] : changes.flatMap(linesOf)), cid].join('\n')
     )
-    const { problems = [], deleted, scan } = report
+    const { problems = [], deleted, moved, scan } = report
     if (!quiet && !context.json) await context.io.writeErr(`${summaryOf(report)}\n`)
     if (!quiet && scan.unusualMode !== undefined && (shape.preserveMode ?? shape.fileMode) === undefined)
       await context.warn(
         `permissions and times are not stored, although files such as ${listPaths([scan.unusualMode])} are executable or private. Add -a to store them`
       )
-    if (deleted > 0 && report.keepMs === 0) await warnOfNoHistory(context, path)
+    if (deleted > moved && report.keepMs === 0) await warnOfNoHistory(context, path)
     const unreadable = await warnOfSkipped(context, report)
-    checkMaxDelete(deleted, maxDelete)
+    checkMaxDelete(report, maxDelete)
+    if (report.refusal !== undefined) throw report.refusal
     if (problems.length > 0) {
       const message = `${path} is up to date, but not all copies are intact: ${problems.join('. ')}. See quorate-ctl doctor`
       throw new CtlError(printable(message), { exitCode: exitCodes.damaged })
@@ -85,6 +98,19 @@ export const command: Command = {
     const message = `${counted(unreadable, 'path')} could not be read, so ${printable(path)} keeps what it had there`
     throw new CtlError(message, { exitCode: exitCodes.incomplete })
   }
+}
+
+/** It is a hash, because it is stored in the cache, and the token decides whose tree is meant. */
+function addressOf(args: Arguments, { io }: Context): string {
+  const token = args.text('token') || io.env.QUORATE_TOKEN
+  return hash('sha256', JSON.stringify([hostsOf(args, io), args.text('dc'), args.text('owner'), token]))
+}
+
+function linesOf({ change, path, from, to, onlyTime }: NonNullable<SyncOutcome['changes']>[number]): string[] {
+  if (to !== undefined) return []
+  const line =
+    from === undefined ? `${change} ${path}${onlyTime ? ' (only the time)' : ''}` : `moved ${from} -> ${path}`
+  return [printable(line.toWellFormed())]
 }
 
 /** Versions that were saved under an earlier retention period may still have the deleted files. */
@@ -122,11 +148,13 @@ function checkedFolder(path: string): string {
   }
 }
 
-function summaryOf({ files, readFiles, sentBytes, changes, added, changed, deleted, previous }: SyncOutcome): string {
+function summaryOf(report: SyncOutcome): string {
+  const { files, readFiles, sentBytes, changes, added, changed, deleted, moved, touched, previous } = report
+  const times = touched > 0 ? ` (${touched} only in the modification time)` : ''
   const outcome =
     changes === undefined ? `sent ${formatBytes(sentBytes, 'si')}` : 'changed nothing, as this is a dry run'
   return [
     `Read ${readFiles} of ${files} files, and ${outcome}.`,
-    `Files: ${added} added, ${changed} changed, ${deleted} deleted. Previous CID: ${previous ?? 'none'}`
+    `Files: ${Math.max(0, added - moved)} added, ${changed} changed${times}, ${deleted - moved} deleted${moved > 0 ? `, ${moved} moved` : ''}. Previous CID: ${previous ?? 'none'}`
   ].join('\n')
 }

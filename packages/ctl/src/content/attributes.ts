@@ -12,6 +12,8 @@ const RESTORED_BITS = 0o1777
 const MAX_SECONDS = 8.64e12
 /** Every file system stores the times from 1981 to 2037. Other times are silently clamped by some. */
 const USUAL_SECONDS = { least: 3.5e8, most: 2.1e9 } as const
+/** The resolutions of FAT, HFS+ and exFAT. */
+const COARSE_STEPS_NS = [2_000_000_000n, 1_000_000_000n, 10_000_000n]
 /** An error code. */
 export const NO_SUCH_TIME = 'NO_SUCH_TIME'
 /** File systems differ in how they refuse what they lack. EINVAL is also the answer to an ID that is not mapped. */
@@ -45,6 +47,18 @@ export function setAttributes(path: Buffer, { mode, mtimeSeconds }: Attributes):
   ifAllowed(() => lutimesSync(path, time, time))
   const isUsual = mtimeSeconds > USUAL_SECONDS.least && mtimeSeconds < USUAL_SECONDS.most
   return isUsual || Math.abs(lstatSync(path).mtimeMs / 1000 - mtimeSeconds) <= 2
+}
+
+/**
+ * Whether an entry has a stored time as exactly as `setAttributes` can set it. Node takes a time as a floating-point
+ * number of seconds, and some of its releases cut it off at the microsecond.
+ */
+export function isRestoredTime(storedNs: bigint, entry: Pick<BigIntStats, 'mtimeNs' | 'ctimeNs'>): boolean {
+  // No program can choose the change time, so a round one shows how coarse the times of the file system are.
+  const stepNs = COARSE_STEPS_NS.find((step) => entry.ctimeNs % step === 0n && entry.mtimeNs % step === 0n) ?? 0n
+  const earlyNs = Number(storedNs - entry.mtimeNs)
+  const errorNs = 1000 + 2 * Number.EPSILON * Math.abs(Number(storedNs))
+  return earlyNs > -errorNs && earlyNs < Math.max(errorNs, Number(stepNs))
 }
 
 /**

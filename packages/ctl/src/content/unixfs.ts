@@ -44,6 +44,7 @@ function checked(block: UnixFsBlock) {
     isShard: kind === 'shard',
     entryName: (index: number) => block.entryName(index),
     mode,
+    mtime,
     mtimeSeconds: mtime && mtime.seconds + mtime.nanoseconds / 1e9
   } as const
 }

@@ -1,10 +1,10 @@
 /**
- * The files in which `sync` remembers the CIDs of a source, the parts that it has sent, and its last run. A file
+ * The files in which `sync` remembers the CIDs of a source, the parts that it has sent, and its last runs. A file
  * that is missing, damaged or somebody else's is treated as empty, and what it says is compared with the cluster.
  */
 
 import { hash } from 'node:crypto'
-import { closeSync, fstatSync, mkdirSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, existsSync, fstatSync, mkdirSync, openSync, readFileSync, realpathSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { dirname, isAbsolute, join } from 'node:path'
@@ -20,6 +20,19 @@ const CHECKSUM_BYTES = 32
 /** The contexts of the commands that have reported a failure. */
 const warned = new WeakSet<object>()
 
+function folderOf({ env }: Context['io']): string | undefined {
+  const { XDG_CACHE_HOME: given = '', HOME: home = orUndefined(homedir) } = env
+  const folder = isAbsolute(given) ? given : home && join(home, '.cache')
+  return folder ? join(folder, 'quorate', 'sync') : undefined
+}
+
+/** Returns the real path of the cache. It creates the folder, because doing so later would change its parents. */
+export const openCacheFolder = (io: Context['io']): string | undefined =>
+  orUndefined(() => {
+    mkdirSync(folderOf(io) ?? '', { recursive: true, mode: 0o700 })
+    return realpathSync(folderOf(io)!)
+  })
+
 export class CacheFile<T> {
   readonly #context: Pick<Context, 'warn'>
   readonly #path: string | undefined
@@ -27,11 +40,14 @@ export class CacheFile<T> {
 
   /** @param key - everything on which the content depends. Different keys have different files */
   constructor(context: Pick<Context, 'warn' | 'io'>, key: readonly unknown[]) {
-    const { XDG_CACHE_HOME: given = '', HOME: home = orUndefined(homedir) } = context.io.env
-    const folder = isAbsolute(given) ? given : home && join(home, '.cache')
+    const folder = folderOf(context.io)
     this.#context = context
     this.#key = hash('sha256', JSON.stringify([FORMAT, ...key]))
-    this.#path = folder ? join(folder, 'quorate', 'sync', this.#key) : undefined
+    this.#path = folder && join(folder, this.#key)
+  }
+
+  exists(): boolean {
+    return existsSync(this.#path ?? '')
   }
 
   read(): T | undefined {
@@ -62,7 +78,7 @@ export class CacheFile<T> {
       if (warned.has(this.#context)) return
       warned.add(this.#context)
       await this.#context.warn(
-        `cannot write the cache, so the next sync takes longer and cannot notice a missing mount: ${errorMessage(error)}`
+        `cannot write the cache, so the next sync takes longer, cannot notice a missing mount, and takes this one for somebody else's: ${errorMessage(error)}`
       )
     }
   }

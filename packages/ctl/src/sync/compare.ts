@@ -3,16 +3,25 @@
  * way opens the old blocks whose links the new version can reuse. It adds the entries that must stay to the folder.
  */
 
-import { RAW } from '@quorate/backup/blocks'
+import { RAW, unpackCid } from '@quorate/backup/blocks'
 import type { SyncReport } from '@quorate/client'
-import type { UnixfsNode } from '../content/unixfs.ts'
+import { decodeNode, type UnixfsNode } from '../content/unixfs.ts'
 import type { Difference } from './difference.ts'
 import { type Link, type LocalFolder, namesIn } from './local-folder.ts'
+import { type FileChange, matchFiles } from './match-files.ts'
 import type { Folder } from './scan.ts'
 
 type Change = NonNullable<SyncReport['changes']>[number]
 /** Numbers of files and symbolic links. */
-export type Counts = Record<Change['change'], number>
+export type Counts = Record<Change['change'] | 'moved' | 'touched', number>
+
+export interface Comparison {
+  readonly counts: Counts
+  readonly changes: Change[]
+  readonly files: readonly FileChange[]
+  /** The paths that must stay, but cannot, because the source has an entry of another type in their way. */
+  readonly blocked: readonly string[]
+}
 
 interface CompareOptions {
   /** Only a `list` has `changes`. For `blocks`, the counts are incomplete too, and the fewest blocks are opened. */
@@ -33,22 +42,20 @@ export async function compare(
   local: LocalFolder,
   destination: Pick<Difference, 'previous' | 'base'>,
   options: CompareOptions
-): Promise<{ readonly counts: Counts; readonly changes: Change[] }> {
+): Promise<Comparison> {
   const { previous, base } = destination
   const { skipped } = local.scan
   const lists = options.wants === 'list'
   const keeps = (path: string, isFolder: boolean) =>
     !/(?:^|\/)$/.test(path) && (skipped.has(path) || options.keeps?.(path, isFolder))
-  const counts = { added: 0, changed: 0, deleted: 0 }
-  const changes: Change[] = []
-  /** The number of files in each new entry, by its CID. */
-  const added = new Map<string, number>()
+  const files: FileChange[] = []
+  const folders: Change[] = []
+  const blocked: string[] = []
+  /** The new entries by their CIDs. A file has no value. */
+  const added = new Map<string, Folder | undefined>()
+  /** The CIDs of the new entries that are not inside another new entry. */
+  const addedTops: string[] = []
   const vanished: Gone[] = []
-  const note = (change: Change['change'], path: string): void => {
-    if (path === '') return
-    if (!path.endsWith('/')) counts[change]++
-    if (lists) changes.push({ change, path })
-  }
 
   /** Lists an old folder, without the entries below the shards for which `skips` returns true. */
   async function entriesOf(
@@ -70,21 +77,31 @@ export async function compare(
 
   function add(parent: Folder, at: number): void {
     const folder = parent.folders.get(at)
-    note('added', folder === undefined ? local.pathOf(parent, parent.names[at]!) : local.pathOf(folder, ''))
-    if (folder !== undefined) for (const entry of local.entriesOf(folder)) add(folder, entry)
+    added.set(parent.cids[at]!, folder)
+    if (folder === undefined)
+      return void files.push({ path: local.pathOf(parent, parent.names[at]!), entry: [parent, at] })
+    if (folder !== local.root) folders.push({ change: 'added', path: local.pathOf(folder, '') })
+    for (const entry of local.entriesOf(folder)) add(folder, entry)
+  }
+
+  /** Deletes an old entry that is equal to a new one, and so need not be read. */
+  function removeLike(path: string, old: Link, like: Folder | undefined): void {
+    if (like === undefined) return void files.push({ path, old })
+    folders.push({ change: 'deleted', path: `${path}/` })
+    for (const at of local.entriesOf(like))
+      removeLike(`${path}/${like.names[at]}`, { cid: like.cids[at]!, size: like.sizes[at]! }, like.folders.get(at))
   }
 
   async function remove({ name, path, link, parent }: Gone, seeksMoved: boolean): Promise<void> {
     const { cid } = link
-    if (parent && keeps(path, false) && keeps(path, true)) return local.adopt(parent(), name, link)
-    // A folder that was only renamed need not be read to count its files.
-    if (!lists && options.keeps === undefined && added.has(cid)) {
-      counts.deleted += added.get(cid)!
-      return
-    }
+    const keep = (): void => (parent ? local.adopt(parent(), name, link) : void blocked.push(path))
+    if (keeps(path, false) && keeps(path, true)) return keep()
+    if (added.has(cid) && (added.get(cid) ? options.keeps === undefined : !keeps(path, false)))
+      return removeLike(path, link, added.get(cid))
     const node = cid.charCodeAt(0) === 1 && cid.charCodeAt(1) === RAW ? undefined : await previous.open(cid)
-    if (parent && keeps(path, node?.type === 'folder')) return local.adopt(parent(), name, link)
-    note('deleted', node?.type === 'folder' ? `${path}/` : path)
+    if (keeps(path, node?.type === 'folder')) return keep()
+    if (node?.type === 'folder') folders.push({ change: 'deleted', path: `${path}/` })
+    else if (path !== '') files.push({ path, old: link })
     if (node?.type === 'file' && seeksMoved) await previous.openFile(node)
     let folder: Folder | undefined
     const own = parent && (() => (folder ??= local.adoptFolder(parent(), name)))
@@ -103,14 +120,15 @@ export async function compare(
     if (old !== undefined) local.replaced.set(path, old)
     if (old === undefined || (node?.type === 'folder') !== (folder !== undefined)) {
       if (old !== undefined) vanished.push({ name: parent.names[at]!, path, link: old, parent: undefined })
-      const before = counts.added
-      add(parent, at)
-      return void added.set(cid, counts.added - before)
+      addedTops.push(cid)
+      return add(parent, at)
     }
     if (folder === undefined) {
-      note('changed', path)
+      files.push({ path, entry: [parent, at], old })
       return node && !lists ? await previous.openFile(node) : undefined
     }
+    if (Number.isSafeInteger(node!.mtime?.seconds))
+      local.keepTime(parent, at, { mtime: node!.mtime!.seconds, mtimeNsecs: node!.mtime!.nanoseconds })
     const encoded = await local.encode(parent, at)
     const shared = new Set<string>()
     const entries = await entriesOf(node, (shard) => encoded.blocks.has(shard) && Boolean(shared.add(shard)))
@@ -123,7 +141,11 @@ export async function compare(
         (entry) => names.has(folder.names[entry]!) && entries.get(folder.names[entry]!)?.cid !== folder.cids[entry]
       )
     // The entries are equal, so the folder's own mode, time or encoding differs.
-    if (differing.length === 0 && entries.size === names.size) note('changed', local.pathOf(folder, '') || './')
+    if (lists && differing.length === 0 && entries.size === names.size) {
+      const { mode, mtimeSeconds } = decodeNode(unpackCid(encoded.cid), encoded.blocks.get(encoded.cid)!)
+      const onlyTime = mode === node!.mode && mtimeSeconds !== node!.mtimeSeconds
+      folders.push({ change: 'changed', path: local.pathOf(folder, '') || './', ...(onlyTime && { onlyTime }) })
+    }
     await Promise.all(differing.map((entry) => pair(folder, entry, entries.get(folder.names[entry]!))))
   }
 
@@ -131,9 +153,26 @@ export async function compare(
   const { cid } = local
   await pair(local.scan.top, 0, base === undefined ? undefined : { cid: base, size: 0 })
   // What seems new may have been moved out of a folder that is gone.
-  const seeksMoved = !lists && added.keys().some((one) => !previous.has(one))
+  const seeksMoved = !lists && addedTops.some((one) => !previous.has(one))
   if (options.wants !== 'blocks' || seeksMoved) await Promise.all(vanished.map((gone) => remove(gone, seeksMoved)))
-  // The entries that stay have changed the folders above them.
+  files.sort(byPath)
+  if (options.wants !== 'blocks') await matchFiles(local, previous, files)
+  // The entries that stay, and those that keep their stored times, have changed the folders above them.
   if (local.cid !== cid) return await compare(local, destination, options)
-  return { counts, changes: changes.sort((a, b) => (a.path < b.path ? -1 : 1)) }
+  const counts = { added: 0, changed: 0, deleted: 0, moved: 0, touched: 0 }
+  const changes = files.map(changeOf)
+  for (const { change, from, onlyTime } of changes) {
+    counts[change]++
+    if (from !== undefined) counts.moved++
+    if (onlyTime) counts.touched++
+  }
+  return { counts, files, blocked: blocked.sort(), changes: lists ? [...changes, ...folders].sort(byPath) : [] }
+}
+
+const byPath = (a: { readonly path: string }, b: { readonly path: string }): number => (a.path < b.path ? -1 : 1)
+
+function changeOf({ path, entry, old, twin, onlyTime }: FileChange): Change {
+  if (old === undefined) return { change: 'added', path, ...(twin && { from: twin.path }) }
+  if (entry === undefined) return { change: 'deleted', path, ...(twin && { to: twin.path }) }
+  return { change: 'changed', path, ...(onlyTime && { onlyTime }) }
 }

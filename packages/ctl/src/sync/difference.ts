@@ -66,7 +66,7 @@ export interface DifferenceInit {
   /** Less than this goes with the last request, whose copies other changes of a tree wait for. @default 4 MiB */
   readonly lastBytes?: number
   /** Called before the last frame is sent. It may throw to cancel the request. */
-  readonly beforeSwitch?: () => void
+  readonly beforeSwitch?: () => Promise<void>
 }
 
 const packText = (cid: string): string => Buffer.from(CID.parse(parseCid(cid)).bytes).toString('latin1')
@@ -110,7 +110,8 @@ export class Difference {
     this.previous = new PreviousVersion(roots, (frames) => {
       const cids = new Set(frames.map(({ cid }) => Buffer.from(cid).toString('latin1')))
       const used = this.#parts.filter((part) => cids.has(packText(part)))
-      return requests.run((options) => requests.calls.open(target, [noteFrame({ parts: used }), ...frames], options))
+      const note = noteFrame({ parts: used, ...(init.local.storesTimes && { outlines: true }) })
+      return requests.run((options) => requests.calls.open(target, [note, ...frames], options))
     })
   }
 
@@ -316,7 +317,7 @@ export class Difference {
       for (const cid of this.#spool) yield frameOf(cid)
     }
     // The peer acts only on a body that has ended.
-    this.#init.beforeSwitch?.()
+    await this.#init.beforeSwitch?.()
   }
 
   async *#closingFrames(): AsyncGenerator<BlockFrame> {

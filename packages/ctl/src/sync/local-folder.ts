@@ -9,8 +9,9 @@
 
 import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync, readlinkSync, readSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
-import { type loadEncoder, PbNode, unpackCid } from '@quorate/backup/blocks'
+import { type loadEncoder, type Outline, outlineOf, PbNode, unpackCid } from '@quorate/backup/blocks'
 import type { AddOptions } from '@quorate/client'
+import { isRestoredTime } from '../content/attributes.ts'
 import { decodeNode } from '../content/unixfs.ts'
 import { CtlError } from '../io.ts'
 import { isLastPiece, PieceReader } from '../piece-reader.ts'
@@ -82,6 +83,11 @@ export class LocalFolder {
   readonly #encoded = new Map<Folder, FolderBlocks>()
   /** The paths of the files whose CIDs must not be cached. */
   readonly #unsettled = new Set<string>()
+  /** The stored times that stand in for the times on the disk, by path. */
+  readonly #times = new Map<string, bigint>()
+  /** The outlines of files by their CIDs, and the paths of the files that were read only to get one. */
+  readonly #outlines = new Map<string, Outline | undefined>()
+  readonly #outlined = new Set<string>()
   readonly #reader = new PieceReader()
   #hasNews = false
   #turnAtMs = 0
@@ -102,6 +108,11 @@ export class LocalFolder {
   /** The CID of the source. It is known after `hash` or `send`. */
   get cid(): string {
     return this.scan.top.cids[0]!
+  }
+
+  /** Whether each entry is stored with its own modification time. */
+  get storesTimes(): boolean {
+    return this.#options.preserveMtime === true && !this.#options.mtime
   }
 
   /** Returns the path of an entry within the source. */
@@ -203,6 +214,36 @@ export class LocalFolder {
     return encoded
   }
 
+  /** Returns the outline of a file. It may read the file, so only one call may run at a time. */
+  async outlineOf(folder: Folder, at: number): Promise<Outline | undefined> {
+    const path = folder.path + folder.names[at]
+    if (folder.unread?.has(at)) return undefined
+    if (!this.#outlines.has(folder.cids[at]!) && !this.#outlined.has(path)) {
+      this.#outlined.add(path)
+      await this.#readFile(folder, at).catch((error: unknown) => this.#skip(folder, at, error))
+    }
+    return this.#outlines.get(folder.cids[at]!)
+  }
+
+  secondOf({ stamps }: Folder, at: number): number {
+    return splitTime(readStamp(stamps, at).mtimeNs).mtime
+  }
+
+  /**
+   * Gives an entry a stored time instead of its own, if its own is what `get` makes of that time.
+   *
+   * @param link - for a file, the stored file, which must differ in nothing but the time
+   */
+  keepTime(parent: Folder, at: number, time: Pick<Outline, 'mtime' | 'mtimeNsecs'>, link?: Link): void {
+    const [path, stamp] = [parent.path + parent.names[at], readStamp(parent.stamps, at)]
+    const storedNs = BigInt(time.mtime) * SECOND + BigInt(time.mtimeNsecs)
+    if (!this.storesTimes || !isRestoredTime(storedNs, stamp)) return
+    const isNew = storedNs !== (this.#times.get(path) ?? stamp.mtimeNs)
+    if (isNew) this.#times.set(path, storedNs)
+    if (link !== undefined) this.#setCid(parent, at, link)
+    else if (isNew) this.#forget(parent.folders.get(at)!)
+  }
+
   /** Adds an entry of the destination that must stay. */
   adopt(folder: Folder, name: string, link: Link): void {
     this.#setUnread(folder, this.#append(folder, name), link)
@@ -249,8 +290,10 @@ export class LocalFolder {
   }
 
   /** Returns the mode and time to store with an entry. The mode has the format of Go, as in an upload. */
-  #statOf({ stamps }: Folder, at: number) {
-    const { mode, mtimeNs } = readStamp(stamps, at)
+  #statOf({ stamps, path, names }: Folder, at: number) {
+    const stamp = readStamp(stamps, at)
+    const kept = this.#times.size > 0 ? this.#times.get(path + names[at]) : undefined
+    const [mode, mtimeNs] = [stamp.mode, kept !== undefined && isRestoredTime(kept, stamp) ? kept : stamp.mtimeNs]
     return this.#encoder.storedStat(this.#options, mode === 0 ? {} : { mode: goModeOf(mode), ...splitTime(mtimeNs) })
   }
 
@@ -268,8 +311,10 @@ export class LocalFolder {
     const file = this.pathOf(folder, folder.names[at]!)
     const attempt = <T>(call: () => T): T => orReadError(path, call)
     let cid = ''
+    let last: Uint8Array | undefined
     const emit = async ({ packedCid, bytes }: { packedCid?: string | undefined; bytes: Uint8Array }): Promise<void> => {
       cid = packedCid!
+      last = bytes
       await put?.({ cid, bytes, file })
     }
     const isLink = (readStamp(folder.stamps, at).mode & constants.S_IFMT) === constants.S_IFLNK
@@ -312,6 +357,9 @@ export class LocalFolder {
       const isSame = isSameStamp(folder.stamps, at, after, 0)
       this.changing[isSame ? 'delete' : 'add'](file)
       if (isSame && isSettled(before, readAtMs)) this.#unsettled.delete(path)
+      // The outline of a file with several blocks costs little now, and another reading of the file later.
+      if (put === undefined && this.storesTimes && (size > last!.length || this.#outlined.has(path)))
+        this.#outlines.set(cid, outlineOf(unpackCid(cid), last!))
       this.read.add(file)
       this.#hasNews = true
       this.#setCid(folder, at, { cid, size })

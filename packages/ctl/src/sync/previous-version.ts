@@ -3,13 +3,15 @@
  * read is *opened*. The new version may link to every link of an opened block without sending it.
  */
 
-import { DAG_PB, unpackCid } from '@quorate/backup/blocks'
+import { DAG_PB, type Outline, outlineOf, unpackCid } from '@quorate/backup/blocks'
 import { orUndefined } from '@quorate/base'
-import { type BlockFrame, encodeJson, type SyncNote, syncNoteCodec, textFrame } from '@quorate/client'
+import { type BlockFrame, encodeJson, type SyncNote, syncNoteCodec, syncOutlineCodec, textFrame } from '@quorate/client'
 import { decodeNode, type UnixfsNode } from '../content/unixfs.ts'
 import { CtlError } from '../io.ts'
 
 const BLOCKS_PER_REQUEST = 1024
+/** An outline is JSON. No block of DAG-PB begins with a brace. */
+const BRACE = 0x7b
 const NO_BYTES = new Uint8Array()
 /** A leaf of a file is at most this much larger than its content. A node with links is larger by more than that. */
 const LEAF_OVERHEAD_BYTES = 24
@@ -22,6 +24,8 @@ type Opened = UnixfsNode | undefined
 export class PreviousVersion {
   /** The blocks that no peer could read. They must be sent again. */
   readonly lost = new Set<string>()
+  /** The outlines of the opened files that have a modification time. An older peer has none for small files. */
+  readonly outlines = new Map<string, Outline>()
   readonly #ask: (frames: BlockFrame[]) => Promise<BlockFrame[]>
   /** For each CID that the destination has, an opened block that links to it. A root has an empty string. */
   readonly #parents = new Map<string, string>()
@@ -117,9 +121,14 @@ export class PreviousVersion {
     if (answer === undefined) return false
     this.#waiting.delete(cid)
     if (bytes === undefined) this.lost.add(cid)
-    const parsed = bytes?.length ? unpackCid(cid) : undefined
+    const isOutline = bytes?.[0] === BRACE
+    const parsed = bytes?.length && !isOutline ? unpackCid(cid) : undefined
     const node = parsed?.code === DAG_PB ? orUndefined(() => decodeNode(parsed, bytes!)) : undefined
     for (const link of node?.links?.links() ?? []) if (!this.#parents.has(link)) this.#parents.set(link, cid)
+    const outline = isOutline
+      ? orUndefined(() => syncOutlineCodec.decode(JSON.parse(Buffer.from(bytes).toString())))
+      : node?.type === 'file' && node.mtime && outlineOf(parsed!, bytes!)
+    if (outline) this.outlines.set(cid, outline)
     answer.resolve(node)
     return true
   }

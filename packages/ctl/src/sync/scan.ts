@@ -4,9 +4,9 @@
  */
 
 import { type BigIntStats, lstatSync } from 'node:fs'
-import { sep } from 'node:path'
+import { basename, dirname, sep } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import { errorCode } from '@quorate/base'
+import { errorCode, orUndefined } from '@quorate/base'
 import { nameOfBytes } from '@quorate/base/byte-names'
 import { mountPoints } from '../content/mounts.ts'
 import { CtlError } from '../io.ts'
@@ -53,6 +53,8 @@ export interface Scan {
   /** The paths within the source whose names suggest secrets. */
   readonly secrets: string[]
   readonly mounts: Folder[]
+  /** The mount point of the file system that has the source. It may be the source itself. */
+  readonly mountPoint: string
   /** Leaves out a path that cannot be read. @throws the error, unless the scan is lenient */
   skip(path: string, error: unknown, why?: Skipped['why']): void
   /** The path of a file that is executable, or that not everybody may read. */
@@ -67,7 +69,11 @@ interface Skipped {
 }
 
 /** `isLenient` skips what cannot be read, instead of failing. */
-export type ScanOptions = Pick<WalkOptions, 'hidden' | 'excludes' | 'signal'> & { readonly isLenient?: boolean }
+export type ScanOptions = Pick<WalkOptions, 'hidden' | 'excludes' | 'signal'> & {
+  readonly isLenient?: boolean
+  /** The real path of a folder that is treated as if it did not exist. */
+  readonly without?: string | undefined
+}
 
 export function setStamp(stamps: BigInt64Array, at: number, stats: BigIntStats): void {
   const start = at * STAMP_LENGTH
@@ -81,9 +87,16 @@ export function setStamp(stamps: BigInt64Array, at: number, stats: BigIntStats):
 }
 
 /** The mode is 0 for an entry that has no stamp. */
-export function readStamp(stamps: BigInt64Array, at: number): { readonly mode: number; readonly mtimeNs: bigint } {
+export function readStamp(
+  stamps: BigInt64Array,
+  at: number
+): { readonly mode: number; readonly mtimeNs: bigint; readonly ctimeNs: bigint } {
   const [mode = 0n, mtime = 0n] = [stamps[at * STAMP_LENGTH + MODE], stamps[at * STAMP_LENGTH + MTIME]]
-  return { mode: Number(BigInt.asUintN(Number(MODE_BITS), mode)), mtimeNs: mtime + ((mode >> MODE_BITS) << 64n) }
+  return {
+    mode: Number(BigInt.asUintN(Number(MODE_BITS), mode)),
+    mtimeNs: mtime + ((mode >> MODE_BITS) << 64n),
+    ctimeNs: stamps[at * STAMP_LENGTH + CTIME] ?? 0n
+  }
 }
 
 export function isSameStamp(a: BigInt64Array, atA: number, b: BigInt64Array, atB: number): boolean {
@@ -112,7 +125,7 @@ export const folderOf = (path: string, names: string[], above?: Folder['above'])
 export async function scan(
   source: string,
   cached: ReadonlyMap<string, Listing>,
-  { hidden, excludes, isLenient = false, signal }: ScanOptions
+  { hidden, excludes, isLenient = false, without, signal }: ScanOptions
 ): Promise<Scan> {
   const start = source.endsWith(sep) ? source.length : source.length + 1
   const within = (path: string): string => path.slice(start)
@@ -121,17 +134,24 @@ export async function scan(
     const isGone = error.cause === undefined || ['ENOENT', 'ENOTDIR', 'ELOOP'].includes(String(errorCode(error.cause)))
     result.skipped.set(within(path), { why: why ?? (isGone ? 'vanished' : 'unreadable'), error })
   }
+  const points = new Set(Array.from(mountPoints(), (path = '') => nameOfBytes(Buffer.from(path, 'latin1'))))
+  const deviceOf = (path: string): number | undefined => orUndefined(() => lstatSync(onDisk(path)).dev)
+  const mountPointOf = (path: string): string =>
+    path === dirname(path) || (points.size > 0 ? points.has(path) : deviceOf(path) !== deviceOf(dirname(path)))
+      ? path
+      : mountPointOf(dirname(path))
   const result: Scan = {
     top: folderOf('', [source]),
     folders: [],
     skipped: new Map(),
     secrets: [],
     mounts: [],
+    mountPoint: mountPointOf(source),
     skip,
     files: 0,
     bytes: 0
   }
-  const points = new Set(Array.from(mountPoints(), (path = '') => nameOfBytes(Buffer.from(path, 'latin1'))))
+  const omittedFrom = without && dirname(without)
   let count = 0
 
   /** Returns the state of an entry, and the names in it if it is a folder. Returns undefined if it is skipped. */
@@ -141,8 +161,10 @@ export async function scan(
       if (stats.isFile() || stats.isSymbolicLink()) return [stats]
       if (stats.isDirectory()) {
         const prefix = path === source ? '' : `${within(path)}/`
+        const omitted = path === omittedFrom ? basename(without!) : undefined
         const entries = orReadError(path, () => listFolder(path)).filter(
-          ({ name, kind }) => (hidden || !name.startsWith('.')) && !excludes?.(prefix + name, kind.isDirectory())
+          ({ name, kind }) =>
+            name !== omitted && (hidden || !name.startsWith('.')) && !excludes?.(prefix + name, kind.isDirectory())
         )
         return [stats, entries.map(({ name }) => name)]
       }

@@ -1,6 +1,5 @@
 /** The steps of `sync`: scan, hash, compare, and send the difference. `publish` shares some of them. */
 
-import { randomUUID } from 'node:crypto'
 import { realpathSync } from 'node:fs'
 import { loadEncoder } from '@quorate/backup/blocks'
 import { errorCode, orUndefined } from '@quorate/base'
@@ -13,13 +12,26 @@ import {
   syncLimits
 } from '@quorate/client'
 import { CtlError, errorMessage } from '../io.ts'
+import { printable } from '../layout.ts'
 import type { ProgressBar } from '../progress.ts'
 import { warnOfSecrets } from '../secrets.ts'
 import { listPaths } from '../skipped-files.ts'
-import { CacheFile } from './cache.ts'
-import { type Counts, compare } from './compare.ts'
+import { CacheFile, openCacheFolder } from './cache.ts'
+import { type Comparison, type Counts, compare } from './compare.ts'
 import { Difference, textOf } from './difference.ts'
-import { checkMaxDelete, checkMounts, confirmDeletions, isBlank, refusal } from './guards.ts'
+import {
+  checkBlocked,
+  checkMaxDelete,
+  checkMounts,
+  confirm,
+  confirmDeletions,
+  conflictRefusal,
+  conflictsIn,
+  describeConflicts,
+  isBlank,
+  refusal
+} from './guards.ts'
+import { LastRuns } from './last-runs.ts'
 import { type Encoder, LocalFolder } from './local-folder.ts'
 import { Requests, type SyncContext } from './requests.ts'
 import { type Listing, type Scan, type ScanOptions, scan } from './scan.ts'
@@ -34,8 +46,11 @@ export interface SyncRequest extends Pick<ScanOptions, 'excludes'> {
   readonly source: string
   readonly path: string
   readonly options: AddOptions
-  /** Distinguishes this destination from those in other trees and clusters. */
+  /** The datacenter and the owner, as the command line names them. */
   readonly tree: readonly unknown[]
+  /** Stands for the peers and the credentials. It tells destinations apart if the peer does not identify its tree. */
+  readonly address?: string
+  readonly failOnConflict?: boolean
   readonly checksum?: boolean
   readonly dryRun?: boolean
   readonly force?: boolean
@@ -49,13 +64,8 @@ export interface SyncOutcome extends Omit<SyncReport, keyof Counts>, Counts {
   readonly scan: Pick<Scan, 'skipped' | 'unusualMode'>
   readonly keepMs: number | undefined
   readonly problems?: readonly string[]
-}
-
-/** What the runs with the same source and destination tell each other. */
-interface LastRun {
-  /** A random ID of the run that has begun last. */
-  readonly id: string
-  readonly mounts: readonly string[]
+  /** After a dry run, the error with which conflicts would end a real run. */
+  readonly refusal?: CtlError | undefined
 }
 
 export async function openFolder(
@@ -96,14 +106,15 @@ export async function send(
 /**
  * Makes a path in the tree equal to a folder. Every attempt scans the folder after it has read the destination, and
  * fails if the destination has changed since. So a run never replaces a newer state of the folder with an older one.
+ * A newer run from another folder, such as a later snapshot, ends this one.
  */
 export async function syncFolder(context: SyncContext, request: SyncRequest): Promise<SyncOutcome> {
   const { path, options, excludes, checksum = false, dryRun = false, force = false, partBytes } = request
+  const startedAtMs = Date.now()
   const requests = new Requests(context)
   const realSource = (): string => orUndefined(() => realpathSync(request.source)) ?? request.source
   const key = [realSource(), path.replace(/(?<=.)\/+$/, ''), ...request.tree]
   const journal = new CacheFile<readonly string[]>(context, ['parts', ...key])
-  const lastRun = new CacheFile<LastRun>(context, ['run', ...key])
   let parts = journal.read() ?? []
   const save = (cids: readonly string[]): Promise<void> => {
     parts = cids
@@ -112,18 +123,32 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
   const askBase = (attempts?: number): Promise<SyncBase> =>
     requests.run((call) => requests.calls.base(path, parts.slice(-syncLimits.parts), call), attempts)
   const sent = { sentBlocks: 0, sentBytes: 0 }
-  const earlierMounts = lastRun.read()?.mounts ?? []
   let saving: Promise<unknown> | undefined
   // Ask first, so that a wrong address or destination is reported before a long scan.
-  const announcing = dryRun ? undefined : lastRun.write({ id: randomUUID(), mounts: earlierMounts })
-  let [base] = await Promise.all([askBase(1), announcing])
+  let base = await askBase(1)
+  const runs = new LastRuns(context, { path, address: request.address ?? '', startedAtMs }, base)
+  // Releases up to 0.24 keep the mounts in a file for each source.
+  const earlierMounts =
+    runs.mountsOf(realSource()) ?? new CacheFile<{ mounts: string[] }>(context, ['run', ...key]).read()?.mounts ?? []
+  const without = openCacheFolder(context.io)
+
+  /** Returns the ID of the last run if it is another one. @throws if that run has a newer source */
+  function checkRival(source: string): string | undefined {
+    const { rival } = runs
+    if (dryRun || !rival?.isNewer || rival.source === source) return rival?.id
+    const [from, to] = [rival.source, path].map((text) => printable(JSON.stringify(text)))
+    throw new CtlError(
+      `a newer sync from ${from} to ${to} has overtaken this one, which has stopped so as not to undo it`
+    )
+  }
 
   /** Returns undefined if the sync must start over. */
   async function attempt(count: number): Promise<SyncOutcome | undefined> {
     await saving
-    const [source, runId, { cid: previous, keepMs }] = [realSource(), lastRun.read()?.id, base]
+    const [source, { cid: previous, keepMs }] = [realSource(), base]
+    const rivalId = checkRival(source)
     const cache = new CacheFile<Map<string, Listing>>(context, ['source', source, options])
-    const walk = { hidden: options.hidden, excludes, isLenient: true, signal: context.signal }
+    const walk = { hidden: options.hidden, excludes, isLenient: true, without, signal: context.signal }
     const { encoder, local } = await openFolder(
       source,
       options,
@@ -137,9 +162,10 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
     }
     let hasSentAll = false
     // A newer run that finds nothing to do leaves no trace in the destination.
-    const beforeSwitch = (): void => {
-      if (lastRun.read()?.id !== runId)
-        throw new ApiError('file-changed', `newer syncs of ${source} keep overtaking this one`)
+    const beforeSwitch = async (): Promise<void> => {
+      if ((checkRival(source) ?? rivalId) !== rivalId)
+        throw new ApiError('file-changed', `other syncs to ${path} keep overtaking this one`)
+      await runs.announce(source, textOf(local.cid), previous)
       hasSentAll = true
     }
     const target = { path, base: previous, check: checksum }
@@ -154,14 +180,17 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
       beforeSwitch
     })
     const { gone, mounts } = checkMounts(local, earlierMounts, excludes)
-    let counts: Counts = { added: local.scan.files, changed: 0, deleted: 0 }
+    let counts: Counts = { added: local.scan.files, changed: 0, deleted: 0, moved: 0, touched: 0 }
+    let conflicts: readonly string[] = []
     let problems: readonly string[] = []
     const outcome = (): SyncOutcome => ({
       ...{ cid: textOf(local.cid), files: local.scan.files, readFiles: local.read.size, ...sent },
       ...(previous && { previous }),
       added: Math.max(0, counts.added - local.unsent.added),
       changed: Math.max(0, counts.changed - local.unsent.changed),
-      ...{ deleted: counts.deleted, scan: local.scan, keepMs, problems }
+      touched: Math.min(counts.touched, Math.max(0, counts.changed - local.unsent.changed)),
+      ...(conflicts.length > 0 && { conflicts }),
+      ...{ deleted: counts.deleted, moved: counts.moved, scan: local.scan, keepMs, problems }
     })
     try {
       if (count === 1) await warnOfSecrets(context, local.scan.secrets, '--exclude and --delete-excluded')
@@ -173,8 +202,11 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
         const keeps = request.deleteExcluded ? undefined : excludes
         const found = await compare(local, difference, { wants: dryRun ? 'list' : 'counts', keeps })
         counts = found.counts
-        if (dryRun) return { ...outcome(), changes: found.changes }
-        checkMaxDelete(counts.deleted, request.maxDelete)
+        checkBlocked(found.blocked)
+        if (!dryRun) checkMaxDelete(counts, request.maxDelete)
+        const judged = await checkConflicts(context, request, runs, previous, found)
+        conflicts = judged.conflicts
+        if (dryRun) return { ...outcome(), changes: found.changes, refusal: judged.refusal }
         if (!force) await confirmDeletions(context.io, path, counts, local.scan.files)
       }
       if (checksum) await difference.verify()
@@ -191,7 +223,16 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
       await saveCache()
     }
     if (parts.length > 0) await journal.remove()
-    if (String(mounts) !== String(earlierMounts)) await lastRun.write({ id: lastRun.read()?.id ?? '', mounts })
+    await runs.confirm(source, textOf(local.cid), local, mounts)
+    // A newer run that had nothing to change cannot stop a request that is already on its way.
+    const { rival } = runs
+    if (rival?.isNewer && rival.cid === previous && previous !== textOf(local.cid) && count < MAX_ATTEMPTS) {
+      const [from, to] = [rival.source, path].map((text) => printable(JSON.stringify(text)))
+      if (rival.source !== realSource())
+        throw new CtlError(`${to} was switched after a newer sync from ${from} had finished. Run that sync again`)
+      base = await askBase()
+      return undefined
+    }
     return outcome()
   }
 
@@ -203,6 +244,29 @@ export async function syncFolder(context: SyncContext, request: SyncRequest): Pr
   } finally {
     await saving
   }
+}
+
+/** Warns, asks or refuses if the run would undo what somebody else has changed in the destination. */
+async function checkConflicts(
+  { io, warn }: SyncContext,
+  { path, dryRun, force, failOnConflict }: SyncRequest,
+  runs: LastRuns,
+  previous: string | undefined,
+  { files }: Comparison
+): Promise<{ readonly conflicts: readonly string[]; readonly refusal?: CtlError }> {
+  if (files.length === 0 || previous === undefined || runs.hasStored(previous)) return { conflicts: [] }
+  const lastCidOf = runs.readVersion()
+  const conflicts = conflictsIn(files, lastCidOf)
+  if (conflicts.length === 0) return { conflicts }
+  const description = describeConflicts(path, conflicts, lastCidOf !== undefined)
+  if (failOnConflict && !runs.wasRefused(previous)) {
+    const refusal = conflictRefusal(description, !dryRun && (await runs.refuse(previous)))
+    if (dryRun) return { conflicts, refusal }
+    throw refusal
+  }
+  await warn(description)
+  if (!force && !dryRun) await confirm(io, 'Replace these files?')
+  return { conflicts }
 }
 
 /** Returns whether the destination has content, and refuses to replace it by accident. */
@@ -222,7 +286,7 @@ async function checkDestination(
       `${from} is empty${excludes ? ' apart from excluded files' : ''}, as if a disk were not mounted, but ${to} is not`
     )
   if (unmounted.length > 0)
-    throw refusal(`in ${from}, a mount of the last run is now empty or missing: ${listPaths(unmounted)}`)
+    throw refusal(`for ${from}, a mount of the last run is now empty or missing: ${listPaths(unmounted)}`)
   if (old?.type !== 'folder' && !previous.lost.has(base))
     throw refusal(`${to} is in the way: it is not a folder, or it is denied`)
   return true

@@ -19,6 +19,7 @@ export {
   unpackCid
 } from './cids.ts'
 export { isLeafCodec, linksOf } from './links.ts'
+export { type Outline, outlineOf } from './outline.ts'
 export { PbNode } from './pb-node.ts'
 export { UnixFsBlock } from './unixfs-block.ts'
 

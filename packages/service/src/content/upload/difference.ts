@@ -16,11 +16,13 @@ import {
   BadRequestError,
   type BlockFrame,
   type CidString,
+  encodeJson,
   FrameDecoder,
   parseJson,
   type SyncNote,
   syncLimits,
-  syncNoteCodec
+  syncNoteCodec,
+  syncOutlineCodec
 } from '@quorate/client/api'
 import type { IpfsBlock } from '@quorate/ipfs'
 import {
@@ -31,6 +33,7 @@ import {
   isDenied,
   matchesCid,
   NodeSet,
+  outlineOf,
   PbNode,
   parseCid,
   RAW,
@@ -80,6 +83,7 @@ export class Difference {
   readonly #linked = new NodeSet()
   #toOpen: CID[] = []
   #root: CidString | undefined
+  #wantsOutlines = false
   #steps = 0
   #paidEntries = 0
 
@@ -96,7 +100,7 @@ export class Difference {
 
   /**
    * Answers a request to open blocks. A block that has links, or is a folder, is returned whole. The answer for any
-   * other block is empty, and for a block that no member has, it is absent.
+   * other block is empty or its outline, and for a block that no member has, it is absent.
    */
   async open(): Promise<BlockFrame[]> {
     const { denyList, signal } = this.#init
@@ -116,7 +120,9 @@ export class Difference {
     for await (const { cid, bytes } of this.#read(wanted)) {
       const isHidden = denyList !== undefined && isDenied(denyList.get(), cid)
       // Copy the block, because the reader may reuse its buffer.
-      const shown = isHidden ? NO_BYTES : bytes && (isStructure(cid, bytes) ? Uint8Array.from(bytes) : NO_BYTES)
+      const shown = isHidden
+        ? NO_BYTES
+        : bytes && (isStructure(cid, bytes) ? Uint8Array.from(bytes) : this.#outline(cid, bytes))
       answers.push({ cid: cid.bytes, bytes: shown })
       totalBytes += shown?.length ?? 0
       if (totalBytes >= syncLimits.answerBytes) break
@@ -162,6 +168,11 @@ export class Difference {
     for (const set of [this.#old, this.#opened, this.#fresh, this.#linked]) set.clear()
   }
 
+  #outline(cid: CID, bytes: Uint8Array): Uint8Array {
+    const outline = this.#wantsOutlines ? outlineOf(cid, bytes) : undefined
+    return outline === undefined ? NO_BYTES : Buffer.from(encodeJson(syncOutlineCodec.encode(outline)))
+  }
+
   /** Verifies a new block. Returns its decoded form, unless it is raw. */
   #checked(cid: CID, bytes: Uint8Array, file: string): PbNode | undefined {
     const { denyList } = this.#init
@@ -187,6 +198,7 @@ export class Difference {
         else if (!isFirst || frame.root !== undefined)
           throw new BadRequestError('parts must be named alone, in the first frame')
         else await this.#useParts(frame.parts)
+        if (isFirst && !('cid' in frame)) this.#wantsOutlines = frame.outlines === true
         isFirst = false
         if (++this.#steps % STEPS_PER_TURN !== 0) continue
         yield frames.splice(0)

@@ -1,5 +1,6 @@
 /** The REST routes under `/sync`, which replace a folder of a tree and receive only the blocks that differ. */
 
+import { hash } from 'node:crypto'
 import { ApiError, BadRequestError, type CidString, routes, syncLimits } from '@quorate/client/api'
 import { type Call, type DeniedPathsComponents, peerFor, type RouteServer } from '@quorate/http'
 import { cidText, parseCid } from '@quorate/ipfs/dag'
@@ -21,6 +22,18 @@ export function syncRoutes(
 ): void {
   const filesOf = ({ sender }: AnyCall): FilesApi => peerFor(peer, sender).files
   const replacing = new Set<string>()
+  let clusterKey: string | undefined
+
+  /** Returns an ID of the caller's tree. It is a hash, because owners may not read the IDs of the cluster. */
+  async function treeIdOf({ sender, signal }: AnyCall): Promise<string | undefined> {
+    if (clusterKey === undefined) {
+      const { clusterId, founding } = await peer.mirrors.identity({ signal })
+      // A new cluster gets its founding ID a moment after its first election.
+      if (founding === undefined) return undefined
+      clusterKey = `${clusterId}/${founding.id}`
+    }
+    return hash('sha256', `${clusterKey}/${sender?.owner ?? ''}`)
+  }
 
   /** Returns the current link at a path, and the path in its clean form. It reads only the folders above the path. */
   async function lookUp(call: AnyCall<{ readonly path: string }>) {
@@ -69,7 +82,9 @@ export function syncRoutes(
     const owner = sender?.owner === undefined ? undefined : await peer.owners.get(sender.owner, { signal })
     using upload = parts.length === 0 ? undefined : await filesOf(call).upload({ signal })
     const keepMs = await filesOf(call).keepMs({ signal })
+    const tree = await treeIdOf(call)
     return {
+      ...(tree !== undefined && { tree }),
       ...(keepMs !== undefined && { keepMs }),
       ...(link && { cid: link.cid }),
       parts: upload === undefined ? [] : await keptOf(upload, parts),

@@ -1,0 +1,154 @@
+/**
+ * What this machine remembers of its runs to one destination, whatever their source was. It tells a run whether
+ * somebody else has changed the destination, and whether a newer run has overtaken it (decision 0101).
+ */
+
+import { randomUUID } from 'node:crypto'
+import { posix } from 'node:path'
+import type { SyncBase } from '@quorate/client'
+import type { Context } from '../context.ts'
+import { CacheFile } from './cache.ts'
+import type { LocalFolder } from './local-folder.ts'
+
+/** The limit of each list in the file. The oldest items are dropped. */
+const MAX_ITEMS = 32
+
+interface Run {
+  readonly id: string
+  readonly source: string
+  readonly startedAtMs: number
+  /** What it was about to store. */
+  readonly cid: string
+}
+
+interface Destination {
+  /** The ID of the tree. An older peer does not tell it, and then the caller's address stands in for it. */
+  readonly key: string
+  readonly isTree: boolean
+  /** The run that has reached its switch last. */
+  readonly latest?: Run
+  /** What the last successful run has stored. */
+  readonly stored?: string
+  /** What the runs without an answer were about to store, and in place of which `base`. The oldest comes first. */
+  readonly pending: readonly { readonly id: string; readonly cid: string; readonly base: string | undefined }[]
+  /** What the destination had when a run without `stored` was refused. It is false if that has changed since. */
+  readonly refused?: string | false
+  /** The mounts of each source. */
+  readonly mounts: readonly (readonly [source: string, mounts: readonly string[]])[]
+}
+
+/** The names, separated by slashes, and the CIDs of the entries of each folder. A folder's path ends with a slash. */
+type Version = Map<string, readonly [names: string, cids: readonly string[]]>
+
+function versionOf(local: LocalFolder, folder = local.root, into: Version = new Map()): Version {
+  into.set(local.pathOf(folder, ''), [folder.names.join('/'), folder.cids])
+  for (const inner of folder.folders.values()) versionOf(local, inner, into)
+  return into
+}
+
+export class LastRuns {
+  readonly #run: Omit<Run, 'source' | 'cid'>
+  readonly #file: CacheFile<readonly Destination[]>
+  readonly #version: CacheFile<Version>
+  readonly #blank: Destination
+
+  /** @param address - stands for the peers and the credentials of the caller */
+  constructor(
+    context: Pick<Context, 'warn' | 'io'>,
+    { path, address, startedAtMs }: { readonly path: string; readonly address: string; readonly startedAtMs: number },
+    { tree }: SyncBase
+  ) {
+    const clean = posix.resolve(path)
+    this.#run = { id: randomUUID(), startedAtMs }
+    this.#blank = { key: tree ?? address, isTree: tree !== undefined, pending: [], mounts: [] }
+    this.#file = new CacheFile(context, ['runs', clean])
+    this.#version = new CacheFile(context, ['version', clean, this.#blank.key])
+  }
+
+  /** The run that has reached its switch last, unless it is this one. */
+  get rival(): (Run & { readonly isNewer: boolean }) | undefined {
+    const { latest } = this.#own()
+    if (latest === undefined || latest.id === this.#run.id) return undefined
+    // A start in the future means that the clock was set back.
+    return { ...latest, isNewer: latest.startedAtMs > this.#run.startedAtMs && latest.startedAtMs <= Date.now() }
+  }
+
+  mountsOf(source: string): readonly string[] | undefined {
+    return this.#related()
+      .flatMap(({ mounts }) => mounts)
+      .findLast(([one]) => one === source)?.[1]
+  }
+
+  /** Whether a run of this machine has left this CID in the destination. */
+  hasStored(cid: string): boolean {
+    return this.#related().some(({ stored, pending }) => stored === cid || pending.some((one) => one.cid === cid))
+  }
+
+  /** Returns a look-up of the CID that each file had in the last stored version, or undefined if that is unknown. */
+  readVersion(): ((path: string) => string | undefined) | undefined {
+    const version = this.#own().stored === undefined ? undefined : this.#version.read()
+    if (version === undefined) return undefined
+    const positions = new Map<string, Map<string, number>>()
+    return (path) => {
+      if (version.has(`${path}/`)) return undefined
+      const folder = path.slice(0, path.lastIndexOf('/') + 1)
+      const [names = '', cids = []] = version.get(folder) ?? []
+      if (!positions.has(folder)) positions.set(folder, new Map(names.split('/').map((name, at) => [name, at])))
+      return cids[positions.get(folder)!.get(path.slice(folder.length)) ?? -1] || undefined
+    }
+  }
+
+  /** Whether the destination still has what it had when the first run without a record was refused. */
+  wasRefused(cid: string): boolean {
+    return this.#own().refused === cid
+  }
+
+  /** Records a refusal. Returns whether the next run will go ahead if the destination stays as it is. */
+  async refuse(cid: string): Promise<boolean> {
+    const { stored, refused } = this.#own()
+    if (stored !== undefined) return false
+    await this.#update(() => ({ refused: refused === undefined && cid }))
+    return refused === undefined
+  }
+
+  /** Must precede the switch, so that a run that is killed or loses its answer is not taken for somebody else. */
+  async announce(source: string, cid: string, base: string | undefined): Promise<void> {
+    await this.#update(({ pending }) => ({
+      latest: { ...this.#run, source, cid },
+      pending: [...pending, { id: this.#run.id, cid, base }].slice(-MAX_ITEMS)
+    }))
+  }
+
+  async confirm(source: string, cid: string, local: LocalFolder, mounts: readonly string[]): Promise<void> {
+    const { stored, pending } = this.#own()
+    const at = pending.findLastIndex(({ id }) => id === this.#run.id)
+    // A later run has already confirmed its own version.
+    if (at < 0) return
+    await Promise.all([
+      this.#update((old) => ({
+        stored: cid,
+        // If this run has changed nothing, the request of an earlier run can still succeed.
+        pending: pending.filter((one, index) => index > at || (one.base === cid && one.cid !== cid)),
+        refused: false,
+        mounts: [...old.mounts.filter(([one]) => one !== source), [source, mounts] as const].slice(-MAX_ITEMS)
+      })),
+      (stored === cid && this.#version.exists()) || this.#version.write(versionOf(local))
+    ])
+  }
+
+  #own(all = this.#file.read()): Destination {
+    return all?.find(({ key }) => key === this.#blank.key) ?? this.#blank
+  }
+
+  /** Without the ID of a tree, another address may lead to the same destination. */
+  #related(): Destination[] {
+    const { key, isTree } = this.#blank
+    return (this.#file.read() ?? []).filter((one) => one.key === key || !one.isTree || !isTree)
+  }
+
+  async #update(change: (old: Destination) => Partial<Destination>): Promise<void> {
+    const all = this.#file.read() ?? []
+    const old = this.#own(all)
+    await this.#file.write([...all.filter((one) => one !== old), { ...old, ...change(old) }].slice(-MAX_ITEMS))
+  }
+}
