@@ -495,7 +495,7 @@ describe('sync from several machines and folders', () => {
     await assert.rejects(peer.sync(strict), /1 file: a/)
   })
 
-  it('refuses once without a record, and for good if the destination changes again', async () => {
+  it('refuses once without a record, and permanently if the destination changes again', async () => {
     const { peer, other, theirs } = await laptops()
     for (const one of [peer, other]) fs.rmSync(join(one.folder, 'cache'), { recursive: true })
     peer.write('a', 'mine')
