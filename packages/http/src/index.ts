@@ -14,6 +14,7 @@ export {
   refusePath,
   refuseWithTargets
 } from './api/denied-paths.ts'
+export { cidOfFrame, readCid } from './api/frame-cids.ts'
 export { withRootWarning, withWarning } from './api/pin-warning.ts'
 export { allowedName, checkRecordTimes, mayUseName, refuseKeysToDatacenter } from './api/publish-rights.ts'
 export { type Call, headersOf, METHODS, RouteServer, readsJson, roleOfRoute, ruleOfRoute } from './api/route-server.ts'

@@ -15,13 +15,12 @@ import {
   type CidString,
   type PeerIdString
 } from '@quorate/client/api'
-import { withRootWarning } from '@quorate/http'
+import { cidOfFrame, withRootWarning } from '@quorate/http'
 import type { IpfsBlock } from '@quorate/ipfs'
 import { cidText, DeniedBlockError, type DenyListSource, isDenied, matchesCid } from '@quorate/ipfs/dag'
 import { BlockQueue } from '@quorate/ipfs/import'
 import type { ContentApi, EncodedUpload } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
-import { cidOfFrame } from '../../content/upload/difference.ts'
 import type { FrameGroups } from './frames.ts'
 
 export interface PartedUploadInit {

@@ -24,6 +24,7 @@ import {
   syncNoteCodec,
   syncOutlineCodec
 } from '@quorate/client/api'
+import { cidOfFrame, readCid } from '@quorate/http'
 import type { IpfsBlock } from '@quorate/ipfs'
 import {
   cidText,
@@ -36,8 +37,7 @@ import {
   outlineOf,
   PbNode,
   parseCid,
-  RAW,
-  unpackCid
+  RAW
 } from '@quorate/ipfs/dag'
 import type { BlockReader } from '@quorate/ports'
 import { holdMemory, memoryBySignal, nextTurnOf, orBadRequest } from '@quorate/rules'
@@ -52,7 +52,6 @@ const STEPS_PER_TURN = 256
 /** A link may be repeated, as in a file of zeros, so there may be more steps than distinct blocks. */
 const MAX_STEPS = 8 * syncLimits.blocks
 const MAX_NOTE_BYTES = 64 * 1024
-const VERSION_0_BYTES = 34
 const NO_BYTES = new Uint8Array()
 const BACKSLASH = 0x5c
 const utf8 = new TextDecoder()
@@ -300,27 +299,6 @@ export class Difference {
     await nextTurnOf(signal)
     signal.throwIfAborted()
   }
-}
-
-/** Decodes the CID of a frame. @throws {BadRequestError} */
-export function readCid<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
-  try {
-    return decode(bytes)
-  } catch (cause) {
-    const hex = Buffer.from(bytes.subarray(0, 40)).toString('hex')
-    throw new BadRequestError(`a frame has the bytes "${hex}", which are not a CID`, { cause })
-  }
-}
-
-/** Decodes the CID of a block that arrives in a frame. @throws {BadRequestError} */
-export function cidOfFrame(binary: Uint8Array): { readonly cid: CID; readonly packedCid: string } {
-  const packedCid = String.fromCharCode.apply(undefined, binary as never)
-  return readCid(binary, () => {
-    const cid = unpackCid(packedCid)
-    // A longer one cannot be right, and writing it in base 58 would take milliseconds.
-    if (cid.version === 0 && binary.length > VERSION_0_BYTES) throw new Error('it is too long')
-    return { cid, packedCid }
-  })
 }
 
 /** Nearly every note names a file, and is not decoded here. */

@@ -27,6 +27,7 @@ import {
   confirmAdmitted,
   headersOf,
   type RouteServer,
+  readCid,
   refuseKeysToDatacenter,
   type Sender,
   whileAdmitted
@@ -36,7 +37,6 @@ import type { BackupApi } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
 import { readFrames } from '../../api/rest/frames.ts'
 import type { RestApiComponents } from '../../api/rest/rest-api.ts'
-import { readCid } from '../../content/upload/difference.ts'
 import { restoreNames, saveNames } from './saved-names.ts'
 
 /**
