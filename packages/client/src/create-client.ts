@@ -7,6 +7,7 @@ import { ownerHeader, parseOwnerName } from './api/owner-codec.ts'
 import { QuorateClient } from './client.ts'
 import { ClientConfigError, type EndpointOptions, endpointFromMultiaddr, endpointFromUrl } from './endpoint.ts'
 import { createFetchTransport } from './fetch-transport.ts'
+import { withFramedAnswers } from './framed-transport.ts'
 import type { Endpoint, Transport } from './transport.ts'
 
 export interface ClientOptions extends EndpointOptions {
@@ -57,8 +58,9 @@ export interface ClientOptions extends EndpointOptions {
   /** Wraps the function that sends each request. */
   readonly wrapTransport?: ((transport: Transport) => Transport) | undefined
   /**
-   * A `fetch` function to use instead of the default transport. `fetch` cannot read HTTP trailers, so a list that fails
-   * partway may look complete.
+   * A `fetch` function to use instead of the default transport. It must pass on the response's `Content-Type` and its
+   * body as bytes. `fetch` cannot read HTTP trailers, so with IPFS Cluster or a peer that does not frame its answers, a
+   * list that fails partway may look complete.
    */
   readonly fetch?: typeof globalThis.fetch
   /** Receives a log line for each request and its result. The lines contain no credentials. */
@@ -96,7 +98,9 @@ export function createClient(options: ClientOptions): QuorateClient {
     throw new ClientConfigError(
       'a proxy needs an address with a host and a port, and not a Unix socket or a libp2p address'
     )
-  const transport = options.fetch === undefined ? createDefaultTransport() : createFetchTransport(options.fetch)
+  const transport = withFramedAnswers(
+    options.fetch === undefined ? createDefaultTransport() : createFetchTransport(options.fetch)
+  )
   return new QuorateClient({
     endpoints: openRequest ? endpoints.map((endpoint) => ({ ...endpoint, openRequest })) : endpoints,
     transport: options.wrapTransport?.(transport) ?? transport,

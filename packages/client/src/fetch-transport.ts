@@ -1,9 +1,9 @@
 /**
  * Sends requests with `fetch`. It is used in browsers and workers, and when the application passes its own `fetch`.
  *
- * This transport has two limitations. It cannot read trailers, so a list that fails partway looks complete. It cannot
- * stream uploads, so an upload is read completely before it is sent. Files that are given as Blobs stay on disk in the
- * meantime.
+ * This transport has two limitations. It cannot read trailers, so a list that fails partway looks complete unless the
+ * peer frames its answer. It cannot stream uploads, so an upload is read completely before it is sent. Files that are
+ * given as Blobs stay on disk in the meantime.
  */
 
 import {

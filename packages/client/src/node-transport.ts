@@ -35,9 +35,9 @@ function directAgent(protocol: string): Agent {
 function open(request: TransportRequest): ClientRequest {
   const { endpoint, method, target, headers } = request
   const { protocol, hostname, port } = new URL(endpoint.origin)
-  // A proxy forwards the `TE` header only if it also forwards trailers. If the header does not arrive, the peer reports
-  // an error in mid-stream by aborting the connection.
-  const options: RequestOptions = { method, path: target, headers: { ...headers, TE: 'trailers' } }
+  // `TE: trailers` is not sent, because Envoy forwards it but drops the trailers. Without it, a peer that is behind a
+  // proxy and does not frame its answer reports an error in mid-stream by aborting the connection.
+  const options: RequestOptions = { method, path: target, headers }
   // This file uses `getBuiltinModule`, because importing `node:http` would evaluate all of its exports. The export
   // `WebSocket` loads Node's `fetch`, which would add 40 ms to each start of the command line.
   const { connect, openRequest } = endpoint

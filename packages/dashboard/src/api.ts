@@ -69,11 +69,11 @@ export function uploadClient(onProgress: (sentBytes: number, totalBytes: number)
           request.setRequestHeader(name, value)
         }
         request.upload.onprogress = ({ loaded, total }) => onProgress(loaded, total)
+        request.responseType = 'blob'
         request.onload = () => {
-          const headers = { 'X-Quorate-Error': request.getResponseHeader('X-Quorate-Error') ?? '' }
-          resolve(
-            new Response(request.status === 204 ? null : request.responseText, { status: request.status, headers })
-          )
+          const names = ['X-Quorate-Error', 'Content-Type']
+          const headers = Object.fromEntries(names.map((name) => [name, request.getResponseHeader(name) ?? '']))
+          resolve(new Response(request.status === 204 ? null : request.response, { status: request.status, headers }))
         }
         request.onerror = () => reject(new TypeError('the connection to the peer broke'))
         const abort = (): void => {

@@ -76,6 +76,18 @@ describe('the path gateway, request headers', () => {
     assert.equal(both.headers['content-type'], types.raw)
   })
 
+  it('Accept: Content-Location has the path prefix of a trusted proxy once, for each form', async (t) => {
+    const proxied = await serveFiles(site.slice(0, 3), {}, { trustedProxies: ['127.0.0.1'] })
+    t.after(() => proxied.stop())
+    const path = `/ipfs/${proxied.root}/hello.txt`
+    const types = { raw: 'application/vnd.ipld.raw', car: 'application/vnd.ipld.car', tar: 'application/x-tar' }
+    for (const [format, type] of Object.entries(types))
+      for (const method of ['GET', 'HEAD']) {
+        const { headers } = await proxied.get(path, { Accept: type, 'X-Forwarded-Prefix': '/files' }, method)
+        assert.equal(headers['content-location'], `/files${path}?format=${format}`)
+      }
+  })
+
   it('Range: one range of a file works, and of several the first is sent', async () => {
     const part = await get(`/ipfs/${root}/large.bin`, { Range: 'bytes=262140-262150' })
     assert.deepEqual([part.status, part.body], [206, large.subarray(262_140, 262_151)])

@@ -13,6 +13,7 @@ import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } 
 import type { Socket } from 'node:net'
 import { descriptorsFor, everyBeat, noteConnection } from '@quorate/base'
 import { ApiError, errorCodes } from '@quorate/client/api'
+import { hasSentFrames } from './api/framed-answer.ts'
 import type { ErrorResponse } from './error-response.ts'
 import { limitPipelining } from './pipelining.ts'
 import { type AnswerChannel, breakOff, readBudget } from './read-budget.ts'
@@ -268,6 +269,10 @@ export class Connections {
     const { status, headers, body } = this.#errorResponse(error)
     if (kind === 'stream') {
       exchange?.response.writeHead(status, headers).end(body)
+      return
+    }
+    if (exchange !== undefined && hasSentFrames(exchange.response)) {
+      exchange.response.writeHead(status, headers).end(body, () => socket.destroy())
       return
     }
     const lines = Object.entries({

@@ -38,6 +38,7 @@ import {
   type Sender,
   senderOf
 } from './authenticate.ts'
+import { beforeHead } from './before-head.ts'
 import { type Certificate, readCertificate, watchCertificate } from './certificate.ts'
 import { Connections } from './connections.ts'
 import { anyOriginHeaders, corsHeaders, preflightHeaders } from './cors.ts'
@@ -365,12 +366,12 @@ export class HttpListener implements Startable {
       'onRequest',
       checkHook((request, reply) => {
         rememberCaller(request.raw, this.#proxies.callerOf(request.raw, options.isUnix))
+        addPrefix(reply.raw, callerOf(request.raw).prefix)
         this.#accessLog?.watch(reply)
         for (const [name, values] of ownHeaders) reply.header(name, [...values])
         return this.#admit(policy, checkHost, request, reply)
       })
     )
-    if (config.trustedProxies.length > 0) app.addHook('onSend', addPrefix)
     app.setNotFoundHandler(() => {
       throw new RouteNotFoundError()
     })
@@ -517,17 +518,17 @@ export class HttpListener implements Startable {
 }
 
 /**
- * A reverse proxy may remove a prefix from the path of a request before passing it on. This hook adds that prefix to
- * the `Location` and `Content-Location` headers of the response, so that they are correct for the caller.
+ * A reverse proxy may remove a prefix from the path of a request before passing it on. This adds that prefix to the
+ * `Location` and `Content-Location` headers of the response, so that they are correct for the caller.
  */
-function addPrefix({ raw }: FastifyRequest, reply: FastifyReply, _payload: unknown, done: () => void): void {
-  const { prefix } = callerOf(raw)
-  for (const name of ['location', 'content-location']) {
-    const target = reply.getHeader(name)
-    if (prefix !== undefined && typeof target === 'string' && /^\/(?!\/)/.test(target))
-      reply.header(name, prefix + target)
-  }
-  done()
+function addPrefix(response: ServerResponse, prefix: string | undefined): void {
+  if (prefix === undefined) return
+  beforeHead(response, () => {
+    for (const name of ['location', 'content-location']) {
+      const target = response.getHeader(name)
+      if (typeof target === 'string' && /^\/(?!\/)/.test(target)) response.setHeader(name, prefix + target)
+    }
+  })
 }
 
 /**

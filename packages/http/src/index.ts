@@ -15,9 +15,19 @@ export {
   refuseWithTargets
 } from './api/denied-paths.ts'
 export { cidOfFrame, readCid } from './api/frame-cids.ts'
+export { frameAnswers } from './api/framed-answer.ts'
 export { withRootWarning, withWarning } from './api/pin-warning.ts'
 export { allowedName, checkRecordTimes, mayUseName, refuseKeysToDatacenter } from './api/publish-rights.ts'
-export { type Call, headersOf, METHODS, RouteServer, readsJson, roleOfRoute, ruleOfRoute } from './api/route-server.ts'
+export {
+  answerKindOfRoute,
+  type Call,
+  headersOf,
+  METHODS,
+  RouteServer,
+  readsJson,
+  roleOfRoute,
+  ruleOfRoute
+} from './api/route-server.ts'
 export { answerLines, linesOfItems, linesOfPages } from './api/stream-answer.ts'
 export { isMultipart, pacerOf, readUpload } from './api/upload.ts'
 export { AuditLog } from './audit-log.ts'

@@ -9,6 +9,7 @@ import { pipeline } from 'node:stream/promises'
 import { addToCount } from '@quorate/base'
 import { type AccessRole, ApiError, accessRoles } from '@quorate/client/api'
 import type { HttpDatacenters } from '@quorate/ports'
+import { takesFrames } from './api/framed-answer.ts'
 import { abortWithToken, refusalOr, senderOf, whileAdmitted } from './authenticate.ts'
 import { mayBeForwarded } from './forwarded.ts'
 
@@ -128,6 +129,8 @@ export async function askDatacenter(
         const value = headers[header]
         return typeof value === 'string' ? [[header, value]] : []
       }),
+      // This peer frames the answer itself, because the other datacenter may run a release that cannot.
+      ...(takesFrames(response) ? Object.entries({ accept: '*/*', te: 'trailers' }) : []),
       [ROLE_HEADER, sender?.role ?? 'admin'],
       // Tell the other datacenter that the caller is behind a proxy, so that it responds in a way that works through
       // proxies. See `api/stream-answer.ts`.
@@ -149,7 +152,8 @@ export async function askDatacenter(
     response.flushHeaders()
     try {
       await pipeline(answer, (parts: IncomingMessage) => whileAdmitted(sender, parts), response, { end: false })
-      if (response.useChunkedEncodingByDefault) response.addTrailers(answer.trailers as Record<string, string>)
+      if (response.useChunkedEncodingByDefault || takesFrames(response))
+        response.addTrailers(answer.trailers as Record<string, string>)
       response.end()
     } catch {
       // Break the connection, so that the caller can tell that the response is incomplete.

@@ -3,7 +3,8 @@
  * `Authorization` header, and would then serve it to anybody. Used by `http-listener.ts`.
  */
 
-import type { OutgoingHttpHeaders, ServerResponse } from 'node:http'
+import type { ServerResponse } from 'node:http'
+import { beforeHead } from './before-head.ts'
 
 /**
  * Matches the `Cache-Control` directives that are replaced by a plain `private`. An existing `private` is replaced too,
@@ -17,15 +18,9 @@ function privately(value = ''): string {
   return ['private', ...directives.filter((directive) => !FOR_SHARED_CACHES.test(directive))].join(', ')
 }
 
-/**
- * Marks a response as `Cache-Control: private` by wrapping its `writeHead`. Every response goes through `writeHead`,
- * even if it bypasses Fastify, comes from a cache or is forwarded from Kubo. No route can therefore miss this rule.
- */
+/** Marks a response as `Cache-Control: private`, whichever route sends it. */
 export function keepPrivate(response: ServerResponse): void {
-  const writeHead = response.writeHead.bind(response)
-  response.writeHead = ((status: number, headers: OutgoingHttpHeaders = {}) => {
-    for (const [name, value] of Object.entries(headers)) if (value !== undefined) response.setHeader(name, value)
+  beforeHead(response, () =>
     response.setHeader('cache-control', privately(response.getHeader('cache-control')?.toString()))
-    return writeHead(status)
-  }) as ServerResponse['writeHead']
+  )
 }

@@ -10,6 +10,7 @@ export * from './access-codec.ts'
 export * from './add-codec.ts'
 export * from './add-options.ts'
 export * from './agent-codec.ts'
+export { answerFramePrefix, framedAnswerType, namesFramedAnswer } from './answer-frames.ts'
 export * from './audit-codec.ts'
 export {
   type BackupExtra,

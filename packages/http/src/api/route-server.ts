@@ -8,6 +8,7 @@ import type { ServerResponse } from 'node:http'
 import { threadTurns } from '@quorate/base'
 import {
   type AccessRole,
+  type Answer,
   ApiError,
   encodeLine,
   type NoAnswer,
@@ -48,6 +49,7 @@ interface RouteConfig {
   readonly role?: AccessRole | 'none'
   readonly rule?: LimitRule
   readonly readsJson?: boolean
+  readonly answerKind?: Answer['kind']
 }
 const configOf = (request: FastifyRequest): RouteConfig => request.routeOptions.config as RouteConfig
 
@@ -55,6 +57,7 @@ const configOf = (request: FastifyRequest): RouteConfig => request.routeOptions.
 export const roleOfRoute = (request: FastifyRequest): AccessRole | 'none' => configOf(request).role ?? 'read'
 export const ruleOfRoute = (request: FastifyRequest): LimitRule | undefined => configOf(request).rule
 export const readsJson = (request: FastifyRequest): boolean => configOf(request).readsJson === true
+export const answerKindOfRoute = (request: FastifyRequest): Answer['kind'] | undefined => configOf(request).answerKind
 
 type Handler<P, Q, B, Result = Promise<void>> = (
   call: Call<P, Q, B>,
@@ -209,7 +212,8 @@ export class RouteServer {
       config: {
         role: route.role,
         rule: { ownerRole: route.ownerRole, forNames: route.forNames } as LimitRule,
-        readsJson: route.body === 'json'
+        readsJson: route.body === 'json',
+        answerKind: (route.answer as Answer).kind
       } satisfies RouteConfig
     })
   }

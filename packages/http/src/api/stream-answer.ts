@@ -15,6 +15,7 @@ import { refusalOr } from '../authenticate.ts'
 import { errorFields, failureTrailer } from '../error-response.ts'
 import { mayBeForwarded } from '../forwarded.ts'
 import { reset } from './byte-answer.ts'
+import { takesFrames } from './framed-answer.ts'
 
 const CHUNK_BYTES = 32 * 1024
 
@@ -23,10 +24,12 @@ const MAX_HELD_CHARACTERS = 32 * 1024 * 1024
 
 /**
  * Whether trailers will reach the caller. HTTP/1.0 has no trailers, and proxies such as nginx drop them. If an error
- * were reported in a lost trailer, the failed list would look complete.
+ * were reported in a lost trailer, the failed list would look complete. A framed answer has its trailers in the body.
  */
-const takesTrailers = ({ useChunkedEncodingByDefault, req }: ServerResponse): boolean =>
-  useChunkedEncodingByDefault && (!mayBeForwarded(req) || /\btrailers\b/i.test(String(req.headers.te)))
+const takesTrailers = (response: ServerResponse): boolean =>
+  takesFrames(response) ||
+  (response.useChunkedEncodingByDefault &&
+    (!mayBeForwarded(response.req) || /\btrailers\b/i.test(String(response.req.headers.te))))
 
 /**
  * Whether the response must be delayed until the whole request body has been read. This is necessary behind a proxy,

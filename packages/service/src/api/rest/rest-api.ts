@@ -8,11 +8,13 @@ import type { Logger } from '@quorate/base'
 import { ApiError, blockFramesType, ndjsonType, staleHeader } from '@quorate/client/api'
 import type { RestApiSection } from '@quorate/config'
 import {
+  answerKindOfRoute,
   askDatacenter,
   checkHook,
   cleanLocation,
   type EndpointContext,
   errorResponse,
+  frameAnswers,
   type Gated,
   HttpListener,
   headersOf,
@@ -141,6 +143,7 @@ function register(
     }
   })
 
+  frameAnswers(app, answerKindOfRoute)
   holdDuringStart(app, parts, (request) => needOf(pathOf(request)))
   app.addHook(
     'onRequest',
