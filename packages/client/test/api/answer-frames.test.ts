@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { framedAnswerType, namesFramedAnswer } from '../../src/api/answer-frames.ts'
 import { withFramedAnswers } from '../../src/framed-transport.ts'
 
