@@ -1,4 +1,4 @@
-/** `quorate-ctl add` with enough content to build the blocks itself, and the routes that take its parts. */
+/** `quorate-ctl add` with enough content to build the blocks itself, the routes that take its parts, and the size of parts behind proxies. */
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -14,6 +14,7 @@ import { type BlockFrame, createClient, defaultPinOptions, encodeFrames, type Qu
 import { CID } from 'multiformats/cid'
 import { collect, randomBlock } from '../../packages/ipfs/test/blocks.ts'
 import { bootstrapCluster, cleanUp, type Daemon, defaultPrograms, run, until } from './support/daemon.ts'
+import { startSlowTraefik, withoutTraefik } from './support/traefik.ts'
 
 /** A status refuses the request. `cut` breaks the connection halfway, and `lose` after the peer has answered. */
 type Fate = number | 'cut' | 'lose' | Daemon | undefined
@@ -71,7 +72,9 @@ describe('an upload in parts', () => {
     fs.symlinkSync('large', join(top, 'link'))
     return top
   }
-  const ctl = (...words: string[]) => run(defaultPrograms.ctl, ['--host', proxy, ...words], { timeoutMs: 120_000 })
+  const ctlAt = (host: string, ...words: string[]) =>
+    run(defaultPrograms.ctl, ['--host', host, ...words], { timeoutMs: 120_000, env: { XDG_CACHE_HOME: folder } })
+  const ctl = (...words: string[]) => ctlAt(proxy, ...words)
   async function add(fate: typeof fateOf, ...words: string[]): Promise<string> {
     ;[fateOf, urls.length] = [fate, 0]
     const { code, stdout, stderr } = await ctl(...words)
@@ -113,6 +116,48 @@ describe('an upload in parts', () => {
   it('passes a proxy that takes 400 KB', async () => {
     const top = makeFolder()
     await assertAdded(await add((_url, bytes) => (bytes > 400_000 ? 413 : undefined), 'add', '-r', top), top)
+  })
+
+  it('passes a Traefik with a short timeout on a slow link, as sync and publish do', {
+    skip: withoutTraefik
+  }, async () => {
+    await using traefik = await startSlowTraefik(folder, peers[0]!.api)
+    await peers[0]!.client.names.create('slow')
+    const commands = [
+      (top: string) => ['add', '-rQ', '--cid-version=1', top],
+      (top: string) => ['sync', '-q', '--cid-version=1', top, '/slow'],
+      (top: string) => ['sync', '-q', '--cid-version=1', '--limit-rate=400kB', top, '/limited'],
+      (top: string) => ['publish', '-q', '--name', 'slow', top]
+    ]
+    const passes = commands.map(async (words) => {
+      const top = fs.mkdtempSync(join(folder, 'slow-'))
+      fs.writeFileSync(join(top, 'large'), randomBytes(1_500_000))
+      const { code, stdout, stderr } = await ctlAt(traefik.url, ...words(top))
+      assert.equal(code, 0, stdout + stderr)
+      const stored = await (await fetch(`${peers[1]!.api}/ipfs/${stdout.trim()}/large`)).bytes()
+      assert.ok(fs.readFileSync(join(top, 'large')).equals(stored), stdout)
+    })
+    for (const result of await Promise.allSettled(passes))
+      assert.ifError(result.status === 'rejected' ? result.reason : null)
+  })
+
+  it('splits a small upload, and the folders of a sync, after the statuses of proxies', async () => {
+    const top = fs.mkdtempSync(join(folder, 'small-'))
+    for (let at = 0; at < 900; at++) fs.writeFileSync(join(top, String(at).padEnd(200, 'x')), randomBytes(300))
+    const statuses = [524, 499, 408, 504, 502]
+    let count = 0
+    const fate = (_url: string, bytes: number) => (bytes > 180_000 ? statuses[count++ % statuses.length] : undefined)
+    const expected = await add(asIs, 'add', '-r', '--only-hash', top)
+    assert.equal(await add(fate, 'add', '-r', top), expected)
+    assert.ok(usedOneRequest() && partUrls().length > 2)
+    assert.ok(expected.includes(`added ${(await add(fate, 'sync', '-q', top, '/small')).trim()} small-`))
+  })
+
+  it('leaves no parts behind if the last answer of a sync is lost', async () => {
+    const fates: Fate[] = ['lose']
+    await add((url) => (url.startsWith('/sync?') ? fates.shift() : undefined), 'sync', makeFolder(1000), '/lost')
+    assert.ok(urls.some((url) => url.startsWith('/sync/part')))
+    assert.doesNotMatch((await peers[0]!.ctl('pin', 'ls')).stdout, /upload/)
   })
 
   it('continues after a cut request, a lost answer, and a lost last answer', async () => {

@@ -17,6 +17,7 @@ import { until } from './support/daemon.ts'
 import { withoutNginx } from './support/nginx.ts'
 import { PageUser } from './support/page-user.ts'
 import { ProxiedPeer } from './support/proxied-peer.ts'
+import { startSlowTraefik, withoutTraefik } from './support/traefik.ts'
 
 const chromium = findChromium()
 const ways = { desktop: 1280, phone: 360, keyboard: 1280 }
@@ -45,8 +46,8 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
     (
       await proxied.peer.ctl('--token', proxied.token, 'add', '-rQ', '--only-hash', '--cid-version=1', local(path))
     ).stdout.trim()
-  async function signIn(token: string, way: keyof typeof ways): Promise<PageUser> {
-    const page = await openPage(browser, `${proxied.baseUrl}/ui/sign-in`, { width: ways[way] }, errors)
+  async function signIn(token: string, way: keyof typeof ways, baseUrl = proxied.baseUrl): Promise<PageUser> {
+    const page = await openPage(browser, `${baseUrl}/ui/sign-in`, { width: ways[way] }, errors)
     await page.context().grantPermissions(['clipboard-read', 'clipboard-write'])
     const user = new PageUser(page, way !== 'keyboard')
     await user.type('Access token', token)
@@ -64,6 +65,8 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
       'Sunset.jpg': 'a sunset',
       'Films/Wedding.mp4': randomBytes(110e6),
       'Films/About.txt': 'our films',
+      'Slow/Clip.mp4': randomBytes(1_300_000),
+      ...Object.fromEntries(['a', 'b', 'c', 'd'].map((name) => [`Slow/${name}`, randomBytes(200_000)])),
       // Two equal parts, each of equal chunks, and a last part of one byte.
       'Disk.img': Buffer.alloc(2 * 174 * 262_144 + 1)
     }
@@ -333,6 +336,22 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         await shows('2000')
       })
     })
+
+  it('uploads through a slow link, a short timeout and a failure of Cloudflare', { skip: withoutTraefik }, async () => {
+    await using traefik = await startSlowTraefik(proxied.peer.folder, proxied.peer.api)
+    await admin.ownerCreate('remote', { quotaBytes: 150e6 })
+    const { token } = await admin.tokenCreate({ role: 'pin', owner: 'remote' })
+    const [owner, user] = [clientOf(token), await signIn(token, 'desktop', traefik.url)]
+    await using page = user.page
+    await page.route('**/sync/part?*', (route) => route.fulfill({ status: 524 }), { times: 1 })
+    await user.link('My files')
+    await user.upload('Upload folder', local('Slow'))
+    await page.getByRole('region', { name: /^(Added|Not all added)$/ }).waitFor()
+    assert.deepEqual(await page.locator('.uploads .failure').allTextContents(), [])
+    assert.equal(await owner.files.flush('/Slow'), await cidOf('Slow'))
+    await owner.files.rm('/Slow', { recursive: true })
+    assert.ok((await owner.ownOwner()).bytes < 1000)
+  })
 
   it('lists the pins of trees and shares apart from the others, and offers no link to them', async () => {
     await Array.fromAsync(admin.add([{ path: 'report', content: 'a report' }], { name: 'report' }))

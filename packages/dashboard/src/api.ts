@@ -71,8 +71,11 @@ export function uploadClient(onProgress: (sentBytes: number, totalBytes: number)
         request.upload.onprogress = ({ loaded, total }) => onProgress(loaded, total)
         request.responseType = 'blob'
         request.onload = () => {
-          const names = ['X-Quorate-Error', 'Content-Type']
-          const headers = Object.fromEntries(names.map((name) => [name, request.getResponseHeader(name) ?? '']))
+          const names = ['X-Quorate-Error', 'X-Quorate-Reason', 'Retry-After', 'Content-Type']
+          const headers = names.flatMap((name): [string, string][] => {
+            const value = request.getResponseHeader(name)
+            return value === null ? [] : [[name, value]]
+          })
           resolve(new Response(request.status === 204 ? null : request.response, { status: request.status, headers }))
         }
         request.onerror = () => reject(new TypeError('the connection to the peer broke'))

@@ -9,6 +9,7 @@ import {
   addedOutputsCodec,
   BadRequestError,
   describeShortfall,
+  mayNeedSmallerParts,
   parseTreePath,
   usesRawLeaves
 } from '@quorate/client'
@@ -19,7 +20,7 @@ import type { Command } from '../command.ts'
 import { onNewPeer } from '../content/address.ts'
 import type { Context } from '../context.ts'
 import { excludeFlags, readExclusions } from '../exclusions.ts'
-import { CtlError } from '../io.ts'
+import { CtlError, errorMessage } from '../io.ts'
 import { layoutAdded, printable } from '../layout.ts'
 import { parseMtime } from '../moments.ts'
 import { pinFlags, readPinFlags, readWaitTimeout, waitFlags, waitForCopies } from '../pin-flags.ts'
@@ -233,13 +234,28 @@ export const command: Command = {
       const open = (how?: { reusesBuffers: boolean }) => openSources(args.operands, walk, how)
       const call = { signal, onUpload: (sentBytes: number) => bar?.update(sentBytes) }
       const print = (outputs: AsyncIterable<AddedOutput>) => printOutputs(args, context, outputs, bar)
-      if (toFiles !== undefined)
-        root = await onNewPeer(print(client.files.add(toFiles, open(), { ...options, parents: true }, call)))
-      else if (totalBytes > ONE_REQUEST_BYTES && mayUseParts(args, options)) {
+      async function* upload(): AsyncGenerator<AddedOutput> {
+        const yielded: AddedOutput[] = []
+        const isSmall = totalBytes <= ONE_REQUEST_BYTES
+        if (isSmall)
+          try {
+            for await (const output of client.add(open(), options, call)) {
+              if (output.cid !== undefined) yielded.push(output)
+              yield output
+            }
+            return
+          } catch (error) {
+            if (!mayNeedSmallerParts(error)) throw error
+            await context.warn(`${printable(errorMessage(error))}. Trying again`)
+          }
         const { addInParts } = await import('../sync/add-in-parts.ts')
         const name = args.operands.map(nameOf).join(', ').slice(0, 256)
-        root = await print(addInParts(context, { open, options, name, onUpload: call.onUpload }))
-      } else root = await print(client.add(open(), options, call))
+        const firstBytes = isSmall ? ONE_REQUEST_BYTES / 4 : undefined
+        yield* addInParts(context, { open, options, name, onUpload: call.onUpload, firstBytes, yielded })
+      }
+      if (toFiles !== undefined)
+        root = await onNewPeer(print(client.files.add(toFiles, open(), { ...options, parents: true }, call)))
+      else root = await print(mayUseParts(args, options) ? upload() : client.add(open(), options, call))
     } catch (cause) {
       if (!(cause instanceof BadRequestError && olderPeers.refusesNewerOptions(cause.message))) throw cause
       const given = Object.keys(newerFlags)

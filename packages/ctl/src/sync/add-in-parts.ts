@@ -21,10 +21,10 @@ import {
 import { goModeOf } from '../sources.ts'
 import type { Encoder } from './local-folder.ts'
 import { Requests, type SyncContext } from './requests.ts'
-import { type Item, SAFE_BYTES, Uploader } from './uploader.ts'
+import { type Item, Uploader } from './uploader.ts'
 
 const MAX_BEGINNINGS = 3
-const PART_BYTES = { first: SAFE_BYTES, most: 16 * 1024 * 1024 } as const
+const PART_BYTES = 16 * 1024 * 1024
 const CANCEL_MS = 2000
 const NO_BYTES = new Uint8Array(0)
 
@@ -38,17 +38,22 @@ export interface AddRequest {
   /** The name that the option `autoName` gives the pin. */
   readonly name: string
   readonly onUpload: (sentBytes: number) => void
+  /** The size of the first part. @default 900 KiB */
+  readonly firstBytes?: number | undefined
+  /** The lines that an attempt in one request has yielded before it failed. */
+  readonly yielded?: readonly AddedOutput[]
 }
 
 /** Has the same results as `QuorateClient.add`, which it uses if the peer takes no parts. */
 export async function* addInParts(context: AddContext, request: AddRequest): AsyncGenerator<AddedOutput> {
   // A checksum of each line that was yielded, so that a new beginning does not repeat it.
-  const shown: number[] = []
+  const sumOf = ({ cid, name }: AddedOutput): number => crc32(cid + name)
+  const shown = request.yielded?.map(sumOf) ?? []
   let at = 0
   for await (const output of attempts(context, request)) {
     if (output === 'again') at = 0
     else if (output.cid !== undefined) {
-      const sum = crc32(output.cid + output.name)
+      const sum = sumOf(output)
       if (shown[at] !== sum) yield output
       shown[at++] = sum
     }
@@ -78,7 +83,7 @@ async function* attempts(context: AddContext, request: AddRequest): AsyncGenerat
     const requests = new Requests(context)
     const events = encoder.importFiles(entriesOf(open({ reusesBuffers: true }), onUpload), options, { signal })
     try {
-      return yield* sendParts(client, requests, upload, events)
+      return yield* sendParts(client, requests, upload, events, request.firstBytes)
     } catch (error) {
       if (error instanceof encoder.AddError) throw new BadRequestError(error.message, { cause: error })
       if (errorCode(error) !== 'upload-not-found') throw error
@@ -95,7 +100,8 @@ async function* sendParts(
   { uploads }: AddContext['client'],
   requests: Requests,
   { id, allocations }: OpenUpload,
-  events: ReturnType<Encoder['importFiles']>
+  events: ReturnType<Encoder['importFiles']>,
+  firstBytes: number | undefined
 ): AsyncGenerator<AddedOutput> {
   /** A text frame names the file of the blocks before it. The last line of output describes the root. */
   async function* items(): AsyncGenerator<Item<AddedOutput | undefined>> {
@@ -104,21 +110,17 @@ async function* sendParts(
         ? { cid: event.block.packedCid!, bytes: event.block.bytes, value: undefined }
         : { cid: '', bytes: Buffer.from(event.output.name), value: { ...event.output, allocations } }
   }
-  const uploader = new Uploader(items(), PART_BYTES)
+  const uploader = new Uploader(items(), { first: firstBytes, most: PART_BYTES })
   let from = 0
   let last: AddedOutput | undefined
   let isPinned = false
   try {
     while (!uploader.isAllRead || uploader.items.length > 0) {
-      const values = await requests.run(async (options, failures) => {
-        try {
-          return (await uploader.send((part) => uploads.send({ id, from }, uploader.frames(part), options))).values
-        } catch (error) {
-          // The peer takes nothing of a request that is too large.
-          if (!uploader.lower(error, failures + 1)) throw error
-          return []
-        }
-      })
+      const { values } = await requests.run(
+        (options) => uploader.send((part) => uploads.send({ id, from }, uploader.frames(part), options)),
+        undefined,
+        (error) => uploader.lower(error)
+      )
       from += values.length
       for (const output of values.filter((value) => value !== undefined)) {
         if (last !== undefined) yield last

@@ -98,6 +98,8 @@ export class Difference {
   #spool: readonly string[] | undefined
   /** Why the peer takes no further parts. */
   #refusal: unknown
+  /** The parts that the first complete last request has listed. */
+  #listed: readonly string[] | undefined
   #canRepeat = true
   #isVerified = false
 
@@ -129,22 +131,26 @@ export class Difference {
       onProgress(bytes)
     }
     await this.#openParts(this.#parts.map(packText))
+    const lower = (error: unknown): boolean => this.#uploader.lower(error) && this.#refusal === undefined
     try {
       for (;;) {
-        const stored = await requests.run((options, failures) =>
-          this.#sendNext(options).catch((error: unknown) => this.#adapt(error, failures))
-        )
+        const stored = await requests.run((options) => this.#sendNext(options), undefined, lower)
         if (stored !== undefined) return stored
       }
+    } catch (error) {
+      // If only the answer to the last request was lost, nothing else releases the parts that were sent after it.
+      if (errorCode(error) === 'file-changed' && this.#listed !== undefined) await this.releaseParts(this.#listed)
+      throw isTooLarge(error) ? this.#whyTooLarge(error) : error
     } finally {
       await this.#source.return()
     }
   }
 
   /** Gives up the parts, so that they do not take up a quota until they expire. */
-  async releaseParts(): Promise<void> {
-    if (this.#parts.length === 0) return
-    await this.#init.requests.run((options) => this.#replace(this.#parts, [], options), 1).catch(() => undefined)
+  async releaseParts(except: readonly string[] = []): Promise<void> {
+    const parts = this.#parts.filter((part) => !except.includes(part))
+    if (parts.length === 0) return
+    await this.#init.requests.run((options) => this.#replace(parts, [], options), 1).catch(() => undefined)
   }
 
   async #openParts(parts: readonly string[]): Promise<void> {
@@ -154,15 +160,13 @@ export class Difference {
     if (merged.length > 0) await this.#openParts(merged)
   }
 
-  /** Lowers the limit after a request that was too large. It throws any other error. */
-  #adapt(error: unknown, failures: number): undefined {
+  /** Returns the error for a request that was refused for its size, and cannot become smaller. */
+  #whyTooLarge(error: unknown): unknown {
     const { part } = this.#uploader
-    if (this.#uploader.lower(error, failures) && this.#refusal === undefined) return
-    if (!isTooLarge(error)) throw error
-    if (errorCode(this.#refusal) === 'over-quota') throw this.#refusal
+    if (errorCode(this.#refusal) === 'over-quota') return this.#refusal
     const why = this.#refusal ? `the peer takes no smaller parts: ${errorMessage(this.#refusal)}` : 'it cannot be split'
     const size = formatBytes(part.bytes + part.otherBytes, 'si')
-    throw new ApiError('too-large', `a request of ${size} was refused (${errorMessage(error)}), and ${why}`)
+    return new ApiError('too-large', `a request of ${size} was refused (${errorMessage(error)}), and ${why}`)
   }
 
   /** Sends one request. Returns the answer if it was the last one. */
@@ -172,14 +176,19 @@ export class Difference {
     const uploader = this.#uploader
     const fewBytes = Math.min(lastBytes, uploader.limit)
     await uploader.readBeyond(fewBytes)
-    const isAllRead = uploader.isAllRead && (uploader.items.length < 2 || uploader.bytes <= fewBytes)
     const takesParts = this.#refusal === undefined
-    if (this.#spool !== undefined && !takesParts) throw this.#refusal
+    const isAllRead = uploader.isAllRead && (!takesParts || uploader.items.length < 2 || uploader.bytes <= fewBytes)
+    if (this.#spool !== undefined && !takesParts) {
+      // The failure that led to the spool may have been an accident, so the whole request gets another chance.
+      uploader.keep(() => false)
+      this.#spool = undefined
+    }
     if (takesParts && (!isAllRead || (this.#spool && uploader.bytes > 0))) return await this.#sendPart(options)
     if (isAllRead) this.#dropUnlinked()
     if (takesParts && this.#spool === undefined) {
       const closing = await Array.fromAsync(this.#closingFrames())
-      if (closing.reduce((sum, frame) => sum + lengthOf(frame), uploader.bytes) > uploader.limit) {
+      const bytes = closing.reduce((sum, frame) => sum + lengthOf(frame), uploader.bytes)
+      if (bytes > (uploader.bytes > 0 ? uploader.limit : Math.max(uploader.limit, syncLimits.spoolBytes))) {
         if (uploader.bytes > 0) return await this.#sendPart(options)
         const pieces = await spoolOf(closing)
         this.#spool = pieces.map(({ cid }) => cid)
@@ -298,14 +307,14 @@ export class Difference {
   async *#lastFrames(part: Part): Frames {
     const uploader = this.#uploader
     yield noteFrame({ parts: this.#parts })
-    if (this.#canRepeat) yield* leafFrames(uploader, part, () => true)
+    if (this.#canRepeat) yield* leafFrames(uploader, part, () => true, false)
     // The peer takes no parts, so the leaves pass through the buffer while this request is running.
     for (
       const some = { ...part };
       !this.#canRepeat && !part.isOver && uploader.bytes > 0;
       some.count = some.bytes = 0
     ) {
-      for await (const bytes of uploader.frames(some, (total) => total <= PART_BYTES)) yield Buffer.from(bytes)
+      for await (const bytes of uploader.frames(some, (total) => total <= PART_BYTES, false)) yield Buffer.from(bytes)
       part.otherBytes += some.bytes
       this.#count(uploader.items.slice(0, some.count).map(({ value }) => value.size))
       uploader.keep((_leaf, at) => at >= some.count)
@@ -318,6 +327,7 @@ export class Difference {
     }
     // The peer acts only on a body that has ended.
     await this.#init.beforeSwitch?.()
+    this.#listed ??= this.#parts
   }
 
   async *#closingFrames(): AsyncGenerator<BlockFrame> {

@@ -5,15 +5,12 @@
 
 import { randomUUID } from 'node:crypto'
 import { errorCode } from '@quorate/base'
-import { backoffMs, pauseOrThrow } from '@quorate/base/pause'
-import { ApiError, type DifferenceCalls, type DifferenceOptions, TransportError } from '@quorate/client'
+import { pauseOrThrow } from '@quorate/base/pause'
+import { ApiError, type DifferenceCalls, type DifferenceOptions, retryPauseMs, TransportError } from '@quorate/client'
 import type { Context } from '../context.ts'
 import { errorMessage } from '../io.ts'
 import { printable } from '../layout.ts'
 
-/** With the pauses between them, these attempts outlast an outage of a minute. */
-const MAX_ATTEMPTS = 8
-const [FIRST_PAUSE_MS, LONGEST_PAUSE_MS] = [500, 32_000]
 /** While no bytes move, the peer is asked this often, on another connection, whether it is at work on the request. */
 const ASK_MS = 10_000
 const SILENT_ASKS = 4
@@ -23,16 +20,6 @@ export type SyncContext = Pick<Context, 'io' | 'warn' | 'signal'> & {
 }
 
 export const isTooLarge = (error: unknown): boolean => error instanceof ApiError && error.code === 'too-large'
-
-/** Whether the connection has failed, the peer is restarting or busy, or a proxy cannot reach it. */
-function mayPass(error: unknown): boolean {
-  if (!(error instanceof ApiError)) return error instanceof TransportError && error.code !== 'timeout'
-  if (error.code === 'rate-limited') return (error.retryAfterMs ?? 0) <= LONGEST_PAUSE_MS
-  const { status, reason, code } = error
-  if (reason === 'starting' || code === 'shutting-down' || code === 'request-timeout') return true
-  // Cloudflare has its own statuses from 520 on.
-  return status === 502 || status >= 520 || (status === 504 && error.isOfProxy === true)
-}
 
 export class Requests {
   readonly calls: SyncContext['client']['differences']
@@ -50,14 +37,20 @@ export class Requests {
     this.#silentAsks = 0
   }
 
-  /** Only one call may run at a time. @param request - also gets the number of its attempts that have failed */
+  /**
+   * Only one call may run at a time.
+   *
+   * @param attempts - a lower limit than the usual one
+   * @param lower - gets each failure, and returns true if the next request is smaller. That attempt does not count
+   */
   async run<T>(
-    request: (options: DifferenceOptions, failures: number) => Promise<T>,
-    attempts = MAX_ATTEMPTS
+    request: (options: DifferenceOptions) => Promise<T>,
+    attempts = Number.POSITIVE_INFINITY,
+    lower?: (error: unknown) => boolean
   ): Promise<T> {
     const { signal, warn } = this.#context
     let patience = SILENT_ASKS
-    for (let failures = 0; ; ) {
+    for (let failures = 0, hasFailed = false; ; ) {
       const [id, ended] = [randomUUID(), new AbortController()]
       const own = AbortSignal.any([signal, ended.signal])
       let isReachable = false
@@ -68,20 +61,22 @@ export class Requests {
             new TransportError('broken-off', `the peer has not answered for ${(patience * ASK_MS) / 1000} seconds`)
           )
           // Behind a load balancer, the peer that was asked may not be the one that is at work.
-          if (isReachable && failures > 0) patience *= 2
+          if (isReachable && hasFailed) patience *= 2
         } else if (this.#silentAsks > 1) void this.#ask(id, own).then((hasAnswered) => (isReachable = hasAnswered))
       }, ASK_MS)
       try {
-        return await request({ id, signal: own, onProgress: this.onProgress }, failures).finally(() => {
+        return await request({ id, signal: own, onProgress: this.onProgress }).finally(() => {
           clearInterval(watch)
           if (this.#silentAsks > 1) ended.abort()
         })
       } catch (error) {
-        if (!mayPass(error) || ++failures >= attempts) throw error
-        this.hasRepeated = true
+        const isSmaller = lower?.(error) === true
+        if (isSmaller && isTooLarge(error)) continue
+        const pauseMs = retryPauseMs(error, isSmaller ? 0 : failures++)
+        if (pauseMs === undefined || failures >= attempts) throw error
+        this.hasRepeated = hasFailed = true
         if (errorCode(error) !== 'rate-limited') await warn(`${printable(errorMessage(error))}. Trying again`)
-        const askedMs = error instanceof ApiError ? (error.retryAfterMs ?? 0) : 0
-        await pauseOrThrow(Math.max(askedMs, backoffMs(FIRST_PAUSE_MS, LONGEST_PAUSE_MS, failures - 1)), signal)
+        await pauseOrThrow(pauseMs, signal)
       }
     }
   }

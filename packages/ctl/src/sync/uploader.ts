@@ -5,14 +5,9 @@
  */
 
 import { freeBytes } from '@quorate/base'
-import { TransportError, writeFrameHead } from '@quorate/client'
-import { isTooLarge } from './requests.ts'
+import { PartSizer, writeFrameHead } from '@quorate/client'
 
-/** A request of this size passes the default limit of nginx. */
-export const SAFE_BYTES = 900 * 1024
-const LEAST_BYTES = 64 * 1024
-/** Each part that is taken quickly allows a larger one. */
-const [GROWTH, QUICK_MS] = [4, 2000]
+const BUFFER_GROWTH = 4
 const WRITE_BYTES = 256 * 1024
 /** More than the lengths with which two frames begin. */
 const HEADS_BYTES = 16
@@ -42,20 +37,26 @@ export class Uploader<T> {
   /** The total size of `items`. */
   bytes = 0
   isAllRead = false
-  /** The size of the next request. */
-  limit: number
   /** The latest request. */
   part: Part = { count: 0, bytes: 0, otherBytes: 0, isOver: true }
-  #mostBytes: number
+  readonly #sizer: PartSizer
+  /** When the latest request began. */
+  #sinceMs = 0
+  /** Resolves when the latest request has had its time. */
+  #due: Promise<void> = Promise.resolve()
   #source: AsyncIterator<Item<T>> | Iterator<Item<T>>
   #readFailure: { readonly error: unknown } | undefined
   #buffer = Buffer.alloc(0)
   #view = new DataView(this.#buffer.buffer)
 
-  constructor(source: AsyncIterator<Item<T>>, sizes: { readonly first: number; readonly most: number }) {
+  constructor(source: AsyncIterator<Item<T>>, sizes: ConstructorParameters<typeof PartSizer>[0]) {
     this.#source = source
-    this.limit = sizes.first
-    this.#mostBytes = sizes.most
+    this.#sizer = new PartSizer(sizes)
+  }
+
+  /** The size of the next request. */
+  get limit(): number {
+    return this.#sizer.limit
   }
 
   /** Continues with further items, after the source has ended. */
@@ -83,11 +84,20 @@ export class Uploader<T> {
    * Yields the next items that fit into a request, and at least one if there is one. It reads the files on the way.
    *
    * @param fits - gets the size and the number of the items, if one more were sent
+   * @param isTimed - whether the part also ends when its time is up, because the link or the source is slow
    */
-  async *frames(part: Part, fits = (bytes: number, _count: number) => bytes <= this.limit): AsyncGenerator<Uint8Array> {
+  async *frames(
+    part: Part,
+    fits = (bytes: number, _count: number) => bytes <= this.limit,
+    isTimed = true
+  ): AsyncGenerator<Uint8Array> {
     for (let isFull = false; !isFull; ) {
       const start = part.bytes
-      await this.readBeyond(start + WRITE_BYTES, part)
+      const mayEnd = isTimed && this.items.length > 0
+      if (mayEnd && start > 0 && this.#elapsedMs >= this.#sizer.targetMs) return
+      const reading = this.readBeyond(start + WRITE_BYTES, part)
+      // If the read loses the race, its item or its failure is kept for the next part.
+      await (mayEnd ? Promise.race([reading, this.#due]) : reading)
       if (part.isOver) return
       for (
         let next = this.items[part.count];
@@ -105,11 +115,14 @@ export class Uploader<T> {
 
   /** Runs one request, whose body may use `frames`. If it succeeds, its items leave the buffer. */
   async send<R>(request: (part: Part) => Promise<R>): Promise<{ readonly answer: R; readonly values: T[] }> {
-    const [part, sinceMs] = [{ count: 0, bytes: 0, otherBytes: 0, isOver: false }, performance.now()]
+    const [part, due] = [{ count: 0, bytes: 0, otherBytes: 0, isOver: false }, Promise.withResolvers<void>()]
+    const timer = setTimeout(due.resolve, this.#sizer.targetMs)
     this.part = part
+    this.#sinceMs = performance.now()
+    this.#due = due.promise
     try {
       const answer = await request(part)
-      if (performance.now() - sinceMs < QUICK_MS) this.limit = Math.min(GROWTH * this.limit, this.#mostBytes)
+      this.#sizer.succeeded(part.bytes + part.otherBytes, this.#elapsedMs)
       const values = this.items.slice(0, part.count).map(({ value }) => value)
       this.keep((_value, at) => at >= part.count)
       return { answer, values }
@@ -117,24 +130,18 @@ export class Uploader<T> {
       // If a file cannot be read, the request only reports that it was cut off.
       throw this.#readFailure?.error ?? error
     } finally {
+      clearTimeout(timer)
       part.isOver = true
     }
   }
 
-  /**
-   * Lowers the limit if a request may have failed for its size. A proxy may close the connection before its refusal has
-   * arrived.
-   *
-   * @param failures - the number of earlier failures in a row. With 0, a cut connection changes nothing
-   * @returns true if the request was refused as too large, and the next one will be smaller
-   */
-  lower(error: unknown, failures: number): boolean {
-    const [before, tried] = [this.limit, Math.min(this.limit, this.part.bytes + this.part.otherBytes)]
-    const isCut = error instanceof TransportError && failures > 0 && tried > LEAST_BYTES
-    if (!isCut && !isTooLarge(error)) return false
-    this.#mostBytes = Math.max(tried / 2, isCut || tried > SAFE_BYTES ? SAFE_BYTES : LEAST_BYTES)
-    this.limit = Math.max(Math.min(this.#mostBytes, SAFE_BYTES / (isCut ? failures : 1)), LEAST_BYTES)
-    return !isCut && this.limit < before
+  /** Lowers the limit if the latest request may have failed for its size. Returns true if the next one is smaller. */
+  lower(error: unknown): boolean {
+    return this.#sizer.failed(error, this.part.bytes + this.part.otherBytes, this.#elapsedMs)
+  }
+
+  get #elapsedMs(): number {
+    return performance.now() - this.#sinceMs
   }
 
   /** Drops the other items. No request may be using the buffer. */
@@ -153,7 +160,7 @@ export class Uploader<T> {
     const start = this.bytes
     const needed = start + HEADS_BYTES + cid.length + bytes.length + (text?.length ?? 0)
     if (needed > this.#buffer.length) {
-      const larger = Buffer.allocUnsafeSlow(Math.max(needed, GROWTH * this.#buffer.length, 1.25 * 1024 * 1024))
+      const larger = Buffer.allocUnsafeSlow(Math.max(needed, BUFFER_GROWTH * this.#buffer.length, 1.25 * 1024 * 1024))
       this.#buffer.copy(larger, 0, 0, start)
       this.#buffer = larger
       this.#view = new DataView(larger.buffer)

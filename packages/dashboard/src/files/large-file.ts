@@ -1,36 +1,18 @@
 /**
  * Uploads a file that is too large for one request. The page builds the same DAG as the peer would, and sends each
  * node with its leaves as a *part* of a difference. A part that links to other parts replaces them (decision 0090).
+ * If the leaves of a node do not fit into one request, some travel ahead below temporary nodes.
  */
 
 import { sha256 } from '@noble/hashes/sha2.js'
-import { backoffMs, pauseOrThrow } from '@quorate/base/pause'
-import {
-  ApiError,
-  type BlockFrame,
-  cidFromBytes,
-  cidToBytes,
-  syncLimits,
-  TransportError,
-  textFrame
-} from '@quorate/client'
-import { client, uploadClient } from '../api.ts'
+import { type BlockFrame, cidFromBytes, cidToBytes, syncLimits, textFrame } from '@quorate/client'
+import { client } from '../api.ts'
+import { CHUNK_BYTES, MAX_LINKS, REQUEST_BYTES, repeated, type Sending, sendSized, sizer } from './requests.ts'
 import { find } from './tree.ts'
 
-/** The defaults of an upload. */
-const [CHUNK_BYTES, MAX_LINKS] = [256 * 1024, 174]
-/** The content below one node, about 46 MB. */
-export const REQUEST_BYTES = CHUNK_BYTES * MAX_LINKS
 const [RAW, DAG_PB] = [0x55, 0x70]
 /** A part with this root only releases the parts that it names. */
 const EMPTY_FOLDER = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn'
-/** With the pauses between them, these attempts outlast an outage of a minute. */
-const MAX_ATTEMPTS = 8
-
-export interface Sending {
-  readonly signal: AbortSignal
-  readonly onProgress: (sentBytes: number) => void
-}
 
 interface DagNode extends BlockFrame {
   readonly fileBytes: number
@@ -60,21 +42,7 @@ async function parentOf(children: readonly DagNode[], fileBytes: number): Promis
   return { cid: await cidOf(DAG_PB, bytes), bytes, fileBytes, dagBytes }
 }
 
-const mayPass = (error: unknown): boolean =>
-  error instanceof TransportError || (error instanceof ApiError && [429, 502, 503, 504].includes(error.status))
-
-/** Repeats a request while it fails for a reason that may pass. */
-export async function repeated<T>(send: () => Promise<T>, signal: AbortSignal, mayRepeat = mayPass): Promise<T> {
-  for (let failures = 0; ; failures++) {
-    try {
-      return await send()
-    } catch (error) {
-      if (!mayRepeat(error) || failures + 1 === MAX_ATTEMPTS) throw error
-      await pauseOrThrow(backoffMs(500, 32_000, failures), signal)
-    }
-  }
-}
-
+const sizeOf = (nodes: readonly DagNode[]): number => nodes.reduce((sum, { fileBytes }) => sum + fileBytes, 0)
 const note = (value: object): BlockFrame => textFrame(JSON.stringify(value))
 
 /** Frees the quota of parts. Those that cannot be released now expire after a day. */
@@ -94,7 +62,43 @@ export async function uploadLargeFile(
   sending: Sending
 ): Promise<string> {
   const { signal, onProgress } = sending
-  const sent: string[] = []
+  const sent = new Set<string>()
+
+  /** Sends `node` as a part. It takes the place of the parts among `children`, or has them as its leaves. */
+  async function store(node: DagNode, children: readonly DagNode[], start: number, hasLeaves: boolean): Promise<void> {
+    const root = cidFromBytes(node.cid)
+    const distinct = [...new Map(children.map((child) => [cidFromBytes(child.cid), child])).values()]
+    const [parts, leaves]: [DagNode[], DagNode[]] = hasLeaves ? [[], distinct] : [distinct, []]
+    let doneBytes = start
+
+    /** Sends one request. Returns true if the node is stored. */
+    async function sendNext(): Promise<boolean> {
+      // An earlier attempt may have stored the part, even in a tab that was closed since.
+      if ((await client.differences.base(path, [root], { signal })).parts.length > 0) return true
+      const some = leaves.slice(0, Math.max(1, Math.floor(sizer.limit / CHUNK_BYTES)))
+      const [bytes, isLast] = [sizeOf(some), some.length === leaves.length]
+      const top = isLast ? node : await parentOf(some, bytes)
+      const replaced = isLast && parts.length > 0 ? [note({ parts: parts.map(({ cid }) => cidFromBytes(cid)) })] : []
+      // A node may link to the leaves of a part only after the request has opened that part.
+      const opened = isLast && hasLeaves ? parts.map(({ cid }) => ({ cid, bytes: undefined })) : []
+      const frames = [...replaced, ...opened, ...some, top, note({ root: cidFromBytes(top.cid) })]
+      sent.add(cidFromBytes(top.cid))
+      const isSent = await sendSized({
+        bytes,
+        canSplit: some.length > 1,
+        signal,
+        onProgress: (fraction) => hasLeaves && onProgress(doneBytes + fraction * bytes),
+        send: (sender, own) => sender.differences.part(frames, { target: { path, base: undefined }, signal: own })
+      })
+      if (!isSent) return false
+      parts.push(top)
+      leaves.splice(0, some.length)
+      doneBytes += bytes
+      return isLast
+    }
+    sent.add(root)
+    for (let isStored = false; !isStored; ) isStored = await repeated(sendNext, signal)
+  }
 
   /** Builds and sends the node that has room for `span` bytes, from `start` on. */
   async function build(start: number, span: number): Promise<DagNode> {
@@ -107,17 +111,7 @@ export async function uploadLargeFile(
     const children: DagNode[] = []
     for (let at = start; at < end; at += span / MAX_LINKS) children.push(await build(at, span / MAX_LINKS))
     const node = await parentOf(children, end - start)
-    const root = cidFromBytes(node.cid)
-    const distinct = new Map(children.map((child) => [cidFromBytes(child.cid), child]))
-    const hasLeaves = span === REQUEST_BYTES
-    const frames = [...(hasLeaves ? distinct.values() : [note({ parts: [...distinct.keys()] })]), node, note({ root })]
-    const sender = uploadClient((bytes) => hasLeaves && onProgress(start + bytes))
-    sent.push(root)
-    await repeated(async () => {
-      // An earlier attempt may have stored the part, even in a tab that was closed since.
-      if ((await client.differences.base(path, [root], { signal })).parts.length === 0)
-        await sender.differences.part(frames, { target: { path, base: undefined }, signal })
-    }, signal)
+    await store(node, children, start, span === REQUEST_BYTES)
     onProgress(end)
     return node
   }
@@ -132,6 +126,6 @@ export async function uploadLargeFile(
     }, signal)
     return cid
   } finally {
-    await release(sent).catch(() => undefined)
+    await release([...sent]).catch(() => undefined)
   }
 }

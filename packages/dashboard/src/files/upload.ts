@@ -1,9 +1,17 @@
-/** Puts a dropped file or folder into the tree, in requests that pass a proxy with a limit of 100 MB. */
+/** Puts a dropped file or folder into the tree, in requests of a size that the link and a proxy allow. */
 
-import { type AddSource, ApiError, type ContentEntry, describeShortfall, type PlaceFileOptions } from '@quorate/client'
-import { client, uploadClient } from '../api.ts'
+import {
+  type AddSource,
+  type ContentEntry,
+  describeShortfall,
+  mayNeedSmallerParts,
+  type PlaceFileOptions
+} from '@quorate/client'
+import { client } from '../api.ts'
+import { messageOf } from '../dialog.tsx'
 import { counted, shortName } from '../format.ts'
-import { REQUEST_BYTES, repeated, type Sending, uploadLargeFile } from './large-file.ts'
+import { uploadLargeFile } from './large-file.ts'
+import { CHUNK_BYTES, REQUEST_BYTES, repeated, type Sending, sendSized, sizer } from './requests.ts'
 import { find, pagesOf } from './tree.ts'
 
 /** What the user has decided about an entry of the same name. */
@@ -34,8 +42,9 @@ const contentBytes = (sources: readonly AddSource[]): number =>
 const requestBytes = (sources: readonly AddSource[]): number =>
   sources.reduce((sum, { path }) => sum + 200 + 9 * path.length, contentBytes(sources))
 const isFolder = ([first]: readonly AddSource[]): boolean => first!.type === 'directory' || first!.path.includes('/')
-/** After any other error, the upload may have taken effect. */
-const isRateLimit = (error: unknown): boolean => error instanceof ApiError && error.status === 429
+/** A single chunk and an empty folder are the smallest requests. */
+const canSplit = (sources: readonly AddSource[]): boolean => sources.length > 1 || contentBytes(sources) > CHUNK_BYTES
+const fits = (sources: readonly AddSource[]): boolean => requestBytes(sources) <= sizer.limit || !canSplit(sources)
 
 const merges: readonly Choice[] = [
   { label: 'Merge, and skip files that exist', prefers: 'old' },
@@ -71,24 +80,42 @@ export async function uploadToTree(
   let [doneBytes, shortfall, cid] = [0, '', '']
   const onProgress = (bytes: number): void => upload.onProgress(doneBytes + bytes)
 
-  async function add(path: string, some: readonly AddSource[], placing: PlaceFileOptions): Promise<void> {
-    if (some.length === 0) return
+  /**
+   * Sends entries in one request. Returns false if it must be split. A request that has failed may have taken effect,
+   * but `placing` keeps a repetition from replacing anything that the user has not chosen to replace.
+   */
+  async function add(path: string, some: readonly AddSource[], placing: PlaceFileOptions, isWhole = false) {
     const bytes = contentBytes(some)
-    const { files } = uploadClient((sent, total) => onProgress((bytes * sent) / total))
     const options = { cidVersion: 1, streamChannels: false, ...placing } as const
-    const send = () => Array.fromAsync(files.add(path, some, options, { signal }))
-    const last = (await repeated(send, signal, isRateLimit)).at(-1)
-    if (last?.shortfall !== undefined) shortfall = describeShortfall(last.shortfall)
-    cid = last?.cid ?? ''
-    doneBytes += bytes
+    const send = () =>
+      sendSized({
+        bytes: requestBytes(some),
+        canSplit: !isWhole && canSplit(some),
+        signal,
+        onProgress: (fraction) => onProgress(fraction * bytes),
+        send: async (sender, own) => {
+          const last = (await Array.fromAsync(sender.files.add(path, some, options, { signal: own }))).at(-1)
+          if (last?.shortfall !== undefined) shortfall = describeShortfall(last.shortfall)
+          cid = last?.cid ?? ''
+          doneBytes += bytes
+        }
+      }).catch((cause: unknown) => {
+        if (!isWhole || fits(some) || !mayNeedSmallerParts(cause)) throw cause
+        const advice = 'Merge the folders, or delete the old one first.'
+        throw new Error(`Replacing a folder needs one request, which has failed: ${messageOf(cause)} ${advice}`, {
+          cause
+        })
+      })
+    return await repeated(send, signal)
   }
 
   /** Sends one entry that is large, or that may replace the entry with the given CID. */
   async function put(path: string, some: readonly AddSource[], replaces: string | undefined): Promise<void> {
-    if (requestBytes(some) <= REQUEST_BYTES)
-      return await add(path, some, { overwrite: 'any', ifCid: replaces ?? 'none' })
+    const isWhole = isFolder(some) && replaces !== undefined
+    while (isWhole || fits(some))
+      if (await add(path, some, { overwrite: 'any', ifCid: replaces ?? 'none' }, isWhole)) return
     if (isFolder(some)) {
-      await client.files.mkdir(path, { cidVersion: 1, signal })
+      await repeated(() => client.files.mkdir(path, { cidVersion: 1, signal }), signal)
       return await merge(path, some)
     }
     cid = await uploadLargeFile(some[0]!.content as Blob, path, replaces, { signal, onProgress })
@@ -96,26 +123,34 @@ export async function uploadToTree(
   }
 
   /** Sends the content of a folder into one that exists. */
-  async function merge(path: string, all: readonly AddSource[]): Promise<void> {
-    const present = new Map((await Array.fromAsync(pagesOf(path, signal))).flat().map((entry) => [entry.name, entry]))
-    const inside = all.map((one) => ({ ...one, path: one.path.replace(/^[^/]*\/?/, '') })).filter((one) => one.path)
+  const merge = (path: string, all: readonly AddSource[]): Promise<void> =>
+    fill(
+      path,
+      all.map((one) => ({ ...one, path: one.path.replace(/^[^/]*\/?/, '') })).filter((one) => one.path)
+    )
+
+  /** @param inside - entries whose paths are relative to `path` */
+  async function fill(path: string, inside: readonly AddSource[]): Promise<void> {
+    const pages = await repeated(() => Array.fromAsync(pagesOf(path, signal)), signal)
+    const present = new Map(pages.flat().map((entry) => [entry.name, entry]))
     const overwrite = choice?.prefers === 'new' ? 'file' : undefined
     const batch: (readonly AddSource[])[] = []
     let batchBytes = 0
-    const flush = (): Promise<void> => {
+    const flush = async (): Promise<void> => {
+      const some = batch.splice(0).flat()
       batchBytes = 0
-      return add(`${path}/`, batch.splice(0).flat(), { overwrite })
+      if (some.length > 0 && !(await add(`${path}/`, some, { overwrite }))) await fill(path, some)
     }
     for (const [own, some] of Map.groupBy(inside, (one) => one.path.split('/')[0]!)) {
       const [old, bytes] = [present.get(own), requestBytes(some)]
+      if (batchBytes + bytes > sizer.limit || batch.length === ENTRIES_AT_ONCE) await flush()
       if (old?.type === 'directory' && isFolder(some)) await merge(`${path}/${own}`, some)
       // A merge never exchanges a file for a folder, or a folder for a file.
       else if (old !== undefined && (overwrite === undefined || old.type !== 'file' || isFolder(some))) {
         skipped.push(own)
         doneBytes += contentBytes(some)
-      } else if (bytes > REQUEST_BYTES) await put(`${path}/${own}`, some, old?.cid)
+      } else if (!fits(some)) await put(`${path}/${own}`, some, old?.cid)
       else {
-        if (batchBytes + bytes > REQUEST_BYTES || batch.length === ENTRIES_AT_ONCE) await flush()
         batch.push(some)
         batchBytes += bytes
       }
