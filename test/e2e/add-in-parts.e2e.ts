@@ -143,7 +143,10 @@ describe('an upload in parts', () => {
 
   it('splits a small upload, and the folders of a sync, after the statuses of proxies', async () => {
     const top = fs.mkdtempSync(join(folder, 'small-'))
-    for (let at = 0; at < 900; at++) fs.writeFileSync(join(top, String(at).padEnd(200, 'x')), randomBytes(300))
+    for (let at = 0; at < 900; at++) {
+      fs.mkdirSync(join(top, String(at % 9)), { recursive: true })
+      fs.writeFileSync(join(top, String(at % 9), String(at).padEnd(200, 'x')), randomBytes(300))
+    }
     const statuses = [524, 499, 408, 504, 502]
     let count = 0
     const fate = (_url: string, bytes: number) => (bytes > 180_000 ? statuses[count++ % statuses.length] : undefined)

@@ -344,7 +344,7 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
     const [owner, user] = [clientOf(token), await signIn(token, 'desktop', traefik.url)]
     await using page = user.page
     await page.route('**/sync/part?*', (route) => route.fulfill({ status: 524 }), { times: 1 })
-    await user.link('My files')
+    await user.link('Files')
     await user.upload('Upload folder', local('Slow'))
     await page.getByRole('region', { name: /^(Added|Not all added)$/ }).waitFor()
     assert.deepEqual(await page.locator('.uploads .failure').allTextContents(), [])
