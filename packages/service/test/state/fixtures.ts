@@ -14,7 +14,8 @@ import { encodeOperation, type Operation } from '../../src/state/log/ops.ts'
 /** Creates a folder that is deleted when the test ends. */
 export async function temporaryFolder(t: TestContext): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), 'quorate-'))
-  t.after(() => rm(folder, { recursive: true, force: true }))
+  // The hooks that stop a writer of the folder run after this one.
+  t.after(() => rm(folder, { recursive: true, force: true, maxRetries: 3 }))
   return folder
 }
 
