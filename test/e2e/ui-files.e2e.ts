@@ -32,6 +32,15 @@ const sizes = {
   'Notes.txt': 1200
 }
 
+const PICTURE = '<svg xmlns="http://www.w3.org/2000/svg" width="600" height="400"><circle r="300" fill="teal"/></svg>'
+const SCRIPT = '<script>localStorage.ran = 1</script>'
+const PDF = `%PDF-1.4
+%${SCRIPT}
+1 0 obj<</Type/Catalog/Pages 2 0 R>>endobj
+2 0 obj<</Type/Pages/Kids[3 0 R]/Count 1>>endobj
+3 0 obj<</Type/Page/Parent 2 0 R/MediaBox[0 0 200 200]>>endobj
+trailer<</Root 1 0 R>>`
+
 describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not installed') }, () => {
   const proxied = new ProxiedPeer()
   const errors: string[] = []
@@ -63,6 +72,8 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
       'Documents/Lease.pdf': 'renewed',
       'Documents/2027/Letter.txt': 'a letter',
       'Sunset.jpg': 'a sunset',
+      'notes.md': 'other notes',
+      'Old/good.txt': 'good',
       'Films/Wedding.mp4': randomBytes(110e6),
       'Films/About.txt': 'our films',
       'Slow/Clip.mp4': randomBytes(1_300_000),
@@ -136,12 +147,13 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
       it('sorts and filters a folder, and selects only what it shows', async () => {
         await shows('Documents', 'Photos', 'Budget.ods', 'Invoice 9.pdf', 'Invoice 10.pdf', 'Notes.txt')
         await check('files')
+        assert.ok((await page.locator('.entries a').first().boundingBox())!.y < 370)
         await user.choose('Sort', 'Largest first')
         await shows('Photos', 'Documents', 'Invoice 10.pdf', 'Invoice 9.pdf', 'Budget.ods', 'Notes.txt')
         await user.tick('Select all shown entries')
-        await user.type('Filter this folder', 'INVO')
+        await user.type('Search this folder', 'INVO')
         await shows('Invoice 10.pdf', 'Invoice 9.pdf')
-        await user.type('Filter this folder', '')
+        await user.type('Search this folder', '')
         await see('2 selected')
         await check('selection')
       })
@@ -326,16 +338,107 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         await page.getByRole('region', { name: 'Preview' }).getByText('a letter').waitFor()
       })
 
+      it('finds a picture in a subfolder, and steps through the pictures beside it', async () => {
+        const pictures = ['Café 10.svg', 'Cafe\u0301 9.svg', 'readme', 'Zoo.svg']
+        const sources = pictures.map((name) => ({ path: `Trip/Day 1/${name}`, content: PICTURE }))
+        await Array.fromAsync(owner.files.add('/', sources))
+        await open()
+        await user.type('Search this folder', 'CAFÉ')
+        await see('2 results in subfolders')
+        await check('search')
+        await user.link(pictures[1]!)
+        await see('Picture 1 of 3')
+        await page.keyboard.press('ArrowRight')
+        await page.getByRole('img', { name: 'Preview of Café 10.svg' }).waitFor()
+        await check('picture')
+        await user.button('Next')
+        await page.getByRole('img', { name: 'Preview of Zoo.svg' }).waitFor()
+        await page.keyboard.press('ArrowLeft')
+        await see('Picture 2 of 3')
+        await page.goBack()
+        await see('2 results in subfolders')
+      })
+
       it('says that a folder is too large to be sorted', async () => {
         const many = Array.from({ length: 1001 }, (_, at) => ({ path: `Many/${1000 + at}`, content: 'x' }))
         await Array.fromAsync(owner.files.add('/', many, { cidVersion: 1 }))
         await open()
         await user.link('Many')
-        await see('too large to be sorted or filtered')
+        await see('too large to be sorted')
         await user.use(page.locator('.pages').getByText('Next'))
         await shows('2000')
+        await user.type('Search this folder', '177')
+        await see('11 results in this folder and its subfolders')
       })
     })
+
+  describe('for an owner with unusual files', () => {
+    let owner: QuorateClient
+    let user: PageUser
+    let page: Page
+    before(async () => {
+      await admin.ownerCreate('reader', { quotaBytes: 1e6 })
+      const { token } = await admin.tokenCreate({ role: 'pin', owner: 'reader' })
+      owner = clientOf(token)
+      const files = {
+        'real.pdf': PDF,
+        'html.pdf': `<html>${SCRIPT}`,
+        'svg.pdf': PICTURE.replace('<circle', `${SCRIPT}<circle`),
+        'notes.md': 'notes'
+      }
+      for (const [name, content] of Object.entries(files))
+        await owner.files.write(`/${name}`, content, { create: true })
+      user = await signIn(token, 'desktop')
+      page = user.page
+    })
+    after(() => page?.close())
+
+    it('starts with the files, also after a click on the logo', async () => {
+      await user.link('Pins')
+      await page.getByRole('link', { name: 'Show my files' }).waitFor()
+      await user.link('Quorate')
+      await page.getByRole('link', { name: 'notes.md' }).waitFor()
+    })
+
+    it('opens a PDF in the viewer of the browser, and shows other files of that name as text', async () => {
+      for (const name of ['html.pdf', 'svg.pdf']) {
+        await user.link(name)
+        await page.locator('.preview pre').getByText(SCRIPT).waitFor()
+        await user.link('My files')
+      }
+      await user.link('real.pdf')
+      const [tab] = await Promise.all([page.context().waitForEvent('page'), user.link('Open the PDF')])
+      await until('the viewer has loaded', () => tab.frames().some((it) => it.url().startsWith('chrome-extension:')))
+      if (process.env.QUORATE_SCREENSHOTS) {
+        await tab.waitForTimeout(1500)
+        await tab.screenshot({ path: join(process.env.QUORATE_SCREENSHOTS, 'pdf.png') })
+      } // TEMP
+      assert.deepEqual(await tab.evaluate('[document.contentType, sessionStorage.length, localStorage.length]'), [
+        'application/pdf',
+        0,
+        0
+      ])
+      await tab.close()
+      await user.link('My files')
+    })
+
+    it('reports a conflict with the spelling of the file', async () => {
+      await user.upload('Upload files', local('notes.md'))
+      await page.getByText(/^\/notes\.md exists already/).waitFor()
+      const style = "getComputedStyle(document.querySelector('.uploads .failure'), '::first-letter').textTransform"
+      assert.equal(await page.evaluate(style), 'none')
+      await user.button('Replace')
+      await user.button('Close', page.getByRole('region', { name: 'Added', exact: true }))
+    })
+
+    it('uploads the rest of a folder in which a name is not UTF-8, and names that file', async () => {
+      await writeFile(Buffer.concat([Buffer.from(local('Old/')), Buffer.from('café.txt', 'latin1')]), 'x')
+      await drop(page, [local('Old')], { x: 200, y: 20, text: '' })
+      await page.getByRole('region', { name: /^(Added|Not all added)$/ }).waitFor()
+      assert.match((await page.locator('.uploads').textContent())!, /cannot read Old\/caf/)
+      assert.equal((await owner.files.stat('/Old/good.txt')).size, 4)
+    })
+  })
 
   it('uploads through a slow link, a short timeout and a failure of Cloudflare', { skip: withoutTraefik }, async () => {
     await using traefik = await startSlowTraefik(proxied.peer.folder, proxied.peer.api)

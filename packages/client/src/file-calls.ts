@@ -6,6 +6,7 @@ import type { AddOptions } from './api/add-options.ts'
 import { type ContentListing, type FileStat, listingLimits } from './api/content-codec.ts'
 import type {
   FileVersion,
+  FindStep,
   LostTree,
   PurgedFiles,
   RemovedFile,
@@ -16,6 +17,7 @@ import type {
   TreeStatus,
   TreeVersion
 } from './api/file-codec.ts'
+import { findLimits } from './api/file-codec.ts'
 import type {
   FileCondition,
   MkdirOptions,
@@ -67,6 +69,18 @@ export class FileCalls {
   async list(path = '/', options: ListOptions = {}): Promise<ContentListing> {
     const query = { path, after: options.after, limit: options.limit ?? listingLimits.default }
     return await this.#send.object(routes.filesList, {}, query, options)
+  }
+
+  /**
+   * Searches a folder and its subfolders for names that contain a text, without regard to case and to Unicode's normal
+   * forms. `*` stands for any characters. Leaving the loop ends the search. It needs release 0.25.0.
+   */
+  find(
+    path: string,
+    name: string,
+    options: AbortOptions & { readonly limit?: number | undefined } = {}
+  ): AsyncGenerator<FindStep> {
+    return this.#send.stream(routes.filesFind, {}, { path, name, limit: options.limit ?? findLimits.default }, options)
   }
 
   /** Like `content.read`, for a path in the tree. */

@@ -31,6 +31,8 @@ it('refuses wrong input before it sends anything', async () => {
     'chmod 999 /a': /"999" is not an octal number/,
     'rm --if-cid= /a': /--if-cid/,
     'write --offset=-1 /a /dev/null': /--offset must be a number of bytes/,
+    'find /photos beach': /without a slash, not "\/photos"/,
+    'find --limit 0 a': /"0" is not a number from 1/,
     'copies 0': /at least 1/,
     'stat --hash --size /': /only one of/
   }
@@ -64,4 +66,25 @@ it('sorts a listing, and prints names as text', async () => {
     (await run(peer, ['files', 'removed'])).out,
     /^\/a\\x1b\[2J\\x0ab \| .* Removed: 2026-01-31T14:00:07.25Z /
   )
+})
+
+it('prints the matches of a search, and fails if the search is incomplete', async () => {
+  const match = { match: { path: `/${name}`, name, cid, type: 'directory', size: 3 }, searched: 1 }
+  const skipping = (errorCode: string) => ({ skipped: { path: '/x', error: 'why', error_code: errorCode } })
+  const cases = [
+    [[], {}, 0, /^$/],
+    [[], skipping('content-denied'), 0, /skipped \/x: why/],
+    [[], skipping('ipfs-timeout'), 1, /incomplete/],
+    [[], { cut_off: 'time' }, 1, /cut off/],
+    [[], { cut_off: 'limit' }, 1, /raise --limit/],
+    [['--limit', '1'], { cut_off: 'limit' }, 0, /more names match/]
+  ] as const
+  for (const [options, last, exitCode, message] of cases) {
+    await using peer = await FakePeer.start({
+      'GET /files/find': stream([match, last].map((it) => JSON.stringify(it)))
+    })
+    const { code, out, err } = await run(peer, ['files', 'find', ...options, 'a'])
+    assert.deepEqual([code, out], [exitCode, '/a\\x1b[2J\\x0ab/\n'])
+    assert.match(err, message)
+  }
 })

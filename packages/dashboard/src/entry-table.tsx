@@ -1,11 +1,12 @@
 /** The entries of a folder, which the user can sort, filter and select. */
 
 import { formatBytes } from '@quorate/base/format-bytes'
+import { nameMatcher } from '@quorate/base/match-names'
 import type { ContentEntry } from '@quorate/client'
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Content } from './content-actions.tsx'
-import { folded, formatDate, shortCid, shortName } from './format.ts'
+import { formatDate, shortCid, shortName } from './format.ts'
 import { EmptyList } from './parts.tsx'
 
 export interface Row extends Content {
@@ -13,7 +14,16 @@ export interface Row extends Content {
   readonly href: string
 }
 
+/** Extends the filter of a folder to its subfolders. */
+export interface Finder {
+  readonly text: string
+  readonly setText: (text: string) => void
+  /** @param isOnlyBelow - whether the table has the folder's own matches */
+  readonly results: (text: string, isOnlyBelow: boolean) => ComponentChildren
+}
+
 interface TableProps {
+  readonly finder: Finder | undefined
   readonly rows: readonly Row[]
   /** Whether these are all entries of the folder. Sorting or filtering only a part of them would mislead. */
   readonly isComplete: boolean
@@ -22,11 +32,11 @@ interface TableProps {
   readonly selection: ((rows: readonly Row[]) => ComponentChildren) | undefined
 }
 
-const { compare } = new Intl.Collator(undefined, { numeric: true })
+export const { compare: compareNames } = new Intl.Collator(undefined, { numeric: true })
 const isFolder = ({ type }: ContentEntry): number => Number(type === 'directory')
 const orders: Readonly<Record<string, (a: ContentEntry, b: ContentEntry) => number>> = {
-  'Name, A to Z': (a, b) => isFolder(b) - isFolder(a) || compare(a.name, b.name),
-  'Name, Z to A': (a, b) => isFolder(b) - isFolder(a) || compare(b.name, a.name),
+  'Name, A to Z': (a, b) => isFolder(b) - isFolder(a) || compareNames(a.name, b.name),
+  'Name, Z to A': (a, b) => isFolder(b) - isFolder(a) || compareNames(b.name, a.name),
   'Largest first': (a, b) => b.size - a.size,
   'Smallest first': (a, b) => a.size - b.size,
   'Newest first': (a, b) => (b.mtime ?? 0) - (a.mtime ?? 0)
@@ -37,12 +47,18 @@ export const sizeOf = ({ type, size }: ContentEntry): string => (type === 'file'
 /** An entry that somebody changes gets another key, and so leaves the selection. */
 const keyOf = ({ name, entry }: Row): string => `${entry.cid} ${name}`
 
-export function EntryTable({ rows, isComplete, actions, selection }: TableProps) {
+export function EntryTable({ rows, isComplete, actions, selection, finder }: TableProps) {
   const [order, setOrder] = useState('Name, A to Z')
-  const [search, setSearch] = useState('')
+  const filter = useState('')
+  const [search, setSearch] = finder ? [finder.text, finder.setText] : filter
   const [keys, setKeys] = useState<ReadonlySet<string>>(new Set())
-  const matches = ({ name }: Row): boolean => folded(name).includes(folded(search.trim()))
-  const shown = isComplete ? rows.filter(matches).sort((a, b) => orders[order]!(a.entry, b.entry)) : rows
+  const matches = nameMatcher(search.trim())
+  const results = search.trim() !== '' && finder?.results(search.trim(), isComplete)
+  const shown = isComplete
+    ? rows.filter(({ name }) => matches(name)).sort((a, b) => orders[order]!(a.entry, b.entry))
+    : results
+      ? []
+      : rows
   const selectable = shown.filter(({ treePath }) => treePath !== undefined)
   const selected = selectable.filter((row) => keys.has(keyOf(row)))
   // Forget what is gone or filtered out, so that it is not selected again when it returns.
@@ -64,16 +80,21 @@ export function EntryTable({ rows, isComplete, actions, selection }: TableProps)
   }
   return (
     <>
-      {isComplete && (
+      {(isComplete || finder) && (
         <div class="sorting">
           <input
             type="search"
-            aria-label="Filter this folder"
-            placeholder="Filter this folder"
+            aria-label={finder ? 'Search this folder and its subfolders' : 'Filter this folder'}
+            placeholder={finder ? 'Search by name' : 'Filter this folder'}
             value={search}
             onInput={({ currentTarget }) => setSearch(currentTarget.value)}
           />
-          <select aria-label="Sort" value={order} onChange={({ currentTarget }) => setOrder(currentTarget.value)}>
+          <select
+            aria-label="Sort"
+            hidden={!isComplete}
+            value={order}
+            onChange={({ currentTarget }) => setOrder(currentTarget.value)}
+          >
             {Object.keys(orders).map(
               (name) => (hasTimes || name !== 'Newest first') && <option key={name}>{name}</option>
             )}
@@ -89,7 +110,7 @@ export function EntryTable({ rows, isComplete, actions, selection }: TableProps)
           </button>
         </section>
       )}
-      <table class="entries" aria-label="Entries">
+      <table class="entries" aria-label="Entries" hidden={shown.length === 0}>
         <thead>
           <tr>
             {selection && <td class="box">{checkbox(selectable, 'Select all shown entries')}</td>}
@@ -130,7 +151,7 @@ export function EntryTable({ rows, isComplete, actions, selection }: TableProps)
           })}
         </tbody>
       </table>
-      {shown.length === 0 && <EmptyList what="entry matches" text="Change the filter to see others." />}
+      {results || (shown.length === 0 && <EmptyList what="entry matches" text="Change the filter to see others." />)}
     </>
   )
 }

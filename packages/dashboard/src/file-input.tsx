@@ -6,7 +6,7 @@ import { signal } from '@preact/signals'
 import { type AddSource, routes } from '@quorate/client'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { showError, showNotice } from './dialog.tsx'
+import { showNotice } from './dialog.tsx'
 import { shortName } from './format.ts'
 import { route } from './route.ts'
 import { may } from './session.ts'
@@ -15,8 +15,18 @@ import { enqueue } from './uploads.tsx'
 /** The folder of the tree that is open, with a slash at its end. Outside the Files page, dropped files are pinned. */
 export const dropFolder = signal<string | undefined>(undefined)
 
-/** Recursively lists a dropped file or folder as the parts of an upload. */
-async function sourcesOf(entry: FileSystemEntry, path: string): Promise<readonly AddSource[]> {
+/**
+ * Recursively lists a dropped file or folder as the parts of an upload.
+ *
+ * @param unread - gets the paths that the browser cannot read, such as those whose names are not UTF-8
+ */
+const sourcesOf = (entry: FileSystemEntry, path: string, unread: string[]): Promise<readonly AddSource[]> =>
+  readEntry(entry, path, unread).catch(() => {
+    unread.push(path)
+    return []
+  })
+
+async function readEntry(entry: FileSystemEntry, path: string, unread: string[]): Promise<readonly AddSource[]> {
   if (entry.isFile) {
     const content = await new Promise<File>((resolve, reject) => (entry as FileSystemFileEntry).file(resolve, reject))
     return [{ path, content }]
@@ -30,7 +40,7 @@ async function sourcesOf(entry: FileSystemEntry, path: string): Promise<readonly
     )
     if (entries.length === 0) return found.flat()
     // Read the entries concurrently, because the browser takes milliseconds for each file.
-    found.push(...(await Promise.all(entries.map((child) => sourcesOf(child, `${path}/${child.name}`)))))
+    found.push(...(await Promise.all(entries.map((child) => sourcesOf(child, `${path}/${child.name}`, unread)))))
   }
 }
 
@@ -53,8 +63,12 @@ function addDropped(entries: readonly FileSystemEntry[], target: EventTarget | n
     showNotice(`To publish ${site}, drop one folder that contains the whole site.`, true)
   else if (site === undefined && !may(routes.add)) showNotice('You may not add files here.', true)
   else
-    for (const entry of entries)
-      sourcesOf(entry, entry.name).then((sources) => enqueue(entry.name, sources, { site, folder }), showError)
+    for (const entry of entries) {
+      const unread: string[] = []
+      void sourcesOf(entry, entry.name, unread).then((sources) =>
+        enqueue(entry.name, sources, { site, folder, unread })
+      )
+    }
 }
 
 /** Accepts files that are dropped anywhere on the page. */

@@ -9,10 +9,11 @@ import { useRef, useState } from 'preact/hooks'
 import { client } from './api.ts'
 import type { Content } from './content-actions.tsx'
 import { messageOf } from './dialog.tsx'
-import { EntryTable, sizeOf } from './entry-table.tsx'
+import { EntryTable, type Finder, sizeOf } from './entry-table.tsx'
 import { formatCount, shortCid, shortName } from './format.ts'
 import { changes } from './live.ts'
 import { NotLoaded } from './parts.tsx'
+import { isPicture, PictureSteps } from './picture-steps.tsx'
 import { Preview } from './preview.tsx'
 import { useRead } from './use-read.ts'
 
@@ -34,6 +35,7 @@ export interface FolderViewProps extends Place {
     readonly version: unknown
     readonly pathOf: (path: string) => Content['treePath']
   }
+  readonly finder?: Finder | undefined
   /** Renders the buttons of a row, or of the heading. */
   readonly actions: (content: Content, isInRow: boolean) => ComponentChildren
   /** Renders the buttons for the selected entries of a folder. */
@@ -82,7 +84,7 @@ async function readPage(props: FolderViewProps, shown: ContentListing | undefine
 }
 
 export function FolderView(props: FolderViewProps) {
-  const { path, after, linkTo, tree, actions, selection, children } = props
+  const { path, after, linkTo, tree, finder, actions, selection, children } = props
   const key = `${after} ${path}`
   const [read, setRead] = useState<{ key: string; listing?: ContentListing; error?: string }>({ key })
   const [attempt, setAttempt] = useState(0)
@@ -111,6 +113,8 @@ export function FolderView(props: FolderViewProps) {
     const below = isPathName(entry.name) ? `${path}/${entry.name}` : `/ipfs/${entry.cid}`
     return { ...contentOf(props, { path: below, name: entry.name, entry }), href: linkTo({ path: below, after: '' }) }
   })
+  const folder = path.slice(0, path.lastIndexOf('/'))
+  const hasSteps = crumbs.at(-2)?.path === folder && isPicture(name) && listing?.entry.type !== 'directory'
   const previous = pages.get(key)?.previous
   const pager = (label: string, cursor: string | undefined) => (
     <button
@@ -142,13 +146,23 @@ export function FolderView(props: FolderViewProps) {
           {children}
         </div>
       </div>
+      {hasSteps && (
+        <PictureSteps
+          key={folder}
+          name={name}
+          list={(options) => (tree ? tree.list(folder, options) : client.content.list(folder, options))}
+          version={tree?.version}
+          canOpen={isPathName}
+          linkTo={(other) => linkTo({ path: `${folder}/${other}`, after: '' })}
+        />
+      )}
       {listing === undefined || content === undefined ? (
         <NotLoaded what="content" error={error} onRetry={() => setAttempt(attempt + 1)} />
       ) : listing.entry.type !== 'directory' ? (
         <Preview key={`${listing.entry.cid} ${name}`} content={content} />
       ) : (
         <>
-          {!isComplete && <p class="quiet">This folder is too large to be sorted or filtered.</p>}
+          {!isComplete && <p class="quiet">This folder is too large to be sorted{finder ? '' : ' or filtered'}.</p>}
           {!isComplete && (
             <div class="actions pages">
               <input aria-label="Open an entry by its name" placeholder="Open by exact name" onKeyDown={openByName} />
@@ -164,6 +178,7 @@ export function FolderView(props: FolderViewProps) {
           <EntryTable
             key={key}
             rows={rows}
+            finder={finder}
             isComplete={isComplete}
             actions={(row) => actions(row, true)}
             selection={selection && ((selected) => selection(selected, content))}

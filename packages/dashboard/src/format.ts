@@ -55,6 +55,3 @@ export function formatPeriod(ms: number): string {
   const [name, unitMs] = units.find(([, length]) => ms >= length) ?? ['second', 1000]
   return counted(Math.floor(ms / unitMs), name)
 }
-
-/** Normalizes case and Unicode for a search, so that a typed "é" matches the decomposed form that macOS stores. */
-export const folded = (text: string): string => text.normalize().toLowerCase()

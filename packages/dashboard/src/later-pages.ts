@@ -1,9 +1,11 @@
-/** The pages that `main.tsx` loads only when one of them is shown, which keeps the first load small. */
+/** The pages and views that `later.tsx` loads only when one of them is shown, which keeps the first load small. */
 
 export { Cluster } from './cluster.tsx'
 export { Denials } from './denials.tsx'
 export { Files } from './files/files.tsx'
 export { Names } from './names.tsx'
 export { Owners } from './owners.tsx'
+export { PinBrowser } from './pin-browser.tsx'
+export { Preview } from './preview.tsx'
 export { Tokens } from './tokens.tsx'
 export { Trash } from './trash.tsx'

@@ -1,6 +1,7 @@
 /** The cluster state that the dashboard shows, kept up to date from the peer's event stream. */
 
 import { computed, signal } from '@preact/signals'
+import { pause } from '@quorate/base/pause'
 import {
   type ClusterOverview,
   type EventType,
@@ -23,6 +24,9 @@ export const summary = computed(() => summarize(overview.value))
 export const connection = signal<'connecting' | 'live' | 'lost'>('connecting')
 /** The error message of the last failed attempt to get updates from the peer. Empty if there was no failure. */
 export const connectionError = signal('')
+
+/** Whether the user is an owner who has used its tree. */
+export const hasFiles = signal(false)
 
 export const HISTORY_MS = 3_600_000
 /** The samples of the last hour, oldest first: the peer's recorded history, then one for each `stats` event. */
@@ -73,10 +77,13 @@ async function loadHistory(): Promise<void> {
 export async function start(): Promise<void> {
   try {
     const user = await readSession()
-    // An owner who has files starts with them, because its list of pins would look like an empty account.
-    if (user.owner !== undefined && user.names === undefined && location.hash === '') {
-      const tree = await client.files.status({ signal: AbortSignal.timeout(3_000) }).catch(() => undefined)
-      if (tree?.revision) location.replace('#/files')
+    if (user.owner !== undefined && user.names === undefined) {
+      const asking = client.files.status().then(
+        ({ revision }) => (hasFiles.value = revision > 0),
+        () => undefined
+      )
+      // The first page depends on the answer, but a slow answer must not keep the user from the other pages.
+      await Promise.race([asking, pause(3_000)])
     }
     session.value = user
   } catch (error) {

@@ -3,31 +3,28 @@
  * result at `/ui/`.
  */
 
-import { computed, effect, signal } from '@preact/signals'
+import { computed, effect } from '@preact/signals'
 import { emptyOverview, nameOf, routes } from '@quorate/client'
 import { type ComponentType, render } from 'preact'
 import { useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { Notices } from './dialog.tsx'
 import { DropZone } from './file-input.tsx'
-import { connection, connectionError, overview, start, summary } from './live.ts'
+import { later } from './later.tsx'
+import { connection, connectionError, hasFiles, overview, start, summary } from './live.ts'
 import { Overview } from './overview.tsx'
-import { NotLoaded } from './parts.tsx'
 import { Pins } from './pins.tsx'
 import { linkTo, type PageRoute, route } from './route.ts'
 import { isOperator, may, needsToken } from './session.ts'
 import { SignIn, User } from './sign-in.tsx'
 import { Uploads } from './uploads.tsx'
-import { useLoaded, useRead } from './use-read.ts'
+import { useRead } from './use-read.ts'
 
 interface PageEntry {
   readonly title: string
   readonly Page: ComponentType
   readonly isAllowed: () => boolean
 }
-
-type LaterPages = typeof import('./later-pages.ts')
-const laterPages = signal<LaterPages | undefined>(undefined)
 
 const pages: Readonly<Record<PageRoute['page'], PageEntry>> = {
   overview: { title: 'Overview', Page: Overview, isAllowed: isOperator },
@@ -42,8 +39,16 @@ const pages: Readonly<Record<PageRoute['page'], PageEntry>> = {
 }
 
 const allowed = computed(() => (Object.keys(pages) as PageRoute['page'][]).filter((name) => pages[name].isAllowed()))
-/** The page to show. If the user may not see the requested page, this is the first page that they may see. */
-const shown = computed(() => allowed.value.find((name) => name === route.value.page) ?? allowed.value[0])
+/**
+ * The page to show. If the user may not see the requested page, this is the first page that they may see. An owner who
+ * has files starts with them, because its list of pins would look like an empty account.
+ */
+const shown = computed(
+  () => allowed.value.find((name) => name === route.value.page) ?? (hasFiles.value ? 'files' : allowed.value[0])
+)
+effect(() => {
+  if (shown.value === 'files' && route.value.page !== 'files') location.replace(linkTo({ page: 'files' }))
+})
 
 function App() {
   const page = shown.value
@@ -80,21 +85,6 @@ function App() {
       <DropZone />
     </>
   )
-}
-
-/** Returns a page that loads its code when it is first shown. */
-function later(name: keyof LaterPages): ComponentType {
-  return () => {
-    const [, error] = useLoaded(async () => (laterPages.value = await import('./later-pages.ts')), [])
-    const Page = laterPages.value?.[name]
-    return Page ? (
-      <Page />
-    ) : (
-      <main>
-        <NotLoaded what="page" error={error && `${error}. Reload the page.`} />
-      </main>
-    )
-  }
 }
 
 /** Shows the state of the connection, and the name of the peer that serves the dashboard. */

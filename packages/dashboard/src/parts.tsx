@@ -17,11 +17,17 @@ export const Field = ({ label, hint, ...input }: FieldProps) => (
   </label>
 )
 
+/** Capitalizes a message only if it begins with a common word, because it may also begin with a user's name or path. */
+export const asSentence = (text: string): string =>
+  text.replace(/^(?=(?:the|this|that|an?|no|not|only|cannot|could|too|error|parameter) )./, (first) =>
+    first.toUpperCase()
+  )
+
 /** Shows an error message, which screen readers announce. Shows nothing if the message is empty. */
 export const Failure = ({ error }: { readonly error: string }) =>
   error === '' ? null : (
     <p class="failure" role="alert">
-      {error}
+      {asSentence(error)}
     </p>
   )
 

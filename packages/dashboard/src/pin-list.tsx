@@ -5,7 +5,7 @@ import { type GlobalPinInfo, type Pin, routes } from '@quorate/client'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { messageOf } from './dialog.tsx'
 import { counted, formatAgo, formatCount, shortCid } from './format.ts'
-import { followCopies, overview } from './live.ts'
+import { followCopies, hasFiles, overview } from './live.ts'
 import { LiveMark, useLiveNames } from './live-names.tsx'
 import { NotLoaded } from './parts.tsx'
 import { changedPins } from './pin-changes.ts'
@@ -274,6 +274,7 @@ function Empty({ isFiltered }: { readonly isFiltered: boolean }) {
       ) : (
         may(routes.add) && <p>Drop files or folders here, or pin a CID. The peers then keep copies.</p>
       )}
+      {hasFiles.value && <a href={linkTo({ page: 'files' })}>Show my files</a>}
     </div>
   )
 }

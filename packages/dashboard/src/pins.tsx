@@ -5,9 +5,9 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import { client } from './api.ts'
 import { Dialog, DialogButton, DialogOutlet, showNotice, textOf } from './dialog.tsx'
 import { FileChooser } from './file-input.tsx'
+import { later } from './later.tsx'
 import { overview } from './live.ts'
 import { Field, Filters } from './parts.tsx'
-import { PinBrowser } from './pin-browser.tsx'
 import { PinDetails } from './pin-details.tsx'
 import { PinList } from './pin-list.tsx'
 import { pinFilters } from './pin-pages.ts'
@@ -15,6 +15,8 @@ import { type Selection, SelectionBar } from './pin-selection.tsx'
 import { go, route, searchIn } from './route.ts'
 import { may } from './session.ts'
 import { Usage } from './usage.tsx'
+
+const PinBrowser = later('PinBrowser')
 
 export const Pins = () => (route.value.cid !== '' && route.value.path !== '' ? <PinBrowser /> : <PinOverview />)
 

@@ -1,7 +1,9 @@
 /**
- * Shows an image, audio, video or the beginning of a text. Users' content must never run in this page's origin, so it
- * only ever becomes a text node or the source of a media element. There are no frames, and no `blob:` URLs, which would
- * have this origin if the user opened them in a tab.
+ * Shows an image, audio, video or the beginning of a text, or links to a PDF.
+ *
+ * Users' content must never run in this page's origin, so it only ever becomes a text node or the source of a media element, and there are no frames. A `blob:` URL has this origin
+ * when it is opened in a tab. It is therefore made only with the fixed type of a PDF, which a browser hands to its
+ * isolated viewer, and never reads as HTML.
  */
 
 import { formatBytes } from '@quorate/base/format-bytes'
@@ -17,8 +19,10 @@ const MAX_TEXT_BYTES = 256_000
 /** A browser loads an image completely, whereas it reads audio and video in ranges. */
 const MAX_IMAGE_BYTES = 50_000_000
 
+const MAX_PDF_BYTES = 100_000_000
+
 interface Shown {
-  readonly kind: 'image' | 'audio' | 'video' | 'text' | 'note'
+  readonly kind: 'image' | 'audio' | 'video' | 'pdf' | 'text' | 'note'
   /** The URL of the media, or the text. */
   readonly value: string
 }
@@ -40,12 +44,23 @@ async function readPreview(content: Content, signal: AbortSignal): Promise<Shown
   let text = ''
   for await (const chunk of client.content.read(path, { length: Math.min(entry.size, MAX_TEXT_BYTES), signal }))
     text += decoder.decode(chunk, { stream: true })
+  if (text.trimStart().startsWith('%PDF-')) return await readPdf(content, signal)
   // Binary data has zero bytes, or many bytes that are invalid in UTF-8. A text in an older encoding has only a few.
   if (text.includes('\0') || text.split('\ufffd').length > 2 + text.length / 10) return NO_PREVIEW
   // Scripts of an SVG file do not run in an image, and a `data:` URL that is opened in a tab has no origin.
   if (/\.svg$/i.test(name) && entry.size <= MAX_TEXT_BYTES)
     return { kind: 'image', value: `data:image/svg+xml,${encodeURIComponent(text)}` }
   return { kind: 'text', value: text }
+}
+
+/** The URL is valid until the signal aborts. */
+async function readPdf({ path, entry }: Content, signal: AbortSignal): Promise<Shown> {
+  if (entry.size > MAX_PDF_BYTES) return note('The PDF is too large to be opened here. Download it instead.')
+  const pieces = await Array.fromAsync(client.content.read(path, { length: entry.size, signal }))
+  signal.throwIfAborted()
+  const value = URL.createObjectURL(new Blob(pieces as BlobPart[], { type: 'application/pdf' }))
+  signal.addEventListener('abort', () => URL.revokeObjectURL(value))
+  return { kind: 'pdf', value }
 }
 
 /** The parent must remount this component when the content changes. */
@@ -81,6 +96,11 @@ export function Preview({ content }: { readonly content: Content }) {
   return (
     <section class="preview" aria-label="Preview">
       {kind === 'image' && <img src={value} alt={`Preview of ${shortName(content.name)}`} onError={fail} />}
+      {kind === 'pdf' && (
+        <a class="button primary" href={value} target="_blank" rel="noopener">
+          Open the PDF
+        </a>
+      )}
       {kind === 'audio' && <audio {...player} />}
       {kind === 'video' && <video {...player} />}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the text scrolls, which must work with the keyboard */}

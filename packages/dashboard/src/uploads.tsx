@@ -9,6 +9,7 @@ import { messageOf, showNotice } from './dialog.tsx'
 import type { Choice, uploadToTree } from './files/upload.ts'
 import { shortCid, shortName } from './format.ts'
 import { refresh } from './live.ts'
+import { asSentence } from './parts.tsx'
 import { linkTo } from './route.ts'
 import { may } from './session.ts'
 import { Mark } from './status.tsx'
@@ -20,6 +21,8 @@ interface Destination {
   /** The folder of the tree to put the upload into, with a slash at its end. */
   readonly folder?: string | undefined
   readonly choice?: Choice | undefined
+  /** The paths of the files and folders that the browser cannot read. */
+  readonly unread?: readonly string[] | undefined
 }
 
 interface Upload extends Destination {
@@ -61,9 +64,17 @@ const change = (id: number, values: Partial<Upload>): void => {
  */
 const isHidden = ({ path }: AddSource): boolean => path.includes('/.')
 
+const describeUnread = (paths: readonly string[]): string =>
+  `The browser cannot read ${paths.slice(0, 5).map(shortName).join(', ')}${paths.length > 5 ? ` and ${paths.length - 5} more` : ''}. Check that the name is valid UTF-8.`
+
 /** Adds an upload to the queue. Uploads run one at a time. */
 export function enqueue(name: string, all: readonly AddSource[], destination: Destination): void {
-  const { site } = destination
+  const { site, unread = [] } = destination
+  // A site that lacks files must not replace one that works.
+  if (unread.length > 0 && (site !== undefined || all.length === 0)) {
+    showNotice(`${shortName(name)} is not added. ${describeUnread(unread)}`, true)
+    return
+  }
   const sources = site === undefined ? all : all.filter((source) => !isHidden(source))
   const filesOf = (some: readonly AddSource[]) =>
     some.map(({ content }) => content).filter((file) => file instanceof Blob)
@@ -131,7 +142,11 @@ export function Uploads() {
     <section class="uploads" aria-labelledby="uploads">
       <header>
         <h2 id="uploads">
-          {!isDone ? 'Adding' : uploads.value.some(({ error }) => error) ? 'Not all added' : 'Added'}
+          {!isDone
+            ? 'Adding'
+            : uploads.value.some(({ error, unread }) => error || unread?.length)
+              ? 'Not all added'
+              : 'Added'}
         </h2>
         {isDone && (
           <button type="button" onClick={() => (uploads.value = [])}>
@@ -150,14 +165,16 @@ export function Uploads() {
 
 function UploadLine(upload: Upload) {
   const { id, name, site, folder, choices, hidden, version, bytes, sentBytes, cid, error, warning, controller } = upload
+  const { unread = [] } = upload
   const cancel = (): void => {
     controller.abort()
     uploads.value = uploads.value.filter((upload) => upload.id !== id)
   }
   const repeat = (choice: Choice | undefined): void => {
     cancel()
-    enqueue(name, upload.sources, { site, folder: choice?.folder ?? folder, choice })
+    enqueue(name, upload.sources, { site, folder: choice?.folder ?? folder, choice, unread })
   }
+  const leftOut = unread.length > 0 && <p class="failure">Not everything is included. {describeUnread(unread)}</p>
   const place =
     folder === undefined ? ({ page: 'pins', cid } as const) : ({ page: 'files', path: folder + name } as const)
   if (error !== '')
@@ -166,7 +183,8 @@ function UploadLine(upload: Upload) {
         <Mark tone="warning" />
         <div>
           <p class="name">{shortName(name)}</p>
-          <p class="failure">{error}</p>
+          <p class="failure">{asSentence(error)}</p>
+          {leftOut}
           <div class="actions">
             {(choices ?? [undefined]).map((choice) => (
               <button
@@ -185,7 +203,7 @@ function UploadLine(upload: Upload) {
   if (cid !== '')
     return (
       <li>
-        <Mark tone={warning ? 'warning' : 'good'} />
+        <Mark tone={warning || leftOut ? 'warning' : 'good'} />
         <div>
           <p class="name">{may(routes.search) ? <a href={linkTo(place)}>{shortName(name)}</a> : shortName(name)}</p>
           <p class="quiet">
@@ -197,7 +215,8 @@ function UploadLine(upload: Upload) {
             </p>
           )}
           {hidden > 0 && <p class="quiet">Without {hidden === 1 ? '1 hidden file' : `${hidden} hidden files`}</p>}
-          {warning && <p class="failure">{warning}</p>}
+          {warning && <p class="failure">{asSentence(warning)}</p>}
+          {leftOut}
         </div>
         {folder === undefined && (
           <button type="button" onClick={() => copyPublicLink(cid)}>

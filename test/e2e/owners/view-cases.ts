@@ -106,6 +106,7 @@ export const cases: Readonly<Record<string, Case>> = {
   filesStatus: () => ['/files'],
   filesStat: ({ label }) => [`/files/stat?path=/${label}`, `/files/stat?path=/../${label}`],
   filesList: ({ label }) => ['/files/ls', `/files/ls?path=/${label}`],
+  filesFind: ({ label }) => ['/files/find?name=*', `/files/find?path=/${label}&name=file`],
   filesRead: ({ label }) => [`/files/read?path=/${label}/file`],
   filesWrite: ({ label }) => [
     upload(`/files/write?path=/mine&create=true`, 'mine'),

@@ -50,6 +50,11 @@ const fileStat = {
 export interface FileStat extends s.Shape<typeof fileStat> {}
 export const fileStatCodec: Codec<FileStat> = s.object('entry', fileStat)
 
+const foundFile = { path: s.text, ...contentEntry }
+/** A file or folder that a search in a tree has found. */
+export interface FoundFile extends s.Shape<typeof foundFile> {}
+export const foundFileCodec: Codec<FoundFile> = s.object('match', foundFile)
+
 const contentListing = {
   /** The requested path as an `/ipfs/` path. Ask for further pages with it, because an IPNS name may change. */
   path: s.text,

@@ -1,5 +1,6 @@
 /** The objects with which the API describes a tree, which is the replicated folder in which files can be changed. */
 
+import { foundFileCodec } from './content-codec.ts'
 import type { Codec } from './json.ts'
 import * as s from './shape.ts'
 
@@ -18,6 +19,34 @@ export function parseTreePath(text: string): string {
   if (new TextEncoder().encode(text).length > maxTreePathBytes)
     throw new SyntaxError(`the path ${shown}… is longer than ${maxTreePathBytes} bytes`)
   return text
+}
+
+/** The default and the maximum number of matches of one search. */
+export const findLimits = { default: 10_000, max: 1_000_000 } as const
+
+/** Checks the text of a search for names, and returns it unchanged. @throws {SyntaxError} */
+export function parseFindText(text: string): string {
+  if (/^[^/\0\p{Cs}]{1,255}$/u.test(text)) return text
+  throw new SyntaxError(`a search needs 1 to 255 characters without a slash, not ${JSON.stringify(text.slice(0, 80))}`)
+}
+
+const findStep = {
+  match: s.optional(foundFileCodec),
+  /** An entry that may match or contain matches, but that is denied or cannot be read. */
+  skipped: s.optional(s.object('skipped entry', { path: s.text, error: s.text, errorCode: s.text })),
+  /** The number of names that were compared so far. */
+  searched: s.integer,
+  /** Set in the last step if the search has ended early: at the `limit` of matches, or for its `time` or `size`. */
+  cutOff: s.named('cut_off', s.optional(s.oneOf(['limit', 'time', 'size'], 'size')))
+}
+/** One line of a search's response. A step without `match` and `skipped` only reports progress. */
+export interface FindStep extends s.Shape<typeof findStep> {}
+export const findStepCodec: Codec<FindStep> = s.object('search step', findStep)
+
+/** Says why a search has ended early, and what the user can do. */
+export function describeCutOff(reason: NonNullable<FindStep['cutOff']>): string {
+  const causes = { limit: 'too many names match', time: 'it has taken too long', size: 'the folder is too large' }
+  return `the search was cut off, because ${causes[reason]}. Search in a subfolder`
 }
 
 const treeVersion = {

@@ -7,6 +7,7 @@ import type { Command, CommandEntry } from '../command.ts'
 import { onNewPeer } from '../content/address.ts'
 import { changeCommands } from '../files/change.ts'
 import { copiesCommands } from '../files/copies.ts'
+import { findCommand } from '../files/find.ts'
 import { readCommands } from '../files/read.ts'
 import { removedCommands } from '../files/removed.ts'
 import { rollbackCommand } from '../files/rollback.ts'
@@ -14,6 +15,7 @@ import { sharesCommand } from '../files/shares.ts'
 
 export const commands: readonly CommandEntry[] = [
   ...readCommands,
+  findCommand,
   ...changeCommands,
   ...copiesCommands,
   rollbackCommand,

@@ -5,17 +5,19 @@ import { ApiError, type ContentListing, type ListOptions, routes, type TreeStatu
 import { client } from '../api.ts'
 import { DownloadButton } from '../content-actions.tsx'
 import { DialogButton, DialogOutlet } from '../dialog.tsx'
+import type { Finder } from '../entry-table.tsx'
 import { FolderView, type Place } from '../folder-view.tsx'
 import { formatDate, shortName } from '../format.ts'
 import { changes } from '../live.ts'
 import { Failure, Filters } from '../parts.tsx'
 import { ChangeCopies, copiesWanted, type Factors } from '../pin-dialogs.tsx'
-import { linkTo, route } from '../route.ts'
+import { linkTo, route, searchIn } from '../route.ts'
 import { may } from '../session.ts'
 import { treeUploader } from '../uploads.tsx'
 import { Usage } from '../usage.tsx'
 import { usePolled } from '../use-read.ts'
 import { ItemActions, SelectionActions } from './actions.tsx'
+import { FoundFiles } from './found-files.tsx'
 import { RemovedFiles, RestoreButton } from './removed-files.tsx'
 import { Shares } from './shares.tsx'
 import { type Item, nameOf } from './tree.ts'
@@ -61,9 +63,14 @@ async function list(path: string, options: ListOptions): Promise<ContentListing>
 }
 
 export function Files() {
-  const { cid, after, filter } = route.value
+  const { cid, after, filter, search } = route.value
   const path = cleaned(route.value.path)
   const [status, error] = usePolled((signal) => client.files.status({ signal }), [changes.value], ASK_AGAIN_MS)
+  const finder: Finder = {
+    text: search,
+    setText: (text) => searchIn('files', text),
+    results: (text, isOnlyBelow) => <FoundFiles key={text} folder={path} text={text} isOnlyBelow={isOnlyBelow} />
+  }
   return (
     <main class="folder files">
       <Usage />
@@ -81,6 +88,7 @@ export function Files() {
           path={filter === 'cid' ? path : TREE + path}
           after={after}
           tree={{ list, version: status?.root, pathOf: inTree }}
+          finder={filter === 'cid' ? undefined : finder}
           linkTo={linkToPlace}
           actions={(content, isInRow) =>
             content.treePath === undefined ? (

@@ -1,10 +1,11 @@
 /** The deleted and overwritten files of the tree, or the earlier versions of one path. They can be restored here. */
 
+import { folded } from '@quorate/base/match-names'
 import { type RemovedFile, routes, type TreeStatus } from '@quorate/client'
 import { useState } from 'preact/hooks'
 import { client } from '../api.ts'
 import { Dialog, DialogButton, showNotice } from '../dialog.tsx'
-import { counted, folded, formatDate, formatPeriod, shortName } from '../format.ts'
+import { counted, formatDate, formatPeriod, shortName } from '../format.ts'
 import { changes } from '../live.ts'
 import { newestRemoved } from '../newest-removed.ts'
 import { EmptyList, Field, NotLoaded } from '../parts.tsx'

@@ -130,8 +130,8 @@ export class RouteServer {
     })
   }
 
-  stream<P, Q, B, T>(route: Route<P, Q, B, StreamAnswer<T>>, handler: (call: Call<P, Q, B>) => AsyncIterable<T>): void {
-    this.#lines(route, (call) => linesOfItems(route.answer.codec, handler(call)))
+  stream<P, Q, B, T>(route: Route<P, Q, B, StreamAnswer<T>>, handler: Handler<P, Q, B, AsyncIterable<T>>): void {
+    this.#lines(route, (...given) => linesOfItems(route.answer.codec, handler(...given)))
   }
 
   /** Like `stream`, but for long lists: the handler yields many items at a time. */

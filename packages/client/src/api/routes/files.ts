@@ -6,7 +6,10 @@ import { formatDuration, parseHumanDuration } from '../durations.ts'
 import { BadRequestError } from '../errors.ts'
 import {
   fileVersionCodec,
+  findLimits,
+  findStepCodec,
   lostTreeCodec,
+  parseFindText,
   parseTreePath,
   purgedFilesCodec,
   removedFileCodec,
@@ -115,6 +118,10 @@ export interface RollbackFilesOptions {
 export interface FileQuery {
   readonly path: string
 }
+export interface FindQuery extends FileQuery {
+  readonly name: string
+  readonly limit: number
+}
 export interface FilePairQuery {
   readonly from: string
   readonly to: string
@@ -198,6 +205,17 @@ export const fileRoutes = {
     query: queryOf<ListingQuery>({ path: pathOrRoot, ...pageParameters }),
     answer: objectOf(contentListingCodec),
     meaning: 'Lists a folder in the tree, in the same format as `/ls`.'
+  }),
+  filesFind: route('GET', '/files/find', {
+    ...reading,
+    query: queryOf<FindQuery>({
+      path: pathOrRoot,
+      name: queryText('name', 'parameter name invalid', parseFindText, parseFindText),
+      limit: queryInteger('limit', findLimits.default, 1, findLimits.max)
+    }),
+    answer: streamOf(findStepCodec),
+    meaning:
+      '[Searches](trees.md#searching) a folder and its subfolders for names that contain the text `name`. A line has a `match`, a `skipped` entry, or only the progress. The last line has `cut_off` if the search has ended early.'
   }),
   filesRead: route('GET', '/files/read', {
     ...reading,

@@ -51,15 +51,16 @@ export async function listingOf(content: OpenContent, { after, limit }: ListingQ
   const describeBatch = async (): Promise<void> => {
     using deadline = new Deadline(ENTRY_TIMEOUT_MS, signal)
     const { read } = content.blocksUntil(deadline.signal)
-    const describeLink = async ({ name, cid, size }: DirectoryEntry): Promise<ContentEntry> => {
+    const readCounted = async (cid: CID): Promise<Uint8Array> => {
+      const bytes = await read(cid)
+      blockBytes += bytes.length
+      return bytes
+    }
+    const describeEntry = async ({ name, cid, size }: DirectoryEntry): Promise<ContentEntry> => {
       try {
         content.refuseEntry(name)
         blocks.guard?.check(cid)
-        // A raw block has no metadata, and its link has its size, so the block need not be read.
-        if (cid.code === RAW && size > 0) return { name, cid: cid.toString(), type: 'file', size: sizeOf(size) }
-        const bytes = await read(cid)
-        blockBytes += bytes.length
-        const described = describe(name, cid, bytes)
+        const described = await describeLink({ name, cid, size }, readCounted)
         count(described.target)
         return described
       } catch (cause) {
@@ -70,7 +71,7 @@ export async function listingOf(content: OpenContent, { after, limit }: ListingQ
         return { name, cid: cid.toString(), type: 'unknown', size: 0, ...reason }
       }
     }
-    entries.push(...(await Promise.all(batch.splice(0).map(describeLink))))
+    entries.push(...(await Promise.all(batch.splice(0).map(describeEntry))))
   }
   const isFull = (): boolean =>
     entries.length + batch.length === limit ||
@@ -94,6 +95,16 @@ export async function listingOf(content: OpenContent, { after, limit }: ListingQ
   // The folder itself may have been denied while its entries were read.
   blocks.guard?.check(cid)
   return { ...listing, ...(next !== undefined && { next }) }
+}
+
+/** Describes an entry of a folder. The caller must check it against the deny list. */
+export async function describeLink(
+  { name, cid, size }: Omit<DirectoryEntry, 'position'>,
+  read: (cid: CID) => Promise<Uint8Array>
+): Promise<ContentEntry> {
+  // A raw block has no metadata, and its link has its size, so the block need not be read.
+  if (cid.code === RAW && size > 0) return { name, cid: cid.toString(), type: 'file', size: sizeOf(size) }
+  return describe(name, cid, await read(cid))
 }
 
 export async function fileStatOf({ path, cid, blocks }: OpenContent): Promise<FileStat> {

@@ -64,8 +64,8 @@ export interface OpenContent extends Admitted {
   readonly blocks: BlockSource
   /** Returns the same blocks for reads that should give up earlier than the request. */
   blocksUntil(signal: AbortSignal): BlockSource
-  /** @throws {ApiError} `content-denied` if a denylist file denies the path of this entry of the folder */
-  refuseEntry(name: string): void
+  /** @throws {ApiError} `content-denied` if a denylist file denies the path that these names form below the folder */
+  refuseEntry(...names: string[]): void
 }
 
 export class ContentReader {
@@ -127,8 +127,8 @@ export class ContentReader {
     guard.check(cid)
     if (walked.rest.length > 0 && request.reads === 'entry')
       throw new BadRequestError(`${formatContentPath(path)} is a value inside ${cid}, and not a link. Ask for that CID`)
-    const refuseEntry = (name: string): void => {
-      for (const spelling of spellings) refusePath(denyList?.get(), spelling, [name])
+    const refuseEntry = (...names: string[]): void => {
+      for (const spelling of spellings) refusePath(denyList?.get(), spelling, names)
     }
     return { path, cid, above, blocks, blocksUntil, refuseEntry, allowance, signal }
   }

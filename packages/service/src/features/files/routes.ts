@@ -34,6 +34,8 @@ import { fileStatOf, listingOf } from '../../api/rest/content-listing.ts'
 import type { ContentReader, OpenContent, ReadRequest } from '../../api/rest/content-reader.ts'
 import { uploadRoute } from '../../api/rest/routes/add.ts'
 import { isForm, plainBody } from '../../api/rest/routes/upload-urls.ts'
+import { NameSearch } from './name-search.ts'
+import { cleanPath } from './removed-files.ts'
 import { syncRoutes } from './sync-routes.ts'
 
 type AnyCall<Query = unknown> = Call<unknown, Query, unknown>
@@ -63,6 +65,9 @@ export function fileRoutes(
   server.object(routes.filesStatus, (call) => filesOf(call).state({ signal: call.signal }))
   server.object(routes.filesStat, async (call, _request, reply) => await fileStatOf(await open(call, reply)))
   server.object(routes.filesList, async (call, _request, reply) => await listingOf(await open(call, reply), call.query))
+  server.stream(routes.filesFind, async function* (call, _request, reply) {
+    yield* new NameSearch(await open(call, reply), { ...call.query, path: cleanPath(call.query.path) })
+  })
   server.raw(routes.filesRead, async (call, _request, reply) => {
     const { format } = call.query
     const content = await open(call, reply, readsOf(format))
