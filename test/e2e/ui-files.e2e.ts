@@ -409,10 +409,6 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
       await user.link('real.pdf')
       const [tab] = await Promise.all([page.context().waitForEvent('page'), user.link('Open the PDF')])
       await until('the viewer has loaded', () => tab.frames().some((it) => it.url().startsWith('chrome-extension:')))
-      if (process.env.QUORATE_SCREENSHOTS) {
-        await tab.waitForTimeout(1500)
-        await tab.screenshot({ path: join(process.env.QUORATE_SCREENSHOTS, 'pdf.png') })
-      } // TEMP
       assert.deepEqual(await tab.evaluate('[document.contentType, sessionStorage.length, localStorage.length]'), [
         'application/pdf',
         0,
@@ -431,11 +427,16 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
       await user.button('Close', page.getByRole('region', { name: 'Added', exact: true }))
     })
 
-    it('uploads the rest of a folder in which a name is not UTF-8, and names that file', async () => {
-      await writeFile(Buffer.concat([Buffer.from(local('Old/')), Buffer.from('café.txt', 'latin1')]), 'x')
+    it('uploads the rest of a folder in which a name is not UTF-8, and says where it is', async () => {
+      const inLatin1 = (name: string) => Buffer.concat([Buffer.from(local('Old/')), Buffer.from(name, 'latin1')])
+      await writeFile(inLatin1('café.txt'), 'x')
+      await mkdir(inLatin1('été'))
       await drop(page, [local('Old')], { x: 200, y: 20, text: '' })
       await page.getByRole('region', { name: /^(Added|Not all added)$/ }).waitFor()
-      assert.match((await page.locator('.uploads').textContent())!, /cannot read Old\/caf/)
+      assert.match(
+        (await page.locator('.uploads').textContent())!,
+        /an entry in Old\/ whose name is not UTF-8, and 1 more/
+      )
       assert.equal((await owner.files.stat('/Old/good.txt')).size, 4)
     })
   })

@@ -18,13 +18,15 @@ export const dropFolder = signal<string | undefined>(undefined)
 /**
  * Recursively lists a dropped file or folder as the parts of an upload.
  *
- * @param unread - gets the paths that the browser cannot read, such as those whose names are not UTF-8
+ * @param unread - gets a description of each entry that the browser cannot read
  */
-const sourcesOf = (entry: FileSystemEntry, path: string, unread: string[]): Promise<readonly AddSource[]> =>
-  readEntry(entry, path, unread).catch(() => {
-    unread.push(path)
-    return []
-  })
+async function sourcesOf(entry: FileSystemEntry, path: string, unread: string[]): Promise<readonly AddSource[]> {
+  // Chromium hides a name that is not UTF-8. Reading such a folder would list its parent again, without end.
+  const isNamed = entry.name !== ''
+  const sources = isNamed ? await readEntry(entry, path, unread).catch(() => undefined) : undefined
+  if (sources === undefined) unread.push(isNamed ? path : `an entry${path && ` in ${path}`} whose name is not UTF-8`)
+  return sources ?? []
+}
 
 async function readEntry(entry: FileSystemEntry, path: string, unread: string[]): Promise<readonly AddSource[]> {
   if (entry.isFile) {

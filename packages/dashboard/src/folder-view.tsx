@@ -131,6 +131,17 @@ export function FolderView(props: FolderViewProps) {
   }
   return (
     <>
+      {/* Above the heading, whose height changes with each picture, these buttons stay in their place. */}
+      {hasSteps && (
+        <PictureSteps
+          key={folder}
+          name={name}
+          list={(options) => (tree ? tree.list(folder, options) : client.content.list(folder, options))}
+          version={tree?.version}
+          canOpen={isPathName}
+          linkTo={(other) => linkTo({ path: `${folder}/${other}`, after: '' })}
+        />
+      )}
       <div class="heading">
         <nav class="crumbs" aria-label="Breadcrumbs">
           {crumbs.slice(0, -1).map((crumb) => (
@@ -146,16 +157,6 @@ export function FolderView(props: FolderViewProps) {
           {children}
         </div>
       </div>
-      {hasSteps && (
-        <PictureSteps
-          key={folder}
-          name={name}
-          list={(options) => (tree ? tree.list(folder, options) : client.content.list(folder, options))}
-          version={tree?.version}
-          canOpen={isPathName}
-          linkTo={(other) => linkTo({ path: `${folder}/${other}`, after: '' })}
-        />
-      )}
       {listing === undefined || content === undefined ? (
         <NotLoaded what="content" error={error} onRetry={() => setAttempt(attempt + 1)} />
       ) : listing.entry.type !== 'directory' ? (

@@ -41,7 +41,10 @@ async function readPictures({ list, canOpen }: StepsProps, signal: AbortSignal) 
 
 /** The parent must remount this component when the folder changes. */
 export function PictureSteps(props: StepsProps) {
-  const [{ names = [], isComplete = true } = {}] = useLoaded((signal) => readPictures(props, signal), [props.version])
+  const [{ names = [], isComplete = true } = {}, error] = useLoaded(
+    (signal) => readPictures(props, signal),
+    [props.version]
+  )
   const at = names.indexOf(props.name)
   const neighbour = (by: number): string | undefined => (at < 0 ? undefined : names[at + by])
   const step = (by: number): void => {
@@ -67,6 +70,7 @@ export function PictureSteps(props: StepsProps) {
       {button('Previous', -1)}
       {button('Next', 1)}
       <p class="quiet" role="status">
+        {error}
         {at >= 0 && `Picture ${formatCount(at + 1)} of ${formatCount(names.length)} `}
         {!isComplete && `(only the first ${formatCount(MAX_ENTRIES)} entries were read)`}
       </p>

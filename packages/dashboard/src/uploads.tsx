@@ -21,7 +21,7 @@ interface Destination {
   /** The folder of the tree to put the upload into, with a slash at its end. */
   readonly folder?: string | undefined
   readonly choice?: Choice | undefined
-  /** The paths of the files and folders that the browser cannot read. */
+  /** The files and folders that the browser cannot read. */
   readonly unread?: readonly string[] | undefined
 }
 
@@ -64,15 +64,18 @@ const change = (id: number, values: Partial<Upload>): void => {
  */
 const isHidden = ({ path }: AddSource): boolean => path.includes('/.')
 
-const describeUnread = (paths: readonly string[]): string =>
-  `The browser cannot read ${paths.slice(0, 5).map(shortName).join(', ')}${paths.length > 5 ? ` and ${paths.length - 5} more` : ''}. Check that the name is valid UTF-8.`
+function describeUnread(entries: readonly string[]): string {
+  const named = [...new Set(entries)].slice(0, 5).map(shortName)
+  const more = entries.length > named.length ? `, and ${entries.length - named.length} more` : ''
+  return `The browser cannot read ${named.join(', ')}${more}.`
+}
 
 /** Adds an upload to the queue. Uploads run one at a time. */
 export function enqueue(name: string, all: readonly AddSource[], destination: Destination): void {
   const { site, unread = [] } = destination
   // A site that lacks files must not replace one that works.
   if (unread.length > 0 && (site !== undefined || all.length === 0)) {
-    showNotice(`${shortName(name)} is not added. ${describeUnread(unread)}`, true)
+    showNotice(`${shortName(name) || 'It'} is not added. ${describeUnread(unread)}`, true)
     return
   }
   const sources = site === undefined ? all : all.filter((source) => !isHidden(source))

@@ -72,6 +72,7 @@ export {
   type FileCondition,
   type FilePairQuery,
   type FileQuery,
+  type FindQuery,
   type MkdirOptions,
   type MoveFileOptions,
   type PlaceFileOptions,

@@ -32,7 +32,7 @@ const find: FilesCommand['run'] = async (args, { client, io, signal, print, warn
   else if (cutOff !== undefined)
     throw new CtlError(describeCutOff(cutOff) + (cutOff === 'limit' ? ', or raise --limit' : ''))
   if (isIncomplete) throw new CtlError('the search is incomplete, because some entries could not be read')
-  if (found === 0 && io.stderrIsTty) await io.writeErr(printable(`no name below ${path} matches "${name}"`) + '\n')
+  if (found === 0 && io.stderrIsTty) await io.writeErr(`no name below ${printable(path)} matches\n`)
 }
 
 function parseLimit(text: string): number {

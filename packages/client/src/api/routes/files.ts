@@ -210,12 +210,12 @@ export const fileRoutes = {
     ...reading,
     query: queryOf<FindQuery>({
       path: pathOrRoot,
-      name: queryText('name', 'parameter name invalid', parseFindText, parseFindText),
+      name: queryText('name', 'parameter name invalid', (text) => parseFindText(text || '*'), parseFindText),
       limit: queryInteger('limit', findLimits.default, 1, findLimits.max)
     }),
     answer: streamOf(findStepCodec),
     meaning:
-      '[Searches](trees.md#searching) a folder and its subfolders for names that contain the text `name`. A line has a `match`, a `skipped` entry, or only the progress. The last line has `cut_off` if the search has ended early.'
+      '[Searches](trees.md#searching) a folder and its subfolders for names that contain the text `name`, or for all names. A line has a `match`, a `skipped` entry, or only the progress. The last line has `cut_off` if the search has ended early.'
   }),
   filesRead: route('GET', '/files/read', {
     ...reading,

@@ -35,7 +35,7 @@ function searchIn({ root, blocks }: Pick<AwkwardDag, 'root' | 'blocks'>, name: s
     if (names.join('/') === options.deniedPath) throw new ApiError('content-denied', 'denied')
   }
   const content = { cid: parseCid(root), blocks: blocksUntil(signal), blocksUntil, refuseEntry, allowance, signal }
-  return { used, steps: new NameSearch(content as OpenContent, { path: '/', name, limit }, options.limits) }
+  return { used, steps: new NameSearch(content as unknown as OpenContent, { path: '/', name, limit }, options.limits) }
 }
 
 async function resultOf(...given: Parameters<typeof searchIn>) {
