@@ -125,7 +125,7 @@ export class NameSearch {
   /** Yields the entries that match, or that may be folders. Only their blocks must be read. */
   async *#batchesOf(folder: CID, path: string, signal: AbortSignal): AsyncGenerator<readonly Candidate[]> {
     const { allowance } = this.#content
-    const links = entriesOf(folder, { allowance, read: (cid) => this.#readInTime(cid, signal) }, signal)
+    const links = entriesOf(folder, { allowance, read: (cid) => this.#read([cid], signal)[0]! }, signal)
     let [heldBytes, isDone] = [0, false]
     try {
       while (!isDone) {
@@ -159,28 +159,35 @@ export class NameSearch {
   }
 
   #describe(batch: readonly Link[], path: string, names: readonly string[], signal: AbortSignal) {
+    const nodes = batch.map(({ cid }) => cid).filter(({ code }) => code === DAG_PB)
+    const reads = this.#read(nodes, signal)
     const describe = async (link: Link): Promise<ContentEntry> => {
       if (!canName(path, link.name))
         throw new BadRequestError(`no path can name its entry ${JSON.stringify(link.name.slice(0, 80))}`)
       this.#content.refuseEntry(...names, link.name)
       this.#content.blocks.guard?.check(link.cid)
-      return await describeLink(link, (cid) => this.#readInTime(cid, signal))
+      return await describeLink(link, (cid) => reads[nodes.indexOf(cid)] ?? this.#read([cid], signal)[0]!)
     }
     return Promise.allSettled(batch.map(describe))
   }
 
   /** A block whose holders are down must not use up the time of the whole search. */
-  async #readInTime(cid: CID, signal: AbortSignal): Promise<Uint8Array> {
+  #read(cids: readonly CID[], signal: AbortSignal): readonly Promise<Uint8Array>[] {
+    if (cids.length === 0) return []
     const { blockMs } = this.#limits
-    const late = () => new ApiError('ipfs-timeout', `the block ${cid} has not arrived within ${blockMs / 1000} seconds`)
-    using deadline = new Deadline(blockMs, signal, late)
-    try {
-      const bytes = await this.#content.blocksUntil(deadline.signal).read(cid)
-      this.#unreported.blocks++
-      this.#unreported.bytes += bytes.length
-      return bytes
-    } catch (error) {
-      throw deadline.signal.reason ?? error
-    }
+    const late = () => new ApiError('ipfs-timeout', `a block has not arrived within ${blockMs / 1000} seconds`)
+    const deadline = new Deadline(blockMs, signal, late)
+    const reads = this.#content.blocksUntil(deadline.signal).readEach!(cids).map(async (read) => {
+      try {
+        const bytes = await read
+        this.#unreported.blocks++
+        this.#unreported.bytes += bytes.length
+        return bytes
+      } catch (error) {
+        throw deadline.signal.reason ?? error
+      }
+    })
+    void Promise.allSettled(reads).then(() => deadline[Symbol.dispose]())
+    return reads
   }
 }
