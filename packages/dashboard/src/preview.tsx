@@ -1,9 +1,9 @@
 /**
  * Shows an image, audio, video or the beginning of a text, or links to a PDF.
  *
- * Users' content must never run in this page's origin, so it only ever becomes a text node or the source of a media element, and there are no frames. A `blob:` URL has this origin
- * when it is opened in a tab. It is therefore made only with the fixed type of a PDF, which a browser hands to its
- * isolated viewer, and never reads as HTML.
+ * Users' content must never run in this page's origin, so it only ever becomes a text node or the source of a media
+ * element, and there are no frames. A `blob:` URL has this origin when it is opened in a tab. It is therefore made only
+ * with the fixed type of a PDF, which a browser hands to its isolated viewer, and never reads as HTML.
  */
 
 import { formatBytes } from '@quorate/base/format-bytes'
