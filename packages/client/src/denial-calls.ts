@@ -6,16 +6,17 @@ import type { Denial, ErasureReport, Variants } from './api/denial-codec.ts'
 import { groupDenials } from './api/denial-groups.ts'
 import { parseCid } from './api/identifiers.ts'
 import { routes } from './api/routes.ts'
+import { sharedCid } from './api/share-id.ts'
 import type { AbortOptions, Requester } from './requester.ts'
 import { TransportError } from './transport.ts'
 
 /**
- * Parses `content` as either a CID or a path or URL.
+ * Parses `content` as either a CID or a path or URL. The ID of a share stands for the shared content.
  *
  * @throws {SyntaxError} if it is invalid
  */
 function targetOf(content: string): { readonly cid: string } | { readonly path: string } {
-  return /[/.:]/.test(content) ? { path: parseContentAddress(content) } : { cid: parseCid(content) }
+  return /[/.:]/.test(content) ? { path: parseContentAddress(content) } : { cid: sharedCid(parseCid(content)) }
 }
 
 interface HashOptions extends AbortOptions {
@@ -75,7 +76,8 @@ export class DenialCalls {
    */
   async remove(content: string, options: AbortOptions = {}): Promise<Denial> {
     const target = targetOf(content)
-    if ('cid' in target) return await this.#send.object(routes.denialRemove, target, {}, options)
+    // The ID of a share is sent as it is, because the list may have an entry for the ID itself.
+    if ('cid' in target) return await this.#send.object(routes.denialRemove, { cid: parseCid(content) }, {}, options)
     return await this.#send.object(routes.denialRemovePath, {}, target, options)
   }
 

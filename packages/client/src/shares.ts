@@ -5,12 +5,11 @@
 
 import { ApiError } from './api/errors.ts'
 import type { Codec } from './api/json.ts'
-import type { Pin, PinOptions } from './api/pin-codec.ts'
+import type { Pin } from './api/pin-codec.ts'
 import * as s from './api/shape.ts'
-import { newShareId, readShareId } from './api/share-id.ts'
+import { readShareId, shareMarks } from './api/share-id.ts'
 import type { QuorateClient } from './client.ts'
 import type { AbortOptions } from './requester.ts'
-import { waitForStatus } from './wait.ts'
 
 const share = {
   /** The CID of the share's own pin. The link is `/share/<id>` at the gateway, and unpinning the ID ends it. */
@@ -25,41 +24,10 @@ const share = {
 export interface Share extends s.Shape<typeof share> {}
 export const shareCodec: Codec<Share> = s.object('share', share)
 
-export interface ShareOptions
-  extends AbortOptions,
-    Partial<Pick<PinOptions, 'expireAtMs' | 'replicationFactorMin' | 'replicationFactorMax'>> {}
-
-/** The key in the pin's metadata whose value is the path. */
-const MARK = 'quorate-share'
-const CLEAN_UP_MS = 10_000
-
 /** Returns the share that a pin stands for, or undefined for any other pin. */
 export function shareOf({ cid: id, metadata, timestampMs }: Pin): Share | undefined {
   const shared = readShareId(id)
-  return shared && { id, ...shared, path: metadata[MARK] ?? '', createdAtMs: timestampMs }
-}
-
-/**
- * Creates a share, and resolves when it has its minimum number of copies. If that fails or is aborted, the share is
- * removed again. It counts towards an owner's limits like any pin.
- */
-export async function createShare(
-  client: QuorateClient,
-  { cid, path }: Pick<Share, 'cid' | 'path'>,
-  { signal = new AbortController().signal, ...options }: ShareOptions = {}
-): Promise<Share> {
-  const id = newShareId(cid, options.expireAtMs)
-  const name = `share of ${path.split('/').findLast(Boolean) ?? 'all files'}`
-  try {
-    const pin = await client.pin(id, { ...options, name, metadata: { [MARK]: path } }, { signal })
-    // As for a tree, two copies are enough if every peer should get one.
-    const limit = pin.replicationFactorMin > 0 ? pin.replicationFactorMin : 2
-    await waitForStatus(client, id, { status: 'pinned', limit, intervalMs: 250, signal })
-    return shareOf(pin)!
-  } catch (error) {
-    await deleteShare(client, id, { signal: AbortSignal.timeout(CLEAN_UP_MS) }).catch(() => undefined)
-    throw error
-  }
+  return shared && { id, ...shared, path: metadata[shareMarks.path] ?? '', createdAtMs: timestampMs }
 }
 
 /** Unpins a share. If the caller may purge the trash, the share leaves that too, and so frees its quota at once. */
@@ -74,15 +42,15 @@ export async function deleteShare(client: QuorateClient, id: string, options: Ab
 
 const hasCode = (error: unknown, code: ApiError['code']): boolean => error instanceof ApiError && error.code === code
 
-/** Yields the shares of the caller, in no particular order. */
+/** Yields the shares of the caller that have not expired, in no particular order. */
 export async function* listShares(
   client: Pick<QuorateClient, 'searchPins'>,
   options: AbortOptions = {}
 ): AsyncGenerator<Share> {
   let after: string | undefined
   do {
-    const { pins, next } = await client.searchPins({ metadata: { [MARK]: '' }, limit: 1000, after }, options)
-    yield* pins.flatMap((pin) => shareOf(pin) ?? [])
+    const { pins, next } = await client.searchPins({ metadata: { [shareMarks.path]: '' }, limit: 1000, after }, options)
+    yield* pins.flatMap((pin) => shareOf(pin) ?? []).filter(({ expireAtMs = Infinity }) => expireAtMs > Date.now())
     after = next
   } while (after !== undefined)
 }

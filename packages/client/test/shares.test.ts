@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import * as fc from 'fast-check'
-import { ApiError, cidFromBytes, cidToBytes, createShare, type Pin, type QuorateClient, shareOf } from '../src/index.ts'
+import { ApiError, cidFromBytes, cidToBytes, createShare, listShares, newShareId, type Pin, type QuorateClient, shareOf } from '../src/index.ts'
 
 const inline = (codec: number, bytes: Uint8Array): string =>
   cidFromBytes(Uint8Array.of(1, codec, 0, bytes.length, ...bytes))
@@ -40,4 +40,10 @@ it('leaves no pin if a share gets no copy, or its CID is too long', async () => 
   await assert.rejects(createShare(client, { cid: inline(0x55, new Uint8Array(1)), path: '/a' }), /no room/)
   await assert.rejects(createShare(client, { cid: inline(0x55, new Uint8Array(95)), path: '/a' }), /too long/)
   assert.equal(pins.size, 0)
+})
+
+it('does not list an expired share whose pin is still there', async () => {
+  const ids = [0, Date.now() + 60_000, Date.now() - 1000].map((atMs) => newShareId('bafkqaaa', atMs))
+  const searchPins = async () => ({ pins: ids.map((cid) => ({ cid, metadata: {} }) as Pin), next: undefined })
+  assert.deepEqual(await Array.fromAsync(listShares({ searchPins }), ({ id }) => id), ids.slice(0, 2))
 })

@@ -63,7 +63,7 @@ function DenyContent() {
     <Dialog title="Deny content" action="Deny" isDangerous onSubmit={add}>
       <Field
         label="CID, path or URL"
-        hint="such as https://example.org/photo.jpg"
+        hint="such as https://example.org/photo.jpg, or the link of a share"
         name="content"
         required
         spellcheck={false}

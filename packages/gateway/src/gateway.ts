@@ -32,6 +32,7 @@ import { KnownFiles } from './known-files.ts'
 import { readAddress, refuseBelow, uriTarget } from './request.ts'
 import { type RoutingComponents, registerRouting } from './routing/routing-api.ts'
 import { shareTarget } from './share-links.ts'
+import type { ShareComponents } from './share-state.ts'
 
 /**
  * Number of responses that may start in one turn of the event loop. The number is low so that a busy gateway does not
@@ -48,7 +49,8 @@ const NODE_CACHE_BYTES = 32 * 1024 * 1024
 const TYPE_CACHE_BYTES = 1024 * 1024
 
 export interface GatewayComponents extends RoutingComponents {
-  readonly peer: Pick<ClusterPeer, 'blocks'>
+  readonly peer: Pick<ClusterPeer, 'blocks'> & ShareComponents['peer']
+  readonly pins: ShareComponents['pins']
   readonly names: Names
   readonly tokens?: AccessTokens
   readonly logger: Logger

@@ -22,9 +22,9 @@ it('sends the right bytes while another reader pauses, and nothing after unpin a
     storageMaxBytes: 0,
     logger: silent
   })
-  const pins = { get: async () => undefined, refresh: async () => false }
+  const pins = { get: async () => undefined, refresh: async () => false, claims: {} as never }
   const gateway = createGateway(
-    { pins, connector, peer: { blocks: { async *read() {} } }, names: {} as never, logger: silent },
+    { pins, connector, peer: { blocks: { async *read() {} }, ownerClaims: {} as never }, names: {} as never, logger: silent },
     { ...section, subdomainHosts: [] }
   )
   t.after(async () => {

@@ -43,10 +43,16 @@ export async function serveFiles(
   /** Blocks for which the members never answer. */
   const unanswered = new Set<string>()
   const errors: string[] = []
+  /** The claims of owners, by CID. Any other pin belongs to the operators. */
+  const owned = new Map<string, { holder: string; id: string; metadata: Record<string, string> }[]>()
   const api = createGateway(
     {
       pins: {
         get: async (cid) => (pinned.has(cid) ? { ...examplePin, cid } : undefined),
+        claims: async (cid) => {
+          const claims = owned.get(cid) ?? [{ holder: 'operators', id: '' }]
+          return { cid, names: [], claims: claims.map(({ holder, id }) => ({ holder, id, pin: examplePin })) }
+        },
         refresh: async () => {
           for (const cid of committed) pinned.add(cid)
           return false
@@ -65,6 +71,12 @@ export async function serveFiles(
         }
       },
       peer: {
+        ownerClaims: {
+          async get(owner, cid) {
+            const { metadata } = owned.get(cid)!.find(({ id }) => id === owner)!
+            return { pin: { ...examplePin, cid, metadata }, state: 'pinned', bytes: 0, error: '' }
+          }
+        },
         blocks: {
           async *read(_purpose, asked) {
             rounds.push(asked.length)
@@ -125,6 +137,7 @@ export async function serveFiles(
     cids,
     pinned,
     committed,
+    owned,
     onMembers,
     rounds,
     names,

@@ -1,4 +1,4 @@
-/** Tokens with limits and upload URLs, on a server and a client. */
+/** Tokens with limits, upload URLs and the links of shares, on a server and a client. */
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -7,19 +7,24 @@ import { createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { after, before, it } from 'node:test'
-import { createClient } from '@quorate/client'
+import { createClient, createShare, deleteShare, newShareId, routes } from '@quorate/client'
 import { findChromium, openBrowser } from '../support/browser.ts'
 import { allocationsOf, readContent } from '../support/content.ts'
-import { cleanUp, Daemon, run, secret, until } from '../support/daemon.ts'
+import { cleanUp, Daemon, freePort, run, secret, until } from '../support/daemon.ts'
 import { succeed } from '../support/sharded.ts'
 
 let server: Daemon
 let client: Daemon
+/** The URL of the client's gateway. */
+let gateway: string
 before(async () => {
   const env = { CLUSTER_SECRET: secret(), CLUSTER_RESTAPI_HTTPLOGFILE: 'http.log' }
+  const port = await freePort()
+  gateway = `http://127.0.0.1:${port}`
+  const ofClient = { CLUSTER_ROLE: 'client', CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}` }
   ;[server, client] = await Promise.all([
     Daemon.init({ name: 'server', env }),
-    Daemon.init({ name: 'client', env: { ...env, CLUSTER_ROLE: 'client' } })
+    Daemon.init({ name: 'client', env: { ...env, ...ofClient } })
   ])
   await server.start().ready()
   await client.start(['--bootstrap', server.address]).ready()
@@ -43,6 +48,70 @@ it('limits a token to its names on a client, and refuses limits that cannot hold
   await assert.rejects(client.client.tokenCreate({ role: 'pin', names: [] }), /not 0/)
   await assert.rejects(client.client.tokenCreate({ role: 'pin', owner: 'nobody' }), { code: 'owner-not-found' })
   assert.notEqual((await client.ctl('token', 'create', '--owner', '')).code, 0)
+})
+
+const statusOfShare = async (id: string): Promise<number> =>
+  (await fetch(`${gateway}/share/${id}`, { method: 'HEAD', redirect: 'manual' })).status
+
+it('ends a share with the pin of its creator, whoever else pins its ID', async () => {
+  const [ann, bob] = ['ann', 'bob'].map((owner) => createClient({ baseUrl: client.api, owner }))
+  for (const name of ['ann', 'bob']) await until('owners are on', () => server.client.ownerCreate(name))
+  await ann!.files.write('/a', 'of ann', { create: true })
+  const { cid } = await ann!.files.stat('/a')
+  const metadata = { 'quorate-share': '/a' }
+  const { id } = await createShare(ann!, { cid, path: '/a' })
+  // This is a share of a client up to release 0.24.0.
+  const { cid: plain } = await ann!.pin(newShareId(cid), { metadata })
+  for (const one of [id, plain]) {
+    await bob!.pin(one)
+    await assert.rejects(bob!.pin(one, { metadata }), /somebody else's share/)
+    await ann!.pin(one, { name: 'renamed', metadata: (await ann!.allocation(one)).pin.metadata })
+    assert.equal(await statusOfShare(one), 302)
+    await ann!.unpin(one)
+    assert.equal(await statusOfShare(one), 410)
+    await Array.fromAsync(ann!.restorePins({ cids: [one] }))
+    assert.equal(await statusOfShare(one), 302)
+    await deleteShare(ann!, one)
+    assert.equal(await statusOfShare(one), 410)
+  }
+  await bob!.pin(id, { metadata })
+  assert.equal(await statusOfShare(id), 410)
+  for (const one of [id, plain]) await deleteShare(bob!, one)
+
+  const { path } = await ann!.content.url(cid)
+  assert.match(path, /^\/download\/eyJ2IjoyfQ\./)
+  assert.equal(await (await fetch(server.api + path)).text(), 'of ann')
+})
+
+it('reads, finds and takes down content by the link or the ID of its share', async () => {
+  const { files, denials } = client.client
+  const ctl = async (...words: string[]): Promise<string> => (await succeed(client, ...words)).stdout
+  await files.write('/d/a b.txt', 'shared text', { create: true, parents: true })
+  const shareOf = async (path: string) => await createShare(client.client, { cid: (await files.stat(path)).cid, path })
+  const [file, folder] = [await shareOf('/d/a b.txt'), await shareOf('/d')]
+  const [link, below] = [file, folder].map(({ id }) => `https://a.example/prefix/share/${id}/a%20b.txt?x=1`) as [string, string]
+  const [listed, why, found, ...texts] = await Promise.all([
+    ctl('ls', folder.id),
+    ctl('pin', 'why', link),
+    ctl('pin', 'search', link),
+    ctl('cat', link),
+    ctl('cat', below)
+  ])
+  assert.deepEqual(texts, ['shared text', 'shared text'])
+  assert.match(listed, /a b\.txt/)
+  assert.match(why, new RegExp(`^${file.cid} is needed by:.*share of a b`, 's'))
+  assert.ok(found.includes(folder.id) && found.includes(`Pins that contain ${file.cid}`), found)
+  assert.match(await ctl('get', link, '--output', `${client.folder}/`), /a b\.txt: 1 file/)
+
+  const served = async (): Promise<number> => (await fetch(`${gateway}/ipfs/${file.cid}`, { method: 'HEAD' })).status
+  await client.client.call(routes.denialAdd, { body: { cid: file.id, reason: 'notice' } })
+  await until('the file is denied', async () => (await served()) === 410)
+  await ctl('deny', 'rm', link)
+  assert.equal((await denials.add(below, 'notice')).cid, file.cid)
+  await denials.remove(file.id)
+  await until('the file is allowed', async () => (await served()) === 200)
+  assert.match(await ctl('erase', '--yes', '--reason', 'notice', link), new RegExp(`${file.cid} is denied`))
+  assert.deepEqual([await statusOfShare(file.id), await denials.resolve(link)], [410, file.cid])
 })
 
 it('takes one of many parallel uploads at two peers, and logs no secret', async () => {
@@ -149,6 +218,7 @@ it('charges an upload URL to its owner, within the quota', async () => {
   await assert.rejects(server.client.unpin(cids[0]!), /owner/)
   const refused = await post((await blog.uploadUrl()).url, 'e'.repeat(101))
   assert.deepEqual([refused.status, refused.headers.get('x-quorate-error')], [413, 'over-quota'])
+  assert.doesNotMatch(await refused.text(), /blog|900/)
   assert.equal((await blog.ownOwner()).bytes, 900)
   await assert.rejects(blog.uploadUrl({ owner: 'shop' }), { status: 403 })
   const ofShop = await client.client.uploadUrl({ owner: 'shop' })

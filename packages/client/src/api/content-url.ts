@@ -5,6 +5,7 @@
  */
 
 import { formatContentPath, parseCid, parseContentPath, parsePeerId } from './identifiers.ts'
+import { readShareId, sharedCid } from './share-id.ts'
 import { orUndefined } from './thrown.ts'
 
 const MAX_URL_LENGTH = 16_384
@@ -14,6 +15,9 @@ const MAX_URL_LENGTH = 16_384
  */
 const URL_PARTS =
   /^(?:(https?|ipfs|ipns):\/\/|(?=[^/?#]*[.:]))(?:[^/?#]*@)?([^/?#]+?)(?::\d+)?(\/[^?#]*)?(?:[?#].*)?$/is
+const SUBDOMAIN = /^(.+?)\.(ipfs|ipns)\../i
+/** The ID of every share begins with these letters. A link whose ID is cut off must not be taken for a site. */
+const SHARE_IN_PATH = /\/share\/(bafyqa\w*).*/is
 
 const isValid = (parse: (text: string) => string, text: string): boolean => orUndefined(() => parse(text)) !== undefined
 
@@ -25,12 +29,16 @@ const isMeantAsCid = (text: string): boolean => isValid(parseCid, text) || /^(?:
  * DNSLink site, or begin with `ipfs://` or `ipns://`. A URL is percent-decoded, and its query and fragment are removed.
  * A plain path is taken literally.
  *
+ * The link or the ID of a share gives the path of the shared content. If something follows the ID, the result is
+ * `/share/<ID>/…` instead, because only the content tells whether that is a path or a file's name. See `readSharePath`.
+ *
  * @throws {SyntaxError} if the text is invalid
  */
 export function parseContentAddress(text: string): string {
   const url = text.trim().replace(/^<(.*)>$/s, '$1')
   const [, scheme = 'https', host, escaped = ''] = (url.length <= MAX_URL_LENGTH && URL_PARTS.exec(url)) || []
-  if (host === undefined) return formatContentPath(parseContentPath(text.startsWith('/') ? text : `/ipfs/${text}`))
+  if (host === undefined)
+    return canonical(text.startsWith('/') ? text : `/${readShareId(text.split('/')[0]!) ? 'share' : 'ipfs'}/${text}`)
   const fail = (reason: string): never => {
     throw new SyntaxError(`invalid URL ${JSON.stringify(url.slice(0, 200))}: ${reason}`)
   }
@@ -43,7 +51,36 @@ export function parseContentAddress(text: string): string {
     fail('its path is not UTF-8. Give the CID, which the gateway sends in the header Etag')
   }
   const start = /^ip[fn]s$/i.test(scheme) ? startOfNative(scheme.toLowerCase(), host) : startOfWeb(host, path)
-  return formatContentPath(parseContentPath((start ?? fail('it has neither a CID nor a domain name')) + path))
+  // A proxy may serve the gateway below a prefix. In a gateway's `/ipfs/` or `/ipns/` path, `share` is only a folder.
+  const isOfHost = start === undefined || (/^https?$/i.test(scheme) && start !== '' && !SUBDOMAIN.test(host))
+  const shared = isOfHost ? SHARE_IN_PATH.exec(path)?.[0] : undefined
+  return canonical(shared ?? (start ?? fail('it has neither a CID nor a domain name')) + path)
+}
+
+/** The shared content, and what follows the ID in the link of a share. */
+export interface SharePath {
+  readonly cid: string
+  readonly segments: readonly string[]
+}
+
+/** Splits a result of `parseContentAddress` that begins with `/share/`. Returns undefined for any other path. */
+export function readSharePath(path: string): SharePath | undefined {
+  const [, namespace, id = '', ...segments] = path.split('/')
+  const share = namespace === 'share' ? readShareId(id) : undefined
+  return share && { cid: share.cid, segments }
+}
+
+/** Returns the ID if the text is the link or the ID of a share, or a path below one. */
+export const shareIdIn = (text: string): string | undefined =>
+  [/^[^/]*/.exec(text)![0], SHARE_IN_PATH.exec(text)?.[1] ?? ''].filter(readShareId).map(parseCid)[0]
+
+function canonical(text: string): string {
+  const isShare = text.startsWith('/share/')
+  const path = parseContentPath(isShare ? text.replace('share', 'ipfs') : text)
+  const { namespace, root, segments } = path
+  if (isShare && readShareId(root) === undefined) throw new SyntaxError(`${root} is not the ID of a share`)
+  if (namespace !== 'ipns' && segments.length === 0) return formatContentPath({ ...path, root: sharedCid(root) })
+  return isShare ? ['/share', root, ...segments].join('/') : formatContentPath(path)
 }
 
 /**
@@ -58,7 +95,7 @@ const startOfNative = (namespace: string, host: string): string =>
  * gateway. Returns undefined if the URL has neither a CID nor a domain name.
  */
 function startOfWeb(host: string, path: string): string | undefined {
-  const [, label = '', namespace = ''] = /^(.+?)\.(ipfs|ipns)\../i.exec(host) ?? []
+  const [, label = '', namespace = ''] = SUBDOMAIN.exec(host) ?? []
   if (namespace.toLowerCase() === 'ipfs' && isMeantAsCid(label)) return `/ipfs/${label}`
   const name = namespace.toLowerCase() === 'ipns' ? nameIn(label) : undefined
   if (name !== undefined) return `/ipns/${name}`

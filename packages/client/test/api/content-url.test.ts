@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { parseContentAddress } from '../../src/api/content-url.ts'
+import { parseContentAddress, shareIdIn } from '../../src/api/content-url.ts'
+import { newShareId } from '../../src/api/share-id.ts'
 
 const V0 = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG'
 const V1 = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
@@ -44,4 +45,29 @@ it('refuses an address that names no content, and does not take a mistyped CID f
   }
   for (const [address, message] of Object.entries(cases))
     assert.throws(() => parseContentAddress(address), message, address)
+})
+
+it('finds the content of a share, and keeps what follows its ID', () => {
+  const id = newShareId(V1)
+  const cases = {
+    [id]: `/ipfs/${V1}`,
+    [`${id}/a`]: `/share/${id}/a`,
+    [`/share/${id}/`]: `/ipfs/${V1}`,
+    [`/share/${id}/a/b`]: `/share/${id}/a/b`,
+    [`https://a.example/share/${id}?filename=b`]: `/ipfs/${V1}`,
+    [`<http://127.0.0.1:8080/share/x/share/${id.toUpperCase()}/a%20b?x#y>`]: `/share/${id}/a b`,
+    [`gateway.ipfs.example/share/${id}/a`]: `/share/${id}/a`
+  }
+  for (const [address, path] of Object.entries(cases))
+    assert.deepEqual([parseContentAddress(address), shareIdIn(address)], [path, id], address)
+  const others = {
+    [`https://a.example/ipfs/${id}`]: `/ipfs/${V1}`,
+    [newShareId(id)]: `/ipfs/${V1}`,
+    [`https://a.example/ipfs/${V0}/share/${id}`]: `/ipfs/${V0}/share/${id}`,
+    [`https://${V1}.ipfs.a.example/share/${id}`]: `/ipfs/${V1}/share/${id}`,
+    'https://a.example/share/logo.png': '/ipns/a.example/share/logo.png'
+  }
+  for (const [address, path] of Object.entries(others)) assert.equal(parseContentAddress(address), path, address)
+  assert.throws(() => parseContentAddress(`https://a.example/share/${id.slice(0, -9)}`), /incomplete or mistyped/)
+  assert.throws(() => parseContentAddress(`/share/${V1}/a`), /not the ID of a share/)
 })

@@ -4,9 +4,9 @@ import { lstatSync, realpathSync } from 'node:fs'
 import { join, posix, resolve, sep } from 'node:path'
 import { errorCode } from '@quorate/base'
 import { formatBytes } from '@quorate/base/format-bytes'
-import { ApiError, encodeJson, TransportError } from '@quorate/client'
+import { ApiError, encodeJson, parseContentAddress, shareIdIn, TransportError } from '@quorate/client'
 import type { Command } from '../command.ts'
-import { atFlag, contentOperand, readAddressAt } from '../content/address.ts'
+import { atFlag, contentOperand, IN_TREE, readAddressAt } from '../content/address.ts'
 import { Download } from '../content/download.ts'
 import { quoted, requireSpace } from '../content/files.ts'
 import { ConflictError, Target } from '../content/target.ts'
@@ -47,10 +47,12 @@ export const command: Command = {
     const text = args.operands[0]!
     if (args.has('output') && args.text('output') === '') throw new CtlError('option --output is empty')
     const address = await readAddressAt(args, context)
+    // The link of a shared file ends in its name, which `address` lacks.
+    const named = !IN_TREE.test(text) && shareIdIn(text) ? parseContentAddress(text) : address
     // A bare label names the download, which is easier to read than the key behind it.
     const name = /^\w[\w.-]*\/*$/.test(text)
       ? text.replace(/\/+$/, '')
-      : (args.has('at') && posix.basename(posix.normalize(text))) || posix.basename(address)
+      : (args.has('at') && posix.basename(posix.normalize(text))) || posix.basename(named)
     try {
       await using download = await Download.open(address, context)
       const path = targetPath(args.text('output'), name, download.root.type === 'folder')

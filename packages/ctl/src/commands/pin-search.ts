@@ -3,7 +3,7 @@
  * `ipfs-cluster-ctl` has no equivalent.
  */
 
-import type { Pin, PinSearch } from '@quorate/client'
+import { type Pin, type PinSearch, shareIdIn } from '@quorate/client'
 import type { Arguments } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
@@ -17,13 +17,14 @@ import { parseStatuses } from './status.ts'
 import { contentOf, noVersions, treePathOf, versionsAt } from './takedown-targets.ts'
 
 async function searchContaining(args: Arguments, context: Context, hashTimeoutMs?: number): Promise<void> {
+  const [content, name] = args.has('contains') ? [args.text('contains'), args.operands[0]] : [args.operands[0]]
   const other = ['prefix', 'metadata', 'status'].find((name) => args.text(name) !== '')
-  const given = args.integer('limit') !== 0 ? '--limit' : other ? `--${other}` : args.operands[0] && 'a name'
-  if (given) throw new CtlError(`--contains cannot be combined with ${given}`)
-  const path = treePathOf(args.text('contains'))
+  const given = args.integer('limit') !== 0 ? '--limit' : other ? `--${other}` : name && 'a name'
+  if (given) throw new CtlError(`${args.has('contains') ? '--contains' : 'a share'} cannot be combined with ${given}`)
+  const path = treePathOf(content)
   const versions =
     path === undefined
-      ? [{ cid: await context.client.denials.resolve(contentOf(args.text('contains')), { signal: context.signal }) }]
+      ? [{ cid: await context.client.denials.resolve(contentOf(content), { signal: context.signal }) }]
       : await versionsAt(context, path)
   if (versions.length === 0) throw noVersions(path!)
   let isComplete = true
@@ -45,7 +46,7 @@ export const command: Command = {
     limit: { type: 'string', default: '0', describe: 'Stop after so many pins. 0: list all' },
     contains: {
       type: 'string',
-      describe: 'The pins and removed pins with the block of this CID, path or URL. For admins'
+      describe: 'The pins and removed pins with the block of this CID, path, URL or share. For admins'
     },
     variants: { type: 'boolean', describe: 'With --contains: also search for the other CIDs of the same content' },
     'hash-timeout': hashTimeoutOption('10m')
@@ -53,9 +54,10 @@ export const command: Command = {
   operands: { usage: '[PART OF THE NAME]', min: 0, max: 1 },
   run: async (args, context) => {
     const hashTimeoutMs = hashTimeoutOf(args)
-    if (args.flag('variants') && !args.has('contains')) throw new CtlError('option --variants needs --contains')
+    const isOfContent = args.has('contains') || shareIdIn(args.operands[0] ?? '') !== undefined
+    if (args.flag('variants') && !isOfContent) throw new CtlError('option --variants needs --contains')
     if (args.has('hash-timeout') && !args.flag('variants')) throw new CtlError('option --hash-timeout needs --variants')
-    if (args.has('contains')) return await searchContaining(args, context, hashTimeoutMs)
+    if (isOfContent) return await searchContaining(args, context, hashTimeoutMs)
     const { client, signal } = context
     const limit = args.integer('limit') || Number.POSITIVE_INFINITY
     const search: Omit<PinSearch, 'limit' | 'after'> = {

@@ -3,7 +3,7 @@
  * equivalent.
  */
 
-import { type PinClaim, type PinClaims, pinClaimsCodec } from '@quorate/client'
+import { type PinClaim, type PinClaims, pinClaimsCodec, shareIdIn } from '@quorate/client'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { layoutSecond, printable } from '../layout.ts'
@@ -98,8 +98,12 @@ export const command: Command = {
     const path = treePathOf(args.operands[0])
     if (path !== undefined) return await explainPath(context, path)
     const cid = await context.client.denials.resolve(contentOf(args.operands[0]), { signal: context.signal })
-    const claims = await context.client.claims(cid, { signal: context.signal })
-    const replaced = context.json ? [] : await replacedBy(context, claims)
+    const own = await context.client.claims(cid, { signal: context.signal })
+    const replaced = context.json ? [] : await replacedBy(context, own)
+    // The claims on a share keep its content too, and tell who has shared it.
+    const share = shareIdIn(args.operands[0]!)
+    const ofShare = share === undefined ? [] : (await context.client.claims(share, { signal: context.signal })).claims
+    const claims = { ...own, claims: [...ofShare, ...own.claims] }
     const more = replaced.map((old) => `It has replaced ${old.cid}, whose content is still kept.`)
     await context.print(pinClaimsCodec, claims, () => [layoutClaims(claims), ...more].join('\n'))
   }

@@ -9,6 +9,7 @@ import {
   listingLimits,
   parseContentAddress,
   parseTreePath,
+  readSharePath,
   TransportError
 } from '@quorate/client'
 import { type Arguments, parseOption } from '../arguments.ts'
@@ -22,15 +23,25 @@ export const contentOperand = { usage: '<CID, path, URL or label>', min: 1, max:
 
 /** The first word of an argument, if it has the form of a label and does not look like a CID. */
 const LABEL = /^(?!Qm\w{44}(?:\/|$)|baf\w{20})([\w.-]{1,128})(\/.*)?$/s
-export const IN_TREE = /^\/(?!ip(?:fs|ns|ld)\/)/
+export const IN_TREE = /^\/(?!ip(?:fs|ns|ld)\/|share\/bafyqa)/
 
 /**
- * Returns the `/ipfs/` or `/ipns/` path for a CID, a path, a URL, or the label of one of the cluster's names. A path
- * may follow a CID or a label. A label such as `example.org` takes precedence over the domain name.
+ * Returns the `/ipfs/` or `/ipns/` path for a CID, a path, a URL, a share, or the label of one of the cluster's names.
+ * A path may follow a CID or a label. A label such as `example.org` takes precedence over the domain name.
  *
  * Any other argument that begins with a slash is a path in the tree, and `//ipfs/…` reaches a folder called `ipfs`.
  */
 export async function readAddress(text: string, context: Context): Promise<string> {
+  const path = await parseAddress(text, context)
+  const share = readSharePath(path)
+  if (share === undefined) return path
+  const root = `/ipfs/${share.cid}`
+  // After the ID of a file, the link has only a name for the download.
+  const { entry } = await list(root, { limit: 0 }, context)
+  return entry.type === 'directory' || entry.type === 'other' ? [root, ...share.segments].join('/') : root
+}
+
+async function parseAddress(text: string, context: Context): Promise<string> {
   const { client, signal } = context
   if (IN_TREE.test(text)) return (await locateInTree(parseOption('path', text, parseTreePath), context)).path
   const parse = (address: string): string => parseOption('CID or path', address, parseContentAddress)
@@ -43,7 +54,7 @@ export async function readAddress(text: string, context: Context): Promise<strin
   } catch (error) {
     fault = errorMessage(error)
   }
-  if (path?.startsWith('/ipfs/') && !label.includes('.')) return path
+  if (path?.startsWith('/ipns/') === false && !label.includes('.')) return path
   const names = await client.names.list({ signal }).catch((error: unknown) => {
     if (error instanceof ApiError && error.code === 'route-not-found') return []
     throw error

@@ -25,10 +25,11 @@ async function serve(settings: Partial<HttpApiSection> = {}) {
     {
       pins: {
         get: async (cid) => (cid === pinned ? { ...examplePin, cid, allocations: ['a'] } : undefined),
-        refresh: async () => false
+        refresh: async () => false,
+        claims: {} as never
       },
       connector: { getBlock: () => Promise.reject(new Error('not here')) },
-      peer: { blocks: { async *read() {} } },
+      peer: { blocks: { async *read() {} }, ownerClaims: {} as never },
       names: new NameResolver({ routing: undefined, dnsServers: ['127.0.0.1:1'] }),
       publicNodes: () => [
         { member: 'a', isOwn: false, id: holder, addresses: addresses.map((one) => `${one}/p2p/${holder}`) },

@@ -10,6 +10,8 @@ import type { CID } from 'multiformats/cid'
 import type { OpenContent, ReadRequest } from './content-reader.ts'
 
 export const BINARY = 'application/octet-stream'
+/** The default name of an archive of chosen entries. The name or the CID of their folder would reveal too much. */
+export const CHOSEN_ENTRIES = 'files'
 /** Smaller pieces are joined until they have this size, because each write to the connection has a fixed cost. */
 const WRITE_BYTES = 128 * 1024
 
@@ -32,6 +34,8 @@ export interface Download extends ContentQuery {
   readonly topName?: string
   /** The names of the entries that the TAR file of a folder contains. @default all */
   readonly entries?: readonly string[] | undefined
+  /** Whether to leave out the path and the blocks that lead to the content, and the CID of the folder of `entries`. */
+  readonly isAlone?: boolean
   /** Further headers. An error response does not get them. */
   readonly headers?: Readonly<Record<string, string>>
 }
@@ -43,11 +47,13 @@ interface Body {
 }
 
 export async function sendContent(reply: FastifyReply, content: OpenContent, download: Download): Promise<void> {
-  const { path, signal } = content
+  const { path, cid, signal } = content
+  const { isAlone, entries } = download
   const response = reply.raw
   try {
-    const { status = 200, headers, pieces } = await bodyOf(reply, content, download)
-    const all = { ...headersOf(reply), ...contentHeaders(formatContentPath(path)), ...headers, ...download.headers }
+    const { status = 200, headers, pieces } = await bodyOf(reply, isAlone ? { ...content, above: [] } : content, download)
+    const common = entries ? INERT_HEADERS : contentHeaders(isAlone ? `/ipfs/${cid}` : formatContentPath(path))
+    const all = { ...headersOf(reply), ...common, ...headers, ...download.headers }
     await answerBytes(response, () => response.writeHead(status, all), joined(pieces), signal)
   } catch (error) {
     // Report why the request was aborted, instead of whichever error the abort has caused.
@@ -76,7 +82,7 @@ async function bodyOf(reply: FastifyReply, content: OpenContent, download: Downl
     const entry = await openEntry(cid, blocks)
     const name = (download.topName ?? path.segments.at(-1) ?? '').replace(/[/\\\0]/g, '_')
     const only = download.entries && (await findEntries(content, download.entries))
-    const pieces = tarFile(entry, /^\.{0,2}$/.test(name) ? cid.toString() : name, blocks, signal, only)
+    const pieces = tarFile(entry, /^\.{0,2}$/.test(name) ? (only ? CHOSEN_ENTRIES : cid.toString()) : name, blocks, signal, only)
     return { headers: { 'Content-Type': MEDIA_TYPES.tar }, pieces }
   }
   const file = await openFile(content)

@@ -19,6 +19,7 @@ import { hostAndPort, withBestAddressFirst } from './best-address.ts'
 import { ClusterFilter } from './cluster-filter.ts'
 import { JoinErrors } from './join-errors.ts'
 import { type JoinReport, joinGroups } from './join-groups.ts'
+import { SEALED_URLS_TAG } from './sealed-urls.ts'
 import { type KnownServer, knownServer, serverTags } from './server-tags.ts'
 
 /** Version of the gossip protocol, shown by `members`. */
@@ -282,6 +283,7 @@ const tagsOf = (
   isFormer: boolean
 ): Record<string, string> => ({
   build: version,
+  ...SEALED_URLS_TAG,
   ...serverTags({ clusterId, expect, isFormer }),
   ...(config.cluster.wan.advertise === '' ? {} : { wan_address: config.cluster.wan.advertise }),
   ...(wideAreaAddresses.length === 0 ? {} : { wan: wideAreaAddresses.slice(0, 4).join() })

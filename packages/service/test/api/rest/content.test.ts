@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { randomBytes } from 'node:crypto'
+import { createHmac, randomBytes } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { ApiError, type ContentEntry, createClient, hideTokenSecrets, type ReadOptions } from '@quorate/client'
 import type { RestApiSection } from '@quorate/config'
@@ -33,7 +33,7 @@ async function serve(entries = files, options: ImporterOptions = {}, config: Par
   for await (const { path = '', cid } of importer(structuredClone(entries), store as never, options))
     cids.set(path, cid)
   const root = cids.get('top')!.toString()
-  const state = { fetches: 0, denied: DenyList.empty }
+  const state = { fetches: 0, denied: DenyList.empty, members: [] as object[] }
   const tokens = memoryTokens()
   const parts = {
     peer: fakePeer({
@@ -59,6 +59,7 @@ async function serve(entries = files, options: ImporterOptions = {}, config: Par
     },
     denyList: { get: () => state.denied },
     tokens,
+    agent: { allMembers: () => state.members, datacenters: { local: 'dc1' } } as never,
     logger: silent,
     notReady: () => undefined
   }
@@ -262,19 +263,12 @@ describe('a download URL', () => {
     const { url, path, expireAtMs } = await peer.contentAs({ token }).url(`${peer.root}/a.txt`)
     const part = await fetch(peer.otherUrl + path, { headers: { Range: 'bytes=1-3' } })
     assert.deepEqual([part.status, await part.text()], [206, 'ell'])
-    const [json = '', expiry, signature = ''] = path.slice('/download/'.length).split('.')
-    assert.ok(!hideTokenSecrets(url).includes(signature))
-    const ticket = JSON.parse(Buffer.from(json, 'base64url').toString())
-    const changed = [
-      { path: `/ipfs/${peer.root}/large` },
-      { token: undefined },
-      { token: {} },
-      { shownAs: 'text/html' }
-    ]
-      .map((change) => Buffer.from(JSON.stringify({ ...ticket, ...change })).toString('base64url'))
-      .map((text) => `${text}.${expiry}.${signature}`)
-    for (const text of [...changed, `${json}.${expiry}0.${signature}`, `${json}.${expiry}`, `eyJx.1.${signature}`])
-      assert.equal(await statusOf(`${peer.baseUrl}/download/${text}`), 401, text)
+    const [version, issuer = '', sealed = ''] = path.slice('/download/'.length).split('.')
+    assert.ok(!hideTokenSecrets(url).includes(sealed.slice(0, 8)))
+    const flipped = (text: string): string => text.slice(0, 30) + (text[30] === 'A' ? 'B' : 'A') + text.slice(31)
+    const changed = [`${flipped(issuer)}.${sealed}`, `${issuer}.${flipped(sealed)}`, `${sealed}.${issuer}`, issuer, '.']
+    for (const text of [...changed, `${issuer}.${sealed.slice(0, 40)}`])
+      assert.equal(await statusOf(`${peer.baseUrl}/download/${version}.${text}`), 401, text)
     const later = t.mock.method(clusterClock, 'now', () => expireAtMs)
     assert.equal(await statusOf(url), 401)
     later.mock.restore()
@@ -284,8 +278,58 @@ describe('a download URL', () => {
     assert.equal(await statusOf(url), 401)
   })
 
+  it('reveals nothing but its item, in the URL, in an answer or in an error', async () => {
+    await using peer = await serve(files, { cidVersion: 1 })
+    for (const [key, bytes] of peer.network) peer.members.set(key, bytes)
+    const { id, token } = await peer.tokens.create({ name: '', role: 'read', owner: 'alice', expireAtMs: undefined })
+    const content = peer.contentAs({ token })
+    const folders = ['top', 'top/sub'].map((path) => peer.cids.get(path)!)
+    const secrets = [...folders.flatMap(({ bytes }, at) => [String(folders[at]), Buffer.from(bytes)]), 'alice', id, 'image.svg']
+    const urls = await Promise.all([
+      ...(['file', 'tar', 'car', 'raw'] as const).map((format) => content.url(`${peer.root}/sub/large`, { format })),
+      content.url(`${peer.root}/sub`, { entries: ['large'] }),
+      content.url(peer.root, { entries: ['large'] }),
+      content.url(peer.root, { entries: ['large'], filename: '.tar' })
+    ])
+    const check = async (status: number): Promise<void> => {
+      for (const { url, path } of urls) {
+        const answer = await fetch(url)
+        const decoded = path.split(/[/.]/).map((part) => Buffer.from(part, 'base64url'))
+        const seen = Buffer.concat([...decoded, Buffer.from(path + [...answer.headers].join()), await answer.bytes()])
+        assert.deepEqual([answer.status, secrets.filter((secret) => seen.includes(secret))], [status, []])
+      }
+    }
+    await check(200)
+    peer.members.clear()
+    await check(404)
+    peer.deny('top')
+    await check(410)
+  })
+
+  it('has the signed form, without the folder, while a member knows no other', async () => {
+    await using peer = await serve()
+    const { id, token } = await peer.tokens.create({ name: '', role: 'read', expireAtMs: undefined })
+    const partsOf = async () => (await peer.contentAs({ token }).url(`${peer.root}/a.txt`)).path.slice(10).split('.')
+    const ticketOf = (json = '') => JSON.parse(Buffer.from(json, 'base64url').toString())
+    peer.state.members = [{ status: 'left', tags: {} }, { status: 'alive', storing: 'counted', tags: {} }]
+    assert.deepEqual(ticketOf((await partsOf())[0]), { v: 2 })
+    peer.state.members.push({ status: 'failed', role: 'client', tags: {} })
+    const [json, expiry, signature] = await partsOf()
+    assert.equal(ticketOf(json).path, `/ipfs/${peer.cids.get('top/a.txt')}`)
+    // This is how releases up to 0.24.0 sign and verify.
+    const key = createHmac('sha256', '').update('quorate download URL 1\n').update(peer.tokens.get(id)!.hash).digest()
+    assert.equal(signature, createHmac('sha256', key).update(`${json}.${expiry}`).digest('base64url'))
+    peer.state.members = []
+    assert.equal(await (await fetch(`${peer.otherUrl}/download/${json}.${expiry}.${signature}`)).text(), 'hello')
+    const changed = [{ path: `/ipfs/${peer.root}` }, { token: undefined }, { token: {} }, { shownAs: 'text/html' }]
+      .map((change) => Buffer.from(JSON.stringify({ ...ticketOf(json), ...change })).toString('base64url'))
+      .map((text) => `${text}.${expiry}.${signature}`)
+    for (const text of [...changed, `${json}.${expiry}0.${signature}`, `${json}.${expiry}`, `eyJx.1.${signature}`])
+      assert.equal(await statusOf(`${peer.baseUrl}/download/${text}`), 401, text)
+  })
+
   it('works for a user with a password', async () => {
-    await using peer = await serve(files, {}, { basicAuthCredentials: { ann: 'secret' } })
+    await using peer = await serve(files, {}, { basicAuthCredentials: { bob: 'secret', ann: 'secret' } })
     const headers = { Authorization: `Basic ${btoa('ann:secret')}`, 'Content-Type': 'application/json' }
     const body = JSON.stringify({ path: `/ipfs/${peer.root}/a.txt` })
     const created = await fetch(`${peer.baseUrl}/download-urls`, { method: 'POST', headers, body })

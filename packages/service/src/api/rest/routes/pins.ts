@@ -4,7 +4,7 @@
  */
 
 import { slicesOf } from '@quorate/base'
-import { type CidString, type GlobalPinInfo, type Pin, type PinOptions, routes, staleHeader } from '@quorate/client/api'
+import { type CidString, type GlobalPinInfo, type Pin, type PinOptions, routes, staleHeader , sharedCid } from '@quorate/client/api'
 import {
   type Call,
   type DeniedPathsComponents,
@@ -56,7 +56,7 @@ export function pinRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedP
     server.object(route, ({ params, sender, signal, by }) => pins(sender).unpinPath(params.path, { signal, by }))
   }
 
-  server.stream(routes.pinsContaining, ({ params, signal }) => peer.takedown.search(params.cid, { signal }))
+  server.stream(routes.pinsContaining, ({ params, signal }) => peer.takedown.search(sharedCid(params.cid), { signal }))
   server.object(routes.pinClaims, ({ params, sender, signal }) => pins(sender).claims(params.cid, { signal }))
   server.pages(routes.replacements, ({ signal }) => peer.pins.replacements({ signal }))
   server.object(routes.protect, ({ params, sender, signal }) => pins(sender).protect(params.cid, true, { signal }))

@@ -11,6 +11,7 @@ import {
   accessTokenId,
   BadRequestError,
   blockFramesType,
+  type ErrorCode,
   encodeLine,
   routes,
   UnauthorizedError,
@@ -21,6 +22,7 @@ import {
   abortWithToken,
   callerOf,
   checkRole,
+  codeOf,
   confirmAdmitted,
   headersOf,
   linkShare,
@@ -37,6 +39,7 @@ import type { AddEntry } from '@quorate/ipfs'
 import type { AccessTokens, ClusterPeer, StoredToken, TokenRequest } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import type { FastifyRequest } from 'fastify'
+import { discreetError } from '../discreet-error.ts'
 
 const DEFAULT_BYTES = 100_000_000
 const DEFAULT_MS = 600_000
@@ -53,6 +56,8 @@ const MAX_PARTS = 1000
  * bytes.
  */
 const STRUCTURE_BYTES = 16_384
+/** The errors whose messages are about the URL or the files that were sent, and not about the owner or the cluster. */
+const ABOUT_UPLOAD: readonly ErrorCode[] = ['bad-request', 'too-large', 'content-denied', 'unauthorized']
 
 export const isUploadUrl = (request: FastifyRequest): boolean => request.routeOptions.url === routes.upload.path
 export const isForm = ({ headers }: IncomingMessage): boolean =>
@@ -114,7 +119,8 @@ export function uploadUrlRoutes(server: RouteServer, peer: ClusterPeer, tokens: 
       reply.raw.writeHead(200, { ...headersOf(reply), 'Content-Type': 'application/json' })
       reply.raw.end(encodeLine(routes.upload.answer.codec, root!))
     } catch (error) {
-      throw refusalOr(error, signal)
+      const cause = refusalOr(error, signal)
+      throw ABOUT_UPLOAD.includes(codeOf(cause)) ? cause : discreetError(cause)
     }
   })
 }

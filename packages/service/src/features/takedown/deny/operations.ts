@@ -1,13 +1,14 @@
 /** The API operations on the list of denied content. */
 
 import { Deadline, errorCode } from '@quorate/base'
-import { ApiError, type CidString, type Variants, variantOf } from '@quorate/client/api'
+import { ApiError, type CidString, readSharePath, sharedCid, type Variants, variantOf } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Denials, DenialsApi, ReadBlocks } from '@quorate/ports'
 import { resolvePath } from '../../../pins/requests/resolve-path.ts'
 import type { FindForms } from '../search/stored-forms.ts'
 import { withHeartbeat } from '../steps.ts'
 import { denyGroup, groupOf, othersOf } from './denial-group.ts'
+import { pathBelowShare } from './shared-content.ts'
 import { computeVariants } from './variants.ts'
 
 /**
@@ -90,8 +91,11 @@ export function denialOperations({
         return { ...denial, variantsError: (cause as Error).message }
       }
     },
-    async remove(cid, call = {}) {
+    async remove(given, call = {}) {
       refuseIfReadOnly()
+      // A backup or an earlier release may have denied the ID of a share itself.
+      const isOfShare = sharedCid(given) !== given && (await groupOf(denials, [given], call)).length === 0
+      const cid = isOfShare ? sharedCid(given) : given
       const group = await groupOf(denials, [cid], call)
       const variants = othersOf(
         cid,
@@ -111,7 +115,8 @@ export function denialOperations({
       // path is resolved again, because the name may point to other content by now.
       if (listed !== undefined && (purpose === 'remove' || !path.startsWith('/ipns/'))) return listed.cid
       try {
-        return await resolvePath(connector, path, call)
+        const share = readSharePath(path)
+        return await resolvePath(connector, share ? await pathBelowShare(readBlocks, share, call.signal) : path, call)
       } catch (error) {
         // After an erasure, the name may not resolve any more. Fall back to the stored CID, because operators repeat
         // the command to see its progress.
