@@ -1,7 +1,17 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import * as fc from 'fast-check'
-import { ApiError, cidFromBytes, cidToBytes, createShare, listShares, newShareId, type Pin, type QuorateClient, shareOf } from '../src/index.ts'
+import {
+  ApiError,
+  cidFromBytes,
+  cidToBytes,
+  createShare,
+  listShares,
+  newShareId,
+  type Pin,
+  type QuorateClient,
+  shareOf
+} from '../src/index.ts'
 
 const inline = (codec: number, bytes: Uint8Array): string =>
   cidFromBytes(Uint8Array.of(1, codec, 0, bytes.length, ...bytes))

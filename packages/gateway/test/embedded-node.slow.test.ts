@@ -24,7 +24,13 @@ it('sends the right bytes while another reader pauses, and nothing after unpin a
   })
   const pins = { get: async () => undefined, refresh: async () => false, claims: {} as never }
   const gateway = createGateway(
-    { pins, connector, peer: { blocks: { async *read() {} }, ownerClaims: {} as never }, names: {} as never, logger: silent },
+    {
+      pins,
+      connector,
+      peer: { blocks: { async *read() {} }, ownerClaims: {} as never },
+      names: {} as never,
+      logger: silent
+    },
     { ...section, subdomainHosts: [] }
   )
   t.after(async () => {

@@ -44,7 +44,10 @@ it('follows a link only for the claim with which the share was created', async (
   ]
   for (const [id, holder, metadata, status] of cases) {
     pinned.add(id)
-    owned.set(id, [{ holder: 'owner', id: 'recipient', metadata: {} }, { holder, id: 'ann', metadata }])
+    owned.set(id, [
+      { holder: 'owner', id: 'recipient', metadata: {} },
+      { holder, id: 'ann', metadata }
+    ])
     assert.equal((await get(`/share/${id}`)).status, status, `${holder} ${JSON.stringify(metadata)}`)
   }
 })

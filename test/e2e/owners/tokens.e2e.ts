@@ -89,7 +89,10 @@ it('reads, finds and takes down content by the link or the ID of its share', asy
   await files.write('/d/a b.txt', 'shared text', { create: true, parents: true })
   const shareOf = async (path: string) => await createShare(client.client, { cid: (await files.stat(path)).cid, path })
   const [file, folder] = [await shareOf('/d/a b.txt'), await shareOf('/d')]
-  const [link, below] = [file, folder].map(({ id }) => `https://a.example/prefix/share/${id}/a%20b.txt?x=1`) as [string, string]
+  const [link, below] = [file, folder].map(({ id }) => `https://a.example/prefix/share/${id}/a%20b.txt?x=1`) as [
+    string,
+    string
+  ]
   const [listed, why, found, ...texts] = await Promise.all([
     ctl('ls', folder.id),
     ctl('pin', 'why', link),

@@ -4,7 +4,7 @@
  * @see https://specs.ipfs.tech/http-gateways/
  */
 
-import { formatContentPath, parseCid, parseContentPath, parsePeerId } from './identifiers.ts'
+import { type ContentPath, formatContentPath, parseCid, parseContentPath, parsePeerId } from './identifiers.ts'
 import { readShareId, sharedCid } from './share-id.ts'
 import { orUndefined } from './thrown.ts'
 
@@ -15,9 +15,8 @@ const MAX_URL_LENGTH = 16_384
  */
 const URL_PARTS =
   /^(?:(https?|ipfs|ipns):\/\/|(?=[^/?#]*[.:]))(?:[^/?#]*@)?([^/?#]+?)(?::\d+)?(\/[^?#]*)?(?:[?#].*)?$/is
-const SUBDOMAIN = /^(.+?)\.(ipfs|ipns)\../i
 /** The ID of every share begins with these letters. A link whose ID is cut off must not be taken for a site. */
-const SHARE_IN_PATH = /\/share\/(bafyqa\w*).*/is
+const SHARE_IN_PATH = /\/share\/(?:bafyqa|BAFYQA).*/s
 
 const isValid = (parse: (text: string) => string, text: string): boolean => orUndefined(() => parse(text)) !== undefined
 
@@ -35,10 +34,25 @@ const isMeantAsCid = (text: string): boolean => isValid(parseCid, text) || /^(?:
  * @throws {SyntaxError} if the text is invalid
  */
 export function parseContentAddress(text: string): string {
+  const { isShare, path } = readAddress(text)
+  const { namespace, root, segments } = path
+  if (namespace !== 'ipns' && segments.length === 0) return formatContentPath({ ...path, root: sharedCid(root) })
+  return isShare ? ['/share', root, ...segments].join('/') : formatContentPath(path)
+}
+
+function readAddress(text: string): { readonly isShare: boolean; readonly path: ContentPath } {
+  const plain = plainPathOf(text)
+  const isShare = plain.startsWith('/share/')
+  const path = parseContentPath(isShare ? plain.replace('share', 'ipfs') : plain)
+  if (isShare && readShareId(path.root) === undefined) throw new SyntaxError(`${path.root} is not the ID of a share`)
+  return { isShare, path }
+}
+
+function plainPathOf(text: string): string {
   const url = text.trim().replace(/^<(.*)>$/s, '$1')
   const [, scheme = 'https', host, escaped = ''] = (url.length <= MAX_URL_LENGTH && URL_PARTS.exec(url)) || []
   if (host === undefined)
-    return canonical(text.startsWith('/') ? text : `/${readShareId(text.split('/')[0]!) ? 'share' : 'ipfs'}/${text}`)
+    return text.startsWith('/') ? text : `/${readShareId(text.split('/')[0]!) ? 'share' : 'ipfs'}/${text}`
   const fail = (reason: string): never => {
     throw new SyntaxError(`invalid URL ${JSON.stringify(url.slice(0, 200))}: ${reason}`)
   }
@@ -50,11 +64,10 @@ export function parseContentAddress(text: string): string {
   } catch {
     fail('its path is not UTF-8. Give the CID, which the gateway sends in the header Etag')
   }
-  const start = /^ip[fn]s$/i.test(scheme) ? startOfNative(scheme.toLowerCase(), host) : startOfWeb(host, path)
-  // A proxy may serve the gateway below a prefix. In a gateway's `/ipfs/` or `/ipns/` path, `share` is only a folder.
-  const isOfHost = start === undefined || (/^https?$/i.test(scheme) && start !== '' && !SUBDOMAIN.test(host))
-  const shared = isOfHost ? SHARE_IN_PATH.exec(path)?.[0] : undefined
-  return canonical(shared ?? (start ?? fail('it has neither a CID nor a domain name')) + path)
+  const start = /^ip[fn]s$/i.test(scheme) ? startOfNative(scheme.toLowerCase(), host) : startAtGateway(host, path)
+  if (start !== undefined) return start + path
+  // A proxy may serve the gateway below a prefix.
+  return SHARE_IN_PATH.exec(path)?.[0] ?? (startOfSite(host) ?? fail('it has neither a CID nor a domain name')) + path
 }
 
 /** The shared content, and what follows the ID in the link of a share. */
@@ -71,16 +84,9 @@ export function readSharePath(path: string): SharePath | undefined {
 }
 
 /** Returns the ID if the text is the link or the ID of a share, or a path below one. */
-export const shareIdIn = (text: string): string | undefined =>
-  [/^[^/]*/.exec(text)![0], SHARE_IN_PATH.exec(text)?.[1] ?? ''].filter(readShareId).map(parseCid)[0]
-
-function canonical(text: string): string {
-  const isShare = text.startsWith('/share/')
-  const path = parseContentPath(isShare ? text.replace('share', 'ipfs') : text)
-  const { namespace, root, segments } = path
-  if (isShare && readShareId(root) === undefined) throw new SyntaxError(`${root} is not the ID of a share`)
-  if (namespace !== 'ipns' && segments.length === 0) return formatContentPath({ ...path, root: sharedCid(root) })
-  return isShare ? ['/share', root, ...segments].join('/') : formatContentPath(path)
+export function shareIdIn(text: string): string | undefined {
+  const address = orUndefined(() => readAddress(text))
+  return address?.isShare === true ? address.path.root : undefined
 }
 
 /**
@@ -92,17 +98,21 @@ const startOfNative = (namespace: string, host: string): string =>
 
 /**
  * Returns the prefix that turns the path of an HTTP URL into a content path, such as `/ipfs/<cid>` for a subdomain
- * gateway. Returns undefined if the URL has neither a CID nor a domain name.
+ * gateway. Returns undefined if the URL has the form of neither a path gateway nor a subdomain gateway.
  */
-function startOfWeb(host: string, path: string): string | undefined {
-  const [, label = '', namespace = ''] = SUBDOMAIN.exec(host) ?? []
+function startAtGateway(host: string, path: string): string | undefined {
+  const [, label = '', namespace = ''] = /^(.+?)\.(ipfs|ipns)\../i.exec(host) ?? []
   if (namespace.toLowerCase() === 'ipfs' && isMeantAsCid(label)) return `/ipfs/${label}`
   const name = namespace.toLowerCase() === 'ipns' ? nameIn(label) : undefined
   if (name !== undefined) return `/ipns/${name}`
   const [, first, root = ''] = path.split('/')
   // Treat the URL as a path gateway only if a CID or name follows, because a DNSLink site may have an ordinary folder
   // named `ipfs` or `ipns`.
-  if (first === 'ipfs' ? isMeantAsCid(root) : first === 'ipns' && nameIn(root)) return ''
+  return (first === 'ipfs' ? isMeantAsCid(root) : first === 'ipns' && nameIn(root)) ? '' : undefined
+}
+
+/** Returns the start of the content path of a DNSLink site, or undefined if the host is not a domain name. */
+function startOfSite(host: string): string | undefined {
   const domain = URL.canParse(`http://${host}`) ? new URL(`http://${host}`).hostname.replace(/\.$/, '') : ''
   return /\.[a-z][^.\]]*$/.test(domain) ? `/ipns/${domain}` : undefined
 }

@@ -51,7 +51,11 @@ export async function sendContent(reply: FastifyReply, content: OpenContent, dow
   const { isAlone, entries } = download
   const response = reply.raw
   try {
-    const { status = 200, headers, pieces } = await bodyOf(reply, isAlone ? { ...content, above: [] } : content, download)
+    const {
+      status = 200,
+      headers,
+      pieces
+    } = await bodyOf(reply, isAlone ? { ...content, above: [] } : content, download)
     const common = entries ? INERT_HEADERS : contentHeaders(isAlone ? `/ipfs/${cid}` : formatContentPath(path))
     const all = { ...headersOf(reply), ...common, ...headers, ...download.headers }
     await answerBytes(response, () => response.writeHead(status, all), joined(pieces), signal)
@@ -82,7 +86,13 @@ async function bodyOf(reply: FastifyReply, content: OpenContent, download: Downl
     const entry = await openEntry(cid, blocks)
     const name = (download.topName ?? path.segments.at(-1) ?? '').replace(/[/\\\0]/g, '_')
     const only = download.entries && (await findEntries(content, download.entries))
-    const pieces = tarFile(entry, /^\.{0,2}$/.test(name) ? (only ? CHOSEN_ENTRIES : cid.toString()) : name, blocks, signal, only)
+    const pieces = tarFile(
+      entry,
+      /^\.{0,2}$/.test(name) ? (only ? CHOSEN_ENTRIES : cid.toString()) : name,
+      blocks,
+      signal,
+      only
+    )
     return { headers: { 'Content-Type': MEDIA_TYPES.tar }, pieces }
   }
   const file = await openFile(content)

@@ -168,7 +168,10 @@ export class Tickets {
     const bytes = Buffer.from(text, 'base64url')
     // The decoder ignores spare bits in the last character.
     if (bytes.length <= SALT_BYTES + TAG_BYTES || bytes.toString('base64url') !== text) return undefined
-    const decipher = createDecipheriv('aes-256-gcm', ...this.#keyAndNonce(part, credential, bytes.subarray(0, SALT_BYTES)))
+    const decipher = createDecipheriv(
+      'aes-256-gcm',
+      ...this.#keyAndNonce(part, credential, bytes.subarray(0, SALT_BYTES))
+    )
     decipher.setAuthTag(bytes.subarray(-TAG_BYTES))
     const plain = decipher.update(bytes.subarray(SALT_BYTES, -TAG_BYTES))
     return orUndefined(() => Buffer.concat([plain, decipher.final()]).toString().trimEnd())

@@ -284,7 +284,12 @@ describe('a download URL', () => {
     const { id, token } = await peer.tokens.create({ name: '', role: 'read', owner: 'alice', expireAtMs: undefined })
     const content = peer.contentAs({ token })
     const folders = ['top', 'top/sub'].map((path) => peer.cids.get(path)!)
-    const secrets = [...folders.flatMap(({ bytes }, at) => [String(folders[at]), Buffer.from(bytes)]), 'alice', id, 'image.svg']
+    const secrets = [
+      ...folders.flatMap(({ bytes }, at) => [String(folders[at]), Buffer.from(bytes)]),
+      'alice',
+      id,
+      'image.svg'
+    ]
     const urls = await Promise.all([
       ...(['file', 'tar', 'car', 'raw'] as const).map((format) => content.url(`${peer.root}/sub/large`, { format })),
       content.url(`${peer.root}/sub`, { entries: ['large'] }),
@@ -311,7 +316,10 @@ describe('a download URL', () => {
     const { id, token } = await peer.tokens.create({ name: '', role: 'read', expireAtMs: undefined })
     const partsOf = async () => (await peer.contentAs({ token }).url(`${peer.root}/a.txt`)).path.slice(10).split('.')
     const ticketOf = (json = '') => JSON.parse(Buffer.from(json, 'base64url').toString())
-    peer.state.members = [{ status: 'left', tags: {} }, { status: 'alive', storing: 'counted', tags: {} }]
+    peer.state.members = [
+      { status: 'left', tags: {} },
+      { status: 'alive', storing: 'counted', tags: {} }
+    ]
     assert.deepEqual(ticketOf((await partsOf())[0]), { v: 2 })
     peer.state.members.push({ status: 'failed', role: 'client', tags: {} })
     const [json, expiry, signature] = await partsOf()

@@ -4,7 +4,15 @@
  */
 
 import { slicesOf } from '@quorate/base'
-import { type CidString, type GlobalPinInfo, type Pin, type PinOptions, routes, staleHeader , sharedCid } from '@quorate/client/api'
+import {
+  type CidString,
+  type GlobalPinInfo,
+  type Pin,
+  type PinOptions,
+  routes,
+  sharedCid,
+  staleHeader
+} from '@quorate/client/api'
 import {
   type Call,
   type DeniedPathsComponents,

@@ -9,7 +9,7 @@ import type { CID } from 'multiformats/cid'
 export async function pathBelowShare(
   readBlocks: ReadBlocks,
   { cid, segments }: SharePath,
-  signal = new AbortController().signal
+  signal: AbortSignal = new AbortController().signal
 ): Promise<string> {
   return ['/ipfs', cid, ...((await isFile(readBlocks, cid, signal)) ? [] : segments)].join('/')
 }
