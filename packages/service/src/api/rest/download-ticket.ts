@@ -4,7 +4,7 @@
  * hash of the access token, or the user's password. So a URL works on every peer, and stops working when the token is
  * revoked or the password changes.
  *
- * A *sealed* ticket is encrypted. A *signed* ticket is readable, and is the only form that releases up to 0.24.0 accept.
+ * A *sealed* ticket is encrypted. A *signed* ticket is readable, and releases up to 0.24.0 accept no other form.
  * Both look like a JSON Web Token, so that `hideTokenSecrets` keeps their last part out of logs.
  */
 
