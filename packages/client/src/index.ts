@@ -17,7 +17,6 @@ export {
 } from './client.ts'
 export type { ContentCalls, ListOptions, ReadOptions } from './content-calls.ts'
 export { type ClientOptions, createClient } from './create-client.ts'
-export * from './create-share.ts'
 export type { DenialCalls } from './denial-calls.ts'
 export { ClientConfigError, endpointFromMultiaddr, endpointFromUrl } from './endpoint.ts'
 export type { FileCalls } from './file-calls.ts'

@@ -5,11 +5,12 @@
 
 import { ApiError } from './api/errors.ts'
 import type { Codec } from './api/json.ts'
-import type { Pin } from './api/pin-codec.ts'
+import type { Pin, PinOptions } from './api/pin-codec.ts'
 import * as s from './api/shape.ts'
-import { readShareId, shareMarks } from './api/share-id.ts'
+import { newShareId, readShareId, shareMarks } from './api/share-id.ts'
 import type { QuorateClient } from './client.ts'
 import type { AbortOptions } from './requester.ts'
+import { waitForStatus } from './wait.ts'
 
 const share = {
   /** The CID of the share's own pin. The link is `/share/<id>` at the gateway, and unpinning the ID ends it. */
@@ -24,10 +25,49 @@ const share = {
 export interface Share extends s.Shape<typeof share> {}
 export const shareCodec: Codec<Share> = s.object('share', share)
 
+export interface ShareOptions
+  extends AbortOptions,
+    Partial<Pick<PinOptions, 'expireAtMs' | 'replicationFactorMin' | 'replicationFactorMax'>> {
+  /**
+   * Hashes the key of the share. A web page that is served without HTTPS needs it, because it has no `crypto.subtle`.
+   * Its shares otherwise have no key, and another owner can turn their links on again.
+   */
+  readonly sha256?: (bytes: Uint8Array) => Uint8Array
+}
+
+const CLEAN_UP_MS = 10_000
+
 /** Returns the share that a pin stands for, or undefined for any other pin. */
 export function shareOf({ cid: id, metadata, timestampMs }: Pin): Share | undefined {
   const shared = readShareId(id)
   return shared && { id, ...shared, path: metadata[shareMarks.path] ?? '', createdAtMs: timestampMs }
+}
+
+/**
+ * Creates a share, and resolves when it has its minimum number of copies. If that fails or is aborted, the share is
+ * removed again. It counts towards an owner's limits like any pin.
+ */
+export async function createShare(
+  client: QuorateClient,
+  { cid, path }: Pick<Share, 'cid' | 'path'>,
+  { signal = new AbortController().signal, sha256, ...options }: ShareOptions = {}
+): Promise<Share> {
+  const key = crypto.getRandomValues(new Uint32Array(4)).join('-')
+  const bytes = new TextEncoder().encode(key)
+  const keyHash = sha256?.(bytes) ?? (crypto.subtle && new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)))
+  const id = newShareId(cid, options.expireAtMs, keyHash)
+  const metadata = { [shareMarks.path]: path, [shareMarks.key]: key }
+  const name = `share of ${path.split('/').findLast(Boolean) ?? 'all files'}`
+  try {
+    const pin = await client.pin(id, { ...options, name, metadata }, { signal })
+    // As for a tree, two copies are enough if every peer should get one.
+    const limit = pin.replicationFactorMin > 0 ? pin.replicationFactorMin : 2
+    await waitForStatus(client, id, { status: 'pinned', limit, intervalMs: 250, signal })
+    return shareOf(pin)!
+  } catch (error) {
+    await deleteShare(client, id, { signal: AbortSignal.timeout(CLEAN_UP_MS) }).catch(() => undefined)
+    throw error
+  }
 }
 
 /** Unpins a share. If the caller may purge the trash, the share leaves that too, and so frees its quota at once. */

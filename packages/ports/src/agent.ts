@@ -66,6 +66,8 @@ export interface Agent {
   members(): readonly GroupMember[]
   /** Like `members`, but also lists the storing members, which do not take part in gossip. */
   allMembers(): readonly GroupMember[]
+  /** Whether every server and client accepts encrypted download URLs. */
+  acceptsSealedUrls(): boolean
   /**
    * Joins the nodes at these addresses.
    *

@@ -78,8 +78,8 @@ it('ends a share with the pin of its creator, whoever else pins its ID', async (
   assert.equal(await statusOfShare(id), 410)
   for (const one of [id, plain]) await deleteShare(bob!, one)
 
+  await until('URLs are encrypted', async () => (await ann!.content.url(cid)).path.startsWith('/download/eyJ2IjoyfQ.'))
   const { path } = await ann!.content.url(cid)
-  assert.match(path, /^\/download\/eyJ2IjoyfQ\./)
   assert.equal(await (await fetch(server.api + path)).text(), 'of ann')
 })
 

@@ -1,5 +1,6 @@
 /** The dialog that shares a file or folder, and the list of what is shared. */
 
+import { sha256 } from '@noble/hashes/sha2.js'
 import { formatBytes } from '@quorate/base/format-bytes'
 import { createShare, deleteShare, listShares, type Owner, routes, type Share } from '@quorate/client'
 import { useState } from 'preact/hooks'
@@ -41,7 +42,7 @@ export function ShareDialog({ item: { treePath, name, entry } }: { readonly item
   const create = async (_: FormData, signal: AbortSignal): Promise<string> => {
     const expireAtMs = days === Infinity ? undefined : Date.now() + days * DAY_MS
     // The share gets the same number of copies as the tree.
-    const options = { ...(await client.files.status({ signal })), expireAtMs, signal }
+    const options = { ...(await client.files.status({ signal })), expireAtMs, sha256, signal }
     const share = days > 0 ? await createShare(client, { cid: entry.cid, path }, options) : undefined
     setLink(publicLink(share?.id ?? entry.cid, fileNameIn(path)))
     return 'stay'

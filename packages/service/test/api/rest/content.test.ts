@@ -33,7 +33,7 @@ async function serve(entries = files, options: ImporterOptions = {}, config: Par
   for await (const { path = '', cid } of importer(structuredClone(entries), store as never, options))
     cids.set(path, cid)
   const root = cids.get('top')!.toString()
-  const state = { fetches: 0, denied: DenyList.empty, members: [] as object[] }
+  const state = { fetches: 0, denied: DenyList.empty, isUpgraded: true }
   const tokens = memoryTokens()
   const parts = {
     peer: fakePeer({
@@ -59,7 +59,7 @@ async function serve(entries = files, options: ImporterOptions = {}, config: Par
     },
     denyList: { get: () => state.denied },
     tokens,
-    agent: { allMembers: () => state.members, datacenters: { local: 'dc1' } } as never,
+    agent: { acceptsSealedUrls: () => state.isUpgraded, datacenters: { local: 'dc1' } } as never,
     logger: silent,
     notReady: () => undefined
   }
@@ -316,18 +316,14 @@ describe('a download URL', () => {
     const { id, token } = await peer.tokens.create({ name: '', role: 'read', expireAtMs: undefined })
     const partsOf = async () => (await peer.contentAs({ token }).url(`${peer.root}/a.txt`)).path.slice(10).split('.')
     const ticketOf = (json = '') => JSON.parse(Buffer.from(json, 'base64url').toString())
-    peer.state.members = [
-      { status: 'left', tags: {} },
-      { status: 'alive', storing: 'counted', tags: {} }
-    ]
     assert.deepEqual(ticketOf((await partsOf())[0]), { v: 2 })
-    peer.state.members.push({ status: 'failed', role: 'client', tags: {} })
+    peer.state.isUpgraded = false
     const [json, expiry, signature] = await partsOf()
     assert.equal(ticketOf(json).path, `/ipfs/${peer.cids.get('top/a.txt')}`)
     // This is how releases up to 0.24.0 sign and verify.
     const key = createHmac('sha256', '').update('quorate download URL 1\n').update(peer.tokens.get(id)!.hash).digest()
     assert.equal(signature, createHmac('sha256', key).update(`${json}.${expiry}`).digest('base64url'))
-    peer.state.members = []
+    peer.state.isUpgraded = true
     assert.equal(await (await fetch(`${peer.otherUrl}/download/${json}.${expiry}.${signature}`)).text(), 'hello')
     const changed = [{ path: `/ipfs/${peer.root}` }, { token: undefined }, { token: {} }, { shownAs: 'text/html' }]
       .map((change) => Buffer.from(JSON.stringify({ ...ticketOf(json), ...change })).toString('base64url'))

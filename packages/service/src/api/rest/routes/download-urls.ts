@@ -17,7 +17,7 @@ import { contentDisposition, MEDIA_TYPES, mediaTypeOf, SNIFFED_BYTES } from '@qu
 import { codeOf, type RouteServer, requestBudget } from '@quorate/http'
 import { contentOf, openEntry } from '@quorate/ipfs/dag'
 import type { Agent } from '@quorate/ports'
-import { acceptSealedUrls, clusterClock, orBadRequest } from '@quorate/rules'
+import { clusterClock, orBadRequest } from '@quorate/rules'
 import type { FastifyRequest } from 'fastify'
 import { BINARY, CHOSEN_ENTRIES, findEntries, openFile, readsOf, sendContent } from '../content-download.ts'
 import type { ContentReader, OpenContent } from '../content-reader.ts'
@@ -38,7 +38,7 @@ const SHOWN_TYPES = new Set([
 ])
 
 export interface DownloadUrlComponents extends TicketComponents {
-  readonly agent?: Pick<Agent, 'allMembers'> | undefined
+  readonly agent?: Pick<Agent, 'acceptsSealedUrls'> | undefined
 }
 
 export const isDownloadUrl = (request: FastifyRequest): boolean => request.routeOptions.url === routes.download.path
@@ -72,7 +72,7 @@ export function downloadUrlRoutes(
     // An IPNS name is resolved only once, so that all ranges of a download come from the same file.
     const ticket = { path: formatContentPath(content.path), format, filename, entries, shownAs, token, user, owner }
     // Anybody can read a signed ticket, so it gets the item's own CID instead of the path.
-    const text = acceptSealedUrls(agent?.allMembers() ?? [])
+    const text = agent?.acceptsSealedUrls() !== false
       ? tickets.seal(ticket, expireAtMs)
       : tickets.sign({ ...ticket, path: `/ipfs/${content.cid}` }, expireAtMs)
     const path = routes.download.path.replace('*', text)
