@@ -72,9 +72,10 @@ export function downloadUrlRoutes(
     // An IPNS name is resolved only once, so that all ranges of a download come from the same file.
     const ticket = { path: formatContentPath(content.path), format, filename, entries, shownAs, token, user, owner }
     // Anybody can read a signed ticket, so it gets the item's own CID instead of the path.
-    const text = agent?.acceptsSealedUrls() !== false
-      ? tickets.seal(ticket, expireAtMs)
-      : tickets.sign({ ...ticket, path: `/ipfs/${content.cid}` }, expireAtMs)
+    const text =
+      agent?.acceptsSealedUrls() !== false
+        ? tickets.seal(ticket, expireAtMs)
+        : tickets.sign({ ...ticket, path: `/ipfs/${content.cid}` }, expireAtMs)
     const path = routes.download.path.replace('*', text)
     // The length of the ticket has limited the number of entries.
     if (entries !== undefined) await findEntries(content, entries)
