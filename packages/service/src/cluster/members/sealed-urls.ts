@@ -10,8 +10,8 @@ export const SEALED_URLS_TAG = { urls: '2' } as const
 type Known = Pick<Member, 'id' | 'status' | 'tags' | 'storing'>
 
 /**
- * A failed node counts, because it may still answer callers. A storing member does not: it knows no tokens, and must not
- * be able to make the URLs readable.
+ * A failed node counts, because it may still answer callers. A storing member does not: it knows no tokens, and must
+ * not be able to make the URLs readable.
  *
  * @param members - the members in the state. A member is there, and answers requests, before gossip tells of it
  */
