@@ -50,15 +50,33 @@ it('shares the allowance between the peers, and keeps such a part only in place 
   assert.equal((await ann.differences.send(target, frames)).cid, root)
 })
 
+it('does not restore a pin from the trash with a part that is beyond the quota', async () => {
+  const [eve] = (await newOwner('eve')) as [QuorateClient]
+  const frames = blockOf(900_000)
+  const { cid } = await eve.differences.part(frames, { target: { path: '/a', base: undefined } })
+  await eve.pin(cid)
+  await eve.unpin(cid)
+  await eve.files.write('/a', randomBytes(900_000), { create: true })
+  await eve.differences.part(frames, { target: { path: '/a', base: await eve.files.flush('/a') } })
+  const [outcome] = await Array.fromAsync(eve.restorePins({ cids: [cid] }))
+  assert.match(outcome!.error, /would use 1.8 MB of its quota of 1.0 MB/)
+})
+
 it('publishes a version beyond the quota only if the old one goes', async () => {
   const [bob] = (await newOwner('bob')) as [QuorateClient]
   const stage = async () =>
     (await bob.differences.send({ name: 'www', base: undefined, keep: 1 }, blockOf(900_000))).cid
   const first = await stage()
   await bob.versions.publish('www', first)
+  await bob.names.create('old')
+  await bob.names.publish('old', `/ipfs/${first}`)
+  await assert.rejects(stage(), overQuota)
+  await bob.names.remove('old')
   const second = await stage()
   await assert.rejects(stage(), overQuota)
   for (const cid of [first, second]) await assert.rejects(bob.pin(cid), overQuota)
+  await bob.names.create('late')
+  await assert.rejects(bob.names.publish('late', `/ipfs/${first}`), overQuota)
   await assert.rejects(bob.versions.publish('www', second, { keep: 2 }), overQuota)
   assert.equal((await bob.versions.publish('www', second, { keep: 1 })).versions.length, 1)
 })

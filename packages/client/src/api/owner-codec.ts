@@ -61,7 +61,9 @@ const owner = {
   /** The size of the owner's pin names, metadata and origins, as it counts towards their limit. Absent if it is 0. */
   recordBytes: s.optional(s.integer),
   /** The size of the content that the owner has removed but the peers have not deleted yet. Absent if it is 0. */
-  leftoverBytes: s.optional(s.integer)
+  leftoverBytes: s.optional(s.integer),
+  /** The size of the content that is kept beyond the quota while content is being replaced. Absent if it is 0. */
+  temporaryBytes: s.optional(s.integer)
 }
 export interface Owner extends s.Shape<typeof owner> {}
 export const ownerCodec: Codec<Owner> = s.object('owner', owner)

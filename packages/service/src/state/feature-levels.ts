@@ -26,7 +26,9 @@ export const FEATURE_LEVELS = {
   /** A tree's own retention period, the results of syncs, and claims beyond a quota. */
   syncHistory: 13,
   /** The fence, which lets a write be copied before it is committed. */
-  leases: 14
+  leases: 14,
+  /** The limit on the real size of an owner's records, and the shared budget of its allowances. */
+  ownerRecords: 15
 } as const
 
 /**
@@ -60,4 +62,4 @@ export const OFF_MESSAGES = {
 } as const
 
 /** The highest feature level that this release supports. */
-export const SUPPORTED_LEVEL = 14
+export const SUPPORTED_LEVEL = 15

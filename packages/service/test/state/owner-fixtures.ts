@@ -8,6 +8,7 @@ import * as fc from 'fast-check'
 import type { Operation } from '../../src/state/log/ops.ts'
 import { cidsOf, claimantOf, type Series } from '../../src/state/names/series.ts'
 import { isListed, type OwnedContent } from '../../src/state/owners/owned-content.ts'
+import { storedBytesOf } from '../../src/state/owners/owner-bounds.ts'
 import type { NewClaim } from '../../src/state/owners/owner-ops.ts'
 import {
   type ClaimedPin,
@@ -250,6 +251,8 @@ export async function checkInvariants(state: PinsetState, { pins: all, owned, se
         trashed: own.filter(({ removed }) => removed).length
       }
     )
+    const { isBounded, storedBytes } = state.owners.all.get(name)!
+    assert.equal(storedBytes, isBounded * own.reduce((sum, content) => sum + storedBytesOf(content), 0))
     const { leftovers, leftoverBytes, abandoned } = state.owners.all.get(name)!
     assert.deepEqual(
       { leftovers, leftoverBytes, abandoned },

@@ -26,6 +26,7 @@ import {
   checkOthers,
   DIRECT,
   drawMoves,
+  type Move,
   NO_LIMITS,
   OWNERS,
   readContents
@@ -53,7 +54,11 @@ async function play(state: PinsetState, seed: number, count: number) {
   const results = [...(await apply(state, payloads))]
   const records = new Map<string, Uint8Array>()
   let before = await readContents(state)
-  for (const move of await drawMoves(seed, count)) {
+  // The owners are counted one after the other, while they have records.
+  const moves = (await drawMoves(seed, count)).flatMap((move, at): Move[] =>
+    at % 70 === 69 ? [move, () => ({ kind: 'owner-count', owner: OWNERS[at % OWNERS.length]! })] : [move]
+  )
+  for (const move of moves) {
     const operation = move(before)
     if (operation === undefined) continue
     const author = authorOf(operation)

@@ -43,7 +43,8 @@ const described = limits.extend({
   pins: count,
   bytes: count,
   recordBytes: count.exactOptional(),
-  leftoverBytes: count.exactOptional()
+  leftoverBytes: count.exactOptional(),
+  temporaryBytes: count.exactOptional()
 })
 const written = { owner: described, index }
 const ownedRow = z.object({

@@ -39,6 +39,7 @@ import {
   ownClaim,
   usageOf
 } from '../../state/owners/owned-content.ts'
+import { storedBytesOf, storedExcessOf } from '../../state/owners/owner-bounds.ts'
 import type { NewClaim } from '../../state/owners/owner-ops.ts'
 import { visibleEntry } from '../../state/owners/owners-state.ts'
 import { excessOf, NO_USAGE, withUsage } from '../../state/owners/stored-owner.ts'
@@ -167,11 +168,14 @@ export class LocalOwnerClaims implements OwnerClaims {
    * Returns an error if the pin's record would exceed the owner's limits. The state machine makes the final decision,
    * but a large pin would take up space in the log even if it is then refused.
    */
-  #recordExcess(name: string, { pin, bytes = 0, replaces }: NewClaim): Error | undefined {
+  #recordExcess(name: string, { pin, bytes = 0, replaces, isUnpinned }: NewClaim): Error | undefined {
     const owner = this.#parts.state.owners.all.get(name)
     if (owner === undefined || replaces !== undefined) return undefined
-    const usage = usageOf({ ...noContent(name, pin.cid), bytes, request: { pin, error: '' } })
-    const excess = excessOf(owner, withUsage(owner, NO_USAGE, { ...NO_USAGE, recordBytes: usage.recordBytes }), 0)
+    const content = { ...noContent(name, pin.cid), bytes, request: { pin, error: '' } }
+    const usage = usageOf(content)
+    const excess =
+      excessOf(owner, withUsage(owner, NO_USAGE, { ...NO_USAGE, recordBytes: usage.recordBytes }), 0) ??
+      storedExcessOf(owner, storedBytesOf(content), isUnpinned === true)
     return excess === undefined ? undefined : new ApiError('over-quota', excess)
   }
 

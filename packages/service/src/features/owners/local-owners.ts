@@ -17,7 +17,12 @@ export interface LocalOwnersComponents extends Pick<ServerParts, 'state' | 'pins
 
 function shown(owner: StoredOwner): Owner {
   const { name, quotaBytes, maxPins, maxCopies, createdMs, pins, bytes, recordBytes, leftoverBytes } = owner
-  const more = { ...(recordBytes > 0 && { recordBytes }), ...(leftoverBytes > 0 && { leftoverBytes }) }
+  const temporaryBytes = quotaBytes === 0 ? 0 : owner.supersededBytes + owner.borrowedBytes
+  const more = {
+    ...(recordBytes > 0 && { recordBytes }),
+    ...(leftoverBytes > 0 && { leftoverBytes }),
+    ...(temporaryBytes > 0 && { temporaryBytes })
+  }
   return { name, quotaBytes, maxPins, maxCopies, createdMs, pins, bytes, ...more }
 }
 

@@ -59,10 +59,23 @@ export class OwnerLog {
     await this.#commit({ kind: 'owner-create', owner, limits, createdMs }, call)
     // Start counting the owner's leftovers. If this fails, the leader's sweeper does it a moment later.
     if (this.canSweep()) await this.sweep(owner, [], call.signal && { signal: call.signal }).catch(() => undefined)
+    await this.count(owner, call).catch(() => undefined)
   }
 
   async set(owner: string, limits: OwnerChanges, call: WriteOptions = {}): Promise<void> {
     await this.#commit({ kind: 'owner-set', owner, limits }, call)
+    await this.count(owner, call).catch(() => undefined)
+  }
+
+  /**
+   * Starts to limit the records of an owner, if it has a quota and all servers support the limit. The leader's sweeper
+   * calls this for every owner, so a failure only delays the limit.
+   */
+  async count(owner: string, { signal }: AbortOptions = {}): Promise<void> {
+    const { consensus, state } = this.#parts
+    const stored = state.owners.all.get(owner)
+    if (stored?.quotaBytes && !stored.isBounded && consensus.supports('ownerRecords'))
+      await this.#commit({ kind: 'owner-count', owner }, { ...(signal && { signal }) })
   }
 
   /**

@@ -9,6 +9,9 @@
  * All other blocks without a claim are the owner's *waste*. The waste counter drains at one quota per hour, and the
  * owner's requests are refused while it exceeds two quotas. With a 10 GB quota, an owner that has wasted 25 GB can
  * upload again after 30 minutes.
+ *
+ * All that an owner has beside its quota shares one budget of two quotas: old and new versions during replacements,
+ * leftovers, waste and arriving blocks. Blocks wait while the budget is used up (decision 0104).
  */
 
 import { type AbortOptions, Backoff, slicesOf } from '@quorate/base'
@@ -134,7 +137,7 @@ export class Rooms {
     const close = (waste: number): void => {
       const nowMs = this.#now()
       const { quotaBytes } = account.owner
-      const hourlyBytes = Math.max(quotaBytes, LEAST_WASTE_QUOTA[this.#canDiscard ? 'embedded' : 'kubo'])
+      const hourlyBytes = this.#hourlyBytes(account.owner)
       const wasteMs = quotaBytes === 0 ? 0 : (HOUR_MS * Math.max(0, waste - wastedBytes)) / hourlyBytes
       account.wasteUntilMs = Math.max(account.wasteUntilMs, nowMs) + wasteMs
       if (--account.rooms === 0 && account.wasteUntilMs <= nowMs) this.#accounts.delete(name)
@@ -150,8 +153,36 @@ export class Rooms {
             close(isGone ? unclaimedBytes - bytes : Math.max(unclaimedBytes, bytes))
           )
         }
-      }
+      },
+      (replacedBytes) => this.#whenInBudget(account, replacedBytes, call)
     )
+  }
+
+  #hourlyBytes({ quotaBytes }: Pick<Owner, 'quotaBytes'>): number {
+    return Math.max(quotaBytes, LEAST_WASTE_QUOTA[this.#canDiscard ? 'embedded' : 'kubo'])
+  }
+
+  /** @param replacedBytes - takes the place of the quota if it is larger, so that a lowered quota allows replacements */
+  async #whenInBudget(account: Account, replacedBytes: number, call: AbortOptions): Promise<void> {
+    const excess = (): number => {
+      const { owner, takenBytes, freeBytes, discardingBytes, wasteUntilMs } = account
+      const { bytes, quotaBytes, temporaryBytes = 0, leftoverBytes = 0 } = owner
+      if (quotaBytes === 0) return 0
+      const wasteBytes = (Math.max(0, wasteUntilMs - this.#now()) / HOUR_MS) * this.#hourlyBytes(owner)
+      const held = Math.min(bytes, quotaBytes) + temporaryBytes + leftoverBytes + discardingBytes + wasteBytes
+      const budget = 2 * Math.max(quotaBytes, replacedBytes) + 2 * this.#hourlyBytes({ quotaBytes: 0 })
+      return held + takenBytes + freeBytes - quotaBytes - budget
+    }
+    if (excess() <= 0) return
+    const endMs = this.#now() + LEFTOVER_WAIT_MS
+    for (const backoff = new Backoff(50, 500); ; await backoff.wait(call.signal)) {
+      call.signal?.throwIfAborted()
+      account.owner = await this.#owners.get(account.owner.name, call)
+      if (excess() <= 0) return
+      if (this.#now() < endMs) continue
+      const message = `the owner ${account.owner.name} has ${formatBytes(Math.ceil(excess()), 'si')} too much content that is being replaced, waits to be deleted or did not end in a pin. Try again later`
+      throw new ApiError('rate-limited', message, { retryAfterMs: LEFTOVER_WAIT_MS })
+    }
   }
 
   async #whenSwept(name: string, call: AbortOptions): Promise<Owner> {
@@ -195,6 +226,7 @@ export class Room implements Disposable {
   readonly #account: Account
   readonly #read: () => Promise<Owner>
   readonly #onClosed: OnClosed
+  readonly #whenInBudget: (replacedBytes: number) => Promise<void>
   /**
    * Total bytes received. `#takenBytes` is the part that is counted in the account, and `#claimedBytes` is the part
    * that has been claimed.
@@ -217,7 +249,13 @@ export class Room implements Disposable {
    */
   unclaimed: (() => UnclaimedBlocks & { readonly unlisted: number }) | undefined
 
-  constructor(account: Account, read: () => Promise<Owner>, onClosed: OnClosed) {
+  constructor(
+    account: Account,
+    read: () => Promise<Owner>,
+    onClosed: OnClosed,
+    whenInBudget: (replacedBytes: number) => Promise<void>
+  ) {
+    this.#whenInBudget = whenInBudget
     this.#account = account
     this.#read = read
     this.#onClosed = onClosed
@@ -238,8 +276,14 @@ export class Room implements Disposable {
    * @param isStored - returns whether the cluster already has the block. Such a block may exceed the quota, because the
    *   owner may be uploading content that it has already been charged for
    * @throws {NoRoomError}
+   * @throws {ApiError} `rate-limited` if the owner's budget beside its quota stays used up
    */
   async take(length: number, isStored?: () => Promise<boolean>): Promise<void> {
+    await this.#count(length, isStored)
+    await this.#whenInBudget(this.replacedBytes)
+  }
+
+  async #count(length: number, isStored?: () => Promise<boolean>): Promise<void> {
     const account = this.#account
     // Parallel requests may all claim to replace the same content, so they also have a common limit.
     const common = 2 * Math.max(this.owner.bytes, this.replacedBytes) + SPARE_REPLACED_BYTES - account.freeBytes

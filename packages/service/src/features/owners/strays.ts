@@ -21,6 +21,8 @@ const MANY_ROOTS = 2000
 /** An owner with more roots has to wait. Beyond `MAX_ROOTS` in all, the oldest are left to the garbage collection. */
 const MAX_OWN_ROOTS = 20_000
 const MAX_ROOTS = 200_000
+/** An owner also has to wait while its strays exceed both this size and half of its quota. */
+const MANY_BYTES = 16e6
 
 export interface Stray {
   readonly owner: string
@@ -70,7 +72,8 @@ export class Strays {
     const mustWait = (): boolean => {
       const { quotaBytes = 0, leftoverBytes = 0 } = this.#ownerOf(owner) ?? {}
       const { bytes = 0, count = 0 } = this.#sums.get(owner) ?? {}
-      return count > MAX_OWN_ROOTS || isBehind(quotaBytes, Math.max(bytes, leftoverBytes))
+      const isMuch = bytes > Math.max((quotaBytes || Infinity) / 2, MANY_BYTES)
+      return isMuch || count > MAX_OWN_ROOTS || isBehind(quotaBytes, Math.max(bytes, leftoverBytes))
     }
     const [endMs, backoff] = [performance.now() + LEFTOVER_WAIT_MS, new Backoff(50, 250)]
     while (mustWait() && performance.now() < endMs && (await backoff.wait(signal)));

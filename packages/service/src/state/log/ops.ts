@@ -341,7 +341,8 @@ export const KIND = {
   'tree-keep': 56,
   withSpareScope: 57,
   fence: 58,
-  'tree-commit': 59
+  'tree-commit': 59,
+  'owner-count': 60
 } as const
 
 /**

@@ -18,8 +18,15 @@ import { encodeTokenRecord } from '../access/access-token.ts'
 import { nextPeerRecord } from '../access/peer-changes.ts'
 import { encodePeerRecord, type PeerRecord } from '../access/peer-record.ts'
 import { addToken, spendUpload, type TokenTable } from '../access/token-table.ts'
-import type { Series } from '../names/series.ts'
-import { encodeName, type NameOperation, nextName, type StoredNames, withoutKey } from '../names/stored-name.ts'
+import { cidsOf, pointsInto, type Series } from '../names/series.ts'
+import {
+  encodeName,
+  type NameOperation,
+  nextName,
+  type StoredName,
+  type StoredNames,
+  withoutKey
+} from '../names/stored-name.ts'
 import type { StoredOwner } from '../owners/stored-owner.ts'
 import { linkedKeys, PinWrites } from '../pins/pin-writes.ts'
 import {
@@ -114,6 +121,7 @@ export class PinBatch {
     const keys = new Set<string>()
     for (const operation of operations) {
       if (operation.kind === 'token-restore') keys.add(REVOKED_PREFIX + operation.record.id)
+      if (operation.kind === 'owner-count') await this.pins.owners.loadCount(store, operation.owner)
       this.pins.addKeys(operation, keys)
     }
     await this.#read(store, [...keys])
@@ -207,6 +215,7 @@ export class PinBatch {
       case 'owner-claim':
       case 'owner-settle':
       case 'owner-sweep':
+      case 'owner-count':
         return this.pins.owners.perform({ index, removal: operation.removal }, operation)
       case 'owner-remove':
         return this.pins.removeOwner(index, operation.owner)
@@ -246,6 +255,7 @@ export class PinBatch {
         return this.#revokeToken(index, operation.id, operation.isRemembered === true)
       case 'name-create':
       case 'name-update':
+        return this.#refuseBorrowed(index, operation.name) ?? this.#changeName(index, operation)
       case 'name-remove':
         return this.#changeName(index, operation)
       case 'error':
@@ -332,6 +342,29 @@ export class PinBatch {
       }
     }
     return this.#done(index, { ok: true, kind: 'token' }, Buffer.from(id))
+  }
+
+  /**
+   * A series keeps retired content while a name points to it. While an owner has borrowed, its names therefore cannot
+   * turn to such content, which might be what the allowance expects to go.
+   */
+  #refuseBorrowed(
+    index: number,
+    { id, label, published }: Pick<StoredName, 'id' | 'label' | 'published'>
+  ): CommandOutcome | undefined {
+    const owner = ownerIn(label)
+    if (owner === undefined || !this.pins.owners.get(owner)?.borrowedBytes) return undefined
+    const before = this.names.get(id)?.published?.value
+    const cid = this.pins.series
+      .values()
+      .flatMap((series) => (ownerIn(series.id) === owner ? cidsOf(series) : []))
+      .find((cid) => pointsInto(published?.value, cid) && !pointsInto(before, cid))
+    if (cid === undefined) return undefined
+    return this.#refused(
+      index,
+      'OVER_QUOTA',
+      `cannot point a name to ${cid} while the owner ${owner} is beyond its quota`
+    )
   }
 
   #changeName(index: number, operation: NameOperation): CommandOutcome {

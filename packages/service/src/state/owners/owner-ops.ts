@@ -113,6 +113,11 @@ export const ownerCommands = {
    * Clears leftovers (`owned-content.ts`) after the members were asked to delete them. The first sweep of an owner also
    * starts the accounting of its record bytes and leftovers. Requires feature level 10.
    */
-  'owner-sweep': codec.struct({ owner: ownerName, swept: codec.list(sweptLeftover, 3) })
+  'owner-sweep': codec.struct({ owner: ownerName, swept: codec.list(sweptLeftover, 3) }),
+  /**
+   * Measures the records that the owner has, and applies `owner-bounds.ts` to it from then on. Requires feature level
+   * 15.
+   */
+  'owner-count': codec.struct({ owner: ownerName })
 }
 export type OwnerOperation = codec.Commands<typeof ownerCommands>

@@ -10,11 +10,12 @@ import { ownerIn } from '@quorate/rules'
 import type { BatchAccess } from '../log/batch-access.ts'
 import { type CommandOutcome, OUTCOME, refusal } from '../log/op-results.ts'
 import type { OpErrorCode, PurgedEntry, Refused } from '../log/ops.ts'
+import { nameFor } from '../names/series.ts'
 import { merge, ownerClaimant, successorOf, supersededClaimant } from '../pins/claims.ts'
 import { unmanaged } from '../pins/marks.ts'
 import { cidFromBytes, encodePin } from '../pins/pin-codec.ts'
 import { keepsAllOf } from '../pins/removed-pin.ts'
-import { OWNER_PREFIX, type StoreWrite } from '../store/state-store.ts'
+import { OWNER_PREFIX, type StateStore, type StoreWrite } from '../store/state-store.ts'
 import { erasedMessage } from '../takedown/erase-ops.ts'
 import {
   adding,
@@ -34,13 +35,24 @@ import {
   pendingKey,
   usageOf
 } from './owned-content.ts'
+import {
+  countStoredBytes,
+  isNearlyFull,
+  NO_ROOM_FOR_ERROR,
+  sharedAllowance,
+  storedBytesOf,
+  storedExcessOf,
+  withStored
+} from './owner-bounds.ts'
 import type { NewClaim, OwnerOperation } from './owner-ops.ts'
 import {
+  borrowedAfter,
   encodeOwner,
   excessOf,
   MAX_OWNERS,
   MAX_RECORDS_OF_A_KIND,
   mustAwaitReplacements,
+  NO_BOUNDS,
   NO_USAGE,
   recordLimitOf,
   type StoredOwner,
@@ -114,6 +126,8 @@ export class OwnerWrites {
   readonly #batch: BatchAccess
   readonly #stored: ReadonlyMap<string, StoredOwner>
   readonly #share: ShareClaims
+  /** The current size of the records of each owner that a command of this batch is going to count. */
+  readonly #counted = new Map<string, number>()
   #count: number
 
   /** @param stored - the owners before the batch */
@@ -128,6 +142,13 @@ export class OwnerWrites {
     return this.changed.has(name) ? this.changed.get(name) : this.#stored.get(name)
   }
 
+  /** Prepares the batch for an `owner-count` command. Must be called before the first command is applied. */
+  async loadCount(store: StateStore, name: string): Promise<void> {
+    if (this.#counted.has(name)) return
+    const owner = this.#stored.get(name)
+    this.#counted.set(name, owner?.isBounded ? owner.storedBytes : await countStoredBytes(store, name))
+  }
+
   *writes(): Generator<StoreWrite> {
     for (const [name, owner] of this.changed) yield { key: OWNER_PREFIX + name, value: owner && encodeOwner(owner) }
   }
@@ -140,13 +161,20 @@ export class OwnerWrites {
       if (this.#count >= MAX_OWNERS)
         return this.#failed(step, 'TOO_MANY_OWNERS', `there are already ${MAX_OWNERS} owners. Remove some first`)
       this.#count++
-      return this.#put(step, name, { name, ...command.limits, createdMs: command.createdMs, isCounted: 0, ...NO_USAGE })
+      const { limits, createdMs } = command
+      return this.#put(step, name, { name, ...limits, createdMs, isCounted: 0, ...NO_USAGE, ...NO_BOUNDS })
     }
     if (owner === undefined) return this.#failed(step, 'OWNER_NOT_FOUND', missing(name).message)
     switch (command.kind) {
       case 'owner-set': {
         const { quotaBytes = owner.quotaBytes, maxPins = owner.maxPins, maxCopies = owner.maxCopies } = command.limits
-        return this.#put(step, name, { ...owner, quotaBytes, maxPins, maxCopies })
+        const changed = { ...owner, quotaBytes, maxPins, maxCopies, grantedBytes: owner.storedBytes }
+        return this.#put(step, name, { ...changed, borrowedBytes: borrowedAfter(changed, 0) })
+      }
+      case 'owner-count': {
+        const storedBytes = this.#counted.get(name)!
+        const counted = { ...owner, isBounded: 1, storedBytes, grantedBytes: storedBytes }
+        return this.#put(step, name, owner.isBounded ? owner : counted)
       }
       case 'owner-remove':
         return this.#remove(step, owner)
@@ -158,6 +186,11 @@ export class OwnerWrites {
           else this.#batch.chain(step.index, OUTCOME.error, Buffer.from(planned.code))
           return 'write' in planned ? [] : [{ at, ...planned }]
         })
+        if (command.isUnlimited && owner.isBounded) {
+          const restored = { ...this.get(name)!, borrowedBytes: owner.borrowedBytes }
+          const borrowedBytes = borrowedAfter(restored, 0)
+          this.#put(step, name, { ...restored, borrowedBytes, grantedBytes: restored.storedBytes })
+        }
         return { result: { ok: true, kind: 'claims', refusals } }
       }
       case 'owner-settle':
@@ -225,6 +258,15 @@ export class OwnerWrites {
       if (excess !== undefined) return { code: 'OVER_QUOTA', message: excess }
       const planned = this.#plan(step, before, after)
       if (planned.isTooLarge) return { code: 'TOO_MANY_CLAIMS', message: `${pin.cid} has too many claims` }
+      if (owner.isBounded) {
+        const addedBytes =
+          planned.addedBytes +
+          (old === undefined ? 0 : storedBytesOf(old) - storedBytesOf(replaced!)) +
+          (skipped === undefined ? 0 : storedBytesOf({ ...skipped, request: undefined }) - storedBytesOf(skipped))
+        const isAdditional = isPin && (replaced === undefined || usageOf(replaced).pins === 0)
+        const tooLarge = storedExcessOf(limited, addedBytes, !isAdditional)
+        if (tooLarge !== undefined) return { code: 'OVER_QUOTA', message: tooLarge }
+      }
       return {
         write: () => {
           planned.write()
@@ -243,15 +285,31 @@ export class OwnerWrites {
     let after = ending(claiming(before, { claimant, pin }, size), (other) => other.claimant === how.takesOver)
     const grown = withUsage(rest, usageOf(before), usageOf(after))
     let old = replaced && (isPin ? this.#replacing(step, replaced, claim) : replaced)
+    // An allowance is only for content that goes again unless it takes the place of other content.
+    const isHeld =
+      size > before.bytes &&
+      (this.#isNamed(owner, pin.cid) ||
+        (owner.isBounded > 0 && before.claims.some((one) => one.claimant !== claimant && !isUpload(one))))
+    const excessAt = (usage: StoredOwner, spareBytes = 0): string | undefined =>
+      excessOf(
+        limited,
+        usage,
+        0,
+        isHeld ? 0 : sharedAllowance(owner, spareBytes),
+        recheckedBytes(owner, before, { claimant, pin })
+      )
     if (replaced === undefined || old === undefined || sharedBytes === undefined)
-      return attempt(after, excessOf(limited, { ...grown, pins: grown.pins - replacedPins }, 0, claim.spareBytes), old)
+      return attempt(after, excessAt({ ...grown, pins: grown.pins - replacedPins }, claim.spareBytes), old)
     if (old.claims.length > 0 && sharedBytes > 0) [old, after] = linked(old, after, Math.min(sharedBytes, size))
     // A follow keeps its current content only until the successor has its copies. The quota is checked against the
     // usage that remains after that.
     const isLeaving =
-      !isPin && step.removal?.keptUntilMs === undefined && old.claims.every((one) => one.claimant === claimant)
+      !isPin &&
+      step.removal?.keptUntilMs === undefined &&
+      old.claims.every((one) => one.claimant === claimant) &&
+      !this.#isNamed(owner, old.cid)
     const usage = withUsage(grown, usageOf(replaced), usageOf(old))
-    const excess = excessOf(limited, usage, 0, isLeaving ? usageOf(old).bytes : 0)
+    const excess = excessAt(usage, isLeaving ? usageOf(old).bytes : 0)
     const mustWait = excess === undefined && mustAwaitReplacements(limited, usage)
     // Keep the pin pending, because it may fit once the leader has measured the blocks that the old and new content
     // share.
@@ -261,6 +319,11 @@ export class OwnerWrites {
       code: 'REPLACEMENTS_WAITING',
       message: `${pin.cid} waits until earlier replacements of the owner ${name} have their copies`
     }
+  }
+
+  /** Whether a name of the owner points to the CID, so that a series would keep it after it is retired. */
+  #isNamed({ name, isBounded }: StoredOwner, cid: CidString): boolean {
+    return isBounded > 0 && nameFor(this.#batch.names(), cid, name) !== undefined
   }
 
   /**
@@ -313,8 +376,11 @@ export class OwnerWrites {
       !recordOf(request.pin).equals(recordOf(claim.pin))
     )
       return this.#failed(step, 'PIN_CHANGED', `${claim.pin.cid} is not pending as it was`)
-    const failing = (why: string): PlannedChange =>
-      this.#plan(step, before, { ...before, request: { ...request, error: why } })
+    const failing = (why: string): PlannedChange => {
+      const plan = (error: string) => this.#plan(step, before, { ...before, request: { ...request, error } })
+      const whole = plan(why)
+      return storedExcessOf(this.get(name)!, whole.addedBytes, true) === undefined ? whole : plan(NO_ROOM_FOR_ERROR)
+    }
     const planned =
       claim.bytes === undefined
         ? failing(error || 'it cannot be fetched')
@@ -404,7 +470,8 @@ export class OwnerWrites {
       const before = this.#read(name, cid)
       this.#plan({ index }, before, released(before), true).write()
     }
-    this.#put({ index }, name, grown(this.get(name)!))
+    const borrowedBytes = borrowedAfter({ ...owner, bytes: after.bytes }, after.bytes - owner.bytes)
+    this.#put({ index }, name, { ...grown(this.get(name)!), borrowedBytes })
     return undefined
   }
 
@@ -443,7 +510,7 @@ export class OwnerWrites {
       (earlier === undefined && usage.trashed >= MAX_RECORDS_OF_A_KIND) ||
       // The trash may use only half of the record limit. The other half is reserved for pins, so that removing pins
       // always makes room for new ones.
-      (kept === undefined && usage.recordBytes > recordLimitOf(usage) / 2)
+      (kept === undefined && (usage.recordBytes > recordLimitOf(usage) / 2 || isNearlyFull(usage)))
     if (removal.keptUntilMs === undefined && isFull) return after
     const pin = kept !== undefined && earlier !== undefined && !keepsAllOf(listed, kept) ? earlier.pin : listed
     // Add the trash claim before removing the other claims, because a record without claims loses its `newer` and
@@ -460,7 +527,7 @@ export class OwnerWrites {
     before: OwnedContent,
     wanted: OwnedContent,
     leavesNothing = !this.get(before.owner)!.isCounted
-  ): PlannedChange & { readonly isTooLarge: boolean; readonly shared: Pin | undefined } {
+  ): PlannedChange & { readonly isTooLarge: boolean; readonly addedBytes: number; readonly shared: Pin | undefined } {
     const { owner, cid } = before
     const after = leavesNothing ? wanted : { ...wanted, left: leftoverAfter(before, wanted, index) }
     const added = after.claims.filter((claim) => !before.claims.includes(claim))
@@ -469,12 +536,16 @@ export class OwnerWrites {
     const key = ownedKey(owner, cid)
     const record = encodeOwned(after)
     const longest = Math.max(MAX_OWNED_BYTES, this.#batch.get(key)?.length ?? 0)
+    const isMeasured = this.get(owner)!.isBounded > 0 || this.#counted.has(owner)
+    const addedBytes = isMeasured ? storedBytesOf(after, record) - storedBytesOf(before, this.#batch.get(key)) : 0
     const write = (): void => {
       shared.write()
       this.#batch.set(key, record)
       if (isPending(before) !== isPending(after))
         this.#batch.set(pendingKey(owner, cid), isPending(after) ? NOTHING : undefined)
-      this.changed.set(owner, withUsage(this.get(owner)!, usageOf(before), usageOf(after)))
+      const usage = withUsage(this.get(owner)!, usageOf(before), usageOf(after))
+      this.changed.set(owner, usage.isBounded ? withStored(usage, addedBytes) : usage)
+      if (this.#counted.has(owner)) this.#counted.set(owner, this.#counted.get(owner)! + addedBytes)
       this.#batch.chain(index, OUTCOME.owned, record ?? Buffer.from(key))
       for (const older of before.older ?? [])
         if (after.older?.includes(older) !== true && this.#read(owner, older).newer?.cid === cid)
@@ -489,7 +560,12 @@ export class OwnerWrites {
         this.changes.push({ owner, cid, ...pins, index })
       }
     }
-    return { write, isTooLarge: shared.isTooLarge || (record?.length ?? 0) > longest, shared: shared.before }
+    return {
+      write,
+      addedBytes,
+      isTooLarge: shared.isTooLarge || (record?.length ?? 0) > longest,
+      shared: shared.before
+    }
   }
 
   #read(owner: string, cid: CidString): OwnedContent {
@@ -510,6 +586,20 @@ export class OwnerWrites {
 const endsWithPin = (content: OwnedContent): boolean =>
   usageOf(content).pins === 1 &&
   content.claims.every((claim) => !isListed(claim) || claim.claimant === ownerClaimant(content.owner))
+
+const isUpload = ({ claimant }: Claim): boolean => claimant.endsWith('/upload')
+
+/**
+ * While an owner has borrowed, any of its content may be what the allowance has let in, or what it expects to go. A new
+ * claim could make that content stay, so it must fit the quota although it does not raise the usage.
+ *
+ * @returns the part of the usage that must be checked again
+ */
+function recheckedBytes(owner: StoredOwner, before: OwnedContent, claim: Claim): number {
+  const holders = [claim.claimant, ownerClaimant(owner.name)]
+  const isKept = holders.some((claimant) => keepsAllOf(ownClaim(before, claimant), claim.pin))
+  return owner.borrowedBytes === 0 || isUpload(claim) || isKept ? 0 : usageOf(before).bytes
+}
 
 /** Links an old version to its successor, so that their shared blocks count only towards the size of the successor. */
 function linked(old: OwnedContent, successor: OwnedContent, sharedBytes: number): [OwnedContent, OwnedContent] {

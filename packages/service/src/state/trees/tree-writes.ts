@@ -10,6 +10,7 @@ import { fenceIn } from '../log/fence.ts'
 import { type CommandOutcome, OUTCOME, refusal } from '../log/op-results.ts'
 import type { Refused } from '../log/ops.ts'
 import { missing, type OwnerWrites } from '../owners/owner-writes.ts'
+import type { StoredOwner } from '../owners/stored-owner.ts'
 import {
   type ClaimedPin,
   claimOf,
@@ -59,10 +60,10 @@ export const UNRECORDED_VERSIONS = 1000
 
 /**
  * Returns how many bytes one change of an owner's tree may free without leaving a leftover in the state. Small writes
- * then cost no record, and all unrecorded versions together free no more than one quota.
+ * then cost no record, and all unrecorded versions together free no more than one quota, or half of it from the owner's `owner-count` on.
  */
-const unrecordedBytes = (quotaBytes: number): number =>
-  Math.min(2 ** 20, (quotaBytes || Infinity) / UNRECORDED_VERSIONS)
+const unrecordedBytes = ({ quotaBytes, isBounded }: StoredOwner): number =>
+  Math.min(2 ** 20, (quotaBytes || Infinity) / (isBounded ? 2 : 1) / UNRECORDED_VERSIONS)
 
 export class TreeWrites {
   /** The trees that this batch has changed, by ID. The value is undefined for a tree that it has removed. */
@@ -182,7 +183,7 @@ export class TreeWrites {
       const refused = this.#owners.resizeTree(index, id, bytes - before.bytes, releases, command.isUnlimited)
       if (refused !== undefined) return refused
       const freedBytes = Math.min(before.bytes, Math.max(command.freedBytes ?? 0, before.bytes - bytes))
-      if (old !== undefined && freedBytes > unrecordedBytes(this.#owners.get(id)!.quotaBytes))
+      if (old !== undefined && freedBytes > unrecordedBytes(this.#owners.get(id)!))
         this.#owners.leave(index, id, old.outer ?? old.root, freedBytes, true)
     } else for (const cid of releases) this.#release(index, UPLOAD, cid)
     const revision = before.revision + 1

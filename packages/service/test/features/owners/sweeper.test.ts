@@ -88,6 +88,7 @@ function start(t: TestContext, contents: OwnedContent[], limits: Partial<StoredO
   }
   const asked: { peer: string; roots: number[]; spared: number[]; blockCount: number }[] = []
   const sweeps: string[] = []
+  const counted = new Set<string>()
   const owners = new Map(contents.map(({ owner }) => [owner, {} as StoredOwner]))
   const count = (): void => {
     for (const name of owners.keys())
@@ -114,6 +115,7 @@ function start(t: TestContext, contents: OwnedContent[], limits: Partial<StoredO
     },
     log: {
       canSweep: () => world.canSweep,
+      count: async (name: string) => void counted.add(name),
       async sweep(owner: string, swept: SweptLeftover[]) {
         sweeps.push(`${owner} ${swept.map(({ cid, remains }) => (remains ? `${cid} remains` : cid))}`.trim())
         const remains = new Map(swept.map((one) => [one.cid, one.remains]))
@@ -140,8 +142,27 @@ function start(t: TestContext, contents: OwnedContent[], limits: Partial<StoredO
     return asked.splice(0)
   }
   const deleted = async (roundCount = 1) => (await rounds(roundCount)).map(({ roots }) => roots)
-  return { world, sweeper, strays, owners, sweeps, rounds, deleted }
+  return { world, sweeper, strays, owners, sweeps, counted, rounds, deleted }
 }
+
+for (const [limits, expected] of [
+  [{ quotaBytes: 100 }, ['ann']],
+  [{ quotaBytes: 100, isBounded: 1 }, []],
+  [{ quotaBytes: 0 }, []]
+] as const)
+  it(`has the records counted of ${expected.length} owners with ${JSON.stringify(limits)}`, async (t) => {
+    const { counted, rounds } = start(t, [left(1, 5)], limits)
+    await rounds()
+    assert.deepEqual([...counted], expected)
+  })
+
+it('makes an owner wait while its strays exceed half of its quota', async (t) => {
+  const strays = new Strays(() => ({ quotaBytes: 1e9, leftoverBytes: 0 }))
+  strays.add('ann', ['1'], 6e8)
+  const stop = new AbortController()
+  t.after(() => stop.abort())
+  assert.equal(await Promise.race([strays.whenSwept('ann', stop.signal), setImmediate('waits')]), 'waits')
+})
 
 const trashed = [left(3, 10, TRASHED), left(2, 10, TRASHED), left(1, 10, TRASHED)]
 for (const [what, quotaBytes, contents, roots, spared] of [

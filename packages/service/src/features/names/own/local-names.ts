@@ -46,7 +46,8 @@ const LEVEL_PAUSE_MS = 100
 const ERROR_CODES: Partial<Record<OpErrorCode, ErrorCode>> = {
   NAME_EXISTS: 'name-exists',
   NAME_NOT_FOUND: 'name-not-found',
-  OWNER_NOT_FOUND: 'owner-not-found'
+  OWNER_NOT_FOUND: 'owner-not-found',
+  OVER_QUOTA: 'over-quota'
 }
 
 export interface LocalNamesComponents {

@@ -126,7 +126,17 @@ export class LocalVersions implements VersionStore {
   /** Returns by how much a switch lowers an owner's usage. */
   async #freedBy(owner: string, series: Series, { cid, keep }: Omit<VersionSwitch, 'isRollback'>): Promise<number> {
     const { state } = this.#writer
-    const leaving = series.versions.filter((other) => other.cid !== cid).slice((keep || series.keep) - 1)
+    // A version stays while another name points to it.
+    const others = new Map(
+      state
+        .names()
+        .entries()
+        .filter(([, name]) => ownedId(name) !== series.id)
+    )
+    const leaving = series.versions
+      .filter((other) => other.cid !== cid)
+      .slice((keep || series.keep) - 1)
+      .filter((other) => !isNamed(others, other.cid, series))
     const contents = this.#keepsRemoved
       ? []
       : await Array.fromAsync(leaving, (one) => state.owners.content(owner, one.cid))
