@@ -162,7 +162,7 @@ export class Rooms {
     return Math.max(quotaBytes, LEAST_WASTE_QUOTA[this.#canDiscard ? 'embedded' : 'kubo'])
   }
 
-  /** @param replacedBytes - takes the place of the quota if it is larger, so that a lowered quota allows replacements */
+  /** @param replacedBytes - counts as the quota if it is larger, so that a lowered quota allows replacements */
   async #whenInBudget(account: Account, replacedBytes: number, call: AbortOptions): Promise<void> {
     const excess = (): number => {
       const { owner, takenBytes, freeBytes, discardingBytes, wasteUntilMs } = account

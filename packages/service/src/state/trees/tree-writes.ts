@@ -60,7 +60,8 @@ export const UNRECORDED_VERSIONS = 1000
 
 /**
  * Returns how many bytes one change of an owner's tree may free without leaving a leftover in the state. Small writes
- * then cost no record, and all unrecorded versions together free no more than one quota, or half of it from the owner's `owner-count` on.
+ * then cost no record, and all unrecorded versions together free no more than one quota, or half of it from the
+ * owner's `owner-count` on.
  */
 const unrecordedBytes = ({ quotaBytes, isBounded }: StoredOwner): number =>
   Math.min(2 ** 20, (quotaBytes || Infinity) / (isBounded ? 2 : 1) / UNRECORDED_VERSIONS)
