@@ -17,6 +17,7 @@ import { until } from './support/daemon.ts'
 import { withoutNginx } from './support/nginx.ts'
 import { PageUser } from './support/page-user.ts'
 import { ProxiedPeer } from './support/proxied-peer.ts'
+import { receiveFolder } from './support/shared-folder.ts'
 import { startSlowTraefik, withoutTraefik } from './support/traefik.ts'
 
 const chromium = findChromium()
@@ -160,9 +161,10 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
 
       it('downloads the selection, and moves it into a chosen folder', async () => {
         const [saved] = await Promise.all([page.waitForEvent('download'), onSelection('Download')])
-        const tar = async (...words: string[]) => execFileSync('tar', ['-f', await saved.path(), ...words])
-        assert.deepEqual(String(await tar('-t')).match(/(?<=\/).+/g), ['Invoice 10.pdf', 'Invoice 9.pdf'])
-        assert.deepEqual(await tar('-xO', 'Files/Invoice 9.pdf'), contents['Invoice 9.pdf'])
+        const unzip = async (option: string, ...names: string[]) =>
+          execFileSync('unzip', [option, await saved.path(), ...names])
+        assert.deepEqual(String(await unzip('-Z1')).match(/(?<=\/).+/g), ['Invoice 10.pdf', 'Invoice 9.pdf'])
+        assert.deepEqual(await unzip('-p', 'Files/Invoice 9.pdf'), contents['Invoice 9.pdf'])
         await owner.files.write('/Documents/Invoice 9.pdf', 'in the way', { create: true })
         await onSelection('Move')
         await user.button('Documents')
@@ -210,6 +212,7 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         await user.button('Share')
         await user.submit('Create link', 'Copy link')
         const toPhoto = await clipboard()
+        assert.match(toPhoto, /\/share\/\w+\/Beach\.jpg$/)
         assert.equal(
           (await fetch(toPhoto, { method: 'HEAD' })).url,
           `${proxied.gatewayUrl}/ipfs/${photo}?filename=Beach.jpg`
@@ -439,6 +442,12 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
       )
       assert.equal((await owner.files.stat('/Old/good.txt')).size, 4)
     })
+  })
+
+  it('shows a shared folder to somebody without a token, until the share ends', async () => {
+    await admin.ownerCreate('sender', { quotaBytes: 150e6 })
+    const { token } = await admin.tokenCreate({ role: 'pin', owner: 'sender' })
+    await receiveFolder(browser, proxied.peer, token, clientOf(token))
   })
 
   it('uploads through a slow link, a short timeout and a failure of Cloudflare', { skip: withoutTraefik }, async () => {

@@ -31,7 +31,7 @@ export const fileNameOf = ({ name, entry }: Content): string =>
  */
 export async function download(content: Content, entries?: readonly string[]): Promise<void> {
   const { type } = content.entry
-  const format = type === 'file' ? 'file' : type === 'other' ? 'car' : 'tar'
+  const format = type === 'file' ? 'file' : type === 'other' ? 'car' : 'zip'
   const filename = fileNameOf(content) + (format === 'file' ? '' : `.${format}`)
   const link = document.createElement('a')
   link.href = downloadUrlOf(await client.content.url(content.path, { format, filename, ...(entries && { entries }) }))
@@ -50,7 +50,7 @@ export function whyNoLinks(): string {
 /** @param cid - the CID of content, or the ID of a share */
 export const publicLink = (cid: string, filename: string): string =>
   gatewayLink(readShareId(cid) ? 'share' : 'ipfs', cid) +
-  (filename === '' ? '' : `?filename=${encodeURIComponent(filename)}`)
+  (filename === '' ? '' : (readShareId(cid) ? '/' : '?filename=') + encodeURIComponent(filename))
 
 export const copyPublicLink = (cid: string, filename = ''): void =>
   whyNoLinks() === '' ? void copyText(publicLink(cid, filename), 'Link') : showNotice(whyNoLinks(), true)
@@ -68,7 +68,7 @@ export function DownloadButton({ content, isInRow = false }: ButtonProps) {
       type="button"
       class={isInRow || type === 'directory' ? '' : 'primary'}
       aria-label={isInRow ? `Download ${shortName(content.name)}` : undefined}
-      title={type === 'directory' ? 'Download the folder as a TAR file' : undefined}
+      title={type === 'directory' ? 'Download the folder as a ZIP file' : undefined}
       onClick={() => void download(content).catch(showError)}
     >
       Download

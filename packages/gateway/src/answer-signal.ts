@@ -10,6 +10,11 @@ const CLIENT_GONE = new DOMException('the client went away', 'AbortError')
 /** For each outer signal, the controllers of the responses that end with it. */
 const followers = new WeakMap<AbortSignal, Set<AbortController>>()
 
+const withPendingWork = new WeakSet<ServerResponse>()
+
+/** Makes the signal of a response abort even if the response succeeds, to end reads that it has stopped waiting for. */
+export const abortWhenSent = (response: ServerResponse): void => void withPendingWork.add(response)
+
 function follow(signal: AbortSignal): Set<AbortController> {
   const all = new Set<AbortController>()
   signal.addEventListener('abort', () => {
@@ -35,7 +40,8 @@ export function answerSignal(
     for (const signal of outer) followers.get(signal)?.delete(controller)
     // Also abort if the response has ended with an error status. The HTTP listener may have sent that error itself, for
     // example on a timeout, while the handler is still working.
-    if (!response.writableEnded || response.statusCode >= 400) controller.abort(CLIENT_GONE)
+    if (!response.writableEnded || response.statusCode >= 400 || withPendingWork.has(response))
+      controller.abort(CLIENT_GONE)
   }
   if (response.closed) close()
   else response.on('close', close)

@@ -28,6 +28,7 @@ import { lastModified } from './conditions.ts'
 import { directoryPage, PAGE_VERSION } from './directory-page.ts'
 import { formatOfCodec, notConvertible, sendDocument } from './documents.ts'
 import { sendCar, sendRaw, sendTar } from './downloads.ts'
+import { EntryDescriber } from './entry-describer.ts'
 import { quoted } from './errors.ts'
 import { sendFile } from './file-body.ts'
 import { KnownFiles } from './known-files.ts'
@@ -260,6 +261,7 @@ export class ContentAnswer extends Responder {
     if (index !== undefined) return this.#sendFile(index, 'index.html', version, rewritten)
     const etag = `"DirIndex-${PAGE_VERSION}_CID-${cid}"`
     if (this.answersConditions(etag, FOR_A_WEEK)) return this.reply
+    const describer = new EntryDescriber(this.blocks, this.signal)
     const listing = {
       path: [start, ...names].join('/'),
       // Under `/ipfs/…` or `/ipns/…`, use relative links. A proxy may have removed a prefix from the path, and absolute
@@ -272,9 +274,11 @@ export class ContentAnswer extends Responder {
         : './',
       cid: cid.toString(),
       hasParent: names.length > 0,
-      entries: entriesOf(cid, this.blocks, this.signal)
+      entries: describer.describe(entriesOf(cid, this.blocks, this.signal))
     }
-    return this.sendPage(etag, await directoryPage(listing, this.blocks.allowance))
+    const html = await directoryPage(listing, this.blocks.allowance)
+    // An entry that could not be read may be a folder whose link lacks its slash, so such a page must not be cached.
+    return this.sendPage(describer.hasFailed ? undefined : etag, html)
   }
 
   /**
@@ -300,7 +304,7 @@ const ifMissing =
   }
 
 /** Returns the content of the first block that has any, up to `SNIFFED_BYTES`. */
-async function firstPieceOf(file: OpenFile): Promise<Uint8Array> {
+export async function firstPieceOf(file: OpenFile): Promise<Uint8Array> {
   for await (const piece of contentOf(file, { length: Math.min(file.size, SNIFFED_BYTES) })) return piece
   return new Uint8Array(0)
 }

@@ -2,10 +2,11 @@
 
 import { escapeName } from '@quorate/base/byte-names'
 import { formatBytes } from '@quorate/base/format-bytes'
-import { type Allowance, type DirectoryEntry, unlimited } from '@quorate/ipfs/dag'
+import { type Allowance, unlimited } from '@quorate/ipfs/dag'
+import type { DescribedEntry } from './entry-describer.ts'
 
 /** Part of the ETag of the generated pages. Increase it when their HTML changes, so that browsers reload them. */
-export const PAGE_VERSION = 2
+export const PAGE_VERSION = 3
 
 const MAX_ENTRIES = 10_000
 /**
@@ -25,7 +26,7 @@ export interface DirectoryPage {
   readonly linkBase: string
   readonly cid: string
   readonly hasParent: boolean
-  readonly entries: AsyncIterable<Pick<DirectoryEntry, 'name' | 'size'>>
+  readonly entries: AsyncIterable<Pick<DescribedEntry, 'name' | 'size' | 'type'>>
 }
 
 const STYLE = `:root{color-scheme:light dark}body{font:16px/1.5 system-ui,sans-serif;max-width:60rem;margin:2rem auto;padding:0 1rem}
@@ -39,13 +40,15 @@ export async function directoryPage(
   const rows: string[] = []
   let [nameCharacters, rowCharacters, counted] = [0, 0, 0]
   let isCut = false
-  for await (const { name, size } of entries) {
+  for await (const { name, size, type } of entries) {
     isCut = rows.length === MAX_ENTRIES || nameCharacters > MAX_NAME_CHARACTERS || rowCharacters > MAX_ROW_CHARACTERS
     if (isCut) break
     // For a very long name, charge the read budget for the work before escaping the name. Escaping is slow, and can
     // turn one character into nine.
     if (name.length > CHARACTERS_PER_TURN) await allowance.turn(16 * name.length)
-    const row = `<tr><td><a href="${linkBase}${escapeName(name)}">${escapeHtml(name)}</a><td>${formatBytes(size, 'binary')}`
+    // Programs that copy a listing, such as rclone, recognise a subfolder only by the slash at the end of its link.
+    const slash = type === 'directory' ? '/' : ''
+    const row = `<tr><td><a href="${linkBase}${escapeName(name)}${slash}">${escapeHtml(name)}</a>${slash}<td>${formatBytes(size, 'binary')}`
     rows.push(row)
     nameCharacters += name.length
     rowCharacters += row.length
@@ -88,4 +91,4 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '"': '&quot;',
   "'": '&#39;'
 }
-const escapeHtml = (text: string): string => text.replace(/[&<>"']/g, (character) => ESCAPES[character]!)
+export const escapeHtml = (text: string): string => text.replace(/[&<>"']/g, (character) => ESCAPES[character]!)

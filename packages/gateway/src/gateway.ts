@@ -31,6 +31,7 @@ import { Hosts } from './hosts.ts'
 import { KnownFiles } from './known-files.ts'
 import { readAddress, refuseBelow, uriTarget } from './request.ts'
 import { type RoutingComponents, registerRouting } from './routing/routing-api.ts'
+import { ShareAnswer, sendShareFailure, shareRequest } from './share/share-answer.ts'
 import { shareTarget } from './share-links.ts'
 import type { ShareComponents } from './share-state.ts'
 
@@ -132,8 +133,10 @@ function register(
     const outer = parts.start === undefined ? [stopping] : [stopping, parts.start.interrupted()]
     const signal = answerSignal(reply.raw, share.controller, outer)
     const shared = address.parts[0] === 'share' ? await shareTarget(parts, address, signal) : undefined
-    if (shared !== undefined) return reply.header('cache-control', 'no-store').redirect(shared, 302)
-    const resolved = resolver.resolve(request, hosts.read(request.headers.host), address, signal)
+    const inShare = shared === undefined ? undefined : shareRequest(request.raw, address, shared)
+    if (shared !== undefined && inShare === undefined)
+      return reply.header('cache-control', 'no-store').redirect(shared, 302)
+    const resolved = inShare ?? resolver.resolve(request, hosts.read(request.headers.host), address, signal)
     const wanted = resolved instanceof Promise ? await resolved : resolved
     if ('redirect' in wanted) return reply.redirect(wanted.redirect, wanted.status)
     if ('recordOf' in wanted) {
@@ -174,6 +177,7 @@ function register(
       return reply.code(412).send()
     const held = await heldBlocks(source, locator, wanted.root, signal)
     const blocks = readableBlocks(held, signal, caches.nodes, share, guard)
+    if (inShare !== undefined) return new ShareAnswer(reply, inShare, blocks, signal).send(parts)
     const content = new ContentAnswer(currentCaches(), reply, wanted, blocks, signal)
     return content.send(() => isStored(parts, wanted.root, signal))
   }
@@ -189,7 +193,10 @@ function register(
       try {
         return await answer(request, reply)
       } catch (error) {
-        if (!reply.sent) throw error
+        if (!reply.sent) {
+          if (sendShareFailure(reply, error)) return reply
+          throw error
+        }
         // The response has already begun. Break the connection, so that the caller notices that it is incomplete.
         report(request, error)
         reply.raw.destroy()

@@ -9,6 +9,7 @@ import type { BlockSource } from '@quorate/ipfs/dag'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { CID } from 'multiformats/cid'
 import { cacheFor, FOR_A_WEEK, FOREVER, rangeOf } from './answer.ts'
+import { abortWhenSent } from './answer-signal.ts'
 import { conditionalStatus } from './conditions.ts'
 import type { ContentRequest } from './request.ts'
 
@@ -49,12 +50,15 @@ export class Responder {
     return this.reply.code(416).header('Content-Range', `bytes */${size}`).send()
   }
 
-  sendPage(etag: string, html: string): FastifyReply {
+  /** @param etag - undefined for a page that must not be cached */
+  sendPage(etag: string | undefined, html: string): FastifyReply {
+    // A listing does not wait for every block of its entries.
+    abortWhenSent(this.reply.raw)
     return this.reply
       .headers({
         'Content-Type': 'text/html; charset=utf-8',
-        'Cache-Control': this.cacheControl(FOR_A_WEEK),
-        ETag: etag
+        'Cache-Control': etag === undefined ? 'no-store' : this.cacheControl(FOR_A_WEEK),
+        ...(etag !== undefined && { ETag: etag })
       })
       .send(this.request.method === 'HEAD' ? undefined : Buffer.from(html))
   }

@@ -4,33 +4,49 @@
  */
 
 import { hash } from 'node:crypto'
-import { type CidString, keyHashOfShare, type Pin, readShareId, shareMarks } from '@quorate/client/api'
+import { type CidString, keyHashOfShare, type Pin, parseCid, readShareId, shareMarks } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 import type { OwnerClaims, Pins } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
+
+const MAX_NAME_CHARACTERS = 200
 
 export interface ShareComponents {
   readonly pins: Pick<Pins, 'get' | 'refresh' | 'claims'>
   readonly peer: { readonly ownerClaims: Pick<OwnerClaims, 'get'> }
 }
 
-export async function isShared({ pins, peer }: ShareComponents, id: CidString, signal: AbortSignal): Promise<boolean> {
+export async function isShared(parts: ShareComponents, id: CidString, signal: AbortSignal): Promise<boolean> {
   if (clusterClock.hasPassed(readShareId(id)?.expireAtMs ?? Infinity)) return false
   // Another peer may just have created or ended the share.
-  await pins.refresh('default', { signal })
-  if ((await pins.get(id)) === undefined) return false
+  await parts.pins.refresh('default', { signal })
+  return (await creatorsPin(parts, id, signal)) !== undefined
+}
+
+/** The pin has the whole path of the folder among its owner's files. A recipient may learn only the last name. */
+export async function nameOfShare(parts: ShareComponents, id: string, signal: AbortSignal): Promise<string> {
+  const path = (await creatorsPin(parts, parseCid(id), signal))?.metadata[shareMarks.path]
+  const name = path?.split('/').findLast((part) => part !== '')
+  const isNamed = name !== undefined && name !== readShareId(id)?.cid
+  return isNamed ? name.slice(0, MAX_NAME_CHARACTERS).toWellFormed() : 'Shared files'
+}
+
+async function creatorsPin(parts: ShareComponents, id: CidString, signal: AbortSignal): Promise<Pin | undefined> {
+  const { pins, peer } = parts
+  const pin = await pins.get(id)
+  if (pin === undefined) return undefined
   const found = await pins.claims(id, { signal }).catch((error: unknown) => {
     if (codeOf(error) !== 'forbidden') throw error
   })
   // A storing member is told the pin, but not who claims it.
-  if (found === undefined) return true
+  if (found === undefined) return pin
   for (const { holder, id: owner } of found.claims) {
-    if (holder === 'operators' || holder === 'mirror') return true
+    if (holder === 'operators' || holder === 'mirror') return pin
     // The pinset leaves out an owner's metadata.
     const owned = holder === 'owner' ? await peer.ownerClaims.get(owner, id, { signal }) : undefined
-    if (owned !== undefined && isOfCreator(owned.pin)) return true
+    if (owned !== undefined && isOfCreator(owned.pin)) return owned.pin
   }
-  return false
+  return undefined
 }
 
 /** An ID without the hash of a key comes from a client up to release 0.24.0. `foreign-shares.ts` guards its mark. */

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
 import { ApiError } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
-import { blockKey, matchesCid } from '@quorate/ipfs/dag'
+import { blockKey, DenyList, matchesCid } from '@quorate/ipfs/dag'
 import type { ResolvedName } from '@quorate/ports'
 import { type ImporterOptions, importer } from 'ipfs-unixfs-importer'
 import { CID } from 'multiformats/cid'
@@ -35,6 +35,7 @@ export async function serveFiles(
   /** The blocks that other members send, and the number of CIDs in each question to them. */
   const onMembers = new Map<string, Uint8Array>()
   const rounds: number[] = []
+  const denied = { list: DenyList.empty }
   const names = new Map<string, ResolvedName | Error>()
   const resolved: string[] = []
   /** Blocks whose reads never end, and the signals of those reads. */
@@ -103,6 +104,7 @@ export async function serveFiles(
         target: () => Promise.reject(new Error('the gateway follows names to their end')),
         put: async () => undefined
       },
+      denyList: { get: () => denied.list },
       logger: { ...silent, error: (...parts: unknown[]) => void errors.push(JSON.stringify(parts)) }
     },
     { ...section, corsAllowedOrigins: ['*'], subdomainHosts: [], ...settings }
@@ -146,6 +148,7 @@ export async function serveFiles(
     hangingReads,
     unanswered,
     errors,
+    denied,
     root,
     port,
     get,

@@ -126,9 +126,9 @@ export function contentPageTests(setUp: () => ContentPageSetup): void {
     await page.getByRole('navigation', { name: 'Breadcrumbs' }).getByRole('link', { name: 'holiday' }).click()
     await link('film.bin').waitFor()
     const [download] = await Promise.all([page.waitForEvent('download'), button('Download').click()])
-    assert.equal(download.suggestedFilename(), 'holiday.tar')
+    assert.equal(download.suggestedFilename(), 'holiday.zip')
     await mkdir(join(folder, 'back'))
-    execFileSync('tar', ['-xf', await download.path(), '-C', join(folder, 'back')])
+    execFileSync('unzip', ['-q', await download.path(), '-d', join(folder, 'back')])
     assert.deepEqual(await filesIn(join(folder, 'back/holiday')), await filesIn(join(folder, 'holiday')))
   })
 

@@ -6,8 +6,8 @@ import * as s from './shape.ts'
 /** The default and the maximum number of entries in one page of a listing. */
 export const listingLimits = { default: 100, max: 1000 } as const
 
-/** `file` is the bytes of a file, `raw` is one block, and `tar` and `car` are archives. */
-export const contentFormats = ['file', 'tar', 'car', 'raw'] as const
+/** `file` is the bytes of a file, `raw` is one block, and `tar`, `car` and `zip` are archives. */
+export const contentFormats = ['file', 'tar', 'car', 'raw', 'zip'] as const
 export type ContentFormat = (typeof contentFormats)[number]
 
 const contentEntry = {
@@ -81,9 +81,9 @@ const downloadUrlRequest = {
   path: s.text,
   /** @default `file` for a file, `tar` for a directory, and `car` for anything else */
   format: s.optional(s.oneOf(contentFormats)),
-  /** The name under which a browser saves the content. @default the end of the path, plus `.tar` or `.car` */
+  /** The name under which a browser saves the content. @default the end of the path, plus the format's extension */
   filename: s.optional(s.text),
-  /** Limits the TAR file of a folder to the entries with these names. It needs release 0.20.0. */
+  /** Limits the TAR or ZIP file of a folder to the entries with these names. It needs release 0.20.0. */
   entries: s.optional(s.strings()),
   /** Asks to show the file instead of saving it. Only common image, audio and video types are ever shown. */
   inline: s.optional(s.boolean)

@@ -57,13 +57,15 @@ export const command: Command = {
       ? await createShare(client, { cid: entry.cid, path: shown }, { ...copies, expireAtMs, signal })
       : undefined
     const isNamed = entry.type === 'file' && segments.length > 0
+    // wget and curl name a download after the end of the URL's path. A link with a CID cannot have a name there.
+    const beforeName = share !== undefined && settings?.hasShareNames === true ? '/' : '?filename='
     // A link to a name follows that name. Any other link has the entry's own CID, so that it does not reveal the folder
     // around the entry.
     const url =
       namespace === 'ipns'
         ? linkAtGateway(gateway, 'ipns', root) + segments.map(encodeURIComponent).join('/')
         : linkAtGateway(gateway, share ? 'share' : 'ipfs', share?.id ?? entry.cid) +
-          (isNamed ? `?filename=${encodeURIComponent(segments.at(-1)!)}` : '')
+          (isNamed ? beforeName + encodeURIComponent(segments.at(-1)!) : '')
     const answer = { url, cid: entry.cid, ...(share && { share: share.id }) }
     await io.writeOut(`${context.json ? encodeJson(answer, jsonIndentSpaces) : printable(url)}\n`)
     if (share !== undefined)

@@ -126,7 +126,7 @@ function Adding({ item: { entry, treePath } }: { readonly item: Item }) {
   )
 }
 
-/** Saves entries of a folder as one TAR file, or as several if their names do not fit into one URL. */
+/** Saves entries of a folder as one ZIP file, or as several if their names do not fit into one URL. */
 async function downloadAll(items: readonly Item[], folder: Content): Promise<void> {
   if (items.length === 1) return await download(items[0]!)
   let bytes = 0

@@ -25,7 +25,7 @@ const periods = {
   'While the content is stored': 0
 }
 const NO_RECALL =
-  'What somebody saves cannot be taken back. That includes a bookmark of the opened page, which works for as long as the same content is stored.'
+  'What somebody saves cannot be taken back. That includes the permanent address to which a link can lead, which works for as long as the same content is stored.'
 const ASK_AGAIN_MS = 30_000
 const PAGE_ROWS = 100
 

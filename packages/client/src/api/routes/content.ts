@@ -82,7 +82,7 @@ export const contentRoutes = {
     query: contentQuery,
     answer: bytes,
     meaning:
-      '[Downloads the file](api-content.md#reading-content) at an `/ipfs/` path. With `format`, it downloads a file or folder as a TAR or CAR archive.'
+      '[Downloads the file](api-content.md#reading-content) at an `/ipfs/` path. With `format`, it downloads a file or folder as a TAR, ZIP or CAR archive.'
   }),
   contentIpns: route('GET', '/ipns/*', {
     ...forReaders,
@@ -90,7 +90,7 @@ export const contentRoutes = {
     query: contentQuery,
     answer: bytes,
     meaning:
-      '[Downloads the file](api-content.md#reading-content) at an `/ipns/` path. With `format`, it downloads a file or folder as a TAR or CAR archive.'
+      '[Downloads the file](api-content.md#reading-content) at an `/ipns/` path. With `format`, it downloads a file or folder as a TAR, ZIP or CAR archive.'
   }),
   listing: route('GET', '/ls', {
     ...forReaders,

@@ -79,7 +79,8 @@ export function dashboardRoutes(
       gateway: gatewayFor(raw, gateway?.()),
       publicGateway,
       isGatewayClosed,
-      hasShares: true
+      hasShares: true,
+      hasShareNames: true
     })
   })
   app.get<FileRoute>('/ui/*', open, (request, reply) => sendFile(request, reply, 'ui'))

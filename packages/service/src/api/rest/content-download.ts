@@ -1,8 +1,17 @@
-/** Sends content as a file, a range of a file, a block, a TAR file or a CAR file, with the gateway's writers. */
+/** Sends content as a file, a range of a file, a block, or a TAR, ZIP or CAR file, with the gateway's writers. */
 
 import { escapeName } from '@quorate/base/byte-names'
 import { ApiError, BadRequestError, type ContentQuery, formatContentPath } from '@quorate/client/api'
-import { carFile, INERT_HEADERS, MEDIA_TYPES, rangeOf, selectBlocks, tarFile } from '@quorate/gateway'
+import {
+  carFile,
+  INERT_HEADERS,
+  MEDIA_TYPES,
+  rangeOf,
+  selectBlocks,
+  tarFile,
+  ZIP_TYPE,
+  zipFile
+} from '@quorate/gateway'
 import { answerBytes, headersOf } from '@quorate/http'
 import { contentOf, followPath, type OpenFile, openEntry } from '@quorate/ipfs/dag'
 import type { FastifyReply } from 'fastify'
@@ -12,6 +21,7 @@ import type { OpenContent, ReadRequest } from './content-reader.ts'
 export const BINARY = 'application/octet-stream'
 /** The default name of an archive of chosen entries. The name or the CID of their folder would reveal too much. */
 export const CHOSEN_ENTRIES = 'files'
+export const FORMAT_TYPES = { ...MEDIA_TYPES, zip: ZIP_TYPE } as const
 /** Smaller pieces are joined until they have this size, because each write to the connection has a fixed cost. */
 const WRITE_BYTES = 128 * 1024
 
@@ -30,9 +40,9 @@ export const contentHeaders = (path: string): Record<string, string> => ({
 export interface Download extends ContentQuery {
   /** The `Content-Type` for the format `file`. @default BINARY */
   readonly mediaType?: string
-  /** The name of the top entry of a TAR file. @default the end of the path */
+  /** The name of the top entry of a TAR or ZIP file. @default the end of the path */
   readonly topName?: string
-  /** The names of the entries that the TAR file of a folder contains. @default all */
+  /** The names of the entries that the TAR or ZIP file of a folder contains. @default all */
   readonly entries?: readonly string[] | undefined
   /** Whether to leave out the path and the blocks that lead to the content, and the CID of the folder of `entries`. */
   readonly isAlone?: boolean
@@ -82,18 +92,13 @@ async function bodyOf(reply: FastifyReply, content: OpenContent, download: Downl
       )
     }
   }
-  if (format === 'tar') {
+  if (format === 'tar' || format === 'zip') {
     const entry = await openEntry(cid, blocks)
     const name = (download.topName ?? path.segments.at(-1) ?? '').replace(/[/\\\0]/g, '_')
     const only = download.entries && (await findEntries(content, download.entries))
-    const pieces = tarFile(
-      entry,
-      /^\.{0,2}$/.test(name) ? (only ? CHOSEN_ENTRIES : cid.toString()) : name,
-      blocks,
-      signal,
-      only
-    )
-    return { headers: { 'Content-Type': MEDIA_TYPES.tar }, pieces }
+    const write = format === 'tar' ? tarFile : zipFile
+    const top = /^\.{0,2}$/.test(name) ? (only ? CHOSEN_ENTRIES : cid.toString()) : name
+    return { headers: { 'Content-Type': FORMAT_TYPES[format] }, pieces: write(entry, top, blocks, signal, only) }
   }
   const file = await openFile(content)
   const [size, etag] = [file.size, `"${cid}"`]

@@ -28,7 +28,7 @@ it('serves a web page of at most 105 KB that loads only its own files', async ()
   const { status, headers } = await server.ask('GET', '/ui/uPlot.esm.js', gzip)
   assert.equal(status, 200)
   bytes += Number(headers['content-length'])
-  assert.ok(bytes <= 114_000, `the page has ${bytes} bytes with its charts`)
+  assert.ok(bytes <= 112_000, `the page has ${bytes} bytes with its charts`)
 })
 
 it('lists all pins by date exactly once, also if dates repeat and pins are large', async () => {

@@ -13,13 +13,21 @@ import {
   routes
 } from '@quorate/client/api'
 import type { RestApiSection } from '@quorate/config'
-import { contentDisposition, MEDIA_TYPES, mediaTypeOf, SNIFFED_BYTES } from '@quorate/gateway'
+import { contentDisposition, mediaTypeOf, SNIFFED_BYTES } from '@quorate/gateway'
 import { codeOf, type RouteServer, requestBudget } from '@quorate/http'
 import { contentOf, openEntry } from '@quorate/ipfs/dag'
 import type { Agent } from '@quorate/ports'
 import { clusterClock, orBadRequest } from '@quorate/rules'
 import type { FastifyRequest } from 'fastify'
-import { BINARY, CHOSEN_ENTRIES, findEntries, openFile, readsOf, sendContent } from '../content-download.ts'
+import {
+  BINARY,
+  CHOSEN_ENTRIES,
+  FORMAT_TYPES,
+  findEntries,
+  openFile,
+  readsOf,
+  sendContent
+} from '../content-download.ts'
 import type { ContentReader, OpenContent } from '../content-reader.ts'
 import { discreetError } from '../discreet-error.ts'
 import { invalidUrl, type TicketComponents, Tickets } from '../download-ticket.ts'
@@ -27,7 +35,7 @@ import { baseUrlFor } from './upload-urls.ts'
 
 /** How long a URL accepts new requests. A video player sends a new request whenever the user seeks. */
 const LIFETIME_MS = 3_600_000
-const EXTENSIONS = { file: '', tar: '.tar', car: '.car', raw: '.bin' } as const
+const EXTENSIONS = { file: '', tar: '.tar', zip: '.zip', car: '.car', raw: '.bin' } as const
 
 /** The only media types that are ever shown. None of them can contain a script, which is why SVG is missing. */
 const SHOWN_TYPES = new Set([
@@ -60,13 +68,13 @@ export function downloadUrlRoutes(
     const content = await reader.open({ ...asked, response: reply.raw, signal })
     const format = body.format ?? (await usualFormat(content))
     const { entries } = body
-    if (entries !== undefined && format !== 'tar')
-      throw new BadRequestError(`entries can only be chosen for the format tar, not ${format}`)
+    if (entries !== undefined && format !== 'tar' && format !== 'zip')
+      throw new BadRequestError(`entries can only be chosen for the format tar or zip, not ${format}`)
     const name = entries === undefined ? (content.path.segments.at(-1) ?? content.path.root) : CHOSEN_ENTRIES
     const filename = body.filename || name + EXTENSIONS[format]
     // Read the start of the content now, because a browser does not show why an image or a download has failed.
     if (format !== 'file') await content.blocks.read(content.cid)
-    const type = format === 'file' ? await typeOfFile(content, filename) : MEDIA_TYPES[format]
+    const type = format === 'file' ? await typeOfFile(content, filename) : FORMAT_TYPES[format]
     const shownAs = body.inline === true && SHOWN_TYPES.has(type) ? type : undefined
     const expireAtMs = Math.floor(Math.min(clusterClock.after(LIFETIME_MS), sender!.token?.expireAtMs ?? Infinity))
     // An IPNS name is resolved only once, so that all ranges of a download come from the same file.
@@ -98,7 +106,7 @@ export function downloadUrlRoutes(
         entries,
         isAlone: true,
         mediaType: shownAs ?? BINARY,
-        topName: filename.replace(/\.tar$/, ''),
+        topName: filename.replace(/\.(?:tar|zip)$/, ''),
         headers: { 'Content-Disposition': contentDisposition(shownAs ? 'inline' : 'attachment', filename) }
       })
     } catch (error) {
