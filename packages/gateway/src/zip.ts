@@ -14,7 +14,7 @@ import { quoted } from './errors.ts'
 export const ZIP_TYPE = 'application/zip'
 
 /** A ZIP file ends with a list of its entries. This is the memory for one entry of that list, without its path. */
-const LISTED_BYTES = 256
+const LISTED_BYTES = 768
 /** The file types in a Unix mode. */
 const [FILE, DIRECTORY, SYMLINK] = [0o100000, 0o40000, 0o120000]
 const MAX_MTIME_SECONDS = 2 ** 32
@@ -51,9 +51,7 @@ export async function* zipFile(
     // The mask removes setuid, setgid and the sticky bit.
     const mode = (entry.mode ?? (entry.type === 'directory' ? 0o755 : 0o644)) & 0o777
     if (entry.type === 'directory') yield await writer.directory(path, { mtime, mode: DIRECTORY | mode })
-    else if (entry.isSymlink) yield await writer.smallFile(path, { mtime, mode: SYMLINK | 0o777 }, entry.data)
-    else if (entry.links.length === 0 && entry.data.length === entry.size)
-      yield await writer.smallFile(path, { mtime, mode: FILE | mode }, entry.data)
+    else if (entry.isSymlink) yield* writer.file(path, { mtime, mode: SYMLINK | 0o777 }, [entry.data])
     else yield* writer.file(path, { mtime, mode: FILE | mode }, contentOf(entry))
   }
   yield* writer.end()
