@@ -59,9 +59,9 @@ describe('a pattern on the command line', () => {
     assert.equal(check('!docs', true), undefined)
   })
 
-  it('is checked without an error, whatever its characters', () => {
+  it('is checked without an error, whatever its characters', async () => {
     const text = fc.string({ unit: fc.constantFrom(...'./\\*?[]{},!#~ a\0', 'docs', source), maxLength: 8 })
-    fc.assert(
+    await fc.assert(
       fc.property(text, (pattern) => !check(pattern, true)?.instead.includes(pattern)),
       { seed: 1, numRuns: 500 }
     )
