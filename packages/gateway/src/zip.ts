@@ -64,7 +64,7 @@ export async function* zipFile(
 const portable = (name: string): string =>
   name.isWellFormed() && !name.includes('\\') ? name : name.replace(/[%\\\p{Surrogate}]/gu, escapeName)
 
-/** @throws {BadRequestError} if the encoded name is that of another entry, which unpacking would overwrite or follow */
+/** @throws {BadRequestError} if another entry has the encoded name. Unpacking would overwrite or follow it */
 async function nameInZip(name: string, directory: CID, blocks: BlockSource): Promise<string> {
   const encoded = portable(name)
   if (encoded === name || (await findEntry(directory, encoded, blocks)) === undefined) return encoded

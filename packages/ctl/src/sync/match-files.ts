@@ -1,4 +1,4 @@
-/** Finds, among the files that differ, those that were only moved, and those of which only the time differs. */
+/** Finds the files that were only moved, and the files that differ only in their time. */
 
 import { type Outline, unpackCid } from '@quorate/backup/blocks'
 import type { Link, LocalFolder } from './local-folder.ts'

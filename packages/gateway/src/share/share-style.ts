@@ -1,4 +1,4 @@
-/** The style sheet and the icons of the pages of a share. The colours are those of the dashboard. */
+/** The style sheet and the icons of the pages of a share. It uses the dashboard's colours. */
 
 export const STYLE = `
 :root{color-scheme:light dark;--paper:#fdfdfc;--raised:#f1f3f2;--line:#dfe2e1;--ink:#1b2023;--quiet:#5a6469;--accent:#0b6b62;--on-accent:#fff}

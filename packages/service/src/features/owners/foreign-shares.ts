@@ -8,7 +8,7 @@ import { listedPin, type OwnedContent } from '../../state/owners/owned-content.t
 import { ownerOf } from '../../state/pins/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 
-/** Returns those of the CIDs that are IDs of shares, and that somebody else has pinned or keeps in a trash. */
+/** Returns the share IDs among the CIDs that somebody else has pinned or keeps in a trash. */
 export async function foreignShares(
   state: Pick<PinsetState, 'claims' | 'withEntry'>,
   owner: string,

@@ -1,6 +1,6 @@
 /**
  * The routes for download URLs, with which a browser shows or saves content without sending a header. `/download-urls`
- * creates a URL, and `/download/<ticket>` answers it. Whoever gets a URL must learn nothing but its item, neither from
+ * creates a URL, and `/download/<ticket>` answers it. A URL's recipient may learn nothing but its item, neither from
  * the ticket (`download-ticket.ts`) nor from an answer.
  */
 
