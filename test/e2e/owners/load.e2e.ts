@@ -58,7 +58,7 @@ after(() => cleanUp(sites.map(({ daemon }) => daemon)))
 
 async function newOwner(name: string, quotaBytes: number, site = client) {
   await admin.ownerCreate(name, { quotaBytes })
-  boundBytes += 27 * quotaBytes + 60 * MB
+  boundBytes += 6 * quotaBytes + 59 * MB + Math.max(quotaBytes, 8 * MB)
   const { token } = await client.daemon.client.tokenCreate({ role: 'pin', owner: name })
   return { token, owner: createClient({ baseUrl: site.daemon.api, token }) }
 }
@@ -92,7 +92,7 @@ describe('heavy requests on each route', () => {
     const sizesBefore = await Promise.all(sites.map(({ daemon }) => folderBytes(daemon.folder)))
     const termOf = async () => Math.max(...(await all(admin.peersRaft())).map(({ term }) => term))
     const term = await termOf()
-    const { token, owner } = await newOwner('heavy', 12 * MB, leader)
+    const { token, owner } = await newOwner('heavy', 16 * MB, leader)
     const other = await newOwner('other', 10 * MB)
     const cids = Array.from({ length: 200 }, (_, at) => inlineCid(1000 + at))
     const answers = await all(
