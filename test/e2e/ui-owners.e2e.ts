@@ -123,7 +123,7 @@ describe('the web page with owners', { skip: chromium === undefined && 'Chromium
     await submit(admin, 'Change', { min: '2', max: '2' })
     await admin
       .getByRole('dialog')
-      .getByText(/not enough/)
+      .getByText(/Not enough/)
       .waitFor()
     await check(admin, 'copies')
     await submit(admin, 'Change', { min: '1' })
