@@ -168,28 +168,37 @@ describe('three servers', () => {
     })
   })
 
-  it('on a fast network replace a killed leader at once, and a silent one within 5 s', async () => {
-    await simulate(1, async () => {
-      const daemons = await bootstrapCluster(3)
-      for (const [signal, limitMs] of [
-        ['SIGSTOP', 5000],
-        ['SIGKILL', 300]
-      ] as const) {
+  for (const [signal, limitMs] of [
+    ['SIGSTOP', 4000],
+    ['SIGKILL', 300]
+  ] as const)
+    it(`on a fast network replace a leader within ${limitMs} ms after ${signal}`, async () => {
+      await simulate(1, async () => {
+        const daemons = await bootstrapCluster(3)
         const leader = await leaderOf(daemons)
-        const follower = daemons.find((daemon) => daemon !== leader)!
-        const term = termOf(leader)
-        // A short pause causes no election.
-        process.kill(leader.pid!, 'SIGSTOP')
-        await delay(1200)
-        process.kill(leader.pid!, 'SIGCONT')
         await useAll(daemons)
-        assert.equal(termOf(follower), term)
         const sinceMs = performance.now()
         process.kill(leader.pid!, signal)
-        await follower.client.pin(inlineCid(++pinCount))
-        assert.ok(performance.now() - sinceMs < limitMs, `${signal}: ${performance.now() - sinceMs} ms`)
-        if (signal === 'SIGSTOP') process.kill(leader.pid!, 'SIGCONT')
-      }
+        await daemons.find((daemon) => daemon !== leader)!.client.pin(inlineCid(++pinCount))
+        assert.ok(performance.now() - sinceMs < limitMs, `${performance.now() - sinceMs} ms`)
+      })
+    })
+
+  it('keep a leader that pauses for a short time, and still replace it at once if it is killed then', async () => {
+    await simulate(1, async () => {
+      const daemons = await bootstrapCluster(3)
+      const leader = await leaderOf(daemons)
+      const follower = daemons.find((daemon) => daemon !== leader)!
+      const term = termOf(leader)
+      process.kill(leader.pid!, 'SIGSTOP')
+      await delay(1200)
+      process.kill(leader.pid!, 'SIGCONT')
+      await useAll(daemons)
+      assert.equal(termOf(follower), term)
+      const sinceMs = performance.now()
+      process.kill(leader.pid!, 'SIGKILL')
+      await follower.client.pin(inlineCid(++pinCount))
+      assert.ok(performance.now() - sinceMs < 300, `${performance.now() - sinceMs} ms`)
     })
   })
 })

@@ -6,7 +6,7 @@
  * Operators use peer IDs, so this file translates between peer IDs and the names of Raft nodes.
  */
 
-import { type AbortOptions, errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage, pauseOrThrow } from '@quorate/base'
 import {
   ApiError,
   type PeerIdString,
@@ -36,6 +36,7 @@ const LEAST_ATTEMPTS = 5
  * needs several syncs for the last entries and its vote. Writes wait meanwhile, by default for up to 15 s.
  */
 const PATIENCE_MS = 8_000
+const CATCH_UP_POLL_MS = 50
 /** If Raft has not heard from the target of a transfer for this long, the leader checks that it is still there. */
 const SILENCE_MS = 3_000
 /** A peer that does not answer within this time is listed with an error. */
@@ -153,6 +154,7 @@ export class Leadership implements Servers {
       const suffrage = suffrageOf(config, (name) => peerOf(name) === to)
       if (suffrage !== 'voter') throw refused(to, whyNot[suffrage])
       node = config.voters.find((name) => peerOf(name) === to)
+      await this.#letCatchUp(node, signal)
     }
     const sinceMs = performance.now()
     for (let attempt = 1; ; attempt++) {
@@ -168,6 +170,19 @@ export class Leadership implements Servers {
         if (!isLate || isOver || !(await this.#answers(node, signal))) throw translate(error, to)
       }
     }
+  }
+
+  /**
+   * Waits until `node` has synced the entries that the log has now, or does not answer. Writes go on meanwhile, so a
+   * slow disk holds them up only for the last entries and the vote.
+   */
+  async #letCatchUp(node: NodeId | undefined, signal: AbortSignal): Promise<void> {
+    const { raft } = this.#parts
+    const { lastIndex } = raft.status()
+    const isBehind = (): boolean => raft.status().peers.some((peer) => peer.id === node && peer.matchIndex < lastIndex)
+    const endMs = performance.now() + PATIENCE_MS
+    while (isBehind() && performance.now() < endMs && (await this.#answers(node, signal)))
+      await pauseOrThrow(CATCH_UP_POLL_MS, signal)
   }
 
   /**

@@ -124,6 +124,18 @@ describe('a transfer of leadership', () => {
     assert.equal(raft.asked.length, 3 + 5 + 16)
   })
 
+  it('begins when a peer that is behind has caught up, so that writes go on until then', async () => {
+    const { raft, rpc, leadership } = setUp('a')
+    raft.progress = [{ id: 'c', matchIndex: -1, lastContactAgoMs: 4000 } as PeerStatus]
+    rpc.onCall = async () => {
+      assert.deepEqual(raft.asked, [])
+      if (rpc.calls.length === 2) raft.progress = [{ id: 'c', matchIndex: raft.status().lastIndex } as PeerStatus]
+      return { error: '' }
+    }
+    assert.equal(await leadership.transfer('c'), 'c')
+    assert.equal(rpc.calls.length, 2)
+  })
+
   it('is retried while a peer that waits for its disk still reports its status', async () => {
     const { raft, rpc, leadership } = setUp('a')
     raft.progress = [{ id: 'c', lastContactAgoMs: 4000 } as PeerStatus]
