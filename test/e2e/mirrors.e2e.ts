@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict'
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { createClient, createShare, deleteShare } from '@quorate/client'
 import { it } from '../platform/suite.ts'
 import { inlineCid, untilStatus } from './support/content.ts'
-import { Daemon, run, until } from './support/daemon.ts'
+import { Daemon, freePort, run, until } from './support/daemon.ts'
 import {
   addFile,
   assertStored,
@@ -179,4 +180,41 @@ it('recover keeps the founding ID, and a cluster that is made from an export get
   assert.notEqual((await source.client.identity()).founding!.id, founding!.id)
   await untilMirror(mirror, 'only the pin that the export lacks is orphaned', ({ orphaned }) => orphaned === 1)
   assert.deepEqual([await isPinned(mirror, saved), await isPinned(mirror, unsaved)], [true, true])
+})
+
+it('a share ends at a mirror and at a storing member, although another owner has pinned its ID', async () => {
+  await using parts = new AsyncDisposableStack()
+  const [dc1, dc2] = await Promise.all([
+    startDatacenter(parts, 'dc1', 1),
+    startDatacenter(parts, 'dc2', 1, { mirrors: ['dc1'] })
+  ])
+  const [source, mirror] = [dc1.servers[0]!, dc2.servers[0]!]
+  const store = await Daemon.init({ name: 'store', env: { ...dc1.env, CLUSTER_ROLE: 'client' } })
+  parts.defer(() => store.remove())
+  const ports = [await freePort(), await freePort()] as const
+  const gatewayAt = (port: number) => ({ CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}` })
+  await Promise.all([source.stop(), mirror.stop()])
+  await source.start([], { CLUSTER_STORINGPEERS: store.id }).ready()
+  await store.start(['--bootstrap', source.address], gatewayAt(ports[0])).ready()
+  await mirror.start([], gatewayAt(ports[1])).ready()
+  await joinWan(dc1, dc2)
+  for (const name of ['ann', 'bob']) await until('owners are on', () => source.client.ownerCreate(name))
+  const [ann, bob] = ['ann', 'bob'].map((owner) => createClient({ baseUrl: source.api, owner }))
+  const { id } = await createShare(ann!, { cid: inlineCid(1), path: '/a' })
+  async function untilAnswer(status: number): Promise<void> {
+    const ask = (port: number) => fetch(`http://127.0.0.1:${port}/share/${id}`, { method: 'HEAD', redirect: 'manual' })
+    for (const port of ports) await until(`${port} answers ${status}`, async () => (await ask(port)).status === status)
+  }
+  await bob!.pin(id)
+  await untilAnswer(302)
+  await ann!.unpin(id)
+  await untilAnswer(410)
+  await Array.fromAsync(ann!.restorePins({ cids: [id] }))
+  await untilAnswer(302)
+  // The mirror learns of this end when it compares the pinsets.
+  await mirror.stop()
+  await deleteShare(ann!, id)
+  await mirror.start([], gatewayAt(ports[1])).ready()
+  await untilAnswer(410)
+  assert.ok(await isPinned(mirror, { cid: id }))
 })

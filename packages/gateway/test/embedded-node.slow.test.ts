@@ -22,7 +22,7 @@ it('sends the right bytes while another reader pauses, and nothing after unpin a
     storageMaxBytes: 0,
     logger: silent
   })
-  const pins = { get: async () => undefined, refresh: async () => false, claims: {} as never }
+  const pins = { get: async () => undefined, refresh: async () => false, listed: {} as never, claims: {} as never }
   const gateway = createGateway(
     {
       pins,

@@ -50,6 +50,7 @@ export async function serveFiles(
     {
       pins: {
         get: async (cid) => (pinned.has(cid) ? { ...examplePin, cid } : undefined),
+        listed: async (cid) => (pinned.has(cid) ? { ...examplePin, cid } : undefined),
         claims: async (cid) => {
           const claims = owned.get(cid) ?? [{ holder: 'operators', id: '' }]
           return { cid, names: [], claims: claims.map(({ holder, id }) => ({ holder, id, pin: examplePin })) }

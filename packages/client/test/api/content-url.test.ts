@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { parseContentAddress, shareIdIn } from '../../src/api/content-url.ts'
-import { newShareId } from '../../src/api/share-id.ts'
+import * as fc from 'fast-check'
+import { parseContentAddress, readSharePath, shareIdIn } from '../../src/api/content-url.ts'
+import { newShareId, readShareId } from '../../src/api/share-id.ts'
 
 const V0 = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG'
 const V1 = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
@@ -70,4 +71,33 @@ it('finds the content of a share, and keeps what follows its ID', () => {
   for (const [address, path] of Object.entries(others)) assert.equal(parseContentAddress(address), path, address)
   assert.throws(() => parseContentAddress(`https://a.example/share/${id.slice(0, -9)}`), /incomplete or mistyped/)
   assert.throws(() => parseContentAddress(`/share/${V1}/a`), /not the ID of a share/)
+})
+
+it('reads the content and the names back from any link of a share', async () => {
+  const name = fc.string({ unit: 'grapheme', minLength: 1 }).filter((text) => !/\/|^\.\.?$/.test(text))
+  const start = fc.constantFrom('https://a.example', 'http://127.0.0.1:8080/prefix', 'a.example')
+  const parts = [fc.constantFrom(V0, V1), fc.nat(), start, fc.array(name, { minLength: 1, maxLength: 3 })] as const
+  const property = fc.property(...parts, fc.webQueryParameters(), (cid, seconds, base, segments, query) => {
+    const id = newShareId(cid, seconds * 1000)
+    const link = `${base}/share/${id}/${segments.map(encodeURIComponent).join('/')}?${query}`
+    assert.deepEqual([shareIdIn(link), readSharePath(parseContentAddress(link))], [id, { cid, segments }])
+    assert.deepEqual(readShareId(id), { cid, ...(seconds > 0 && { expireAtMs: seconds * 1000 }) })
+  })
+  await fc.assert(property, { seed: 1 })
+})
+
+it('answers a damaged link of a share with a path or a SyntaxError', async () => {
+  const link = `https://a.example/share/${newShareId(V1)}/a%20b`
+  const inserted = fc.oneof(fc.string({ unit: 'binary' }), fc.stringMatching(/^[a-z2-7/%.?#]{0,3}$/))
+  const property = fc.property(fc.nat(link.length), fc.nat(3), inserted, (at, cut, added) => {
+    const text = link.slice(0, at) + added + link.slice(at + cut)
+    const id = shareIdIn(text)
+    assert.ok(id === undefined || readShareId(id) !== undefined)
+    try {
+      assert.match(parseContentAddress(text), /^\/(?:ipfs|ipns|share)\/./)
+    } catch (error) {
+      if (!(error instanceof SyntaxError) || id !== undefined) throw error
+    }
+  })
+  await fc.assert(property, { seed: 1, numRuns: 500 })
 })

@@ -25,7 +25,7 @@ const periods = {
   'While the content is stored': 0
 }
 const NO_RECALL =
-  'What somebody saves cannot be taken back. That includes the permanent address to which a link can lead, which works for as long as the same content is stored.'
+  'Copies that people have saved cannot be taken back. Somebody who had the link may also still be able to read the content after sharing ends, for as long as it is stored here.'
 const ASK_AGAIN_MS = 30_000
 const PAGE_ROWS = 100
 

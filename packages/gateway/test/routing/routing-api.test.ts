@@ -26,6 +26,7 @@ async function serve(settings: Partial<HttpApiSection> = {}) {
       pins: {
         get: async (cid) => (cid === pinned ? { ...examplePin, cid, allocations: ['a'] } : undefined),
         refresh: async () => false,
+        listed: {} as never,
         claims: {} as never
       },
       connector: { getBlock: () => Promise.reject(new Error('not here')) },

@@ -7,6 +7,7 @@ import type { IncomingMessage } from 'node:http'
 import { RouteNotFoundError, UnauthorizedError } from '@quorate/client/api'
 import type { HttpApiSection, PublicGateway } from '@quorate/config'
 import { allowsAnybody, type LimitRule, mayBeForwarded, senderOf } from '@quorate/http'
+import type { Agent } from '@quorate/ports'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { type DashboardFile, filesOf, type Site } from './files.ts'
 
@@ -51,7 +52,12 @@ const forEverySender: LimitRule = { ownerRole: 'read', forNames: true }
  */
 export function dashboardRoutes(
   app: FastifyInstance,
-  { gateway, publicGateway, gatewaySection }: DashboardLinks
+  {
+    gateway,
+    publicGateway,
+    gatewaySection,
+    agent
+  }: DashboardLinks & { readonly agent?: Pick<Agent, 'acceptsSealedUrls'> | undefined }
 ): void {
   const isGatewayClosed = gatewaySection !== undefined && !allowsAnybody(gatewaySection)
   const open = { config: { role: 'none' } }
@@ -80,7 +86,7 @@ export function dashboardRoutes(
       publicGateway,
       isGatewayClosed,
       hasShares: true,
-      hasShareNames: true
+      hasShareNames: agent?.acceptsSealedUrls() !== false
     })
   })
   app.get<FileRoute>('/ui/*', open, (request, reply) => sendFile(request, reply, 'ui'))

@@ -5,8 +5,9 @@
  */
 
 import { type AbortOptions, forwardTo } from '@quorate/base'
-import type { CidString, PinInfoShort } from '@quorate/client/api'
+import { type CidString, type Pin, type PinInfoShort, readShareId } from '@quorate/client/api'
 import type { ListOptions, Pins } from '@quorate/ports'
+import { isEndedShare, withShareEnded } from '@quorate/rules'
 import { globalOf, synthesize } from '../../pins/status/global-status.ts'
 import type { PinOperationsComponents } from './pins.ts'
 
@@ -32,10 +33,18 @@ async function hiddenIn(pins: Pins, call?: AbortOptions): Promise<ReadonlySet<Ci
   return new Set((await replacedIn(pins, call)).entries().flatMap(([cid, isListed]) => (isListed ? [] : [cid])))
 }
 
+/** Only the listed pin tells whether a share has ended. A hidden share has been replaced, and so has ended too. */
+async function evenIfHidden(pins: Pins, cid: CidString): Promise<Pin | undefined> {
+  const pin = await pins.get(cid)
+  if (pin === undefined || readShareId(cid) === undefined) return pin
+  const listed = await pins.listed(cid)
+  return withShareEnded(pin, listed === undefined || isEndedShare(listed))
+}
+
 /** Wraps `pins` so that `get` and `list` omit hidden pins, unless `withHidden` is set. */
 export const listedPins = (pins: Pins): PinOperationsComponents['pins'] =>
   forwardTo<PinOperationsComponents['pins']>(() => pins, {
-    get: (cid, call) => (call?.withHidden === true ? pins.get(cid) : pins.listed(cid)),
+    get: (cid, call) => (call?.withHidden === true ? evenIfHidden(pins, cid) : pins.listed(cid)),
     async *list(call: ListOptions = {}) {
       const replaced = call.withHidden === true ? undefined : await replacedIn(pins, call)
       for await (const stored of pins.list(call)) {

@@ -18,7 +18,8 @@ import {
   type PinOptions,
   type PinPage,
   type PinSearch,
-  type Replacement
+  type Replacement,
+  readShareId
 } from '@quorate/client/api'
 import type {
   ClaimOptions,
@@ -31,7 +32,7 @@ import type {
   ReadConsistency,
   RemovalOptions
 } from '@quorate/ports'
-import { clusterClock, refuseProtected } from '@quorate/rules'
+import { clusterClock, creatorsPin, refuseProtected, withShareEnded } from '@quorate/rules'
 import type { RaftConsensus, WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
 import { logReplace } from '../../cluster/consensus/replace-log.ts'
 import type { MayImport } from '../../state/import/imported-pins.ts'
@@ -87,7 +88,10 @@ export interface LocalPinsComponents {
   > &
     Partial<Pick<RaftConsensus, 'slackMs'>>
   readonly state: WhyComponents['state'] &
-    Pick<PinsetState, 'get' | 'list' | 'count' | 'scan' | 'denials' | 'listed' | 'isHidden' | 'supersededPages'>
+    Pick<
+      PinsetState,
+      'get' | 'list' | 'count' | 'scan' | 'denials' | 'listed' | 'isHidden' | 'supersededPages' | 'owners'
+    >
   readonly shards: Pick<ShardClaims, 'prepare' | 'finish' | 'free' | 'rootsOf'>
   readonly changes: Pick<ChangeFeed, 'follow'>
   readonly allocate: AllocatePin
@@ -151,8 +155,12 @@ export class LocalPins implements Pins {
     return this.#parts.state.get(cid)
   }
 
-  listed(cid: CidString): Promise<Pin | undefined> {
-    return this.#parts.state.listed(cid)
+  async listed(cid: CidString): Promise<Pin | undefined> {
+    const { state } = this.#parts
+    const pin = await state.listed(cid)
+    if (pin === undefined || readShareId(cid) === undefined) return pin
+    const { claims } = await this.claims(cid)
+    return withShareEnded(pin, (await creatorsPin(claims, (owner) => state.owners.pin(owner, cid))) === undefined)
   }
 
   isHidden(cid: CidString): Promise<boolean> {

@@ -147,7 +147,7 @@ function setUp({
           removal: () => undefined,
           ...consensus
         },
-        state,
+        state: { ...state, owners: {} as never },
         shards: { rootsOf: async () => [] } as unknown as LocalPinsComponents['shards'],
         changes: new ChangeFeed(0),
         fences: { next: async () => 5, passed: async () => passedFence, pass: () => assert.fail('not used') },

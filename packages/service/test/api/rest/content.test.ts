@@ -1,7 +1,14 @@
 import assert from 'node:assert/strict'
 import { createHmac, randomBytes } from 'node:crypto'
 import { describe, it } from 'node:test'
-import { ApiError, type ContentEntry, createClient, hideTokenSecrets, type ReadOptions } from '@quorate/client'
+import {
+  ApiError,
+  type ContentEntry,
+  createClient,
+  hideTokenSecrets,
+  linkSettingsRoute,
+  type ReadOptions
+} from '@quorate/client'
 import type { RestApiSection } from '@quorate/config'
 import { IpfsRequestError } from '@quorate/ipfs'
 import { blockKey, DenyList, parseCid } from '@quorate/ipfs/dag'
@@ -330,6 +337,19 @@ describe('a download URL', () => {
       .map((text) => `${text}.${expiry}.${signature}`)
     for (const text of [...changed, `${json}.${expiry}0.${signature}`, `${json}.${expiry}`, `eyJx.1.${signature}`])
       assert.equal(await statusOf(`${peer.baseUrl}/download/${text}`), 401, text)
+  })
+
+  it('has no ZIP format, and the link of a share no name, while a member knows neither', async () => {
+    await using peer = await serve(files, {}, { ui: true })
+    const hasNames = async () =>
+      (await createClient({ baseUrl: peer.baseUrl }).call(linkSettingsRoute, {})).hasShareNames
+    assert.equal((await peer.content.url(peer.root, { format: 'zip' })).mediaType, 'application/zip')
+    assert.equal(await hasNames(), true)
+    peer.state.isUpgraded = false
+    const refusal = { reason: 'feature-off', message: /format zip.*format tar/ }
+    await assert.rejects(peer.content.url(peer.root, { format: 'zip' }), refusal)
+    assert.equal(await statusOf((await peer.content.url(peer.root, { format: 'tar' })).url), 200)
+    assert.equal(await hasNames(), false)
   })
 
   it('works for a user with a password', async () => {

@@ -35,6 +35,8 @@ import { baseUrlFor } from './upload-urls.ts'
 
 /** How long a URL accepts new requests. A video player sends a new request whenever the user seeks. */
 const LIFETIME_MS = 3_600_000
+const ZIP_IS_OFF =
+  'a download URL cannot have the format zip yet, because a member runs a release before 0.25.0. Use the format tar, or upgrade all servers and clients'
 const EXTENSIONS = { file: '', tar: '.tar', zip: '.zip', car: '.car', raw: '.bin' } as const
 
 /** The only media types that are ever shown. None of them can contain a script, which is why SVG is missing. */
@@ -67,6 +69,8 @@ export function downloadUrlRoutes(
     const asked = { path: checkedPath(body.path), isOwner: owner !== undefined, reads: readsOf(body.format) }
     const content = await reader.open({ ...asked, response: reply.raw, signal })
     const format = body.format ?? (await usualFormat(content))
+    const isUpgraded = agent?.acceptsSealedUrls() !== false
+    if (format === 'zip' && !isUpgraded) throw new ApiError('not-ready', ZIP_IS_OFF, { reason: 'feature-off' })
     const { entries } = body
     if (entries !== undefined && format !== 'tar' && format !== 'zip')
       throw new BadRequestError(`entries can only be chosen for the format tar or zip, not ${format}`)
@@ -80,10 +84,9 @@ export function downloadUrlRoutes(
     // An IPNS name is resolved only once, so that all ranges of a download come from the same file.
     const ticket = { path: formatContentPath(content.path), format, filename, entries, shownAs, token, user, owner }
     // Anybody can read a signed ticket, so it gets the item's own CID instead of the path.
-    const text =
-      agent?.acceptsSealedUrls() !== false
-        ? tickets.seal(ticket, expireAtMs)
-        : tickets.sign({ ...ticket, path: `/ipfs/${content.cid}` }, expireAtMs)
+    const text = isUpgraded
+      ? tickets.seal(ticket, expireAtMs)
+      : tickets.sign({ ...ticket, path: `/ipfs/${content.cid}` }, expireAtMs)
     const path = routes.download.path.replace('*', text)
     // The length of the ticket has limited the number of entries.
     if (entries !== undefined) await findEntries(content, entries)

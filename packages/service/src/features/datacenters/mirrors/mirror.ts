@@ -27,11 +27,12 @@ import {
   type MirrorDecision,
   type MirrorStatus,
   type Pin,
-  type PinRequest
+  type PinRequest,
+  readShareId
 } from '@quorate/client/api'
 import type { MirrorRule } from '@quorate/config'
 import type { Pins, PinsetChange } from '@quorate/ports'
-import { clusterClock } from '@quorate/rules'
+import { clusterClock, isEndedShare, withShareEnded } from '@quorate/rules'
 import { compareCids } from '../../../state/pins/cid-order.ts'
 import { MIRRORED_FROM } from '../../../state/pins/marks.ts'
 import { type MirrorPosition, orphanAlert } from './mirrors-metric.ts'
@@ -273,7 +274,7 @@ export class Mirror {
     for await (const [their, our] of joinSorted(list, ours.list({ signal }), (a, b) => compareCids(a.cid, b.cid))) {
       const { cid } = (their ?? our)!
       if (their !== undefined) this.#successors.noteCompared(their, our === undefined)
-      if (this.#steps(source, cid, their, our).length === 0) continue
+      if (!this.#isShare(their) && this.#steps(source, cid, their, our).length === 0) continue
       if (our === undefined && their?.name === '' && unnamed.length < MAX_SUCCESSORS) unnamed.push(cid)
       if (their === undefined && removed.size < MAX_SUCCESSORS) removed.add(cid)
       else different.set(cid, their)
@@ -367,10 +368,28 @@ export class Mirror {
     return planSteps(cid, source, wanted, our)
   }
 
+  #isShare(their: Pin | undefined): their is Pin {
+    return their !== undefined && readShareId(their.cid) !== undefined && isSelected(their, this.#rules)
+  }
+
+  /** Returns the pins of shares, marked if they have ended. Neither the source's list nor its events tell that. */
+  async #readShares(pins: readonly (Pin | undefined)[], signal: AbortSignal): Promise<ReadonlyMap<CidString, Pin>> {
+    const shares = new Map<CidString, Pin>()
+    const read = async (pin: Pin): Promise<void> => {
+      const asked = this.#parts.theirs.allocation(pin.cid, { consistency: 'linearizable', signal })
+      const found = await asked.catch(fallbackOn('pin-not-found'))
+      shares.set(pin.cid, withShareEnded(pin, found === undefined || isEndedShare(found.pin)))
+    }
+    const wanted = pins.filter((pin) => this.#isShare(pin))
+    for (const some of slicesOf(wanted, MAX_ASKING)) await Promise.all(some.map(read))
+    return shares
+  }
+
   async #copy(source: Followed, changes: ReadonlyMap<CidString, Pin | undefined>, signal: AbortSignal): Promise<void> {
     const { ours, logger } = this.#parts
     const held = new Map(await Promise.all([...changes.keys()].map(async (cid) => [cid, await ours.get(cid)] as const)))
-    const steps = [...changes].map(([cid, their]) => this.#steps(source, cid, their, held.get(cid)))
+    const shares = await this.#readShares([...changes.values()], signal)
+    const steps = [...changes].map(([cid, their]) => this.#steps(source, cid, shares.get(cid) ?? their, held.get(cid)))
     const removed = steps.flat().filter(({ type }) => type === 'unpin')
     const requests = steps.flat().flatMap((step): PinRequest[] => (step.type === 'pin' ? [step] : []))
     if (removed.length > 0) await this.#source.confirm(source.record, signal)

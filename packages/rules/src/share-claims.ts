@@ -1,0 +1,46 @@
+/**
+ * Decides which claim keeps a share alive. Every recipient knows the share's ID and can pin it, so a pin of the ID is
+ * not enough. The claim must be the one with which the share was created (decision 0103).
+ */
+
+import { hash } from 'node:crypto'
+import { keyHashOfShare, type Pin, type PinClaim, shareMarks } from '@quorate/client/api'
+
+/**
+ * A key in the metadata of a pin whose share has ended. Servers add it when they report the pin, because storing
+ * members and mirrors cannot read the claims of owners. A mirror keeps it in its copy.
+ */
+export const SHARE_ENDED = 'quorate-share-ended'
+
+export const isEndedShare = ({ metadata }: Pin): boolean => metadata[SHARE_ENDED] !== undefined
+
+/** Returns the pin with or without the mark `SHARE_ENDED`. */
+export function withShareEnded(pin: Pin, hasEnded: boolean): Pin {
+  const { [SHARE_ENDED]: _mark, ...metadata } = pin.metadata
+  return { ...pin, metadata: hasEnded ? { ...metadata, [SHARE_ENDED]: 'true' } : metadata }
+}
+
+/**
+ * Returns the pin of the share's creator, or undefined if the share has ended.
+ *
+ * @param pinOf - reads an owner's own pin of the ID, because the pinset leaves out an owner's metadata
+ */
+export async function creatorsPin(
+  claims: readonly PinClaim[],
+  pinOf: (owner: string) => Promise<{ readonly pin: Pin } | undefined>
+): Promise<Pin | undefined> {
+  for (const { holder, id, pin } of claims) {
+    if ((holder === 'operators' || holder === 'mirror') && !isEndedShare(pin)) return pin
+    const owned = holder === 'owner' ? await pinOf(id) : undefined
+    if (owned !== undefined && isOfCreator(owned.pin)) return owned.pin
+  }
+  return undefined
+}
+
+/** An ID without the hash of a key comes from a client up to release 0.24.0. `foreign-shares.ts` guards its mark. */
+export function isOfCreator({ cid, metadata }: Pin): boolean {
+  const expected = keyHashOfShare(cid)
+  if (expected === undefined) return metadata[shareMarks.path] !== undefined
+  const actual = hash('sha256', metadata[shareMarks.key] ?? '', 'buffer')
+  return actual.subarray(0, expected.length).equals(expected)
+}
