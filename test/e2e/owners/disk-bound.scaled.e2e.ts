@@ -17,6 +17,7 @@ import { openLevelStore } from '../../../packages/service/src/state/store/level-
 import { real } from '../../platform/disk.ts'
 import { machineOf, simulate, suspendAll } from '../../platform/simulate.ts'
 import { bootstrapCluster, type Daemon, until } from '../support/daemon.ts'
+import { tier } from '../support/tier.ts'
 
 const MB = 1_000_000
 const QUOTA = 4 * MB
@@ -24,6 +25,8 @@ const LARGE = 0.8 * QUOTA
 /** Each way offers more than seven quotas, so a way that nothing limits exceeds the bound by itself. */
 const ROUNDS = 9
 const DAY_MS = 86_400_000
+/** A second peer doubles the time of the test. */
+const PEERS = tier === 'release' ? 2 : 1
 
 const note = (json: object) => textFrame(JSON.stringify(json))
 
@@ -142,7 +145,7 @@ function bytesIn(folder: string): number {
 it('keeps a wasteful owner within the bound on disk space', async (t) => {
   let onEvent = (): void => undefined
   async function run(): Promise<void> {
-    const peers = await bootstrapCluster(2, { env: { CLUSTER_KEEPREMOVED: '1h' } })
+    const peers = await bootstrapCluster(PEERS, { env: { CLUSTER_KEEPREMOVED: '1h' } })
     const peer = peers[0]!
     await until('owners can be used', () => peer.client.ownerCreate('eve', { quotaBytes: QUOTA }))
     const { token } = await peer.client.tokenCreate({ role: 'pin', owner: 'eve' })
