@@ -38,7 +38,7 @@ export async function creatorsPin(
 }
 
 /** An ID without the hash of a key comes from a client up to release 0.24.0. `foreign-shares.ts` guards its mark. */
-export function isOfCreator({ cid, metadata }: Pin): boolean {
+function isOfCreator({ cid, metadata }: Pin): boolean {
   const expected = keyHashOfShare(cid)
   if (expected === undefined) return metadata[shareMarks.path] !== undefined
   const actual = hash('sha256', metadata[shareMarks.key] ?? '', 'buffer')
