@@ -145,6 +145,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Trees.keep': { tree: 'nobody', keepMs: 1000, after: 1 },
     'Trees.incomplete': { root: cid },
     'Trees.lacking': { blocks: [cid] },
+    'Trees.locks': { tree: '', request: { op: 'list' as const, paths: ['/a'] } },
     'Trees.purged': { tree: '', after: 0 },
     'Trees.versions': null,
     'Trees.leftOut': { root: cid, outer: cid, timestampMs: 1, purged: new Uint8Array(24) },

@@ -260,11 +260,7 @@ export function authenticate(
   const basic = basicOf(request)
   const token = bearer ?? basic?.password
   const tokenId = token === undefined ? undefined : idOfToken(token)
-  if (token !== undefined && tokenId !== undefined) {
-    const check = (): Sender | AuthChallenge => senderWithToken(token, tokenId, tokens)
-    // The token may just have been created through another peer.
-    return tokens !== undefined && tokens.get(tokenId) === undefined ? tokens.catchUp().then(check) : check()
-  }
+  if (token !== undefined && tokenId !== undefined) return checkToken(token, tokenId, tokens)
 
   if (passwords !== undefined && basic !== undefined) {
     const expected = Object.hasOwn(passwords, basic.user) ? passwords[basic.user]! : ''
@@ -281,6 +277,27 @@ export function authenticate(
   const role = anonymousRole(config)
   if (role !== 'none') return { name: '', role }
   return { message: 'unauthorized: no auth provided', challenge: [`Bearer ${REALM}`, `Basic ${REALM}`] }
+}
+
+/** Like {@link authenticate}, but accepts only an access token, and asks for one as the password in this realm. */
+export async function authenticateToken(
+  tokens: KnownTokens | undefined,
+  request: IncomingMessage,
+  realm: string
+): Promise<Sender | AuthChallenge> {
+  const token = bearerOf(request, undefined) ?? basicOf(request)?.password ?? ''
+  const id = idOfToken(token)
+  const sender =
+    id === undefined
+      ? { message: 'unauthorized: give an access token as the password' }
+      : await checkToken(token, id, tokens)
+  return 'role' in sender ? sender : { ...sender, challenge: `Basic realm="${realm}", charset="UTF-8"` }
+}
+
+function checkToken(token: string, id: string, tokens: KnownTokens | undefined): ReturnType<typeof authenticate> {
+  const check = (): Sender | AuthChallenge => senderWithToken(token, id, tokens)
+  // The token may just have been created through another peer.
+  return tokens !== undefined && tokens.get(id) === undefined ? tokens.catchUp().then(check) : check()
 }
 
 const invalidToken: AuthChallenge = {

@@ -32,6 +32,7 @@ import {
   actingAs,
   allowsAnybody,
   authenticate,
+  authenticateToken,
   checkRights,
   type LimitRule,
   rememberSender,
@@ -83,7 +84,12 @@ export interface HttpEndpoint {
    * Whether a path may contain percent-encoded bytes that are not valid UTF-8. If so, the routes must read the path
    * from the raw URL.
    */
-  readonly takesBytePaths?: boolean
+  readonly takesBytePaths?: boolean | ((url: string) => boolean)
+  /**
+   * Returns a realm if the request needs an access token, whatever other credentials and `anonymous_role` allow. Without
+   * a token, it gets a Basic challenge with that realm.
+   */
+  readonly tokenRealmOf?: (request: FastifyRequest) => string | undefined
   /**
    * Whether to disconnect a caller that has read nothing of its response for `idle_timeout`. Not every API wants this,
    * because an operator may leave a long list open in a pager such as `less`.
@@ -298,6 +304,7 @@ export class HttpListener implements Startable {
     }
     const isSecure = options.isSecure && sslCertFile !== undefined && sslKeyFile !== undefined
     if (isSecure) this.#certificate ??= await readCertificate(sslCertFile, sslKeyFile)
+    const { takesBytePaths } = endpoint
     const app = fastify({
       ...(isSecure
         ? {
@@ -319,7 +326,10 @@ export class HttpListener implements Startable {
       routerOptions: { maxParamLength: 1024 },
       // Fastify's router rejects a path whose percent-encoded bytes are not valid UTF-8. So each escape of a non-ASCII
       // byte is escaped again before routing: `%ff` becomes `%25ff`. The first hook restores the original URL.
-      ...(endpoint.takesBytePaths && { rewriteUrl: ({ url = '/' }: IncomingMessage) => routable(url) }),
+      ...(takesBytePaths && {
+        rewriteUrl: ({ url = '/' }: IncomingMessage) =>
+          takesBytePaths === true || takesBytePaths(url) ? routable(url) : url
+      }),
       // No route has a JSON schema. This option keeps Fastify from loading its schema compilers.
       schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
       // Answers requests that Fastify rejects before any hook runs.
@@ -327,7 +337,7 @@ export class HttpListener implements Startable {
       clientErrorHandler: (error: NodeJS.ErrnoException, socket: Parameters<Connections['refuseUnreadable']>[1]) =>
         connections.refuseUnreadable(error, socket)
     } as Parameters<typeof fastify>[0]) as unknown as FastifyInstance
-    if (endpoint.takesBytePaths)
+    if (takesBytePaths)
       app.addHook('onRequest', (request, _reply, done) => {
         request.raw.url = request.originalUrl
         done()
@@ -437,8 +447,9 @@ export class HttpListener implements Startable {
     const { tokens, tokenHeader } = this.#endpoint
     // Credentials have not been checked yet, so the request has a sender only if it comes from another datacenter. Such
     // a request needs no credentials, because its connection has already proved that it comes from a peer.
-    const peer = senderOf(raw)
-    const isPublic = role === 'none' || method === 'OPTIONS'
+    const realm = this.#endpoint.tokenRealmOf?.(request)
+    const peer = realm === undefined ? senderOf(raw) : undefined
+    const isPublic = role === 'none' || (method === 'OPTIONS' && realm === undefined)
     const admitSender = (sender: Sender | AuthChallenge | undefined): undefined => {
       if (peer === undefined) {
         const known = sender === undefined || 'challenge' in sender ? undefined : sender
@@ -460,13 +471,21 @@ export class HttpListener implements Startable {
         if (acting !== sender && role !== 'read' && (role !== 'admin' || this.#auditLog === undefined))
           (this.#auditLog ?? this.fallbackAuditLog)?.watch(reply, sender, acting.owner)
         checkRights(acting, role, () => this.#endpoint.ruleFor?.(request))
-        if (sender.owner !== undefined || method === 'POST')
+        if (sender.owner !== undefined || method === 'POST' || method === 'PUT')
           requestBudget.begin(sender.owner && `the owner ${sender.owner}`, reply.raw)
         rememberSender(raw, acting)
       }
       reply.headers(corsHeaders(this.#config, cors))
     }
-    const sender = isPublic ? undefined : (peer ?? authenticate(this.#config, tokens, raw, tokenHeader))
+    // A browser that is asked for credentials at `/folder` would send them to every path, and not only below `/folder/`.
+    if (realm !== undefined && method === 'GET' && pathOf(raw).lastIndexOf('/') === 0)
+      return reply
+        .code(307)
+        .header('Location', `${pathOf(raw)}/`)
+        .send()
+    const identify = () =>
+      realm === undefined ? authenticate(this.#config, tokens, raw, tokenHeader) : authenticateToken(tokens, raw, realm)
+    const sender = isPublic ? undefined : (peer ?? identify())
     if (!(sender instanceof Promise)) return admitSender(sender)
     return sender.then((checked) => {
       // The connection may have closed while the token was being verified. The route must not run then, because it

@@ -100,6 +100,29 @@ export interface TreeUploadOptions extends AbortOptions {
   readonly name?: string
 }
 
+/** The lock of a WebDAV client. Its path is percent-encoded, and its owner is XML that the client has chosen. */
+export interface FileLock {
+  readonly token: string
+  readonly path: string
+  /** Whether it also applies to everything below the path. */
+  readonly isDeep: boolean
+  readonly isShared: boolean
+  readonly owner: string
+  /** The time until it expires. */
+  readonly seconds: number
+}
+
+export type LockRequest =
+  /** Returns the locks at, above and below the paths. */
+  | { readonly op: 'list'; readonly paths: readonly string[] }
+  /** Returns the new lock, or one that conflicts with it, or nothing if there are too many. */
+  | { readonly op: 'take'; readonly lock: FileLock }
+  /** These two return the lock, if one with this token applies to the path. */
+  | { readonly op: 'renew'; readonly token: string; readonly path: string; readonly seconds: number }
+  | { readonly op: 'release'; readonly token: string; readonly path: string }
+  /** Ends the locks at and below the path. */
+  | { readonly op: 'drop'; readonly path: string }
+
 /**
  * Reads and changes one tree. Implemented in `service/src/features/files/`.
  *
@@ -128,7 +151,7 @@ export interface FilesApi {
   write(
     content: AsyncIterable<Uint8Array>,
     options: WriteOptions,
-    call?: AbortOptions & { readonly after?: readonly TreeEdit[] }
+    call?: Pick<TreeUploadOptions, 'signal' | 'replacedBytes'> & { readonly after?: readonly TreeEdit[] }
   ): Promise<TreeVersion>
   /** Fetches the content at an `/ipfs/` or `/ipns/` path to the holders, and then applies the edits for its CID. */
   copy(source: string, editsFor: EditsFor, call?: AbortOptions): Promise<TreeVersion & { readonly cid: CidString }>
@@ -153,6 +176,8 @@ export interface FilesApi {
    * @returns a sentence for each such file, or else for each holder that has no intact copy afterwards
    */
   repair(call?: AbortOptions & { readonly removeLost?: boolean | undefined }): Promise<readonly string[]>
+  /** Reads or changes the locks that the leader keeps for WebDAV. No other operation obeys them. */
+  locks(request: LockRequest, call?: AbortOptions): Promise<readonly FileLock[]>
   /** Returns `TreeState.keepMs`, without a read barrier. */
   keepMs(call?: AbortOptions): Promise<number | undefined>
   /** Finds the last sync up to a time whose destination contains `path`. */

@@ -28,7 +28,9 @@ export const FEATURE_LEVELS = {
   /** The fence, which lets a write be copied before it is committed. */
   leases: 14,
   /** The limit on the real size of an owner's records, and the shared budget of its allowances. */
-  ownerRecords: 15
+  ownerRecords: 15,
+  /** The leader keeps the locks of WebDAV clients. */
+  fileLocks: 15
 } as const
 
 /**
@@ -50,6 +52,8 @@ export const ROLLBACKS_ARE_OFF =
   'a tree cannot be rolled back yet: upgrade all servers to 0.17.0 or later, and start or remove those that are down'
 export const RETENTION_IS_OFF =
   'the retention period of a tree cannot be set yet: upgrade all servers to 0.19.0 or later, and start or remove those that are down'
+export const LOCKS_ARE_OFF =
+  'files cannot be locked yet: upgrade all servers to 0.25.0 or later, and start or remove those that are down'
 export const DENIALS_ARE_OFF = 'content cannot be denied yet: upgrade all servers, and start those that are down'
 
 /** The message of the `FeatureOffError` that `RaftConsensus.requireSupport` throws for a feature. */
@@ -58,7 +62,8 @@ export const OFF_MESSAGES = {
   denials: DENIALS_ARE_OFF,
   trees: TREES_ARE_OFF,
   lastVersions: ROLLBACKS_ARE_OFF,
-  syncHistory: RETENTION_IS_OFF
+  syncHistory: RETENTION_IS_OFF,
+  fileLocks: LOCKS_ARE_OFF
 } as const
 
 /** The highest feature level that this release supports. */

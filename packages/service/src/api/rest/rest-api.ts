@@ -5,7 +5,7 @@
  */
 
 import type { Logger } from '@quorate/base'
-import { ApiError, blockFramesType, ndjsonType, staleHeader } from '@quorate/client/api'
+import { ApiError, blockFramesType, ndjsonType, RouteNotFoundError, staleHeader } from '@quorate/client/api'
 import type { RestApiSection } from '@quorate/config'
 import {
   answerKindOfRoute,
@@ -50,6 +50,7 @@ import { tokenRoutes, userTokenRoute } from './routes/tokens.ts'
 import { trashRoutes } from './routes/trash.ts'
 import { isUploadUrl, uploadUrlRoutes } from './routes/upload-urls.ts'
 import { uploadRoutes } from './routes/uploads.ts'
+import { isWebdav, WEBDAV_REALM } from './webdav-path.ts'
 
 /**
  * The paths that can be served before the pinset is available, each with the startup phase that it needs. A value of
@@ -117,6 +118,8 @@ export function createRestApi(parts: RestApiComponents, config: RestApiSection, 
     roleFor: roleOfRoute,
     ruleFor: ruleOfRoute,
     isForAnyOrigin: isUploadUrl,
+    takesBytePaths: isWebdav,
+    tokenRealmOf: (request: FastifyRequest) => (isWebdav(request.raw.url) ? WEBDAV_REALM : undefined),
     errorResponse,
     register: (app: FastifyInstance, context: EndpointContext) => register(app, context, parts, config)
   }
@@ -149,9 +152,12 @@ function register(
     'onRequest',
     checkHook((request, reply) => {
       const path = pathOf(request.raw)
-      if (!METHODS.includes(request.method))
+      const isDav = isWebdav(path)
+      // The router also finds WebDAV for other spellings of its path, which were not authenticated as WebDAV.
+      if (!isDav && isWebdav(request.routeOptions.url)) throw new RouteNotFoundError()
+      if (isDav ? request.is404 : !METHODS.includes(request.method))
         throw new ApiError('method-not-allowed', `this API does not take ${request.method}`)
-      const location = path === '/ui/' || path === '/ui/manual/' ? undefined : cleanLocation(request.raw)
+      const location = isDav || path === '/ui/' || path === '/ui/manual/' ? undefined : cleanLocation(request.raw)
       if (location !== undefined) return reply.code(307).header('Location', location).send()
       stopping.throwIfAborted()
       if (needOf(path) !== 'pinset') return undefined
@@ -206,7 +212,7 @@ function register(
  * because the access role that it requires is unknown.
  */
 async function askOther(datacenters: HttpDatacenters, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
-  const isLocal = request.is404 || isUploadUrl(request) || isDownloadUrl(request)
+  const isLocal = request.is404 || isWebdav(request.raw.url) || isUploadUrl(request) || isDownloadUrl(request)
   const name = isLocal ? undefined : otherDatacenter(datacenters, request.raw.url)
   if (name === undefined) return undefined
   const sender = senderOf(request.raw)

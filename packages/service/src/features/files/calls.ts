@@ -9,9 +9,10 @@ import { after, index } from '../../cluster/rpc/codings.ts'
 import { stream, unary } from '../../cluster/rpc/method.ts'
 import { list, value } from '../../cluster/rpc/relayed.ts'
 import { cid, count, encoded, nothing, peerId } from '../../cluster/rpc/schemas.ts'
-import { RETENTION_IS_OFF, ROLLBACKS_ARE_OFF } from '../../state/feature-levels.ts'
+import { LOCKS_ARE_OFF, RETENTION_IS_OFF, ROLLBACKS_ARE_OFF } from '../../state/feature-levels.ts'
 import { MAX_PURGED_BYTES } from '../../state/trees/stored-tree.ts'
 import { MAX_CHANGE_LENGTH, verdict } from './change.ts'
+import { LOCK_LIMITS } from './lock-table.ts'
 
 /** The name of an owner, or '' for the operators' tree. */
 const tree = z.string().regex(/^(?:[a-z0-9][a-z0-9_.-]{0,63})?$/)
@@ -62,11 +63,31 @@ const leftOut = z.object({
  */
 export type LeftOutRequest = z.infer<typeof leftOut>
 
-/** The reads of `TreeLink`. */
+/** A path has up to 4,096 bytes, each of which may be percent-encoded. */
+const lockPath = z.string().max(3 * 4096)
+const ofLock = { token: z.string().max(64), path: lockPath }
+const lock = z.object({
+  ...ofLock,
+  isDeep: z.boolean(),
+  isShared: z.boolean(),
+  owner: z.string().max(LOCK_LIMITS.ownerCharacters),
+  seconds: count
+})
+const request = z.discriminatedUnion('op', [
+  z.object({ op: z.literal('list'), paths: z.array(lockPath).max(16).readonly() }),
+  z.object({ op: z.literal('take'), lock }),
+  z.object({ op: z.literal('renew'), ...ofLock, seconds: count }),
+  z.object({ op: z.literal('release'), ...ofLock }),
+  z.object({ op: z.literal('drop'), path: lockPath })
+])
+const locks = z.array(lock).readonly()
+
+/** The reads of `TreeLink`, and its locks, which are not in the log either. */
 export const treeReads = {
   read: value('Trees.read', 'read a tree', [{ tree }, { isLinearizable: z.boolean() }], { after }, { record, index }),
   list: list('Trees.list', 'list the trees', [], { after }, record),
   plan: value('Trees.plan', 'choose holders', [{ tree }], { after }, placement),
+  locks: value('Trees.locks', 'use the locks', [{ tree }, { request }], {}, { locks }, { ifOff: LOCKS_ARE_OFF }),
   purged: value('Trees.purged', 'read a tree', [{ tree }], { after }, { purged }, { ifOff: ROLLBACKS_ARE_OFF })
 }
 

@@ -6,6 +6,7 @@
  * - `queue.ts` commits the changes there. `draft.ts` applies their edits, and `holders.ts` chooses the holders.
  * - `save-versions.ts` keeps deleted and overwritten files, and `upkeep.ts` lets them expire.
  * - `history.ts` finds the versions of a path, `removed-list.ts` lists them, and `purge.ts` deletes them.
+ * - `webdav/` serves the trees over WebDAV, and `lock-table.ts` keeps its locks.
  * - `rollback.ts` takes a lost tree back to an older version, without the files that `left-out.ts` lists.
  */
 

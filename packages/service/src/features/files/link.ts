@@ -2,6 +2,7 @@
 
 import { type AbortOptions, Semaphore } from '@quorate/base'
 import { ApiError, type CidString, type PeerIdString } from '@quorate/client/api'
+import type { FileLock, LockRequest } from '@quorate/ports'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { type Placement, type TemporaryClaim, type TreeRecord, treeMethods } from './calls.ts'
 import type { ChangeRequest, Verdict } from './change.ts'
@@ -23,6 +24,8 @@ export interface TreeLink {
    * @throws {ApiError} `not-ready` unless all servers keep such lists
    */
   purged(tree: string, call: AbortOptions): Promise<Uint8Array | undefined>
+  /** Takes a request for locks to the leader. */
+  locks(tree: string, request: LockRequest, call: AbortOptions): Promise<readonly FileLock[]>
   /** Takes a change to the leader, and repeats it if the leader changes. */
   change(request: ChangeRequest, call: AbortOptions): Promise<Verdict>
 }

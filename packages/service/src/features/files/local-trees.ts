@@ -5,6 +5,7 @@
 
 import { type AbortOptions, Deadline, errorCode, errorMessage, pause } from '@quorate/base'
 import { ApiError, type CidString, defaultPinOptions, type PeerIdString } from '@quorate/client/api'
+import type { FileLock, LockRequest } from '@quorate/ports'
 import { NotLeaderError } from '@quorate/raft'
 import { clusterClock } from '@quorate/rules'
 import { answer } from '../../client-role/relay.ts'
@@ -29,6 +30,7 @@ import {
 import { type ChangeRequest, unknownOutcome, type Verdict } from './change.ts'
 import type { TreeHolders } from './holders.ts'
 import { Admission, HEARTBEAT_MS, sendChange, type TreeLink } from './link.ts'
+import { LockTable } from './lock-table.ts'
 import { answerSearches } from './lost-files.ts'
 import type { TreeQueue } from './queue.ts'
 
@@ -44,6 +46,7 @@ export interface LocalTreesComponents
 export class LocalTrees implements TreeLink {
   readonly #parts: LocalTreesComponents
   readonly #admission = new Admission()
+  readonly #locks = new LockTable()
   /** The calls to the leader that are running, each with the leader that it has asked. */
   readonly #forwarded = new Map<AbortController, PeerIdString>()
 
@@ -64,6 +67,7 @@ export class LocalTrees implements TreeLink {
    */
   onLeader(): void {
     const leader = this.#parts.consensus.leader()
+    if (leader !== this.#parts.id) this.#locks.clear()
     for (const [call, asked] of this.#forwarded)
       if (leader !== undefined && leader !== asked) call.abort(new LeaderReplacedError(asked, leader))
   }
@@ -161,6 +165,17 @@ export class LocalTrees implements TreeLink {
     return await this.#parts.state.purgedFrom(tree)
   }
 
+  async locks(tree: string, request: LockRequest, call: AbortOptions): Promise<readonly FileLock[]> {
+    const { id, rpc, consensus } = this.#parts
+    consensus.requireSupport('fileLocks')
+    return await consensus.withLeader('use the locks of a tree', call, async (leader, signal) => {
+      if (leader === id) return this.#locks.apply(tree, request, performance.now())
+      return await this.#whileItLeads(leader, signal, async (either) => {
+        return (await rpc.call(leader, treeReads.locks, { tree, request }, { signal: either })).locks
+      })
+    })
+  }
+
   change(request: ChangeRequest, call: AbortOptions): Promise<Verdict> {
     const { id, consensus, queue } = this.#parts
     const { signal = new AbortController().signal } = call
@@ -191,17 +206,26 @@ export class LocalTrees implements TreeLink {
   }
 
   async #forward(leader: PeerIdString, request: ChangeRequest, signal: AbortSignal): Promise<Verdict> {
-    const { rpc, raft, consensus } = this.#parts
-    if (consensus.leader() !== leader) throw new NotLeaderError(undefined)
+    const { rpc, raft } = this.#parts
+    const { verdict, index } = await this.#whileItLeads(leader, signal, (either) =>
+      sendChange(rpc, leader, { ...request, isForwarded: true }, either)
+    )
+    // The verdict stands even if this server is slow to apply it. Reads of a tree have their own barrier.
+    using deadline = new Deadline(HEARTBEAT_MS, signal)
+    await raft.waitApplied(index, { signal: deadline.signal }).catch(() => undefined)
+    return verdict
+  }
+
+  async #whileItLeads<T>(
+    leader: PeerIdString,
+    signal: AbortSignal,
+    ask: (signal: AbortSignal) => Promise<T>
+  ): Promise<T> {
+    if (this.#parts.consensus.leader() !== leader) throw new NotLeaderError(undefined)
     const replaced = new AbortController()
     this.#forwarded.set(replaced, leader)
     try {
-      const either = AbortSignal.any([signal, replaced.signal])
-      const { verdict, index } = await sendChange(rpc, leader, { ...request, isForwarded: true }, either)
-      // The verdict stands even if this server is slow to apply it. Reads of a tree have their own barrier.
-      using deadline = new Deadline(HEARTBEAT_MS, signal)
-      await raft.waitApplied(index, { signal: deadline.signal }).catch(() => undefined)
-      return verdict
+      return await ask(AbortSignal.any([signal, replaced.signal]))
     } finally {
       this.#forwarded.delete(replaced)
     }

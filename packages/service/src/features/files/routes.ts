@@ -37,6 +37,7 @@ import { isForm, plainBody } from '../../api/rest/routes/upload-urls.ts'
 import { NameSearch } from './name-search.ts'
 import { cleanPath } from './removed-files.ts'
 import { syncRoutes } from './sync-routes.ts'
+import { webdavRoutes } from './webdav/routes.ts'
 
 type AnyCall<Query = unknown> = Call<unknown, Query, unknown>
 
@@ -47,6 +48,7 @@ export function fileRoutes(
 ): void {
   const filesOf = ({ sender }: AnyCall): FilesApi => peerFor(parts.peer, sender).files
   syncRoutes(server, parts)
+  webdavRoutes(server, parts.peer, reader)
 
   async function open(
     call: AnyCall<{ readonly path: string }>,

@@ -18,6 +18,7 @@ import { addFiles, BlockQueue, isTopEntry } from '@quorate/ipfs/import'
 import type {
   EditsFor,
   FilesApi,
+  LockRequest,
   OwnedContent,
   RemovedFile,
   RestoreFileOptions,
@@ -187,7 +188,7 @@ export class TreeFiles implements FilesApi {
   async write(
     content: AsyncIterable<Uint8Array>,
     options: WriteOptions,
-    { after = [], ...call }: AbortOptions & { readonly after?: readonly TreeEdit[] } = {}
+    { after = [], ...call }: NonNullable<Parameters<FilesApi['write']>[2]> = {}
   ): Promise<TreeVersion> {
     await using peeked = await peekWrite(content)
     let repeated: ChangeId | undefined
@@ -372,6 +373,10 @@ export class TreeFiles implements FilesApi {
     const history = new History(this.#parts, await this.#parts.link.read(this.#tree, true, call), signalOf(call))
     const held = turn.move()
     return Object.assign(history, { [Symbol.dispose]: () => held.dispose() })
+  }
+
+  locks(request: LockRequest, call: AbortOptions = {}): ReturnType<FilesApi['locks']> {
+    return this.#parts.link.locks(this.#tree, request, call)
   }
 
   async keepMs(call: AbortOptions = {}): Promise<number | undefined> {
