@@ -181,8 +181,10 @@ export class Upload implements TreeUpload {
   async #claimList(list: CidString, bytes: number): Promise<AsyncDisposable & { readonly list: CidString }> {
     const { ms, bytesPerMs } = OWNER_CLAIM
     const release = (): Promise<void> => this.release(this.#ended.has(list) ? [] : [list])
+    const { tree, spareBytes } = this.#init
+    const part = spareBytes > 0 ? { spareBytes, merged: [] } : undefined
     try {
-      await this.#claim(list, bytes, this.#init.tree === '' ? DAY_MS : ms + Math.ceil(bytes / bytesPerMs))
+      await this.#claim(list, bytes, tree === '' ? DAY_MS : ms + Math.ceil(bytes / bytesPerMs), part)
     } catch (error) {
       if (this.#init.signal.aborted) await release()
       throw error

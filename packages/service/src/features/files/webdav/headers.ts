@@ -28,7 +28,7 @@ export function pathOfUrl(url: string, prefix = ''): string {
   const names = whole.slice(base.length).split('/').map(unescapeName)
   if (whole.includes('#') || names.some((name) => /^\.\.?$|[/\0]/.test(name)))
     throw new BadRequestError(`${shown(url)} has a fragment, a name that is . or .., or a name with a slash or a zero`)
-  return `/${splitPath(`/${names.join('/')}`).join('/')}`
+  return `/${splitPath(names.join('/') || '/').join('/')}`
 }
 
 export interface Condition {

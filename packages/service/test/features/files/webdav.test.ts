@@ -1,0 +1,108 @@
+/** Tests the parsers of WebDAV's headers, and the table of locks. */
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { nameOfBytes } from '@quorate/base/byte-names'
+import { codeOf } from '@quorate/http'
+import * as fc from 'fast-check'
+import { LOCK_LIMITS, LockTable } from '../../../src/features/files/lock-table.ts'
+import { encodePath, parseIf, parseSeconds, pathOfUrl } from '../../../src/features/files/webdav/headers.ts'
+
+describe('the headers of WebDAV', () => {
+  it('name every path of a tree, with any host and prefix', () => {
+    const name = fc
+      .uint8Array({ minLength: 1, maxLength: 12 })
+      .map((bytes) => nameOfBytes(Buffer.from(bytes)))
+      .filter((text) => !/^\.\.?$|[/\0]/.test(text))
+    const start = fc.constantFrom('/dav', '/api/dav', 'https://example.org:8443/api/dav')
+    fc.assert(
+      fc.property(fc.array(name, { maxLength: 4 }), start, (names, base) => {
+        const path = `/${names.join('/')}`
+        assert.equal(pathOfUrl(`${base}${encodePath(path)}/?a=/b`, '/api'), path)
+      })
+    )
+    assert.equal(pathOfUrl(Buffer.from('/dav/grün').toString('latin1')), '/grün')
+  })
+
+  it('name nothing outside the tree', () => {
+    for (const url of ['/dav/../pins', '/dav/a/%2e%2E/b', '/dav/a%2Fb', '/dav/a%00', '/dav/a#b'])
+      assert.throws(() => pathOfUrl(url), { status: 400 }, url)
+    for (const url of ['/davx/a', 'http://example.org/a', '']) assert.throws(() => pathOfUrl(url), { status: 502 }, url)
+  })
+
+  it('have lists of conditions', () => {
+    const condition = fc.record({
+      isNot: fc.boolean(),
+      kind: fc.constantFrom('token', 'etag'),
+      value: fc.constantFrom('"a"', '"b) ]"', 'W/"c"')
+    })
+    const list = fc.record({
+      tag: fc.constantFrom('/dav/a(1)', 'http://h/dav/'),
+      conditions: fc.array(condition, { minLength: 1 })
+    })
+    fc.assert(
+      fc.property(fc.array(list, { minLength: 1 }), (lists) => {
+        const texts = lists.map(({ tag, conditions }) => {
+          const words = conditions.map(
+            ({ isNot, kind, value }) => (isNot ? 'Not ' : '') + (kind === 'token' ? `<${value}>` : `[${value}]`)
+          )
+          return `<${tag}> (${words.join(' ')})`
+        })
+        assert.equal(JSON.stringify(parseIf(texts.join(' '))), JSON.stringify(lists))
+      })
+    )
+    for (const header of ['', '()', '(<a>', '(Not)', '<a>', '(<a>) <b>', '((<a>))', '(<a>) x', '["a"]'])
+      assert.throws(() => parseIf(header), /the header If is invalid/, header)
+  })
+
+  it('have times with fractions', () => {
+    assert.deepEqual(parseSeconds('1700000000.25', 'it'), { seconds: 1_700_000_000, nanoseconds: 250_000_000 })
+    for (const text of ['', 'soon', '1e9', '999999999999']) assert.throws(() => parseSeconds(text, 'it'), /it must be/)
+  })
+
+  it('cause no other error than a bad request', () => {
+    const piece = fc.oneof(fc.constantFrom(...'/dav/ ( ) < > [ ] " Not % %f . 1 -'.split(' ')), fc.string())
+    fc.assert(
+      fc.property(fc.array(piece), (pieces) => {
+        for (const parse of [parseIf, pathOfUrl, (text: string) => parseSeconds(text, '')]) {
+          try {
+            parse(pieces.join(''))
+          } catch (error) {
+            assert.equal(codeOf(error), 'bad-request')
+          }
+        }
+      })
+    )
+  })
+})
+
+describe('the locks of a leader', () => {
+  const take = (table: LockTable, token: string, path: string, more = {}, nowMs = 0, tree = 'ann') => {
+    const lock = { token, path, isDeep: true, isShared: false, owner: '', seconds: 10, ...more }
+    return table.apply(tree, { op: 'take', lock }, nowMs)[0]?.token
+  }
+
+  it('conflict above and below, but only in the same tree and until they expire', () => {
+    const table = new LockTable()
+    assert.equal(take(table, 'a', '/d/e'), 'a')
+    assert.equal(take(table, 'a', '/d/e'), 'a')
+    for (const path of ['/', '/d', '/d/e', '/d/e/f']) assert.equal(take(table, 'b', path, { isShared: true }), 'a')
+    assert.equal(take(table, 'b', '/d', { isDeep: false }), 'b')
+    assert.equal(take(table, 'c', '/d/ef'), 'c')
+    assert.equal(take(table, 'd', '/d/e', {}, 0, 'bob'), 'd')
+    assert.deepEqual(table.apply('bob', { op: 'release', token: 'a', path: '/d/e' }, 0), [])
+    assert.equal(table.apply('ann', { op: 'renew', token: 'c', path: '/d/ef', seconds: 1e9 }, 0)[0]?.seconds, 3600)
+    assert.equal(take(table, 'e', '/d/e', {}, 10_000), 'e')
+    assert.equal(take(table, 'f', '/d/ef', {}, 10_000), 'c')
+  })
+
+  it('are limited for each tree and for all together, and make room when they expire', () => {
+    const table = new LockTable()
+    const owner = 'x'.repeat(LOCK_LIMITS.treeBytes / 2)
+    assert.equal(take(table, 'a', '/a', { owner }), 'a')
+    assert.equal(take(table, 'b', '/b', { owner }), undefined)
+    const trees = Array.from({ length: 500 }, (_, at) => take(table, 'a', '/a', { owner }, 0, `tree${at}`))
+    assert.equal(trees.indexOf(undefined), Math.floor(LOCK_LIMITS.bytes / (owner.length + 258)) - 1)
+    assert.equal(take(table, 'a', '/a', { owner }, 61_000, 'late'), 'a')
+  })
+})
