@@ -51,7 +51,11 @@ interface Block {
   readonly buffer: ArrayBufferLike | undefined
 }
 
-type Waiting = Part & { reading?: Block | Promise<Block> }
+interface Waiting extends Part {
+  reading?: Block | Promise<Block>
+  /** The parts whose blocks were requested together with this one. */
+  batch?: readonly Waiting[]
+}
 
 /** Yields the pieces of `runsOf` one by one. */
 export async function* contentOf(file: OpenFile, range?: ContentRange): AsyncGenerator<Uint8Array> {
@@ -101,7 +105,7 @@ export async function* runsOf(
     if (needsTurn(node)) await allowance.turn(8 * BLOCK_WORK + 4 * node.links.length)
     parts.addBelow(cid, node, start)
     const piece = within(node.data, start)
-    if (parts.release(buffer)) markOnlyUse(piece)
+    if (parts.release(part, buffer)) markOnlyUse(piece)
     if (piece.length > 0) run.pieces.push(piece)
     run.bytes += piece.length
     run.heldBytes += bytes + memoryOfPart(part)
@@ -173,11 +177,14 @@ class WaitingParts {
     return stack.pop()
   }
 
-  /** Notes that a block has been consumed. Returns whether it was the last one in its buffer. */
-  release(buffer: ArrayBufferLike | undefined): boolean {
+  /**
+   * Notes that a block has been consumed. Returns whether it was the last one in its buffer. That is known only when
+   * the whole batch has arrived, because a block that still waits for its turn may lie in the same buffer.
+   */
+  release({ batch = [] }: Waiting, buffer: ArrayBufferLike | undefined): boolean {
     if (buffer === undefined) return false
     addToCount(this.#uses, buffer, -1)
-    return !this.#uses.has(buffer)
+    return !this.#uses.has(buffer) && !batch.some(({ reading }) => reading instanceof Promise)
   }
 
   /** Begins to read the part at this index of the stack, and those that follow it within `batchBytes`. */
@@ -200,6 +207,7 @@ class WaitingParts {
       // This prevents an unhandled rejection, because the read may fail before it is awaited, or never be awaited.
       block.catch(() => undefined)
       part.reading = block
+      part.batch = unread
     }
   }
 
