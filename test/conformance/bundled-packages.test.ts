@@ -33,6 +33,9 @@ const FOR_TESTS = [
   'ipfs-unixfs-importer'
 ]
 
+/** What only one entry of a private package needs. A library that never imports the entry does not install it. */
+const FOR_ONE_ENTRY: Versions = { '@rgrove/parse-xml': '@quorate/base/xml' }
+
 const packages = fileURLToPath(new URL('../../packages', import.meta.url))
 const manifests = globSync(join(packages, '*/package.json')).map(
   (path) => JSON.parse(readFileSync(path, 'utf8')) as Manifest
@@ -42,6 +45,11 @@ const ctl = libraries.find(({ name }) => name === '@quorate/ctl')!
 const installedWith = (manifest: Manifest): Versions => ({ ...manifest.dependencies, ...manifest.optionalDependencies })
 const privateOnesOf = (library: Manifest): Manifest[] =>
   manifests.filter((other) => other.private === true && other.name in installedWith(library))
+
+const importsEntry = (library: Manifest, entry: string): boolean =>
+  [library, ...privateOnesOf(library)]
+    .flatMap(({ name }) => globSync(join(packages, name.replace('@quorate/', ''), 'src/**/*.ts')))
+    .some((file) => readFileSync(file, 'utf8').includes(`'${entry}'`))
 
 it('bundles every private package that a library depends on', () => {
   assert.ok(libraries.some((library) => privateOnesOf(library).length > 0))
@@ -58,6 +66,7 @@ it('declares in each library what its bundled packages need, in the same version
       assert.deepEqual(installedWith(bundled), {}, `${bundled.name} is bundled, so it may only have devDependencies`)
       for (const [name, version] of Object.entries(bundled.devDependencies ?? {})) {
         if (FOR_TESTS.includes(name)) continue
+        if (name in FOR_ONE_ENTRY && !importsEntry(library, FOR_ONE_ENTRY[name]!)) continue
         // What `ctl` must declare is found from its imports, below.
         if (library === ctl && !(name in installedWith(library))) continue
         assert.equal(
@@ -100,7 +109,7 @@ it('reaches the IPFS package from ctl and from backups only by its narrow entry'
   )
 })
 
-it('keeps ctl at 14 outside packages, none of which belongs to an IPFS node', () => {
+it('keeps ctl at 15 outside packages, none of which belongs to an IPFS node', () => {
   assert.deepEqual(
     Object.keys(installedWith(ctl)).filter((name) => !name.startsWith('@quorate/')),
     [
@@ -112,6 +121,8 @@ it('keeps ctl at 14 outside packages, none of which belongs to an IPFS node', ()
       // `sync` and `publish` compute CIDs themselves, and this hash places the entries of a sharded folder.
       '@multiformats/murmur3',
       '@noble/hashes',
+      // Backups read the answers of S3 with it.
+      '@rgrove/parse-xml',
       'age-encryption',
       'aws4fetch',
       'cli-progress',

@@ -3,6 +3,8 @@
 import { parseXml, XmlDocumentType, XmlElement } from '@rgrove/parse-xml'
 
 const MAX_DEPTH = 32
+/** An element takes far more memory than its text. A page of a listing of S3 has about 20,000 tags. */
+const MAX_TAGS = 400_000
 const PREDEFINED: ReadonlyMap<string, string> = new Map([
   ['', ''],
   ['xml', 'http://www.w3.org/XML/1998/namespace']
@@ -21,9 +23,12 @@ export interface Xml {
 /**
  * Returns the root element. The caller must limit the size of the text.
  *
- * @throws {SyntaxError} if the text is not well-formed, has a document type, or is more than 32 elements deep
+ * @throws {SyntaxError} if the text is not well-formed, has a document type, is more than 32 elements deep, or has
+ *   more than 400,000 tags
  */
 export function readXml(text: string): Xml {
+  for (let at = text.indexOf('<'), tags = 1; at >= 0; at = text.indexOf('<', at + 1), tags++)
+    if (tags > MAX_TAGS) throw new SyntaxError(`the document has more than ${MAX_TAGS} tags`)
   let document: ReturnType<typeof parseXml>
   try {
     document = parseXml(text, { preserveDocumentType: true })

@@ -59,6 +59,9 @@ describe('a bucket as a target', () => {
   it('explains each refusal without a secret', async (t) => {
     const cases: [RequestListener, RegExp][] = [
       [answer(503, '<html>'), /overloaded or out of service \(503\)/],
+      [answer(502, '<!DOCTYPE html><html><body><hr>&nbsp;</body></html>'), /out of service \(502\)/],
+      [answer(500, ''), /out of service \(500\)/],
+      [saying(404, 'NoSuchBucket', 'a&b \x01'), /does not exist.*NoSuchBucket a&b/],
       [refuse(403, 'InvalidAccessKeyId', '<Message>the-id the-secret</Message>'), /credentials.* … …\)$/],
       [refuse(301, 'PermanentRedirect', '', { 'x-amz-bucket-region': 'there' }), /in the region there, not here/],
       [
@@ -92,7 +95,7 @@ describe('a bucket as a target', () => {
   })
 
   it('takes an error with the status 200 for an error', async (t) => {
-    const late = (code: string) => answer(200, `<?xml version="1.0"?>\n<Error><Code>${code}</Code></Error>`)
+    const late = (code: string) => answer(200, ` \n<?xml version="1.0"?>\n<Error><Code>${code}</Code></Error>`)
     const answers = [late('InternalError'), stored, late('SlowDown'), answer(200, 'whole'), late('Other')]
     const target = await serve(t, answers)
     await target.put('a', [], signal)
@@ -130,6 +133,15 @@ describe('a bucket as a target', () => {
       byMarker
     ])
     assert.deepEqual(await pathsOf(target), ['a', 'b', 'c'])
+  })
+
+  it('lists keys with characters that XML forbids, and continues after the exact key', async (t) => {
+    const next: RequestListener = ({ url }, response) =>
+      response.end(page(url?.includes('&marker=p%2F%01%00%1B%EF%BF%BD1%3B%EF%BF%BF%0D%26&') ? 'p/z' : 'p/wrong'))
+    const odd = page('p/&#x1;&#0;\x1b\ufffd1;&#xFFFF;&#13;&amp;', '<IsTruncated>true</IsTruncated>')
+    const first = `\ufeff\n<?xml version="1.0"?>${odd.replace('>', ' xmlns="http://s3.amazonaws.com/doc/2006-03-01/">')}`
+    const target = await serve(t, [answer(200, first), next])
+    assert.deepEqual(await pathsOf(target), ['\x01\0\x1b\ufffd1;\uffff\r&', 'z'])
   })
 
   it('does not take a file without a size for an empty one', async (t) => {

@@ -5,19 +5,20 @@
  */
 
 import { errorMessage } from '@quorate/base'
+import type { Xml } from '@quorate/base/xml'
 import type { TargetErrorCode } from '../target-error.ts'
 import { TunnelError } from './connections.ts'
 import type { Answer } from './exchange.ts'
 import type { ProxyServer } from './proxy.ts'
 import { isRegion } from './settings.ts'
-import { textOf } from './xml.ts'
+import { documentOf, textOf } from './xml.ts'
 
 export type Failure = readonly [code: TargetErrorCode, reason: string]
 
 /** S3 rejects a signature whose timestamp differs from its own clock by more than this. */
 const MAX_SKEW_MS = 15 * 60_000
 
-const xmlOf = ({ body }: Answer): string => body.toString('utf8', 0, 64 * 1024)
+const xmlOf = ({ body }: Answer): Xml | undefined => documentOf(body.subarray(0, 64 * 1024))
 
 export const errorCodeOf = (answer: Answer): string => textOf(xmlOf(answer), 'Code')
 

@@ -26,7 +26,7 @@ import {
 } from './failures.ts'
 import { proxyFor } from './proxy.ts'
 import { readSettings, type Settings } from './settings.ts'
-import { elements, textOf } from './xml.ts'
+import { documentOf, textOf } from './xml.ts'
 
 const MAX_FILE_BYTES = 256 * 1024 * 1024
 /** Maximum size of an XML response. One page of a listing has up to 1,000 keys of at most 1 KiB each. */
@@ -115,17 +115,17 @@ export class S3Target implements Target {
     const positions = new Set<string>()
     for (let position = ''; ; positions.add(position)) {
       const rest = `/?list-type=2&prefix=${percentEncode(prefix)}${position}`
-      const xml = (await this.#call({ method: 'GET', rest, doing }, signal)).body.toString()
-      const items = [...elements(xml, 'Contents')]
+      const xml = documentOf((await this.#call({ method: 'GET', rest, doing }, signal)).body)
+      const items = xml?.children.filter(({ name }) => name === 'Contents') ?? []
       const token = percentEncode(textOf(xml, 'NextContinuationToken'))
-      const lastKey = percentEncode(textOf(items.at(-1) ?? '', 'Key'))
+      const lastKey = percentEncode(textOf(items.at(-1), 'Key'))
       const truncated = textOf(xml, 'IsTruncated').trim().toLowerCase()
       const isLast = truncated === 'false' || (truncated === '' && token === '')
       // A service that supports only version 1 of ListObjects sends no continuation token, and expects `marker`
       // instead.
       position = token === '' ? lastKey && `&marker=${lastKey}&start-after=${lastKey}` : `&continuation-token=${token}`
       // An incomplete listing must be an error, because a prune would otherwise delete files that are still needed.
-      if (!xml.includes('</ListBucketResult>') || (!isLast && (position === '' || positions.has(position)))) {
+      if (xml?.name !== 'ListBucketResult' || (!isLast && (position === '' || positions.has(position)))) {
         throw this.#error(doing, ['failed', 'the answer is not a whole list of an S3 server. Check the endpoint'])
       }
       for (const item of items) {
@@ -160,9 +160,10 @@ export class S3Target implements Target {
     if (this.#hasHidden === true) return true
     const call: Call = { method: 'GET', rest: '/?versioning=', doing: 'read the versioning of' }
     // Ignore errors, because many access keys are not permitted to read the versioning configuration.
-    const xml = (await this.#attempt(call, signal).catch(() => signal.throwIfAborted()))?.body.toString() ?? ''
+    const answer = await this.#attempt(call, signal).catch(() => signal.throwIfAborted())
+    const xml = answer ? documentOf(answer.body) : undefined
     // A bucket whose versioning is suspended still keeps its existing versions.
-    return xml.includes('<VersioningConfiguration') ? /Enabled|Suspended/.test(textOf(xml, 'Status')) : this.#hasHidden
+    return xml?.name === 'VersioningConfiguration' ? /Enabled|Suspended/.test(textOf(xml, 'Status')) : this.#hasHidden
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -13,7 +13,7 @@ import { exchange } from './exchange.ts'
 import { errorCodeOf } from './failures.ts'
 import { proxyFor } from './proxy.ts'
 import { firstOf, isRegion } from './settings.ts'
-import { textOf } from './xml.ts'
+import { documentOf, textOf } from './xml.ts'
 
 const SILENCE_MS = 15_000
 const MAX_ANSWER_BYTES = 1 << 20
@@ -82,7 +82,8 @@ export async function webIdentityCredentials(options: TargetOptions, signal: Abo
       `${service} answered ${`${answer.status} ${code}`.trim()}${cause}`
     )
   }
-  const field = (name: string): string => textOf(answer.body.toString(), name).trim()
+  const xml = documentOf(answer.body)
+  const field = (name: string): string => textOf(xml, name).trim()
   const credentials = {
     accessKeyId: field('AccessKeyId'),
     secretAccessKey: field('SecretAccessKey'),

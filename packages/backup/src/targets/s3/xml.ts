@@ -1,27 +1,37 @@
-/** A minimal XML reader for the flat documents that S3 returns, such as listings and errors. */
+/** Reads the documents that S3 returns, such as listings and errors. They are not always well-formed XML. */
 
-const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
+import { readXml, type Xml } from '@quorate/base/xml'
 
-/** Yields the content of each element with this name, without decoding entities. */
-export function* elements(xml: string, name: string): Generator<string> {
-  const [open, close] = [`<${name}>`, `</${name}>`]
-  for (let start = xml.indexOf(open); start >= 0; ) {
-    const end = xml.indexOf(close, start)
-    if (end < 0) return
-    yield xml.slice(start + open.length, end)
-    start = xml.indexOf(open, end)
+/**
+ * A key may contain characters that XML forbids, and S3 lists it anyway. Some servers do not escape `&` in a message.
+ * Such characters pass the parser as U+FFFD and their number, so that a listing can continue after the exact key.
+ */
+const AWKWARD =
+  /&#(\d{1,7}|x[\da-fA-F]{1,6});|&(?!(?:amp|lt|gt|quot|apos);)|[^\t\n\r\x20-\ud7ff\ue000-\ufffc\u{10000}-\u{10ffff}]/gu
+
+function masked(found: string, reference: string | undefined): string {
+  const point = reference === undefined ? found.codePointAt(0)! : Number(`0${reference}`)
+  return `\ufffd${point <= 0x10ffff ? point : 0xfffd};`
+}
+
+/** Returns the root element, or undefined if the body is empty, cut off or not XML, like the error page of a proxy. */
+export function documentOf(body: Buffer): Xml | undefined {
+  const text = body.toString().trimStart()
+  try {
+    return text.startsWith('<') ? readXml(text.replace(AWKWARD, masked)) : undefined
+  } catch {
+    return undefined
   }
 }
 
-/** Returns the decoded text of the first element with this name, or an empty string if there is no such element. */
-export function textOf(xml: string, name: string): string {
-  const [raw = ''] = elements(xml, name)
-  return raw.replace(
-    /&(?:#(\d{1,7}|x[\da-fA-F]{1,6})|(amp|lt|gt|quot|apos));/g,
-    (all, number?: string, word?: string) => {
-      if (word !== undefined) return ENTITIES[word]!
-      const point = Number(`0${number}`)
-      return point <= 0x10ffff ? String.fromCodePoint(point) : all
-    }
-  )
+function first(parent: Xml | undefined, name: string): Xml | undefined {
+  for (const child of parent?.children ?? []) {
+    const found = child.name === name ? child : first(child, name)
+    if (found !== undefined) return found
+  }
+  return undefined
 }
+
+/** Returns the text of the first element with this name at any depth, or an empty string if there is none. */
+export const textOf = (parent: Xml | undefined, name: string): string =>
+  first(parent, name)?.text.replace(/\ufffd(\d+);/g, (_, point: string) => String.fromCodePoint(Number(point))) ?? ''

@@ -166,6 +166,10 @@ describe('the XML of EC2', () => {
     )
   })
 
+  it('reads past control characters in the tags of an instance', () => {
+    assert.deepEqual(xmlTexts('\n<r xmlns="urn:ec2"><b>\x01&#x1B;&#8;</b><a>1</a></r>', 'r', ['a']), [['1']])
+  })
+
   it('refuses elements that are nested too deeply or closed wrongly', () => {
     assert.equal(xmlTexts(`<r>${'<a>'.repeat(40)}${'</a>'.repeat(40)}</r>`, 'r', ['a']), undefined)
     assert.equal(xmlTexts('<r><a></b></r>', 'r', ['a']), undefined)
