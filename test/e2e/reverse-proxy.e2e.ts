@@ -97,7 +97,7 @@ describe('a peer behind nginx', { skip: withoutNginx }, () => {
 
     contentPageTests(() => ({ browser, baseUrl: base, adminToken: token, gatewayUrl, folder: peer.folder }))
 
-    it('adds and links a file for an admin whose browser sends the token as a password', async () => {
+    it('adds and links a file, and shows the WebDAV address, for an admin whose browser sends the token as a password', async () => {
       const errors: string[] = []
       const tab = await openPage(
         browser,
@@ -120,6 +120,12 @@ describe('a peer behind nginx', { skip: withoutNginx }, () => {
       const link = (await Promise.all([tab.waitForEvent('download'), button.click()]))[0].url()
       assert.ok(link.startsWith(`${base}/download/`), link)
       assert.equal(String((await ask(link.slice(base.length))).body), 'hello')
+
+      await tab.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Files' }).click()
+      await tab.getByRole('button', { name: 'Connect with WebDAV' }).click()
+      assert.equal(await tab.getByRole('dialog').getByLabel('Address').inputValue(), `${base}/dav/`)
+      const guide = await tab.getByRole('link', { name: 'The guide' }).getAttribute('href')
+      assert.match(String((await ask(`/ui/${guide}`)).body), /Open a tree with WebDAV/)
       assert.deepEqual(errors, [])
     })
   })

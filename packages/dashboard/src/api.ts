@@ -7,7 +7,7 @@ import { type Session, session, signOut, token } from './session.ts'
  * The base URL of the API, without a trailing slash. The dashboard is served at `ui/` below it. A reverse proxy may add
  * a path prefix, so the URL is derived from the page's own address.
  */
-const baseUrl = location.origin + location.pathname.replace(/\/ui\/[^/]*$/, '')
+export const baseUrl = location.origin + location.pathname.replace(/\/ui\/[^/]*$/, '')
 
 /** Wraps `fetch` to add the user's token. Signs the user out if the peer rejects the token. */
 async function send(url: RequestInfo | URL, init: RequestInit = {}): Promise<Response> {

@@ -22,6 +22,7 @@ import { RemovedFiles, RestoreButton } from './removed-files.tsx'
 import { Shares } from './shares.tsx'
 import { type Item, nameOf } from './tree.ts'
 import { uploadToTree } from './upload.ts'
+import { WebdavDialog } from './webdav.tsx'
 
 treeUploader.resolve(uploadToTree)
 
@@ -120,6 +121,7 @@ function TreeCopies({ status }: { readonly status: TreeStatus }) {
         {status.bytes !== undefined && `${formatBytes(status.bytes)} stored · `}Copies wanted: {copiesWanted(status)}
       </p>
       {may(routes.filesCopies) && <DialogButton opens={change}>Change copies</DialogButton>}
+      <DialogButton opens={<WebdavDialog />}>Connect with WebDAV</DialogButton>
     </section>
   )
 }
