@@ -84,6 +84,8 @@ describe('the libraries, packed and installed into an empty folder', () => {
       const manifest = JSON.parse(await readFile(join(installed, 'package.json'), 'utf8'))
       const declared = { [manifest.name]: '', ...manifest.dependencies, ...manifest.optionalDependencies }
       for await (const file of glob('{,node_modules/@quorate/*/}dist/**/*.{js,d.ts}', { cwd: installed })) {
+        // Most libraries never load this entry. `bundled-packages.test.ts` checks that the others declare its parser.
+        if (file.endsWith('@quorate/base/dist/xml.js')) continue
         for (const [, imported] of (await readFile(join(installed, file), 'utf8')).matchAll(IMPORTED_PACKAGE))
           if (!(imported! in declared)) undeclared.add(`${name}/${file}: ${imported}`)
       }

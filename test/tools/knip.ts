@@ -4,12 +4,21 @@ import { readFileSync } from 'node:fs'
 import type { KnipConfig } from 'knip'
 
 /** The private packages that `service` and `ctl` contain, and what they import. */
-const bundled = ['backup', 'ipfs', 'ports', 'rules', 'config', 'http', 'gateway', 'kubo-api', 'discovery'].flatMap(
-  (name) => {
-    const manifest = JSON.parse(readFileSync(new URL(`../../packages/${name}/package.json`, import.meta.url), 'utf8'))
-    return [manifest.name, ...Object.keys(manifest.devDependencies)]
-  }
-)
+const bundled = [
+  'base',
+  'backup',
+  'ipfs',
+  'ports',
+  'rules',
+  'config',
+  'http',
+  'gateway',
+  'kubo-api',
+  'discovery'
+].flatMap((name) => {
+  const manifest = JSON.parse(readFileSync(new URL(`../../packages/${name}/package.json`, import.meta.url), 'utf8'))
+  return [manifest.name, ...Object.keys(manifest.devDependencies)]
+})
 
 /** The test runner selects these by their endings. */
 const tests = 'test/**/*.{test,sim,e2e,bench}.ts'

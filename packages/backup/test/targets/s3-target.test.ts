@@ -155,6 +155,7 @@ describe('a bucket as a target', () => {
     assert.deepEqual(await pathsOf(await serve(t, [answer(200, page('p/a', truncated)), second])), ['a', 'b&A'])
     for (const body of [
       '<html></html>',
+      page(`p/${'\x01'.repeat(200_001)}`),
       page('p/a').slice(0, -5),
       page('p/a', truncated),
       page('p/a', '<IsTruncated>true</IsTruncated>')

@@ -8,17 +8,25 @@ import { readXml, type Xml } from '@quorate/base/xml'
  */
 const AWKWARD =
   /&#(\d{1,7}|x[\da-fA-F]{1,6});|&(?!(?:amp|lt|gt|quot|apos);)|[^\t\n\r\x20-\ud7ff\ue000-\ufffc\u{10000}-\u{10ffff}]/gu
+/** Each of them takes memory. An ordinary page of a listing has at most the 2,000 quotes of its ETags. */
+const MAX_AWKWARD = 200_000
 
-function masked(found: string, reference: string | undefined): string {
-  const point = reference === undefined ? found.codePointAt(0)! : Number(`0${reference}`)
-  return `\ufffd${point <= 0x10ffff ? point : 0xfffd};`
+function masked(text: string): string {
+  let [result, end, count] = ['', 0, 0]
+  for (const { 0: found, 1: reference, index } of text.matchAll(AWKWARD)) {
+    if (++count > MAX_AWKWARD) throw new SyntaxError(`more than ${MAX_AWKWARD} characters need an escape`)
+    const point = reference === undefined ? found.codePointAt(0)! : Number(`0${reference}`)
+    result += `${text.slice(end, index)}\ufffd${point <= 0x10ffff ? point : 0xfffd};`
+    end = index + found.length
+  }
+  return result + text.slice(end)
 }
 
 /** Returns the root element, or undefined if the body is empty, cut off or not XML, like the error page of a proxy. */
 export function documentOf(body: Buffer): Xml | undefined {
   const text = body.toString().trimStart()
   try {
-    return text.startsWith('<') ? readXml(text.replace(AWKWARD, masked)) : undefined
+    return text.startsWith('<') ? readXml(masked(text)) : undefined
   } catch {
     return undefined
   }
