@@ -86,8 +86,8 @@ export interface HttpEndpoint {
    */
   readonly takesBytePaths?: boolean | ((url: string) => boolean)
   /**
-   * Returns a realm if the request needs an access token, whatever other credentials and `anonymous_role` allow. Without
-   * a token, it gets a Basic challenge with that realm.
+   * Returns a realm if the request needs an access token, whatever other credentials and `anonymous_role` allow.
+   * Without a token, it gets a Basic challenge with that realm.
    */
   readonly tokenRealmOf?: (request: FastifyRequest) => string | undefined
   /**
@@ -477,7 +477,7 @@ export class HttpListener implements Startable {
       }
       reply.headers(corsHeaders(this.#config, cors))
     }
-    // A browser that is asked for credentials at `/folder` would send them to every path, and not only below `/folder/`.
+    // A browser that is asked for credentials at `/folder` would send them to every path, not only below `/folder/`.
     if (realm !== undefined && method === 'GET' && pathOf(raw).lastIndexOf('/') === 0)
       return reply
         .code(307)
