@@ -8,10 +8,10 @@ const nested = (depth: number): string => '<a>'.repeat(depth) + '</a>'.repeat(de
 const refuses = (text: string, message: RegExp): void =>
   assert.throws(() => readXml(text), { name: 'SyntaxError', message })
 
-it('reads back escaped text from an element and an attribute, except for what XML cannot contain', () => {
+it('reads back escaped text from an element and an attribute, except for what XML cannot contain', async () => {
   const allowed = fc.constantFrom(...'<>&"\' \t\r\n];#aé💩\ufffd\x7f\x85', ']]>', '&amp;').map((one) => [one, one])
   const forbidden = fc.constantFrom('\0', '\x1b', '\ud800', '\ufffe', '\uffff').map((one) => [one, '\ufffd'])
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(allowed, forbidden), { maxLength: 40 }), (pairs) => {
       const escaped = escapeXml(pairs.map(([given]) => given).join(''))
       const expected = pairs.map(([, read]) => read).join('')
@@ -21,11 +21,11 @@ it('reads back escaped text from an element and an attribute, except for what XM
   )
 })
 
-it('throws only a SyntaxError with a short message, whatever the text', () => {
+it('throws only a SyntaxError with a short message, whatever the text', async () => {
   const marks =
     '<a>|</a>|<b:c|<a| xmlns:b="u"| xmlns=""|/>|>|&|&#|x110000;|0;|<![CDATA[|]]>|<!--|-->|<?xml|?>|<!DOCTYPE a'
   const piece = fc.oneof(fc.constantFrom(...marks.split('|')), fc.string({ unit: 'binary', maxLength: 3 }))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 12 }), (pieces) => {
       for (const text of [pieces.join(''), `<a>${pieces.join('')}</a>`])
         try {
