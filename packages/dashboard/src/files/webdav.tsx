@@ -11,7 +11,7 @@ export const WebdavDialog = () => (
     <p>Open these files in a file manager, rclone or another WebDAV program.</p>
     <Field label="Address" readOnly value={address} onFocus={({ currentTarget }) => currentTarget.select()} />
     <p>
-      <button type="button" onClick={() => copyText(address, 'Address')}>
+      <button type="button" onClick={() => void copyText(address, 'Address')}>
         Copy address
       </button>
     </p>
