@@ -13,12 +13,11 @@ import { it } from 'node:test'
 import { main } from '../../packages/service/src/cli/main.ts'
 import { Section } from '../e2e/support/manual.ts'
 
-/** Containers get their variables from Compose or Kubernetes, and the design pages and benchmarks are for developers. */
+/** Containers get their variables from Compose or Kubernetes, and the design pages are for developers. */
 const pages = globSync(['README.md', 'docs/**/*.md', 'config/*/README.md', 'packages/quorate/README.md'], {
   cwd: join(import.meta.dirname, '../..')
 })
   .filter((page) => !/^(?:config\/(?:container|helm)|docs\/(?:design|decisions))\//.test(page))
-  .filter((page) => page !== 'docs/benchmarks.md')
   .map((page) => ({ page, section: new Section(page) }))
 
 /** Matches a variable of `quorate-service` that is assigned or exported, or any variable in front of that command. */

@@ -41,7 +41,7 @@ import {
 } from './authenticate.ts'
 import { beforeHead } from './before-head.ts'
 import { type Certificate, readCertificate, watchCertificate } from './certificate.ts'
-import { Connections } from './connections.ts'
+import { Connections, closeInStages } from './connections.ts'
 import { anyOriginHeaders, corsHeaders, preflightHeaders } from './cors.ts'
 import { codeOf, type ErrorResponse, retryAfter } from './error-response.ts'
 import { callerOf, ignoredHost, rememberCaller, TrustedProxies } from './forwarded.ts'
@@ -445,9 +445,11 @@ export class HttpListener implements Startable {
 
     const role = this.#endpoint.roleFor(request)
     const { tokens, tokenHeader } = this.#endpoint
+    const realm = this.#endpoint.tokenRealmOf?.(request)
+    // Such a caller may send a whole file before it reads the challenge.
+    if (realm !== undefined && method === 'PUT') closeInStages(raw, reply.raw)
     // Credentials have not been checked yet, so the request has a sender only if it comes from another datacenter. Such
     // a request needs no credentials, because its connection has already proved that it comes from a peer.
-    const realm = this.#endpoint.tokenRealmOf?.(request)
     const peer = realm === undefined ? senderOf(raw) : undefined
     const isPublic = role === 'none' || (method === 'OPTIONS' && realm === undefined)
     const admitSender = (sender: Sender | AuthChallenge | undefined): undefined => {

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { request } from 'node:http'
+import { connect } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { after, before, it } from 'node:test'
 import { createClient } from '@quorate/client'
@@ -206,4 +207,12 @@ it('refuses what it cannot obey, and changes nothing', async () => {
     assert.equal(answer.status, status, `${method} ${path.slice(0, 40)}: ${answer.text}`)
   }
   assert.deepEqual(await treeOf('ann').stat('/'), before)
+})
+
+it('lets a caller that closes its connections, such as nginx, send a whole file before it reads a refusal', async () => {
+  const body = Buffer.alloc(20_000_000)
+  const socket = connect({ host: '127.0.0.1', port: peers[0]!.apiPort, allowHalfOpen: true })
+  socket.write(`PUT /dav/a HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: ${body.length}\r\n\r\n`)
+  await once(socket.end(body), 'finish')
+  assert.match((await buffer(socket)).toString(), /^HTTP\/1.1 401 /)
 })

@@ -4,10 +4,10 @@ import { errorMessage } from '@quorate/base'
 import { ApiError, type ErrorCode } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 import { lock, unlock } from './locking.ts'
+import type { DavMethod } from './method-names.ts'
 import { findProperties, patchProperties } from './properties.ts'
 import { describeServer, read } from './reading.ts'
 import { type DavParts, DavRequest } from './request.ts'
-import type { DavMethod } from './routes.ts'
 import { makeFolder, put, remove, transfer } from './writing.ts'
 
 const METHODS: Readonly<Record<DavMethod, (request: DavRequest) => Promise<void>>> = {

@@ -3,8 +3,8 @@
 import { ApiError } from '@quorate/client/api'
 import { mediaTypeOfName, passiveType } from '@quorate/gateway'
 import { BINARY, sendContent } from '../../../api/rest/content-download.ts'
+import { DAV_METHODS } from './method-names.ts'
 import { type DavRequest, dateOf, etagOf } from './request.ts'
-import { DAV_METHODS } from './routes.ts'
 
 /** The API shares its origin with the web page, so no file gets a type that a browser would run. */
 export const typeOf = (name: string): string => passiveType(mediaTypeOfName(name) ?? BINARY)

@@ -1,6 +1,6 @@
 /**
- * Serves each tree over WebDAV (RFC 4918, decision 0106). This file only registers the path. The methods are loaded with
- * the first request:
+ * Serves each tree over WebDAV (RFC 4918, decision 0106). This file only registers the path. The methods are loaded
+ * with the first request:
  *
  * - `request.ts` finds the entries that a request names, and checks its conditions and the locks.
  * - `reading.ts`, `writing.ts` and `locking.ts` have the methods, and `properties.ts` those for properties.
@@ -11,11 +11,7 @@ import { peerFor, type RouteServer } from '@quorate/http'
 import type { ClusterPeer } from '@quorate/ports'
 import type { ContentReader } from '../../../api/rest/content-reader.ts'
 import { isWebdav } from '../../../api/rest/webdav-path.ts'
-
-const READS = ['OPTIONS', 'GET', 'HEAD', 'PROPFIND'] as const
-const WRITES = ['PUT', 'DELETE', 'MKCOL', 'COPY', 'MOVE', 'PROPPATCH', 'LOCK', 'UNLOCK'] as const
-export const DAV_METHODS = [...READS, ...WRITES]
-export type DavMethod = (typeof DAV_METHODS)[number]
+import { DAV_METHODS, READS } from './method-names.ts'
 
 export function webdavRoutes(server: RouteServer, peer: ClusterPeer, reader: ContentReader): void {
   const { app } = server
