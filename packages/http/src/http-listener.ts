@@ -480,7 +480,8 @@ export class HttpListener implements Startable {
       reply.headers(corsHeaders(this.#config, cors))
     }
     // A browser that is asked for credentials at `/folder` would send them to every path, not only below `/folder/`.
-    if (realm !== undefined && method === 'GET' && pathOf(raw).lastIndexOf('/') === 0)
+    // Any web page can make it send these methods.
+    if (realm !== undefined && ['GET', 'HEAD', 'POST'].includes(method) && pathOf(raw).lastIndexOf('/') === 0)
       return reply
         .code(307)
         .header('Location', `${pathOf(raw)}/`)
