@@ -18,6 +18,28 @@ const litmus = outsideProgram('litmus')
 const rclone = outsideProgram('rclone')
 const chromium = findChromium()
 
+/** Each test that fails here stores a property, or reads one back. */
+const LITMUS_RESULTS = {
+  basic: { passed: 16 },
+  copymove: { passed: 13 },
+  props: {
+    passed: 11,
+    failed: ['propset', 'propmanyns', 'propget'],
+    // litmus skips these because `propset` has failed.
+    skipped: [
+      'propmove',
+      'propdeletes',
+      'propreplace',
+      'propnullns',
+      'prophighunicode',
+      'propremoveset',
+      'propsetremove',
+      'propvalnspace'
+    ].flatMap((name) => ['propget', name])
+  },
+  locks: { passed: 38, failed: ['owner_modify', 'owner_modify', 'owner_modify'] },
+  http: { passed: 4 }
+}
 const NAMES = [
   'two words',
   '100% of %20 and %2F',
@@ -59,37 +81,21 @@ after(async () => {
   await rm(scratch, { recursive: true, force: true })
 })
 
-it('passes every test of litmus that needs no stored properties', { skip: litmus.skip }, async () => {
-  // litmus writes its logs into the current folder.
-  const args = ['--keep-going', `${follower.api}/dav/`, 'alice', token]
-  const { stdout } = await run(['env', '-C', scratch, ...litmus.command], args)
-  const namesWith = (result: string): string[] =>
-    Array.from(stdout.matchAll(new RegExp(`\\d+\\. (\\w+)\\.* ${result}`, 'g')), ([, name]) => name!)
-  const passedCounts = Array.from(stdout.matchAll(/summary for `(\w+)': .* (\d+) passed/g), ([, suite, count]) => [
-    suite,
-    Number(count)
-  ])
-  assert.deepEqual(
-    {
-      passed: Object.fromEntries(passedCounts),
+for (const [suite, expected] of Object.entries(LITMUS_RESULTS))
+  it(`passes the tests of litmus in ${suite} that need no stored properties`, { skip: litmus.skip }, async () => {
+    // litmus writes its logs into the current folder.
+    const command = ['env', '-C', scratch, `TESTS=${suite}`, ...litmus.command]
+    const { stdout } = await run(command, [`${follower.api}/dav/`, 'alice', token])
+    const namesWith = (result: string): string[] =>
+      Array.from(stdout.matchAll(new RegExp(`\\d+\\. (\\w+)\\.* ${result}`, 'g')), ([, name]) => name!)
+    const results = {
+      passed: Number(/(\d+) passed/.exec(stdout)?.[1]),
       failed: namesWith('FAIL'),
       skipped: namesWith('SKIPPED'),
       warned: namesWith('WARNING')
-    },
-    {
-      passed: { basic: 16, copymove: 13, props: 11, locks: 38, http: 4 },
-      failed: ['propset', 'propmanyns', 'propget', 'owner_modify', 'owner_modify', 'owner_modify'],
-      // litmus skips these because `propset` has failed.
-      skipped: [
-        ...['propget', 'propmove', 'propget', 'propdeletes', 'propget', 'propreplace', 'propget', 'propnullns'],
-        ...['propget', 'prophighunicode', 'propget', 'propremoveset', 'propget', 'propsetremove', 'propget'],
-        'propvalnspace'
-      ],
-      warned: []
-    },
-    stdout
-  )
-})
+    }
+    assert.deepEqual(results, { failed: [], skipped: [], warned: [], ...expected }, stdout)
+  })
 
 /** Returns the content and the modification time of each file below a folder. */
 async function filesIn(folder: string): Promise<Map<string, { content: Buffer; mtimeMs: number }>> {

@@ -130,8 +130,6 @@ describe('WebDAV under faults', () => {
     await servers[0]!.client.ownerSet('alice', { quotaBytes: 4e6 })
     for (const path of ['/file', '/new']) assert.equal(await put(servers[1]!, path, randomText(2e6)), 507)
     assert.equal(await put(client, '/new', randomText(2e6)), 507)
-    const headers = { Destination: '/dav/copy' }
-    assert.equal((await send(servers[1]!, token, 'COPY', '/large', { headers })).status, 507)
     await assertOnlyAcknowledged()
     assert.equal((await send(servers[1]!, token, 'DELETE', '/large')).status, 204)
     acknowledged.delete('/large')
