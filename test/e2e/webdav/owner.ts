@@ -20,7 +20,7 @@ export async function send(
   token: string,
   method: string,
   path: string,
-  { body, headers }: { body?: string; headers?: Record<string, string> } = {}
+  { body = null, headers }: { body?: string | null; headers?: Record<string, string> } = {}
 ): Promise<{ status: number; headers: Headers; text: string }> {
   const response = await fetch(`${api}/dav${path}`, {
     method,
