@@ -12,7 +12,7 @@ const scripts = Array.from({ length: 3000 }, (_, seed) => draw(seed))
 
 it('draws every operation with each of its options', () => {
   const steps = scripts.flat()
-  for (const [name, { options = {} }] of Object.entries(OPERATIONS)) {
+  for (const [name, { options = {}, dav = [] }] of Object.entries(OPERATIONS)) {
     const drawn = steps.filter((step) => step.name === name)
     assert.ok(drawn.length > 0, `no feature has ${name}`)
     for (const key of Object.keys(options))
@@ -20,6 +20,7 @@ it('draws every operation with each of its options', () => {
         drawn.some(({ args }) => key in args),
         `${name} never has ${key}`
       )
+    assert.deepEqual(new Set(drawn.flatMap(({ args }) => args.dav ?? [])), new Set(dav), `the option dav of ${name}`)
   }
 })
 

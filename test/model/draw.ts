@@ -17,6 +17,8 @@ const ROUNDS = 4
 const FURTHER_STEPS = 4
 /** How often a step takes the item, owner or path of the step before it. Most faults need several steps on the same content. */
 const SAME_RATE = 0.75
+/** The share of the steps that go over WebDAV, among those that can. Each sequence takes one of these rates. */
+const DAV_RATES = [0, 0.3, 0.6, 0.9]
 /**
  * Each seed is this much further through the list of features than the one before. An irrational step spreads any run
  * of seeds evenly over the list, whereas independent draws often leave a feature out for minutes. Seven of these steps,
@@ -86,7 +88,17 @@ export function draw(seed: number, setup = drawSetup(seed)): Script {
       steps.push({ name, args: Object.fromEntries(values) })
     }
   }
-  return [{ name: 'cluster', args: setup }, ...steps]
+  return [{ name: 'cluster', args: setup }, ...withDav(steps, seed)]
+}
+
+/** It has random numbers of its own, so that the other draws do not depend on it. */
+function withDav(steps: readonly Step[], seed: number): Step[] {
+  const random = new Random(Math.imul(seed, 0x27d4_eb2f))
+  const rate = random.pick(DAV_RATES)
+  return steps.map(({ name, args }) => {
+    const { dav } = OPERATIONS[name]!
+    return { name, args: dav && random.next() < rate ? { ...args, dav: random.pick(dav) } : args }
+  })
 }
 
 function drawSetup(seed: number): Args {

@@ -30,6 +30,8 @@ export class Tree {
   outer: Entry | undefined
   /** The files that were last found below the outermost root, by their paths in it. */
   stored: ReadonlyMap<string, StoredFile> = new Map()
+  /** The folders that were last found below the root. */
+  folders: ReadonlySet<string> = new Set()
   /** The outermost root that each peer had pinned when it was last stopped. */
   readonly held = new Map<Peer, { readonly root: Entry; readonly startCount: number }>()
   /** The roots from `held` that must survive, because their peers were still down when a fault destroyed the current version. */

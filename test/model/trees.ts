@@ -127,6 +127,7 @@ export async function followTree(world: World, tree: Tree, isLate = false): Prom
   tree.root = entryOf(cids.root, inner)
   tree.outer = entryOf(cids.outer, outer)
   tree.stored = (outer ?? inner).files
+  tree.folders = inner.folders
   for (const entry of tree.roots) {
     entry.claimForTree(tree, { ...ONE_COPY, copies: tree.copies ?? Infinity })
     entry.store(ALL)

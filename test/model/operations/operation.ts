@@ -11,6 +11,8 @@ export interface Operation {
   readonly args?: Readonly<Record<string, readonly string[]>>
   /** The same for options, which only some sequences use. */
   readonly options?: Readonly<Record<string, readonly string[]>>
+  /** The values of the option `dav`, which sends the step over WebDAV. */
+  readonly dav?: readonly string[]
   /** Whether it reads or changes claims, so that its result depends on whether an expiry comes first. */
   readonly usesClaims?: boolean
   /** Whether it takes seconds, so that a sequence has only a few of it, and none while there is no content. */

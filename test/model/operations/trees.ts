@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { ApiError, createShare, type QuorateClient } from '@quorate/client'
 import { run, until } from '../../e2e/support/daemon.ts'
+import { EMPTY_FOLDER } from '../cluster.ts'
 import { isObtainable } from '../copies.ts'
 import type { Item } from '../items.ts'
 import { ALL, ONE_COPY } from '../model.ts'
@@ -13,6 +14,7 @@ import { removeFolder } from '../peer.ts'
 import type { Args } from '../script.ts'
 import type { Content, Tree } from '../tree.ts'
 import { canChange, clientFor, followTree, isOnRunningPeers, minimumOf } from '../trees.ts'
+import { Dav, tokenFor } from '../webdav.ts'
 import { demandNow, type World } from '../world.ts'
 import { faultOperations } from './faults.ts'
 import { allEnded, COPIES, FLAG, FULL, ITEM, type Operation, type Operations, PEER, UNDER_GC } from './operation.ts'
@@ -28,9 +30,12 @@ interface Change {
   readonly bytes: number | undefined
   /** The minimum number of copies afterwards, if it sets that. */
   readonly copies?: number
-  send(files: QuorateClient['files']): Promise<unknown>
-  /** Changes the model. */
-  apply(): void
+  /** A folder that must exist afterwards. */
+  readonly folder?: string
+  /** @param dav - set if the step has the option `dav` */
+  send(files: QuorateClient['files'], dav?: Dav): Promise<unknown>
+  /** Changes the model. Undefined if the request must change nothing. */
+  readonly apply: ((dav?: Dav) => unknown) | undefined
 }
 
 /** Chooses the change of a step. @returns undefined if none applies */
@@ -65,8 +70,10 @@ function ofTree({ args, options, ...more }: Partial<Operation>, plan: Plan): Ope
       }
       const before = usageOf(world, owner ?? '').most
       const mayExceed = quotaBytes > 0 && before + (change.bytes ?? -Infinity) + FOLDER_BYTES > quotaBytes
+      const { root, outer } = tree
+      const dav = args.dav && more.dav ? new Dav(world.cluster, args.at, await tokenFor(world, owner)) : undefined
       const isAccepted = await world.request(false, () =>
-        change.send(clientFor(world, tree, args.at).files).then(
+        change.send(clientFor(world, tree, args.at).files, dav).then(
           () => true,
           (error: unknown) => {
             if (!(error instanceof ApiError && error.code === 'over-quota')) throw error
@@ -75,11 +82,19 @@ function ofTree({ args, options, ...more }: Partial<Operation>, plan: Plan): Ope
           }
         )
       )
-      if (isAccepted) {
-        change.apply()
+      if (isAccepted && change.apply) {
+        change.apply(dav)
         tree.copies = copies
       }
       await followTree(world, tree)
+      if (change.apply === undefined)
+        demandNow(
+          tree.root === root && tree.outer === outer,
+          'tree-differs',
+          `a failed request has changed ${tree.name}`
+        )
+      if (isAccepted && change.folder !== undefined)
+        demandNow(tree.folders.has(change.folder), 'tree-differs', `${tree.name} lacks the folder ${change.folder}`)
       if (owner === undefined) return true
       const { least } = usageOf(world, owner)
       const isWithin = quotaBytes === 0 || change.bytes === undefined || least <= Math.max(before, quotaBytes)
@@ -118,10 +133,47 @@ function onRoot(which: 'root' | 'snapshot', operation: Operation, more: Partial<
   }
 }
 
+/** Creates the folder `path`. It is a change of its own, because the PUT that needs it may fail. */
+const makeFolder = ofTree({ dav: FLAG }, (_world, _tree, { path = '' }) => ({
+  bytes: 0,
+  folder: path,
+  send: (_files, dav) => dav!.send('MKCOL', path, 201),
+  apply: () => undefined
+}))
+
+/**
+ * The ways to send a PUT. `if-match` gives the current ETag, and `stale` another one. `if-none-match` must not replace a
+ * file. With `cut` and `cut-chunked`, the client stops in the middle of a body with or without a length.
+ */
+const PUTS = ['yes', 'yes', 'if-match', 'if-match', 'if-none-match', 'stale', 'cut', 'cut-chunked']
+
+async function planPut(world: World, tree: Tree, args: Args, path: string, bytes: Buffer): Promise<Change> {
+  const { dav: kind } = args
+  const parent = dirname(path)
+  const hasParent = () => parent === '/' || tree.folders.has(parent)
+  if (!hasParent()) await makeFolder.run(world, { ...args, path: parent })
+  if (kind === 'cut' || kind === 'cut-chunked')
+    return { bytes: bytes.length, send: (_files, dav) => dav!.cut(path, bytes, kind === 'cut'), apply: undefined }
+  const exists = tree.contents.has(path)
+  const fails = kind === 'stale' || (kind === 'if-none-match' && exists)
+  // A quota may have refused the folder.
+  const status = hasParent() ? (fails ? 412 : exists ? 204 : 201) : 409
+  async function conditionOf(dav: Dav): Promise<Record<string, string>> {
+    if (kind === 'stale') return { 'if-match': `"${EMPTY_FOLDER}"` }
+    if (kind === 'if-match' && exists) return { 'if-match': await dav.etag(path) }
+    return kind === 'yes' ? {} : { 'if-none-match': '*' }
+  }
+  return {
+    bytes: 2 * bytes.length,
+    send: async (_files, dav) => dav!.send('PUT', path, status, await conditionOf(dav!), bytes),
+    apply: status < 300 ? () => tree.put(path, new Map([['', bytes]])) : undefined
+  }
+}
+
 export const treeOperations: Operations = {
   /** Writes a few new bytes, or the first file of an item. With `offset`, the rest of an existing file stays. */
   'tree-write': ofTree(
-    { args: { path: PATH }, options: { item: ITEM, offset: ['0', '3', '262140', 'end'], ...FULL } },
+    { args: { path: PATH }, options: { item: ITEM, offset: ['0', '3', '262140', 'end'], ...FULL }, dav: PUTS },
     async (world, tree, args) => {
       const path = pathWhere(args, (it) => tree.contents.get(it)?.has('') !== false)
       if (path === undefined) return undefined
@@ -131,6 +183,7 @@ export const treeOperations: Operations = {
       const base = (offset === undefined ? undefined : old?.get('')) ?? Buffer.alloc(0)
       const at = offset === 'end' ? base.length : Math.min(Number(offset ?? 0), base.length)
       const bytes = Buffer.concat([base.subarray(0, at), data, base.subarray(at + data.length)])
+      if (args.dav) return await planPut(world, tree, args, path, bytes)
       return {
         // The data may count once as it has arrived, and once as a part of the file.
         bytes: data.length + bytes.length,
@@ -169,30 +222,44 @@ export const treeOperations: Operations = {
     }
   }),
 
-  /** With `keep`, it copies within the tree, so that two paths share their blocks. */
-  'tree-mv': ofTree({ args: { path: PATH }, options: { keep: FLAG, ...FULL } }, (_world, tree, { path, keep }) => {
-    const from = existing(tree.contents, path)
-    const to = ['/q', '/p'].find((other) => !tree.contents.has(other))
-    if (from === undefined || to === undefined) return undefined
-    return {
-      bytes: 0,
-      send: (files) => (keep ? files.cp(from, to) : files.mv(from, to)),
-      apply() {
-        tree.put(to, tree.contents.get(from))
-        if (keep) return
-        // The result of a sync stays at the old path, and is newer than the removed version that the model knows.
-        if (tree.contents.get(from)!.has('/.hidden')) tree.removed.delete(from)
-        tree.contents.delete(from)
+  /**
+   * With `keep`, it copies within the tree, so that two paths share their blocks. With `dav=overwrite` and
+   * `dav=no-overwrite`, it prefers a destination that exists.
+   */
+  'tree-mv': ofTree(
+    { args: { path: PATH }, options: { keep: FLAG, ...FULL }, dav: ['yes', 'overwrite', 'overwrite', 'no-overwrite'] },
+    (_world, tree, { path, keep, dav: kind }) => {
+      const from = existing(tree.contents, path)
+      const overwrite = { overwrite: 'T', 'no-overwrite': 'F' }[kind ?? '']
+      const taken = overwrite && PATH.find((other) => other !== from && tree.contents.has(other))
+      const to = taken ?? ['/q', '/p'].find((other) => !tree.contents.has(other))
+      if (from === undefined || to === undefined) return undefined
+      const status = taken ? (overwrite === 'F' ? 412 : 204) : 201
+      const transfer = (dav: Dav) =>
+        dav.send(keep ? 'COPY' : 'MOVE', from, status, { destination: dav.url(to), ...(overwrite && { overwrite }) })
+      if (status === 412) return { bytes: 0, send: (_files, dav) => transfer(dav!), apply: undefined }
+      return {
+        bytes: 0,
+        send: (files, dav) => (dav ? transfer(dav) : keep ? files.cp(from, to) : files.mv(from, to)),
+        apply(dav) {
+          tree.put(to, tree.contents.get(from))
+          // A second COPY may have put the first copy into the history.
+          if (keep && dav?.isRepeated) tree.removed.delete(to)
+          if (keep) return
+          // The result of a sync stays at the old path, and is newer than the removed version that the model knows.
+          if (tree.contents.get(from)!.has('/.hidden')) tree.removed.delete(from)
+          tree.contents.delete(from)
+        }
       }
     }
-  }),
+  ),
 
-  'tree-rm': ofTree({ args: { path: PATH }, options: FULL }, (_world, tree, args) => {
+  'tree-rm': ofTree({ args: { path: PATH }, options: FULL, dav: FLAG }, (_world, tree, args) => {
     const path = existing(tree.contents, args.path)
     if (path === undefined) return undefined
     return {
       bytes: undefined,
-      send: (files) => files.rm(path, { recursive: true }),
+      send: (files, dav) => (dav ? dav.send('DELETE', path, 204) : files.rm(path, { recursive: true })),
       apply: () => tree.put(path, undefined)
     }
   }),

@@ -17,6 +17,7 @@ import { pathOf } from '../operations/names.ts'
 import { setLimits } from '../operations/owners.ts'
 import type { Peer } from '../peer.ts'
 import type { Args, Script, Step } from '../script.ts'
+import { tokenFor } from '../webdav.ts'
 import { demand, demandNow, REFUSALS, Undecided, Violation, type World } from '../world.ts'
 import { type Acknowledgement, acknowledgement, claimsOf } from './acknowledgements.ts'
 import { promptnessOf } from './calm.ts'
@@ -194,9 +195,10 @@ export async function amidFaults(world: World, step: Step, run: () => Promise<bo
   const checkPrompt = promptnessOf(world, step)
   if (cluster.setup.far) await moveApart(cluster.members.map(({ daemon }) => daemon))
   if (!cluster.isWhole || world.takedown !== undefined) return await run()
-  // The fault is meant for the step's own request, which comes after the creation of its owner or name.
+  // The fault is meant for the step's own request, which comes after the creation of its owner, token or name.
   const owner = args['tree-of'] ?? (name === 'owner-add' ? (args.owner ?? 'x') : undefined)
   if (args.amid && owner !== undefined && !world.owners.has(owner)) await setLimits(world, { owner })
+  if (args.amid && args.dav) await tokenFor(world, owner)
   if (args.amid && name === 'publish') await pathOf(world, 'site')
   const check = await claimsOf(world, step)
   const ended = beginFault(world, step)

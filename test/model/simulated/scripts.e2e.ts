@@ -89,6 +89,8 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster peers=3; tree-write; restart peer=1 lose=index; tree-rollback peer=3',
   'takes an upload after a full store has got room again':
     'cluster storing disks=2 keep-removed quick-repin; tree-write path=/p at=1 item=ab offset=262140 full=1 under-gc=10; tree-rm path=/p at=1 full=1 under-gc=long; add-slowly item=a at=1 copies=1',
+  'changes trees over WebDAV, and nothing with a failed condition or half a body':
+    'cluster peers=2 client keep-removed; tree-write path=/d/r item=a dav=if-none-match; tree-write path=/d/r at=2 dav=if-match blackout; tree-write path=/d/r dav=stale; tree-write path=/d/r item=ab dav=cut; tree-mv keep dav; tree-write path=/q dav; tree-mv path=/q dav=no-overwrite; tree-mv path=/q at=2 dav=overwrite; tree-restore path=/d/r; tree-write tree-of=x at=2 dav; tree-write tree-of=x item=a dav=cut-chunked; tree-rm tree-of=x dav; gc; tree-restore tree-of=x',
   'never depends on a storing member':
     'cluster peers=2 storing; add item=a copies=1-2; tree-write; drain peer=1; restart-storing lose=ipfs',
   'keeps pins and the trash while the clock of a lone server jumps':
