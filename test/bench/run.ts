@@ -45,6 +45,7 @@ import { HELD_PINS_NAME, runHeldPinsBench } from './uploads/held-pins.ts'
 import { runIdleBench } from './uploads/idle.ts'
 import { runReplaceBench } from './uploads/replace.ts'
 import { runUploadsBench } from './uploads/run.ts'
+import { runWebdavBench } from './webdav.ts'
 import { runFarWritesBench, runUplinkBench } from './writes/links.ts'
 import { runFirstSyncBench, runSmallWritesBench, runWarmUploadsBench } from './writes/loopback.ts'
 
@@ -69,6 +70,7 @@ const benchmarks: Readonly<Record<string, (short: boolean) => Promise<unknown>>>
   idle: () => runIdleBench(init),
   sync: () => runSyncBench(init),
   'sync-large': () => runSyncBench(init, 200_000),
+  webdav: () => runWebdavBench(init),
   membership: (short) => runMembershipBench(short ? shortMembership : {}),
   'ctl-start': async (short) => runCtlStartBench(short ? 3 : undefined),
   clients: (short) => runClientsBench(short ? shortClients : {}),
