@@ -1,6 +1,14 @@
 /**
- * Backs up and restores the same files with Quorate and with restic, which `RESTIC_BIN` names. `docs/benchmarks.md` explains the method.
- * `test/bench/run.ts` calls `runBackupBench`.
+ * Backs up and restores the same files with Quorate and with restic, which `RESTIC_BIN` names. `test/bench/run.ts`
+ * calls `runBackupBench`.
+ *
+ * It saves 552 MB of random bytes to a folder, and restores them: two large files and the tree of 4,355 files. Quorate
+ * reads from one peer and restores into a new one. restic reads and writes plain files with its default settings, so it
+ * always encrypts. Each time ends with a sync of the disk, and `restic init` is not counted. The memory is the peak of
+ * the command, without the peer.
+ *
+ * The goals are the speed of restic, also with a password, and 2 s for a backup without changes. Unlike restic, Quorate
+ * passes the bytes through HTTP to a second process.
  */
 
 import { spawn } from 'node:child_process'

@@ -1,4 +1,8 @@
-/** The processor time that two peers need to copy a file, against that of `copy-floor.ts`. They take turns. */
+/**
+ * The processor time that two peers need to copy a file, against that of `copy-floor.ts`. They take turns.
+ *
+ * The file has 1 GB. The goal is at most 1.5 times the processor time of plain Node.js.
+ */
 
 import { fork } from 'node:child_process'
 import { once } from 'node:events'

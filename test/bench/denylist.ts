@@ -1,6 +1,12 @@
 /**
- * What a denylist of double hashes costs the gateway. One peer has the list and another has none. They take turns, so that any other load on the
- * machine hits both alike. Called by `run.ts`.
+ * What a denylist of double hashes costs the gateway. One peer has the list and another has none. They take turns, so
+ * that any other load on the machine hits both alike. Called by `run.ts`.
+ *
+ * The list has 500,000 rules, or as many as `--rules` says, and there are 15 rounds. Small files, their ranges and a
+ * large file may take 1.2 times as long, and `deny add` must hold on three servers and a client within 2 s.
+ *
+ * While the file changes 15 times, the peer may need 64 MB more. It reads the whole file again after each change. A
+ * peer that keeps doing so is never idle, so it does not return the memory of earlier work (decision 0024).
  */
 
 import assert from 'node:assert/strict'

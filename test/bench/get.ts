@@ -1,6 +1,12 @@
 /**
- * Downloads a source tree and a large file with `quorate-ctl get` from one peer, and with `ipfs get` from one Kubo, which
- * is in `PEERS_BIN`. `docs/benchmarks.md` explains the method. `test/bench/run.ts` calls `runGetBench`.
+ * Downloads a source tree and a large file with `quorate-ctl get` from one peer, and with `ipfs get` from one Kubo,
+ * which is in `PEERS_BIN`. `test/bench/run.ts` calls `runGetBench`.
+ *
+ * The tree has 4,355 files, and the file 1 GB. `--tree` and `--file` name other inputs, and `--cid-version=1` stores
+ * them with raw leaves. After one pair of runs that only fills the caches, five pairs are measured in alternating
+ * order, and each ratio compares the two runs of a pair. A time lasts from the start of the packed program to its end,
+ * and neither program waits for the disk. Every output is compared with the input. The memory is the peak of the
+ * command, without the daemon. The goals are the speed of `ipfs get`, and less than 256 MB.
  */
 
 import { mkdtemp, rm } from 'node:fs/promises'

@@ -1,4 +1,9 @@
-/** The memory of three peers while files of 60 MB arrive at full speed, and older ones are unpinned and collected. */
+/**
+ * The memory of three peers while files of 60 MB arrive at full speed, and older ones are unpinned and collected.
+ *
+ * The peers get 40 GB, and the files are unpinned and collected after each 3 GB. The goal is that the memory stays
+ * bounded.
+ */
 
 import { randomBytes } from 'node:crypto'
 import { tmpdir } from 'node:os'

@@ -1,6 +1,8 @@
 /**
- * What the web page costs with many pins: the time until it shows something, and the processor time that an open page takes from the peer.
- * Called by `run.ts`.
+ * What the web page costs with many pins: the time until it shows something, and the processor time that an open page
+ * takes from the peer. Called by `run.ts`.
+ *
+ * The peer has a million pins.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'

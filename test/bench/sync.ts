@@ -1,8 +1,23 @@
 /**
  * How long it takes to bring one changed file of a large folder to three peers: with `quorate-ctl sync`, by adding the
- * folder again to IPFS Cluster, and with rsync as the floor. `docs/benchmarks.md` describes the method.
+ * folder again to IPFS Cluster, and with rsync as the floor.
  *
  *   npm run bench -- --only=sync,sync-large [--files=N] [--tree=FOLDER] [--runs=N]
+ *
+ * `sync` makes a folder of 20,000 files and 400 MB in the shape of a source tree, with twelve files in each subfolder.
+ * `sync-large` has 200,000 files of the same total size. `--files` sets another number, and `--tree` copies a folder of
+ * yours instead. Three peers of Quorate get the folder with `quorate-ctl sync`, three peers of IPFS Cluster with
+ * `ipfs-cluster-ctl add -r`, and a second folder on the same disk with `rsync -a --delete`. These first copies are
+ * printed, and are not compared.
+ *
+ * Each run changes two bytes in another file, and then times each of the three commands again, from the start of its
+ * process until all three peers hold the new version. The clusters take turns, and each command waits until both are
+ * idle. The benchmark checks that both clusters report the same CID, and reads the changed file back from the third
+ * peer. The source is in the page cache. There are three runs by default, and none is left out as a warm-up.
+ * `sync-large` runs IPFS Cluster only if `--runs` is given, because that takes many minutes.
+ *
+ * The goal for 20,000 files is that `sync` is at least 20 times as fast. rsync also examines every file, but computes
+ * no CID and makes a single copy without waiting for the disk.
  */
 
 import assert from 'node:assert/strict'

@@ -1,6 +1,17 @@
 /**
  * Whether the size of a tree slows a small write down. One cluster of three peers has a tree of a thousand files, and
  * another has a million. They take turns, so that any other load on the machine hits both alike. Called by `run.ts`.
+ *
+ * `--files` sets the size of the large tree. Each folder has a thousand files, and no two files have the same content.
+ * The files are added as one CAR file, which is then copied into the tree and unpinned. Every peer stores all of them.
+ *
+ * There are 100 rounds, after 10 rounds to warm up. A round overwrites one file with 100 random bytes, each time in
+ * another folder and through the next peer, and measures the time until the write is acknowledged. It then waits until
+ * all three peers have the new version, and reads the file back through another peer. The benchmark also prints the
+ * time of the very first write, the processor time of the three peers for each write, and the peak resident memory of
+ * each peer since its start. The peer that receives the million blocks reaches its peak during that upload.
+ *
+ * The goal is that a write into the large tree takes at most twice as long.
  */
 
 import assert from 'node:assert/strict'

@@ -1,6 +1,13 @@
 /**
  * What one owner can do to a server with awkward DAGs. `awkward` measures the longest turn of the event loop, and
  * `neighbours` the delay for another owner. `QUORATE_SEED` selects other DAGs.
+ *
+ * `awkward` generates valid DAGs that are wide, deep, uneven or sparse, or that share branches. It sends each through
+ * the routes that an owner may use, and through backup, search and `erase`. A turn is measured in processor time, and
+ * the goal is 100 ms.
+ *
+ * `neighbours` times one owner's write of two bytes on a single server, while another owner keeps 128 heavy requests
+ * running. The goal is at most five times the median without that load.
  */
 
 import { join } from 'node:path'

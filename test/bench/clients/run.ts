@@ -1,11 +1,14 @@
 /**
- * What clients cost the servers: the processor time of three servers for each pin, without clients and with 50. What the servers use without requests
- * is measured apart, and not counted for the pins. The clients run in one process (`many-clients.ts`). Pins go to all servers in turn, once to peers
- * that the cluster chooses and once to the three servers.
+ * What clients cost the servers: the processor time of three servers for each pin, without clients and with 50. What
+ * the servers use without requests is measured apart, and not counted for the pins. The clients run in one process
+ * (`many-clients.ts`). Pins go to all servers in turn, once to peers that the cluster chooses and once to the three
+ * servers.
  *
  *   node --conditions=quorate-source test/bench/clients/run.ts [--clients=50] [--pins=2000] [--rounds=3]
  *
  * `test/bench/run.ts` calls `runClientsBench`.
+ *
+ * The goal is that the clients add at most 10 % to the processor time for each pin.
  */
 
 import { spawn } from 'node:child_process'

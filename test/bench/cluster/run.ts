@@ -1,12 +1,18 @@
 /**
- * What users of a cluster wait for, measured in turns for three peers of Quorate and three peers of IPFS Cluster with Kubo. A second table does the
- * same for Quorate with Kubo. All speak the same HTTP API, so the same code measures them. They run on this machine, with everything on disk.
+ * What users of a cluster wait for, measured in turns for three peers of Quorate and three peers of IPFS Cluster with
+ * Kubo. A second table does the same for Quorate with Kubo. All speak the same HTTP API, so the same code measures
+ * them. They run on this machine, with everything on disk.
  *
  *   npm run bench -- --only=content,pins,lists
  *
- * `--only=leader-pins` measures only the first row of `pins`. Its cold figure then comes from a cluster that has just started.
+ * `--only=leader-pins` measures only the first row of `pins`. Its cold figure then comes from a cluster that has just
+ * started.
  *
  * `PEERS_BIN` names a folder with the programs `ipfs`, `ipfs-cluster-service` and `ipfs-cluster-ctl`.
+ *
+ * `leader-pins` pins content that does not exist at the leader, 64 pins at a time. Its goals are 1.5 times the rate of
+ * IPFS Cluster in the first run, and 2.4 times after a warm-up. The other goals are content on all peers 3 times as
+ * fast, 15,000 pins a second in one request, and `GET /pins` 5 times as fast with its first row within 50 ms.
  */
 
 import { printMachine } from '../support/machine.ts'

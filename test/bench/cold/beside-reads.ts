@@ -1,4 +1,9 @@
-/** What reading at full speed at the leader does to pins. The run fails if Quorate holds an election meanwhile. */
+/**
+ * What reading at full speed at the leader does to pins. The run fails if Quorate holds an election meanwhile.
+ *
+ * `pins-beside-reads` makes 1,000 pins, one at a time, while the leader serves files, ranges or a whole file. The goal
+ * is at most twice the p99 at rest.
+ */
 
 import type { Peers } from '../cluster/peers.ts'
 import { inlineCids, pinEach } from '../cluster/requests.ts'

@@ -1,6 +1,11 @@
 /**
- * Copies over a long link: a peer fetches a pin from the only holder, and `tar` sends the same files through one TCP connection. Each repetition has two new
- * hosts, whose packets `wirefilter` delays. `far-host.ts` holds the clock. Called by `run.ts`.
+ * Copies over a long link: a peer fetches a pin from the only holder, and `tar` sends the same files through one TCP
+ * connection. Each repetition has two new hosts, whose packets `wirefilter` delays. `far-host.ts` holds the clock.
+ * Called by `run.ts`.
+ *
+ * `far-file` fetches 200 MB, and `far-tree` the source tree, over a round trip of 80 ms. The clock runs from the pin at
+ * the far peer until it holds the content. `tar` uses one open connection, and syncs. The goal is half the speed of
+ * `tar`.
  */
 
 import { statSync } from 'node:fs'

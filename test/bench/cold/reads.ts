@@ -1,4 +1,12 @@
-/** The rows that read through the gateway of the first peer. They share a cluster: each is measured cold, and then each again. */
+/**
+ * The rows that read through the gateway of the first peer. They share a cluster: each is measured cold, and then each
+ * again.
+ *
+ * In `no-copy`, a peer without a copy serves small files and the file of 200 MB. The goals are small files nearly as
+ * fast as a holder, and the large file a third as fast. A peer keeps what it has fetched for a pin's CID, so only the
+ * first request for each small file goes to the holder. `no-copy-inner` requests the large file by its own CID while
+ * only its folder is a pin, with the same goal.
+ */
 
 import { statSync, symlinkSync } from 'node:fs'
 import { basename, join } from 'node:path'

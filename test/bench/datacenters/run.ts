@@ -1,10 +1,14 @@
 /**
- * Two datacenters of three servers, 80 ms from each other, of which the second mirrors the first: how soon it has each pin while 1 % of the packets are lost,
- * whether the first one notices when the second is cut off or killed, and how long many pins take to catch up.
+ * Two datacenters of three servers, 80 ms from each other, of which the second mirrors the first: how soon it has each
+ * pin while 1 % of the packets are lost, whether the first one notices when the second is cut off or killed, and how
+ * long many pins take to catch up.
  *
  *   node --conditions=quorate-source test/bench/datacenters/run.ts [--short] [--only=lag,commits,catch-up]
  *
  * It needs the network of `sites.ts`. `test/bench/run.ts` calls `runDatacentersBench`.
+ *
+ * The goals are that 99 % of the pins are mirrored within 1 s, and that the p99 of commits rises by at most 10 % while
+ * the mirror is cut off.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'

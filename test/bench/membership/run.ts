@@ -1,10 +1,15 @@
 /**
- * How long it takes until all agents of a group know that one of them was killed, hangs, left or joined; and whether they list a live agent as failed while
- * other programs need all processors. Beside it Serf, if `SERF_BIN` names its program.
+ * How long it takes until all agents of a group know that one of them was killed, hangs, left or joined; and whether
+ * they list a live agent as failed while other programs need all processors. Beside it Serf, if `SERF_BIN` names its
+ * program.
  *
  *   node --conditions=quorate-source test/bench/membership/run.ts [--short]
  *
  * `test/bench/run.ts` calls `runMembershipBench`.
+ *
+ * It runs 20 agents, and repeats each fault five times. All others must know of a `kill -9` within 1.5 s, of a SIGSTOP
+ * within 4 s, and of a leave within 0.5 s. A member may cost 2 KiB of memory. In the last phase, all processors are
+ * busy for 5 minutes, and no live agent may be listed as failed.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process'

@@ -1,10 +1,12 @@
 /**
- * Measures how long writes fail when the leader crashes, hangs, or transfers leadership. There are three complete peers. A client on each of the two
- * followers makes one write after the other. A gap is the longest time in which a client gets no acknowledgement, from the last one before the fault
- * until each client has written again. If a peer answers a write with an error, it counts as refused.
+ * Measures how long writes fail when the leader crashes, hangs, or transfers leadership. There are three complete
+ * peers. A client on each of the two followers makes one write after the other. A gap is the longest time in which a
+ * client gets no acknowledgement, from the last one before the fault until each client has written again. If a peer
+ * answers a write with an error, it counts as refused.
  *
- * The benchmark also prints the longest times without an acknowledgement in the half second before each fault, and in the half second after each gap.
- * They show the usual delays of the disk and the machine, and whether a second interruption follows.
+ * The benchmark also prints the longest times without an acknowledgement in the half second before each fault, and in
+ * the half second after each gap. They show the usual delays of the disk and the machine, and whether a second
+ * interruption follows.
  *
  *   node --conditions=quorate-source test/bench/peers/failover.ts [--short]
  *
@@ -14,6 +16,10 @@
  * - idle stop: SIGSTOP of the leader of an idle cluster, which sends fewer heartbeats. The clients begin at the fault.
  *
  * `test/bench/run.ts` calls `runFailoverBench`.
+ *
+ * The clients pause for 2 ms between writes, and never retry. Election timeouts are random, so the longest gap varies
+ * much more between runs than the median does. The goals are a p50 of 150 ms and a p99 of 400 ms after `kill -9`, a p99
+ * of 5 s after SIGSTOP, also while idle, and a p99 of 50 ms for a transfer.
  */
 
 import { setTimeout as delay } from 'node:timers/promises'

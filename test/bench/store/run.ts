@@ -1,4 +1,29 @@
-/** The benchmarks of the block store. All stores are filled first and at once. The measurements then run one after the other. Called by `../run.ts`. */
+/**
+ * The benchmarks of the block store. All stores are filled first and at once. The measurements then run one after the
+ * other. Called by `../run.ts`.
+ *
+ * They measure one peer from outside, through its API, its gateway and `/proc`, so they need Linux.
+ *
+ *   npm run bench -- --only=store-sizes --blocks=100000,1000000 --kubo-blocks=100000
+ *   npm run bench -- --only=store-background,store-index --part-blocks=1000000
+ *   npm run bench -- --only=store-packs --packs=100000
+ *   npm run bench -- --only=store-pins --pins=100000
+ *
+ * The content is files of 1,000 blocks with CID version 0, and every hundredth has no pin. A leaf has 128 bytes and not
+ * 256 KiB, so the results show the cost of each block, and not that of each byte. The benchmark writes packs and a
+ * sorted index directly. Kubo gets the same blocks by `dag import`, and an empty `--kubo-blocks=` leaves it out. Both
+ * have their files in the page cache. A hard disk, or an index that does not fit into memory, is slower.
+ *
+ * - `store-sizes`: the time until READY and until the peer uses less than 4 % of a processor, its anonymous memory,
+ *   2,000 random reads one at a time, and a collection of 1 %.
+ * - `store-background`: 100 reads and 33 uploads of 10 KB a second at a peer with 200,000 small blocks and 2 GiB of
+ *   large ones, in phases of 15 s, without waiting for answers. The goal is at most twice the p99 during a scrub, a
+ *   collection or a compaction.
+ * - `store-packs`: a start with a million packs of one block. The goal is READY within 5 s.
+ * - `store-pins`: a collection of two million blocks, of which 99 % have a pin of their own, also after a lost index.
+ *   The goal is that the memory rises by at most 128 MB.
+ * - `store-index`: a start after the index of 200,000 blocks was deleted.
+ */
 
 import { execFileSync } from 'node:child_process'
 import { tmpdir } from 'node:os'

@@ -1,7 +1,12 @@
 /**
  * Four peers that really hold many pins, with two copies of each. The phases are a start, two restarts, a collection,
- * the replacement of a dead peer's copies, the join of a new peer, and an idle hour beside a cluster without pins.
- * Each phase prints its figures at once, with the peak resident memory of each peer. Called by `../run.ts`.
+ * the replacement of a dead peer's copies, the join of a new peer, and an idle hour beside a cluster without pins. Each
+ * phase prints its figures at once, with the peak resident memory of each peer. Called by `../run.ts`.
+ *
+ * There are a million pins, so each peer holds half a million blocks of 128 bytes. The benchmark writes the data
+ * folders directly, and checks the copies by their status and by reading random pins back. Resident memory includes
+ * mapped files, which are mostly LevelDB tables. In the idle hour, a peer may use twice the processor time of a peer
+ * without pins. `--pins` and `--idle-minutes` change the size.
  */
 
 import assert from 'node:assert/strict'

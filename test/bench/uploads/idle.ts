@@ -1,6 +1,8 @@
 /**
  * The processor time of idle private peers. Four peers of Quorate and four of IPFS Cluster with Kubo run side by side,
  * so that the speed of the machine is the same for both. Called by `../run.ts`.
+ *
+ * The goal is no more processor time than IPFS Cluster with Kubo.
  */
 
 import { tmpdir } from 'node:os'

@@ -1,6 +1,8 @@
 /**
  * How fast lost copies are replaced. Four fresh peers keep two copies of many small files. One peer is killed and
  * removed, and the clock runs from the removal until the others report every copy as pinned. Called by `../run.ts`.
+ *
+ * The peers store 20,000 files of 10 KB, so 10,000 copies are replaced.
  */
 
 import assert from 'node:assert/strict'

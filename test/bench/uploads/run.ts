@@ -1,6 +1,13 @@
 /**
  * A stream of small uploads, sent in turn to four peers that have just started. Each repetition measures Quorate, then
  * IPFS Cluster with Kubo, and then plain Node.js (`floor.ts`). Called by `../run.ts`.
+ *
+ * `small-uploads` sends 1,500 files of 10 KB, 16 at a time, and the peers keep two copies. `single-uploads` sends one
+ * file at a time. The clock stops when every holder reports its copies as pinned. `--files`, `--bytes`, `--at-once`,
+ * `--copies` and `--owner` change the load.
+ *
+ * The goals of `small-uploads` are 3 times the rate of IPFS Cluster, and that the fullest peer has at most 1.2 times
+ * its share.
  */
 
 import assert from 'node:assert/strict'

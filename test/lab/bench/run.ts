@@ -1,4 +1,29 @@
-/** The benchmark of a public peer in a DHT of thousands of servers. `test/bench/run.ts` calls it, and `docs/benchmarks.md` explains it. */
+/**
+ * The benchmark of a public peer in a DHT of thousands of servers. `test/bench/run.ts` calls it.
+ *
+ * The peer has default settings and is behind 1:1 NAT. The lab has 1,000 servers, of which a third are dead or slow. It
+ * needs Go and Kubo. `docs/benchmarks.md` explains `lab-hour`.
+ *
+ * - `lab-found`: a peer starts, and at once gets a pin, a folder and a name. Three new Kubo daemons fetch the pin, a
+ *   file of the folder by its own CID, and the name. The goal is 60 s each.
+ * - `lab-sweep`: the same while the peer announces 10,000 other pins.
+ * - `lab-return`: the same for a peer that starts without a network, and gets it after 90 s. The clock starts when the
+ *   content is announced, or five minutes after the return.
+ * - `lab-pins`: a new peer and a new Kubo pin the same content from a Kubo that they find through the DHT: 100 MB, and
+ *   1,500 files of 10 KB. The goal is 1.5 times Kubo's time.
+ * - `lab-idle`: the processor time of a peer in five minutes, from 15 s after its content is announced. The goal is 5 %
+ *   of a core.
+ *
+ * A fetch is one `ipfs cat`. It starts when five servers have the record, because Kubo repeats a lookup that finds
+ * nothing only after a minute. The clock starts before that, when the peer has acknowledged the content.
+ *
+ * A pin is `quorate-ctl pin add --wait` or `ipfs pin add`, 10 s after the start of the node. The two take turns to be
+ * first. A figure is the median of three runs (`--runs=N`) with different content.
+ *
+ * One run cannot compare two builds, because the fetches of one build differ several times over. Most of that time
+ * passes after the record is announced. To compare builds, give both the same seeds, contents and keys, and let several
+ * Kubo daemons fetch each sample.
+ */
 
 import { mkdtemp } from 'node:fs/promises'
 import { loadavg, tmpdir } from 'node:os'
