@@ -2,6 +2,7 @@
  * Whether the claims of other owners slow an owner down. One server has 1,000 claims, and another has a million of
  * 10,000 owners. They take turns, so that any other load on the machine hits both alike. Called by `run.ts`.
  *
+ * The 1,000 claims belong to 11 owners.
  * One further owner has half of the million claims, and each other one has 50. The servers do not hold these pins. In
  * each of 200 rounds, the large owner and another small owner each list 50 pins, pin by CID, and upload 1,000 bytes.
  * The goal is at most twice the time with a million claims.

@@ -1,7 +1,7 @@
 /**
  * What users of a cluster wait for, measured in turns for three peers of Quorate and three peers of IPFS Cluster with
  * Kubo. A second table does the same for Quorate with Kubo. All speak the same HTTP API, so the same code measures
- * them. They run on this machine, with everything on disk.
+ * them. They run on this machine, with everything on disk. Both clusters are warm, and IPFS Cluster is in raft mode.
  *
  *   npm run bench -- --only=content,pins,lists
  *

@@ -6,7 +6,7 @@
  * There are a million pins, so each peer holds half a million blocks of 128 bytes. The benchmark writes the data
  * folders directly, and checks the copies by their status and by reading random pins back. Resident memory includes
  * mapped files, which are mostly LevelDB tables. In the idle hour, a peer may use twice the processor time of a peer
- * without pins. `--pins` and `--idle-minutes` change the size.
+ * without pins. `--pins` and `--idle-minutes` change the size. One restart follows SIGTERM, and the other `kill -9`.
  */
 
 import assert from 'node:assert/strict'
