@@ -11,7 +11,7 @@ import { createClient } from '@quorate/client'
 import { bootstrapCluster, cleanUp, type Daemon, until } from '../support/daemon.ts'
 
 const QUOTA = 8_000_000
-let peers: Daemon[]
+let peers: readonly Daemon[]
 const tokens: Record<string, string> = {}
 
 before(async () => {
