@@ -205,6 +205,7 @@ describe('five peers with three copies of each pin', () => {
 
     await first.client.unpin(absent)
     await until('the old ID is gone', async () => !(await memberIds()).includes(lost.id))
+    assert.match((await first.ctl('peers', 'rm', lost.name)).stderr, /has replaced it. Nothing was removed/)
     assert.deepEqual(await memberIds(), living.map(({ id }) => id).sort())
   })
 })

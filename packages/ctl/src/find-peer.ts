@@ -3,7 +3,7 @@
  * peer IDs.
  */
 
-import { parsePeerId } from '@quorate/client'
+import { ApiError, parsePeerId } from '@quorate/client'
 import { parseOption } from './arguments.ts'
 import type { Context } from './context.ts'
 import { CtlError } from './io.ts'
@@ -15,7 +15,8 @@ import { describeMember, hasName, type NamedMember, namedMembers } from './names
  * @param text - a peer ID, or the name of a member
  * @param meant - which member to choose if a lost member and its replacement share the name. Without it, an ambiguous
  *   name is rejected
- * @throws {CtlError} if the text identifies no member, or is ambiguous
+ * @throws {CtlError} if the text identifies no member or is ambiguous, or if `meant` is `lost` and only the replacement
+ *   is left
  */
 export async function findPeer(context: Context, text: string, meant?: 'lost' | 'replacement'): Promise<string> {
   try {
@@ -23,7 +24,14 @@ export async function findPeer(context: Context, text: string, meant?: 'lost' | 
   } catch (error) {
     const named = await membersNamed(context, text).catch(() => Promise.reject(error))
     const found = named.length === 1 ? named[0] : meant && replacementIn(named)?.[meant]
-    if (found !== undefined) return found.id
+    if (found !== undefined) {
+      if (meant === 'lost' && found.state !== 'down' && (await isReplacement(context, found)))
+        throw new CtlError(
+          `the lost peer named ${JSON.stringify(text)} is not a member any more, and the running peer ${found.id} has replaced it. ` +
+            'Nothing was removed. To remove the running peer, give its ID'
+        )
+      return found.id
+    }
     if (named.length > 1)
       throw new CtlError(
         `${named.length} members are named ${JSON.stringify(text)}. Give one of their IDs: ${named.map(describeMember).join(', ')}`
@@ -43,6 +51,20 @@ function replacementIn(named: readonly NamedMember[]): Record<'lost' | 'replacem
   const replacement = named.find(({ state }) => state === 'alive')
   if (named.length !== 2 || lost === undefined || replacement === undefined) return undefined
   return lost.role === replacement.role ? { lost, replacement } : undefined
+}
+
+/**
+ * Whether a member has taken over the name of a lost peer. A replacement reports the metric `replaces`, with an empty
+ * value once the lost peer has been removed. Gossip may also still list the lost peer.
+ */
+async function isReplacement({ client, signal }: Context, member: NamedMember): Promise<boolean> {
+  for await (const { id, name, status } of client.members({ signal }))
+    if (id !== member.id && status === 'failed' && hasName(member, name.replace(`~${id.slice(-6)}`, ''))) return true
+  const metrics = await client.metrics('replaces', { signal }).catch((error: unknown) => {
+    if (error instanceof ApiError && error.status === 404) return []
+    throw error
+  })
+  return metrics.some(({ peer }) => peer === member.id)
 }
 
 async function membersNamed({ client, signal }: Context, text: string): Promise<readonly NamedMember[]> {

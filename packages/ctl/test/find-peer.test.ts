@@ -115,3 +115,23 @@ it('ends the drain of an unreachable member if its removal fails', async () => {
   assert.notEqual((await run(peer, ['peers', 'rm', peerB])).code, 0)
   assert.equal(peer.requests.at(-1), `DELETE /peers/${peerB}/drain`)
 })
+
+it('does not remove a replacement by its name after the lost member is gone', async () => {
+  const old = { id: peerA, name: `b~${peerA.slice(-6)}`, role: 'server', status: 'failed' }
+  for (const [gossiped, replacing, isRemoved] of [
+    [[], peerB, false],
+    [[old], ipfsPeer, false],
+    [[], ipfsPeer, true]
+  ] as const) {
+    await using peer = await FakePeer.start({
+      'GET /peers': stream([JSON.stringify({ id: peerB, peername: 'b' })]),
+      'GET /agent/members': stream(gossiped.map((node) => JSON.stringify(node))),
+      'GET /monitor/metrics/replaces': json(JSON.stringify([{ name: 'replaces', peer: replacing, value: '' }])),
+      [`DELETE /peers/${peerB}`]: nothing
+    })
+    const { code, err } = await run(peer, ['peers', 'rm', 'b'])
+    assert.deepEqual([code, peer.requests.includes(`DELETE /peers/${peerB}`)], [isRemoved ? 0 : 1, isRemoved], err)
+    if (!isRemoved) assert.match(err, new RegExp(`${peerB} has replaced it. Nothing was removed`))
+    assert.equal((await run(peer, ['peers', 'rm', peerB])).code, 0)
+  }
+})
