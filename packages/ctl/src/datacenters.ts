@@ -4,6 +4,7 @@
  * by `main.ts`.
  */
 
+import { ApiError, TransportError } from '@quorate/client'
 import type { Arguments } from './arguments.ts'
 import type { Command } from './command.ts'
 import { createContext, jsonIndentSpaces } from './context.ts'
@@ -11,28 +12,58 @@ import { CtlError, type ExitCode, exitCodes, type Io } from './io.ts'
 import { printable } from './layout.ts'
 import { reportFailure } from './report-failure.ts'
 
-async function datacentersOf(args: Arguments, io: Io): Promise<readonly string[]> {
-  const text = args.text('dc')
-  if (text === 'all') {
-    const { client, signal } = await createContext(args, io, '')
-    return await Array.fromAsync(client.datacenters({ signal }), ({ name }) => name)
+interface Selection {
+  readonly datacenters: readonly string[]
+  /** Says which datacenters `all` has left out, or may have left out. */
+  readonly warning?: string | undefined
+}
+
+/**
+ * Lists the datacenters that the peer knows. A datacenter whose servers were all stopped normally is not among them,
+ * but its servers are still in the wide-area pool, with the status `left`.
+ */
+async function allDatacenters(args: Arguments, io: Io): Promise<Selection> {
+  const { client, signal } = await createContext(args, io, '')
+  const known = await Array.fromAsync(client.datacenters({ signal }))
+  const datacenters = known.map(({ name }) => name)
+  const doubt = 'cannot tell whether --dc all skips a stopped datacenter'
+  try {
+    let servers = await Array.fromAsync(client.members({ signal, wan: true }))
+    if (servers.length === 0 && (await client.agent({ signal })).role === 'client') {
+      // A client is not in the pool, but can ask a server of another datacenter. Its own datacenter is listed first.
+      const other = known.slice(1).find(({ reachable }) => reachable)
+      if (other === undefined) return { datacenters, warning: `${doubt}, because this peer is a client. Ask a server` }
+      servers = await Array.fromAsync((await createContext(args, io, other.name)).client.members({ signal, wan: true }))
+    }
+    const stopped = [...new Set(servers.map(({ datacenter }) => datacenter)).difference(new Set(datacenters))].sort()
+    if (stopped.length === 0) return { datacenters }
+    return { datacenters, warning: `--dc all skipped ${stopped.join(', ')}, whose servers are all stopped` }
+  } catch (error) {
+    if (!(error instanceof ApiError || error instanceof TransportError)) throw error
+    return { datacenters, warning: `${doubt}: ${error.message}` }
   }
+}
+
+async function datacentersOf(args: Arguments, io: Io): Promise<Selection> {
+  const text = args.text('dc')
+  if (text === 'all') return await allDatacenters(args, io)
   const names = text.split(',').map((name) => name.trim())
   if (names.includes('')) throw new CtlError(`option --dc contains an empty name: ${JSON.stringify(text)}`)
-  return [...new Set(names)]
+  return { datacenters: [...new Set(names)] }
 }
 
 /**
  * Runs the command in each datacenter that `--dc` names, and prints the results.
  *
- * @returns the exit code of the first datacenter that failed, or 0 if none failed
+ * @returns the exit code of the first datacenter that failed, or 0 if none failed. With `--strict`, a skipped
+ *   datacenter counts as failed
  */
 export async function runInEach(name: string, command: Command, args: Arguments, io: Io): Promise<ExitCode> {
   if (command.inSeveralDatacenters !== true || args.flag('watch')) {
     const what = args.flag('watch') ? `"${name}" with --watch` : `"${name}"`
     throw new CtlError(`${what} works in one datacenter at a time, and --dc is ${args.text('dc')}`)
   }
-  const datacenters = await datacentersOf(args, io)
+  const { datacenters, warning } = await datacentersOf(args, io)
   const json = args.text('encoding') === 'json'
   const runs = datacenters.map(async (datacenter) => {
     const output: string[] = []
@@ -59,7 +90,9 @@ export async function runInEach(name: string, command: Command, args: Arguments,
       json ? layoutJson(datacenter, output) : `${printable(datacenter)}:\n${indent(output.join(''), 2)}`
     )
   }
-  return exitCode
+  if (warning === undefined) return exitCode
+  await io.writeErr(`warning: ${printable(warning)}\n`)
+  return exitCode === exitCodes.ok && args.flag('strict') ? exitCodes.refused : exitCode
 }
 
 const indent = (text: string, spaces: number): string => text.replaceAll(/^(?=.)/gm, ' '.repeat(spaces))

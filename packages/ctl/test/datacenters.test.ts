@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { type Answer, assertRun, cid, FakePeer, json, refuse, run, stream } from './harness.ts'
+import { type Answer, assertRun, cid, FakePeer, json, peerA, refuse, run, stream } from './harness.ts'
 
 const pin = json(
   `{"cid":"${cid}","type":"pin","allocations":[],"replication_factor_min":-1,"replication_factor_max":-1}`
@@ -91,4 +91,32 @@ b.dc2   10.2.0.1:9196  no       connection refused
 `,
     code: 1
   })
+})
+
+it('all names a stopped datacenter, and fails because of it only with --strict', async () => {
+  const server = (datacenter: string, status: string) =>
+    JSON.stringify({ id: peerA, name: `a.${datacenter}`, role: 'server', status, datacenter })
+  const running = [server('dc1', 'alive'), server('dc2', 'alive'), server('dc2', 'left')]
+  const pool = stream([...running, server('dc3', 'left')])
+  const skipped = /^warning: --dc all skipped dc3, whose servers are all stopped\n$/
+  for (const [members, warning, strictCode] of [
+    [stream(running), /^$/, 0],
+    [pool, skipped, 2],
+    [by({ '': stream([]), dc2: pool }), skipped, 2],
+    [by({ '': stream([]), dc2: refuse(403, 'not allowed') }), /cannot tell whether .*: not allowed/, 2]
+  ] as const) {
+    await using peer = await FakePeer.start({
+      'GET /datacenters': stream(['dc1', 'dc2'].map((name) => `{"name":"${name}","reachable":true,"servers":1}`)),
+      'GET /agent': json(JSON.stringify({ id: peerA, role: 'client' })),
+      'GET /agent/members': members,
+      [`POST /pins/ipfs/${cid}`]: pin
+    })
+    for (const strict of [[], ['--strict']]) {
+      const { out, err, code } = await run(peer, ['--dc', 'all', ...strict, 'pin', 'add', '--no-status', cid])
+      assert.match(err, warning)
+      assert.match(out, /^dc1:\n.*\ndc2:\n.*\n$/)
+      assert.equal(code, strict.length > 0 ? strictCode : 0)
+    }
+  }
+  assert.match((await run(undefined, ['--strict', 'pin', 'ls'])).err, /Unknown argument: strict/)
 })
