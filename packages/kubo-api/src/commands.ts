@@ -4,6 +4,7 @@
  */
 
 import type { IncomingMessage } from 'node:http'
+import type { Logger } from '@quorate/base'
 import type { AccessRole, CidString } from '@quorate/client/api'
 import type { LimitRule } from '@quorate/http'
 import type { IpfsConnector } from '@quorate/ipfs'
@@ -86,6 +87,9 @@ export const command = <Own extends Options>(declared: Declared<Own, Values<Own>
 export interface CommandParts {
   readonly peer: ClusterPeer
   readonly connector: IpfsConnector
+  readonly logger?: Logger
+  /** Whether `dag/import` fails if the DAG of a root lacks blocks. @default false */
+  readonly refusesIncompleteDags?: boolean
   /**
    * Looks up one of the calling owner's pins, including pins that are pending or have failed, which `peer` hides. Set
    * only if the caller is an owner.

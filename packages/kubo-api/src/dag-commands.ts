@@ -28,7 +28,7 @@ const DOCUMENT_LIMIT = {
 const MAX_STAT_ROOTS = 10_000
 
 export function dagCommands(parts: CommandParts): Commands {
-  const { peer, connector } = parts
+  const { connector } = parts
   return {
     'dag/get': command({
       ...FOR_READERS,
@@ -91,7 +91,7 @@ export function dagCommands(parts: CommandParts): Commands {
         return { bytes: carFile(content, blocksOf(connector, call)) }
       }
     }),
-    'dag/import': command({ ...DAG_IMPORT, run: (call) => importDag(peer, call) })
+    'dag/import': command({ ...DAG_IMPORT, run: (call) => importDag(parts, call) })
   }
 }
 

@@ -5,8 +5,7 @@
 
 import { BadRequestError, defaultAddOptions } from '@quorate/client/api'
 import { readUpload } from '@quorate/http'
-import type { ClusterPeer } from '@quorate/ports'
-import { FOR_PINNERS, type ProxyCall } from './commands.ts'
+import { type CommandParts, FOR_PINNERS, type ProxyCall } from './commands.ts'
 import { FAST_PROVIDE, flag, noEffect, type Values } from './options.ts'
 
 export const DAG_IMPORT = {
@@ -34,7 +33,7 @@ export function pinsRoots(given: Values<typeof DAG_IMPORT.options>): boolean {
 }
 
 export async function* importDag(
-  peer: ClusterPeer,
+  { peer, logger, refusesIncompleteDags = false }: CommandParts,
   { options: given, request, signal }: ProxyCall<Values<typeof DAG_IMPORT.options>>
 ): AsyncGenerator<object> {
   const noPin = !pinsRoots(given)
@@ -47,8 +46,15 @@ export async function* importDag(
   // As in Kubo, the CAR files in one request may be parts of the same DAG. Each root is therefore reported only once,
   // after it has been pinned.
   const roots = new Set<string | undefined>()
-  for await (const { cid } of peer.content.add(readUpload(request, signal), options, { signal, onBlock }))
-    roots.add(cid)
-  if (!noPin) for (const cid of roots) yield { Root: { Cid: { '/': cid }, PinErrorMsg: '' } }
+  let gap: string | undefined
+  const onGap = (found: string): void => {
+    gap = found
+  }
+  const call = { signal, onBlock, onGap, needsWholeDag: refusesIncompleteDags }
+  for await (const { cid } of peer.content.add(readUpload(request, signal), options, call)) roots.add(cid)
+  if (gap !== undefined) logger?.warn({ root: [...roots][0], roots: roots.size }, `dag import is incomplete: ${gap}`)
+  // `ipfs` fails if `PinErrorMsg` is set, which would break the upload of a DAG in several requests.
+  const outcome = { PinErrorMsg: '', ...(gap !== undefined && { Incomplete: gap }) }
+  if (!noPin) for (const cid of roots) yield { Root: { Cid: { '/': cid }, ...outcome } }
   if (given.stats) yield { Stats: stats }
 }

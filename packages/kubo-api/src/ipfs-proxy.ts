@@ -115,7 +115,7 @@ export function commandsOf(
           ...(names && routingCommands(names, parts.connector)),
           ...ofNames
         }
-      : kuboCommands(parts.peer, forwarder)
+      : kuboCommands(parts, forwarder)
   const choose = forwarder && ownNames && sharedNames(ownNames, forwarder, ofNames)
   const version = reportedVersion || (parts.hasKubo ? '' : parts.peer.version)
   const commands = {
@@ -129,7 +129,8 @@ export function commandsOf(
   return { commands, choose }
 }
 
-export function createIpfsProxy(parts: IpfsProxyComponents, config: IpfsProxySection): HttpListener {
+export function createIpfsProxy(given: IpfsProxyComponents, config: IpfsProxySection): HttpListener {
+  const parts = { ...given, refusesIncompleteDags: config.refuseIncompleteDags }
   const secret = { secret: parts.kuboSecret ?? '', isFor: getsKuboSecret }
   const forwarder = parts.hasKubo ? new KuboForwarder(config.nodeMultiaddress, config.nodeHttps, secret) : undefined
   const extracted = forwarder === undefined ? undefined : new ExtractedHeaders(forwarder, config)

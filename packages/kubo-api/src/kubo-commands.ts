@@ -8,8 +8,7 @@ import { orUndefined } from '@quorate/base'
 import { type CidString, defaultPinOptions, maxLineBytes, splitLines } from '@quorate/client/api'
 import { IpfsRequestError } from '@quorate/ipfs'
 import { parseCid } from '@quorate/ipfs/dag'
-import type { ClusterPeer } from '@quorate/ports'
-import { type Commands, command, type RawCall } from './commands.ts'
+import { type CommandParts, type Commands, command, type RawCall } from './commands.ts'
 import { DAG_IMPORT, importDag, pinsRoots } from './dag-import.ts'
 import type { KuboForwarder } from './forward.ts'
 import { BLOCK_PUT, DAG_PUT } from './storing.ts'
@@ -21,7 +20,8 @@ interface StoredLine {
   readonly Root?: { readonly Cid: { readonly '/': CidString }; readonly PinErrorMsg: string }
 }
 
-export function kuboCommands(peer: ClusterPeer, kubo: KuboForwarder): Commands {
+export function kuboCommands(parts: CommandParts, kubo: KuboForwarder): Commands {
+  const { peer } = parts
   async function* store({ request, signal }: RawCall, isPinned: boolean): AsyncGenerator<object> {
     const answer = await accepted(kubo, request, signal)
     for await (const lines of splitLines(answer, maxLineBytes)) {
@@ -47,7 +47,7 @@ export function kuboCommands(peer: ClusterPeer, kubo: KuboForwarder): Commands {
         const isPinned = pinsRoots(call.options)
         // Kubo before 0.42 ignores `--local-only`, and would pin the roots.
         if (!isPinned && call.options['pin-roots'] === undefined) call.request.url += '&pin-roots=false'
-        return !isPinned || call.options['allow-big-block'] ? store(call, isPinned) : importDag(peer, call)
+        return !isPinned || call.options['allow-big-block'] ? store(call, isPinned) : importDag(parts, call)
       }
     })
   }

@@ -62,7 +62,9 @@ export class CarReader implements AsyncDisposable {
       this.#end = start + Number(fixed.readBigUInt64LE(VERSION_2.size))
       header = await this.#header()
     }
-    const { version, roots } = header
+    const { version } = header
+    // Go encodes an empty list as null, and Kubo also accepts a header without the field.
+    const roots = header.roots ?? []
     if (typeof version === 'number' && version !== 1) throw new MalformedError(`Invalid CAR version: ${version}`)
     if (version !== 1 || !Array.isArray(roots) || !roots.every((root) => root instanceof CID))
       throw new MalformedError('its header is not valid')

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { encode } from '@ipld/dag-cbor'
 import { CID } from 'multiformats/cid'
 import { archiveOf, inBatches } from '../../src/kubo/car-batch.ts'
 import { archive, block, collect, length, node, randomBlock, section, streamOf } from '../blocks.ts'
@@ -68,6 +69,15 @@ describe('importFiles of a CAR archive', () => {
     )
     const rootless = await importCar(archive([], [leaf]), { needsNoRoot: true })
     assert.deepEqual([rootless.root, rootless.outputs.length, rootless.blocks.length], ['', 0, 1])
+  })
+
+  it('takes roots that are null or missing for an empty list', async () => {
+    const blocks = archive([], [leaf]).subarray(archive([], []).length)
+    const withHeader = (header: object) =>
+      importCar(Buffer.concat([section(encode(header)), blocks]), { needsNoRoot: true })
+    for (const header of [{ version: 1, roots: null }, { version: 1 }])
+      assert.equal((await withHeader(header)).blocks.length, 1)
+    await assert.rejects(withHeader({ version: 1, roots: 0 }), /its header is not valid/)
   })
 
   const refused: readonly [what: string, bytes: Uint8Array, options: object, code: string, message: RegExp][] = [

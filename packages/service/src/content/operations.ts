@@ -25,7 +25,7 @@ import { type AddedFiles, addFiles, importFiles } from '@quorate/ipfs/import'
 import type { AddCall, CatCall, ContentApi, Pins, RefusedUpload, UploadPinOptions } from '@quorate/ports'
 import { resolvePath } from '../pins/requests/resolve-path.ts'
 import { PARTS_UNTIL } from '../state/pins/marks.ts'
-import { awaitingParts, CarBlocks, CarParts } from './upload/car-parts.ts'
+import { awaitingParts, CarBlocks, CarParts, hasRoot } from './upload/car-parts.ts'
 import { type Copies, type CopyPlan, worse } from './upload/copies.ts'
 import { TopNames, withDefaultName } from './upload/default-name.ts'
 import type { ShardedUploads } from './upload/sharded-uploads.ts'
@@ -84,6 +84,7 @@ export interface ContentOperationsInit {
 type UploadRoots = Pick<AddedFiles, 'root' | 'others'>
 
 interface PinningOfUpload {
+  readonly onGap: AddCall['onGap']
   readonly plan: CopyPlan
   readonly car: CarBlocks | undefined
   readonly mayLag: boolean
@@ -132,7 +133,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   async *#add(
     entries: AsyncIterable<AddEntry>,
     asked: AddOptions,
-    { onBlock: watch, pinRoot, handler, warn, difference, encoded, ...call }: AddCall
+    { onBlock: watch, onGap, needsWholeDag, pinRoot, handler, warn, difference, encoded, ...call }: AddCall
   ): AsyncIterable<AddedOutput> {
     if (asked.nocopy) throw new InvalidPinError('nocopy=true: content is always copied into the IPFS node')
     if (asked.onlyHash === true) return yield* hashOnly(inTurns(entries), asked, call)
@@ -193,7 +194,9 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       const upload = step.value
       let shortfall: Shortfall | undefined
       try {
-        const pinning = { car, mayLag, pinRoot, handler, warn, defaultName: names?.nameOf }
+        const missing = needsWholeDag && car && (await this.#carParts.findMissing(rootsOf(upload), car, call))
+        if (missing) throw new InvalidPinError(`the DAG lacks block ${missing}, so nothing was pinned`)
+        const pinning = { onGap, car, mayLag, pinRoot, handler, warn, defaultName: names?.nameOf }
         if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, ...pinning }, call)
         else if (handler !== undefined) await handler.keep(rootsOf(upload), options)
         else for (const cid of rootsOf(upload)) connector.embedded?.spare?.({ cid, mode: 'recursive' })
@@ -229,7 +232,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
    */
   async #pinUpload(
     { root, others }: UploadRoots,
-    { plan, car, mayLag, pinRoot, handler, warn, defaultName }: PinningOfUpload,
+    { plan, onGap, car, mayLag, pinRoot, handler, warn, defaultName }: PinningOfUpload,
     call: AbortOptions
   ): Promise<Shortfall | undefined> {
     const { copies } = this.#parts
@@ -251,7 +254,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       const pin = await pinRoot(root, plan.pinOptions)
       // If the cluster already stores this content in shards, the root has no copies of its own to wait for.
       if (pin.type !== 'meta-pin') shortfall = await copies.wait(pin, call)
-    } else if (car !== undefined) shortfall = await this.#pinCar(roots, car, plan, options, call, warn)
+    } else if (car !== undefined) shortfall = await this.#pinCar(roots, car, plan, options, call, { warn, onGap })
     else shortfall = await this.#pinAdded(root, others, options, call, warn)
     const damage = await repair?.()
     // `handler` is set if the upload is an owner's. Do not report damaged copies to an owner. Such a report counts all
@@ -295,7 +298,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     plan: CopyPlan,
     options: UploadPinOptions,
     call: AbortOptions,
-    warn: AddCall['warn']
+    { warn, onGap }: Pick<PinningOfUpload, 'warn' | 'onGap'>
   ): Promise<Shortfall | undefined> {
     const { pins, connector } = this.#parts
     const parts = this.#carParts
@@ -306,6 +309,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       // Look for the other parts only after this part is pinned. Otherwise two parts that are uploaded concurrently
       // could each miss the other, and neither upload would notice that the DAG is complete.
       const gap = await parts.findGap(roots, blocks, call, await parts.keptBlocks(roots, call))
+      if (gap !== undefined && hasRoot(roots)) onGap?.(gap)
       if (gap !== undefined) return { copies: 0, wanted: plan.holders.length, causes: [gap, ...(ofPart?.causes ?? [])] }
     }
     if (roots.length === 0) return undefined

@@ -180,6 +180,17 @@ export class CarParts {
     kept?: MultihashSet
   ): Promise<string | undefined> {
     if (!hasRoot(roots) && blocks.size > 0) return 'the CAR file has no root'
+    const missing = await this.findMissing(roots, blocks, call, kept)
+    return missing && `the DAG lacks block ${missing}, and is \`pinning\` until the rest arrives`
+  }
+
+  /** Returns a block below the roots that is not available, if there is one. The parameters are as in `findGap`. */
+  async findMissing(
+    roots: readonly CidString[],
+    blocks: CarBlocks,
+    call: AbortOptions,
+    kept?: MultihashSet
+  ): Promise<CID | undefined> {
     const { connector } = this.#parts
     const read = async (cid: CID, signal: AbortSignal): Promise<Uint8Array> =>
       inlineBytes(cid) ??
@@ -211,7 +222,7 @@ export class CarParts {
       )
     }
     walked.clear()
-    return missing && `the DAG lacks block ${missing}, and is \`pinning\` until the rest arrives`
+    return missing
   }
 
   /** Pins the blocks of a CAR file that contains only a part of a DAG, and waits for their copies. */
@@ -300,7 +311,7 @@ export class CarParts {
   }
 }
 
-const hasRoot = (roots: readonly CidString[]): boolean => roots.some((root) => root !== EMPTY_ROOT)
+export const hasRoot = (roots: readonly CidString[]): boolean => roots.some((root) => root !== EMPTY_ROOT)
 
 /**
  * Returns the options for pinning a root whose DAG is incomplete. Their metadata records the time until which further
