@@ -118,9 +118,18 @@ export const commands: readonly CommandEntry[] = [
         return
       }
       let [stuck, allocated, removed] = [0, 0, 0]
-      for await (const progress of client.peerDrain(peer, { signal })) {
-        ;({ stuck, allocated, removed = 0 } = progress)
-        await context.print(drainProgressCodec, progress, layoutDrain)
+      let hasBegun = false
+      try {
+        for await (const progress of client.peerDrain(peer, { signal })) {
+          hasBegun = true
+          ;({ stuck, allocated, removed = 0 } = progress)
+          await context.print(drainProgressCodec, progress, layoutDrain)
+        }
+      } catch (error) {
+        // The leader keeps moving pins, so the peer can look drained although the hand-over has not run.
+        if (hasBegun || signal.aborted)
+          await context.warn(`the drain is not finished. To continue it, run "peers drain ${peer}" again`)
+        throw error
       }
       if (stuck > 0)
         throw new CtlError(

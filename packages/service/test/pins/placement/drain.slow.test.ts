@@ -119,6 +119,29 @@ describe('a peer is drained', () => {
     assert.deepEqual(last, { allocated: 0, kept: 0, stuck: 0 })
   })
 
+  it('when a repeated drain has run the hand-over that an interrupted one left out', async () => {
+    let kept = 1
+    const steps: string[] = []
+    const parts: DrainComponents = {
+      members,
+      pins: { async *list() {} },
+      keptCopies: async () => kept,
+      async *statuses() {},
+      handOver: {
+        countRemoved: async () => 0,
+        confirmPins: async () => void steps.push('pins'),
+        passRemoved: async () => void steps.push('trash')
+      }
+    }
+    const interrupted = watchDrain(parts, 'a', {})
+    await interrupted.next()
+    await interrupted.return(undefined)
+    assert.equal(steps.length, 0)
+    kept = 0
+    await Array.fromAsync(watchDrain(parts, 'a', {}))
+    assert.deepEqual(steps, ['pins', 'trash'])
+  })
+
   it('never, if no other peer can store a pin that was moved', async (context) => {
     const reports = await drain(context, ['b'], { a: 'unpin_queued', b: 'pin_error' })
     assert.deepEqual(reports.at(-1), { allocated: 0, kept: 1, stuck: 1 })
