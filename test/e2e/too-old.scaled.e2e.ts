@@ -89,6 +89,11 @@ for (const commit of tier === 'release' ? HANDED_OVER : [NEWEST_REFUSED, LAST_WI
       await Promise.any(dc1.servers.map((server) => untilLogged(server, who)))
     await first.client.unpin(inlineCid(1))
     const amongNew = await addFile(first)
+    // A server that has just started serves the client until it knows its version. The client tries every server.
+    await until(
+      'all servers refuse',
+      async () => (await client.ctl('pin', 'add', '--no-status', inlineCid(2))).code !== 0
+    )
     const refusal = await client.ctl('pin', 'rm', before.cid)
     assert.notEqual(refusal.code, 0)
     assert.match(refusal.stdout + refusal.stderr + client.log, /Upgrade it too/)
