@@ -9,13 +9,13 @@ import { LOCK_LIMITS, LockTable } from '../../../src/features/files/lock-table.t
 import { encodePath, parseIf, parseSeconds, pathOfUrl } from '../../../src/features/files/webdav/headers.ts'
 
 describe('the headers of WebDAV', () => {
-  it('name every path of a tree, with any host and prefix', () => {
+  it('name every path of a tree, with any host and prefix', async () => {
     const name = fc
       .uint8Array({ minLength: 1, maxLength: 12 })
       .map((bytes) => nameOfBytes(Buffer.from(bytes)))
       .filter((text) => !/^\.\.?$|[/\0]/.test(text))
     const start = fc.constantFrom('/dav', '/api/dav', 'https://example.org:8443/api/dav')
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(name, { maxLength: 4 }), start, (names, base) => {
         const path = `/${names.join('/')}`
         assert.equal(pathOfUrl(`${base}${encodePath(path)}/?a=/b`, '/api'), path)
@@ -30,7 +30,7 @@ describe('the headers of WebDAV', () => {
     for (const url of ['/davx/a', 'http://example.org/a', '']) assert.throws(() => pathOfUrl(url), { status: 502 }, url)
   })
 
-  it('have lists of conditions', () => {
+  it('have lists of conditions', async () => {
     const condition = fc.record({
       isNot: fc.boolean(),
       kind: fc.constantFrom('token', 'etag'),
@@ -40,7 +40,7 @@ describe('the headers of WebDAV', () => {
       tag: fc.constantFrom('/dav/a(1)', 'http://h/dav/'),
       conditions: fc.array(condition, { minLength: 1 })
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(list, { minLength: 1 }), (lists) => {
         const texts = lists.map(({ tag, conditions }) => {
           const words = conditions.map(
@@ -60,9 +60,9 @@ describe('the headers of WebDAV', () => {
     for (const text of ['', 'soon', '1e9', '999999999999']) assert.throws(() => parseSeconds(text, 'it'), /it must be/)
   })
 
-  it('cause no other error than a bad request', () => {
+  it('cause no other error than a bad request', async () => {
     const piece = fc.oneof(fc.constantFrom(...'/dav/ ( ) < > [ ] " Not % %f . 1 -'.split(' ')), fc.string())
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece), (pieces) => {
         for (const parse of [parseIf, pathOfUrl, (text: string) => parseSeconds(text, '')]) {
           try {
