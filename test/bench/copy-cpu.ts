@@ -1,5 +1,5 @@
 /**
- * The processor time that two peers need to copy a file, against that of `copy-floor.ts`. They take turns.
+ * Compares the processor time that two peers need to copy a file with what `copy-floor.ts` needs. The two take turns.
  *
  * The file has 1 GB. The goal is at most 1.5 times the processor time of plain Node.js.
  */

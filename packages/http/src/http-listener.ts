@@ -446,7 +446,7 @@ export class HttpListener implements Startable {
     const role = this.#endpoint.roleFor(request)
     const { tokens, tokenHeader } = this.#endpoint
     const realm = this.#endpoint.tokenRealmOf?.(request)
-    // Such a caller may send a whole file before it reads the challenge.
+    // A WebDAV client or its proxy may send a whole file before it reads a refusal.
     if (realm !== undefined && method === 'PUT') closeInStages(raw, reply.raw)
     // Credentials have not been checked yet, so the request has a sender only if it comes from another datacenter. Such
     // a request needs no credentials, because its connection has already proved that it comes from a peer.
@@ -480,7 +480,7 @@ export class HttpListener implements Startable {
       reply.headers(corsHeaders(this.#config, cors))
     }
     // A browser that is asked for credentials at `/folder` would send them to every path, not only below `/folder/`.
-    // Any web page can make it send these methods.
+    // Any web page can make a browser send GET, HEAD and POST, so those are redirected before any challenge.
     if (realm !== undefined && ['GET', 'HEAD', 'POST'].includes(method) && pathOf(raw).lastIndexOf('/') === 0)
       return reply
         .code(307)

@@ -10,7 +10,7 @@
  *   npm run bench -- --only=store-pins --pins=100000
  *
  * The content is files of 1,000 blocks with CID version 0, and every hundredth has no pin. A leaf has 128 bytes and not
- * 256 KiB, so the results show the cost of each block, and not that of each byte. The benchmark writes packs and a
+ * 256 KiB, so the results show the cost per block rather than the cost per byte. The benchmark writes packs and a
  * sorted index directly. Kubo gets the same blocks by `dag import`, and an empty `--kubo-blocks=` leaves it out. Both
  * have their files in the page cache. A hard disk, or an index that does not fit into memory, is slower.
  *

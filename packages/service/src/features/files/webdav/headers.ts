@@ -38,7 +38,7 @@ export interface Condition {
 }
 
 export interface ConditionList {
-  /** The URL to which the conditions apply. Undefined for that of the request. */
+  /** The URL to which the conditions apply. If it is undefined, they apply to the request's URL. */
   readonly tag: string | undefined
   readonly conditions: readonly Condition[]
 }

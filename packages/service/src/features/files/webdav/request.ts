@@ -155,7 +155,7 @@ export class DavRequest {
   /**
    * Checks the conditions of the request, and the locks on what it changes.
    *
-   * @param known - the entries that the request acts on, beginning with that of its own path
+   * @param known - the entries that were already looked up, by path. It must include the request's own path
    * @returns the CID that each path must still have at the commit, because a condition depends on it. An empty CID
    *   means that the path must not exist
    */
