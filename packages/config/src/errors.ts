@@ -22,6 +22,8 @@ export class ConfigError extends Error {
   readonly code = 'BAD_CONFIG'
   readonly problems: readonly ConfigProblem[]
   readonly warnings: readonly string[]
+  /** The lines of the message. A line break within one of them comes from a path or a value. */
+  readonly lines: readonly string[]
 
   /**
    * @param where - the file or URL from which the configuration was read
@@ -29,7 +31,9 @@ export class ConfigError extends Error {
    */
   constructor(where: string, problems: readonly ConfigProblem[], warnings: readonly string[] = []) {
     const besides = warnings.length === 0 ? [] : ['and besides:', ...warnings.map((warning) => `  ${warning}`)]
-    super([`cannot use the configuration in ${where}:`, ...problems.map(line), ...besides].join('\n'))
+    const lines = [`cannot use the configuration in ${where}:`, ...problems.map(line), ...besides]
+    super(lines.join('\n'))
+    this.lines = lines
     this.problems = problems
     this.warnings = warnings
   }

@@ -4,6 +4,7 @@
  */
 
 import { parseSize } from '@quorate/base/format-bytes'
+import { errorInLines } from '@quorate/base/printable'
 import { formatContentPath, parseContentPath, parseHumanDuration } from '@quorate/client'
 import yargs, { type Argv, type Options } from 'yargs'
 import { suggestOption } from './global-options.ts'
@@ -57,7 +58,10 @@ export class Arguments {
       values = await parser.parseAsync(withTwoDashes(words, init.options))
     } catch (error) {
       const question = suggestOption(words, init.options)
-      throw new CtlError(`${errorMessage(error)}. --help lists the options${question}`, { cause: error })
+      throw errorInLines(
+        (text) => new CtlError(text, { cause: error }),
+        [`${errorMessage(error)}. --help lists the options`, question]
+      )
     }
     return new Arguments(values, parser)
   }

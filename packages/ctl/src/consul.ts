@@ -21,7 +21,8 @@ export function likeConsul(doing: string, run: Command['run']): Command['run'] {
       await run(args, context)
     } catch (error) {
       if (context.signal.aborted || !(error instanceof ApiError || error instanceof TransportError)) throw error
-      await context.io.writeErr(`Error ${doing}: ${withAdvice(error)}\n`)
+      // The line breaks are kept, because `reload` gets a list of the problems in the configuration.
+      await context.io.writeErr(`Error ${doing}: ${withAdvice(error).split('\n').map(printable).join('\n')}\n`)
       throw new QuietExit(exitCodes.failed)
     }
   }

@@ -3,6 +3,7 @@
  * functions that print results.
  */
 
+import { printable } from '@quorate/base/printable'
 import {
   type Codec,
   createClient,
@@ -34,7 +35,8 @@ export interface Context {
   print<T>(codec: Codec<T>, value: T, layout: (value: T) => string): Promise<void>
   /** Prints each result as it arrives. */
   printEach<T>(codec: Codec<T>, values: AsyncIterable<T> | Iterable<T>, layout: (value: T) => string): Promise<void>
-  warn(message: string): Promise<void>
+  /** Prints a warning on one line, followed by an indented line for each of the details. */
+  warn(message: string, details?: readonly string[]): Promise<void>
 }
 
 /** The indentation of JSON output, which is the same as in IPFS Cluster. */
@@ -69,7 +71,7 @@ export async function createContext(
     printEach: async (codec, values, layout) => {
       for await (const value of values) await print(codec, value, layout)
     },
-    warn: (message) => io.writeErr(`warning: ${message}\n`)
+    warn: (message, details = []) => io.writeErr(`warning: ${[message, ...details].map(printable).join('\n    ')}\n`)
   }
 }
 

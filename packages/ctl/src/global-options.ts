@@ -3,6 +3,7 @@
  * the same letter: `-s` means `--https` before `add`, and `--chunker` after it.
  */
 
+import { errorInLines } from '@quorate/base/printable'
 import { closestWords, didYouMean } from '@quorate/base/suggest'
 import type { Options } from 'yargs'
 import { CtlError } from './io.ts'
@@ -85,12 +86,11 @@ export function globalOptions({ short }: { readonly short: boolean }): Record<st
   )
 }
 
-/** Returns a line break and a suggestion for the first unknown long option in `words`, or `''` if none is similar. */
+/** Returns a suggestion for the first unknown long option in `words`, or `''` if none is similar. */
 export function suggestOption(words: readonly string[], options: Readonly<Record<string, Options>>): string {
   const known = Object.entries(options).flatMap(([name, { alias = [] }]) => [name, alias].flat())
   const typed = words.flatMap((word) => /^--?([a-z][^=]+)/i.exec(word)?.[1] ?? []).find((name) => !known.includes(name))
-  const question = didYouMean(closestWords(typed ?? '', known).map((name) => `--${name}`))
-  return question && `\n${question}`
+  return didYouMean(closestWords(typed ?? '', known).map((name) => `--${name}`))
 }
 
 function findGlobal(name: string): [string, GlobalOption] | undefined {
@@ -118,8 +118,12 @@ export function expandLeadingFlags(words: readonly string[]): { flags: string[];
     const [, name = '', value] = /^--?([^=]*)(?:=(.*))?$/s.exec(word) ?? []
     const found = findGlobal(name)
     if (found === undefined)
-      throw new CtlError(
-        `unknown global option ${word}. Put the options of a command after the command${suggestOption([word], globals)}`
+      throw errorInLines(
+        (text) => new CtlError(text),
+        [
+          `unknown global option ${word}. Put the options of a command after the command`,
+          suggestOption([word], globals)
+        ]
       )
     const [long, { type }] = found
     if (type === 'boolean') flags.push(value === undefined ? `--${long}` : `--${long}=${value}`)

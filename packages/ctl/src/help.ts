@@ -3,6 +3,7 @@
  * file only when it needs one of the two.
  */
 
+import { errorInLines } from '@quorate/base/printable'
 import { closestWords, didYouMean } from '@quorate/base/suggest'
 import { visibleCommands } from './command-table.ts'
 import { programName } from './global-options.ts'
@@ -87,5 +88,5 @@ export async function unknownCommand(words: readonly string[], word: string): Pr
   const names = (await visibleCommands()).map(({ name }) => name)
   const question = didYouMean(suggestCommands(words, names).map((name) => `${programName} ${name}`))
   const message = `No help topic for '${printable(word)}'. ${programName} --help lists the commands`
-  return new CtlError(question === '' ? message : `${message}\n${question}`, { exitCode: exitCodes.unknownCommand })
+  return errorInLines((text) => new CtlError(text, { exitCode: exitCodes.unknownCommand }), [message, question])
 }

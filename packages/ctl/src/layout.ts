@@ -3,8 +3,8 @@
  * strings have no trailing newline.
  */
 
-import { escapeBidi } from '@quorate/base/escape-bidi'
 import { formatBytes } from '@quorate/base/format-bytes'
+import { printable } from '@quorate/base/printable'
 import {
   type AddedOutput,
   type Alert,
@@ -24,13 +24,7 @@ import {
 
 // Lists are sorted by code unit, which for ASCII gives the same order as Go's bytewise sorting in `ipfs-cluster-ctl`.
 
-/** Escapes control characters, because text from a peer could otherwise control the terminal. */
-export function printable(text: string): string {
-  return escapeBidi(text).replace(
-    /\p{Cc}/gu,
-    (character) => `\\x${(character.codePointAt(0) ?? 0).toString(16).padStart(2, '0')}`
-  )
-}
+export { printable }
 
 export function layoutPeer(peer: PeerInfo): string {
   if (peer.error !== '') return `${peer.id} | ERROR: ${printable(peer.error)}`

@@ -5,7 +5,7 @@
  * Global options have short forms only before the command, because commands use some of the same letters.
  */
 
-import { escapeBidi } from '@quorate/base/escape-bidi'
+import { escapeOutput } from '@quorate/base/printable'
 import { Arguments } from './arguments.ts'
 import type { Command, FoundCommand } from './command.ts'
 import { findCommand } from './command-table.ts'
@@ -31,15 +31,15 @@ export async function main(words: readonly string[], plain: Io): Promise<ExitCod
 }
 
 /**
- * Wraps `io` so that Unicode bidirectional control characters are escaped in all output. The layout functions escape
- * only the fields that they know to be untrusted. This wrapper covers the rest, such as JSON and error messages.
+ * Wraps `io` so that the control characters that JSON allows are escaped in all output. The layout functions escape
+ * only the fields that they know to be untrusted. This wrapper covers the rest.
  */
 function escaping(io: Io): Io {
   const { ask } = io
   const own: Partial<Io> = {
-    writeOut: (text) => io.writeOut(escapeBidi(text)),
-    writeErr: (text) => io.writeErr(escapeBidi(text)),
-    ask: ask && ((question) => ask(escapeBidi(question)))
+    writeOut: (text) => io.writeOut(escapeOutput(text)),
+    writeErr: (text) => io.writeErr(escapeOutput(text)),
+    ask: ask && ((question) => ask(escapeOutput(question)))
   }
   // Copy the property descriptors instead of the values, so that `columns` and `rows` remain getters for the current
   // terminal size.

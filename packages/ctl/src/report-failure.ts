@@ -4,10 +4,10 @@
  * lines of text. All other errors are written to standard error.
  */
 
+import { printable, printableError } from '@quorate/base/printable'
 import { ApiError, DecodeError, encodeJson, errorBodyCodec, TransportError, WaitFailedError } from '@quorate/client'
 import { jsonIndentSpaces } from './context.ts'
 import { BrokenPipeError, CtlError, type ExitCode, errorMessage, exitCodes, type Io, QuietExit } from './io.ts'
-import { printable } from './layout.ts'
 
 /**
  * Returns the message of an API or connection error, followed by a hint if an option or environment variable may fix
@@ -52,20 +52,20 @@ async function report(error: unknown, io: Io, json: boolean): Promise<ExitCode> 
     const body = { code, message: withAdvice(error) }
     const text = json
       ? encodeJson(errorBodyCodec.encode(body), jsonIndentSpaces)
-      : `An error occurred:\n  Code: ${code}\n  Message: ${body.message.split('\n').map(printable).join('\n')}`
+      : `An error occurred:\n  Code: ${code}\n  Message: ${printable(body.message)}`
     await io.writeOut(`${text}\n`)
     return error instanceof ApiError ? exitCodes.refused : exitCodes.failed
   }
   if (error instanceof CtlError) {
     const isTopic = error.exitCode === exitCodes.unknownCommand
-    await io.writeErr(isTopic ? `${error.message}\n` : `error ${error.doing}: ${error.message}\n`)
+    await io.writeErr(`${isTopic ? '' : `error ${printable(error.doing)}: `}${printableError(error)}\n`)
     return error.exitCode
   }
   if (error instanceof WaitFailedError) {
-    await io.writeErr(`error waiting for pin status: ${error.message}\n`)
+    await io.writeErr(`error waiting for pin status: ${printableError(error)}\n`)
     return exitCodes.failed
   }
   const doing = error instanceof DecodeError ? 'reading the answer' : ''
-  await io.writeErr(`error ${doing}: ${errorMessage(error)}\n`)
+  await io.writeErr(`error ${doing}: ${printableError(error)}\n`)
   return exitCodes.failed
 }

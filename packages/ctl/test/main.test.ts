@@ -118,7 +118,7 @@ describe('exit codes', () => {
     await using peer = await FakePeer.start({ 'GET /id': refuse(500, 'two\nlines\u001b[2J') })
     assertRun(await run(peer, ['id']), {
       code: 2,
-      out: 'An error occurred:\n  Code: 500\n  Message: two\nlines\\x1b[2J\n'
+      out: 'An error occurred:\n  Code: 500\n  Message: two\\x0alines\\x1b[2J\n'
     })
   })
 

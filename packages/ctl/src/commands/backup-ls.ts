@@ -2,12 +2,13 @@
 
 import { type BackupInfo, listBackups } from '@quorate/backup'
 import { formatBytes } from '@quorate/base/format-bytes'
+import { errorInLines } from '@quorate/base/printable'
 import { backupJson, printResult } from '../backup/output.ts'
 import { targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command.ts'
 import { layoutColumns } from '../consul.ts'
 import { CtlError, exitCodes } from '../io.ts'
-import { counted, layoutSecond, printable } from '../layout.ts'
+import { counted, layoutSecond } from '../layout.ts'
 
 const doing = 'listing backups'
 
@@ -28,10 +29,10 @@ export const command: Command = {
       await printResult(context, {}, table.split('\n'))
     }
     if (damaged.length === 0) return
-    throw new CtlError(damaged.map(({ message }) => printable(message)).join('\n'), {
-      doing,
-      exitCode: exitCodes.damaged
-    })
+    throw errorInLines(
+      (text) => new CtlError(text, { doing, exitCode: exitCodes.damaged }),
+      damaged.map(({ message }) => message)
+    )
   }
 }
 

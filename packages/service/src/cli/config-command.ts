@@ -4,6 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
+import { errorInLines } from '@quorate/base/printable'
 import {
   applySettings,
   type ConfigKey,
@@ -178,7 +179,7 @@ function checkChange(folder: string, env: Environment, before: JsonObject, after
   const added = next.problems.filter((problem) => !old.problems.some((other) => isDeepStrictEqual(other, problem)))
   if (added.length > 0) {
     const advice = 'Nothing was changed. Keys that depend on each other can be given in one command.'
-    throw new UsageError(`${new ConfigError(file, added).message}\n${advice}`)
+    throw errorInLines((text) => new UsageError(text), [...new ConfigError(file, added).lines, advice])
   }
   const remaining = next.problems.length === 0 ? [] : [new ConfigError(file, next.problems).message]
   return [...remaining, ...next.warnings.filter((warning) => !old.warnings.includes(warning))]

@@ -8,7 +8,7 @@
  * The exit code is 0 for success and 1 for failure. The daemon and some `migrate` commands define their own exit codes.
  */
 
-import { escapeBidi } from '@quorate/base/escape-bidi'
+import { errorInLines, escapeOutput, printable, printableError } from '@quorate/base/printable'
 import type { RunDaemonOptions } from '@quorate/config'
 import yargs, { type Argv } from 'yargs'
 import { configFolder } from '../node/data-folder/paths.ts'
@@ -39,8 +39,8 @@ export async function main(
 ): Promise<number> {
   const io: CommandIo = {
     ...plain,
-    out: (text) => plain.out(escapeBidi(text)),
-    err: (text) => plain.err(escapeBidi(text))
+    out: (text) => plain.out(escapeOutput(text)),
+    err: (text) => plain.err(escapeOutput(text))
   }
   let exitCode = 0
   const exit = (code: number): void => {
@@ -74,9 +74,11 @@ function withFileOption(args: readonly string[]): string[] {
  * Returns the text to print for an error: only the message for an expected error, and the stack trace for a likely bug.
  */
 function messageOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error)
+  if (!(error instanceof Error)) return printableError(error)
   const isFault = error instanceof TypeError || error instanceof ReferenceError || error.message === ''
-  return isFault ? (error.stack ?? String(error)) : error.message
+  if (!isFault) return printableError(error)
+  const stack = error.stack?.replace(error.message, () => printable(error.message)) ?? printable(String(error))
+  return stack.split('\n').map(printable).join('\n')
 }
 
 interface Context {
@@ -149,7 +151,10 @@ function withGlobalOptions(parser: Argv, { words }: CommandLine) {
         const question = unknown === undefined ? '' : suggest(unknown, words, String(usage.help()))
         throw (
           error ??
-          new UsageError(`${shown ?? 'unknown command'}\n${question && `${question}\n`}See quorate-service --help`)
+          errorInLines(
+            (text) => new UsageError(text),
+            [shown ?? 'unknown command', question, 'See quorate-service --help']
+          )
         )
       })
   )

@@ -7,7 +7,7 @@
  */
 
 import type { Logger } from '@quorate/base'
-import { escapeBidi } from '@quorate/base/escape-bidi'
+import { escapeOutput } from '@quorate/base/printable'
 import { type LogQuery, logLevels } from '@quorate/client/api'
 import { type DestinationStream, pino } from 'pino'
 import { type LogLevels, parseLogLevels } from './levels.ts'
@@ -72,7 +72,7 @@ export function createLogging(init: LoggingInit = {}): Logging {
   const destination: DestinationStream = {
     write: (record) => {
       const priority = init.hasPriorities ? PRIORITIES[(JSON.parse(record) as { level: number }).level] : undefined
-      write((priority ?? '') + escapeBidi(init.format === 'json' ? record : formatLine(record)))
+      write((priority ?? '') + escapeOutput(init.format === 'json' ? record : formatLine(record)))
       init.onRecord?.(record)
     }
   }

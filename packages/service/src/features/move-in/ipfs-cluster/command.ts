@@ -7,6 +7,7 @@ import { open } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { errorMessage } from '@quorate/base'
 import { exists, replaceFile } from '@quorate/base/disk'
+import { errorInLines } from '@quorate/base/printable'
 import type { QuorateClient } from '@quorate/client'
 import type { Pin } from '@quorate/client/api'
 import type { ConfigSetting } from '@quorate/config'
@@ -93,11 +94,13 @@ async function connect(old: OldFolder): Promise<QuorateClient> {
   try {
     return await connectToOldPeer(old)
   } catch (cause) {
-    throw new Error(
-      `cannot ask the IPFS Cluster peer of ${old.path} for its pins: ${errorMessage(cause)}.\n` +
+    throw errorInLines(
+      (text) => new Error(text, { cause }),
+      [
+        `cannot ask the IPFS Cluster peer of ${old.path} for its pins: ${errorMessage(cause)}.`,
         'Start it, and give this command the same CLUSTER_* variables. For a peer that cannot run, add --pins with the file of ' +
-        '`ipfs-cluster-service state export`, and --servers. For a follower, add --follower',
-      { cause }
+          '`ipfs-cluster-service state export`, and --servers. For a follower, add --follower'
+      ]
     )
   }
 }

@@ -10,6 +10,7 @@ import { mkdir, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { errorMessage } from '@quorate/base'
 import { exists, replaceFile } from '@quorate/base/disk'
+import { errorInLines } from '@quorate/base/printable'
 import { applySettings, editJson, kuboAddressFile, LEFT_KUBO, leavingKuboFile, requireConfig } from '@quorate/config'
 import { authorizationOf, IpfsUnavailableError } from '@quorate/ipfs'
 import { KuboReader } from '@quorate/ipfs/kubo-reader'
@@ -131,7 +132,10 @@ async function copy(kubo: KuboReader, plan: Plan, init: PlanInit, io: CommandIo)
   try {
     await copyContent(kubo, { folder, section, held, isFinal: !isRunning, logger, onPin, signal })
   } catch (cause) {
-    throw new Error(`${errorMessage(cause)}\nNothing is switched. The next run continues the copy.`, { cause })
+    throw errorInLines(
+      (text) => new Error(text, { cause }),
+      [errorMessage(cause), 'Nothing is switched. The next run continues the copy.']
+    )
   } finally {
     clearInterval(timer)
   }
