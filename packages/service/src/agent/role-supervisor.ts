@@ -10,6 +10,7 @@ import { IdentityInUseError } from '../cluster/identity-in-use.ts'
 import { watchForDuplicateIdentities } from '../cluster/members/duplicate-identities.ts'
 import { keepMeeting } from '../cluster/members/keep-joined.ts'
 import type { OpResult } from '../state/log/ops.ts'
+import { recordOnSignal } from './flight-records.ts'
 import type { OpenNode } from './open-node.ts'
 import type { Role, RoleControl, RoleEnd } from './role.ts'
 import type { RunningRole } from './start-role.ts'
@@ -129,14 +130,16 @@ export class RoleSupervisor implements RoleControl {
 }
 
 /**
- * Writes the latest inputs of the consensus core to a file whenever the process receives SIGUSR2.
+ * Writes the latest inputs of the consensus core to a file when SIGUSR2 requests them.
  *
  * @returns a function that removes the signal handler
  */
 function hookFlightRecord(raft: Raft<OpResult>, log: Logger): () => void {
   const onSignal = (): void => {
-    raft.dumpFlightRecord('SIGUSR2').then(
-      (place) => log.info({ place }, 'wrote a flight record of the consensus'),
+    recordOnSignal(raft, process.env).then(
+      (place) => {
+        if (place !== undefined) log.info({ place }, 'wrote a flight record of the consensus')
+      },
       (error: unknown) => log.error({ error: errorMessage(error) }, 'cannot write a flight record')
     )
   }

@@ -8,7 +8,6 @@ import {
   createLibp2pTransport,
   type Libp2pTransport,
   openDiskReserve,
-  openFlightRecordFiles,
   openRaft,
   openSeenFile,
   openSegmentLog,
@@ -23,27 +22,15 @@ import { Grants } from '../../cluster/consensus/grants.ts'
 import type { Network } from '../../cluster/network/network.ts'
 import { nameIn, seedOf } from '../../node/data-folder/group-file.ts'
 import { SUPPORTED_LEVEL } from '../../state/feature-levels.ts'
-import { blankKeys } from '../../state/log/blank-keys.ts'
 import type { OpResult } from '../../state/log/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
+import { openFlightRecords } from '../flight-records.ts'
 
 /** The file that stores what this server has seen of the other servers' logs (`PeersSeen` of `@quorate/raft`). */
 const SEEN_FILE = 'peers-seen.json'
 
-/**
- * Subfolder of the consensus data for flight records. A flight record contains the inputs that led to a halt, so that
- * they can be replayed.
- */
-const FLIGHT_RECORDS = 'flight-records'
-
 /** Maximum time that a stopping leader spends on handing its leadership to another server. */
 const HAND_OVER_MS = 1_000
-
-type FlightRecords = ReturnType<typeof openFlightRecordFiles>
-
-const withoutKeys = (files: FlightRecords): FlightRecords => ({
-  save: (parts) => files.save(Iterator.from(parts).map(blankKeys))
-})
 
 /**
  * A leader whose connections are open is replaced only after this much silence. A busy machine or a lost packet can
@@ -127,7 +114,7 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
       snapshots: openSnapshotStore({ folder: dataFolder }),
       transport,
       stateMachine: state,
-      flightRecords: withoutKeys(openFlightRecordFiles({ folder: join(dataFolder, FLIGHT_RECORDS) })),
+      flightRecords: openFlightRecords(dataFolder),
       logger
     },
     {

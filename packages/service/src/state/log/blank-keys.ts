@@ -1,6 +1,6 @@
 /**
  * Removes the private keys of IPNS names from a flight record. A flight record is a recording of a Raft node's activity
- * for bug reports, and contains log entries. Called by `agent/server/raft-node.ts`.
+ * for bug reports, and contains log entries. Called by `agent/flight-records.ts`.
  *
  * Each key is overwritten with zeros, followed by four bytes that are chosen to leave its CRC-32 unchanged. Every
  * checksum that covers the key therefore stays valid, and the record can still be replayed. The four bytes reveal no
