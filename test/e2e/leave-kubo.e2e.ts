@@ -90,7 +90,7 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
     const defaults = { CLUSTER_EMBEDDED_NETWORK: 'public', CLUSTER_EMBEDDED_LISTENMULTIADDRESS: undefined }
     peer = await Daemon.init({ name: 'leaver', env: { ...isolated, ...defaults, CLUSTER_KEEPREMOVED: '1h' } })
     written = await configText()
-    await peer.start([], env).ready()
+    await peer.start(['--leave'], env).ready()
     for (const key of ['video', 'direct', 'trash', 'dropped'] as const)
       await peer.client.pin(cids[key], { mode: key === 'direct' ? 'direct' : 'recursive' })
     await untilPinned(4)
@@ -131,8 +131,8 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
     await until(
       'the copy has begun',
       async () => (await readdir(join(peer.folder, 'ipfs', 'packs'))).length > 0
-    ).finally(() => killed.kill('SIGKILL'))
-    await exited
+    ).finally(() => killed.kill('SIGTERM'))
+    assert.deepEqual(await exited, [null, 'SIGTERM'])
     const copied = await leave(['--yes'])
     assert.equal(copied.code, 2, copied.stdout + copied.stderr)
     assert.equal(await configText(), written)
@@ -150,6 +150,8 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
     await peer.client.pin(late)
     await untilPinned(3)
     await peer.stop()
+    assert.match(peer.log, /stays in its cluster this time/)
+    await assert.rejects(stat(join(peer.folder, 'stay-once')))
     const files = await filesOfKubo()
     const digest = createHash('sha256').update('content of late').digest('hex')
     const [block] = [...files].find(([, each]) => each === digest)!

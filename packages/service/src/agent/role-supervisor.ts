@@ -4,11 +4,13 @@
  */
 
 import { once } from 'node:events'
+import { unlink } from 'node:fs/promises'
 import { errorMessage, type Logger, pauseOrThrow } from '@quorate/base'
 import type { Raft } from '@quorate/raft'
 import { IdentityInUseError } from '../cluster/identity-in-use.ts'
 import { watchForDuplicateIdentities } from '../cluster/members/duplicate-identities.ts'
 import { keepMeeting } from '../cluster/members/keep-joined.ts'
+import { folderLayout } from '../node/data-folder/paths.ts'
 import type { OpResult } from '../state/log/ops.ts'
 import { recordOnSignal } from './flight-records.ts'
 import type { OpenNode } from './open-node.ts'
@@ -99,6 +101,13 @@ export class RoleSupervisor implements RoleControl {
     const { config, options, network, role, stop } = this.#node
     if (!this.signal.aborted) await once(this.signal, 'abort')
     if (!stop.aborted || this.#end !== undefined || !(options.leave || config.cluster.leaveOnShutdown)) return
+    if (
+      await unlink(folderLayout(config.folder).stayOnce).then(
+        () => true,
+        () => false
+      )
+    )
+      return this.#log.warn('this peer stays in its cluster this time, because it stops for `migrate leave-kubo`')
     // Only a server stops looking for other servers here. A client needs a server in order to leave.
     if (role === 'server') await this.#hooks.disposeAsync()
     const { done, failed } = this.#role.leaveMessages

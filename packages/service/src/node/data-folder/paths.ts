@@ -51,6 +51,8 @@ export function folderLayout(folder: string) {
     /** A copy of the last valid version of each denylist file. */
     denylistCopies: join(folder, 'denylist-copies'),
     lock: join(folder, 'cluster.lock'),
+    /** Tells a running peer not to leave its cluster at the next stop, which `migrate leave-kubo` has asked for. */
+    stayOnce: join(folder, 'stay-once'),
     /** Locked while `quorate-service config` changes `service.json`. */
     configLock: join(folder, 'config.lock'),
     /** A LevelDB database with the pinset, its indexes, the sessions and the applied log index. */

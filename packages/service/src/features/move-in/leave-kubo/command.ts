@@ -92,12 +92,16 @@ export async function runLeaveKubo(args: LeaveKuboArguments, io: CommandIo): Pro
     return 1
   }
   await copy(kubo, plan, init, io)
+  const { stayOnce } = folderLayout(folder)
   if (isRunning) {
+    // The file is written whatever the configuration says, because the peer may have been started with `--leave`.
+    await replaceFile(stayOnce, '', PRIVATE)
     io.out(
       'The content is copied, and the peer still uses Kubo. Stop the peer, leave Kubo running, and run this again to switch.\n'
     )
     return 2
   }
+  await rm(stayOnce, { force: true })
   await switchOver(plan, init)
   io.out(describeNextSteps(plan))
   return 0

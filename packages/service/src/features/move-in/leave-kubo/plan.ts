@@ -197,8 +197,10 @@ export function describePlan(plan: Plan, init: PlanInit): string {
         ]
       : []),
     `programs that call Kubo's RPC API must use the IPFS proxy${proxy ? `, at ${proxy}` : ', which needs an address in api.ipfsproxy'}`,
-    ...(next.cluster.leaveOnShutdown
-      ? ['cluster.leave_on_shutdown is true: stop the peer with SIGKILL, or it leaves its cluster']
+    ...(next.cluster.leaveOnShutdown && init.isRunning
+      ? [
+          'cluster.leave_on_shutdown is true: let this command copy the content before you stop the peer. The peer then stays in its cluster'
+        ]
       : []),
     ...(kuboOf(init.env) === undefined ? [] : [`${KUBO_VARIABLE} has no effect after the switch, and can be removed`]),
     ...warningsOf(next).filter((warning) => !warningsOf(init.config).includes(warning))
