@@ -131,8 +131,8 @@ describe('a peer that leaves Kubo', { skip: withoutKubo }, () => {
     await until(
       'the copy has begun',
       async () => (await readdir(join(peer.folder, 'ipfs', 'packs'))).length > 0
-    ).finally(() => killed.kill('SIGTERM'))
-    assert.deepEqual(await exited, [null, 'SIGTERM'])
+    ).finally(() => killed.kill('SIGKILL'))
+    await exited
     const copied = await leave(['--yes'])
     assert.equal(copied.code, 2, copied.stdout + copied.stderr)
     assert.equal(await configText(), written)

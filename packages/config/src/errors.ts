@@ -4,6 +4,7 @@
  */
 
 import { errorMessage } from '@quorate/base'
+import { printable } from '@quorate/base/printable'
 
 /** One invalid or missing value in the configuration. */
 export interface ConfigProblem {
@@ -32,7 +33,7 @@ export class ConfigError extends Error {
   constructor(where: string, problems: readonly ConfigProblem[], warnings: readonly string[] = []) {
     const besides = warnings.length === 0 ? [] : ['and besides:', ...warnings.map((warning) => `  ${warning}`)]
     const lines = [`cannot use the configuration in ${where}:`, ...problems.map(line), ...besides]
-    super(lines.join('\n'))
+    super(lines.map(printable).join('\n'))
     this.lines = lines
     this.problems = problems
     this.warnings = warnings

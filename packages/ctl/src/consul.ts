@@ -14,15 +14,16 @@ import { withAdvice } from './report-failure.ts'
  * Wraps a command so that API and connection errors are printed as `Error <doing>: <message>`.
  *
  * @param doing - describes the activity, for example `leaving`
+ * @param options.hasLines - whether the peer's error is a list, whose line breaks must be kept
  */
-export function likeConsul(doing: string, run: Command['run']): Command['run'] {
+export function likeConsul(doing: string, run: Command['run'], { hasLines = false } = {}): Command['run'] {
   return async (args, context) => {
     try {
       await run(args, context)
     } catch (error) {
       if (context.signal.aborted || !(error instanceof ApiError || error instanceof TransportError)) throw error
-      // The line breaks are kept, because `reload` gets a list of the problems in the configuration.
-      await context.io.writeErr(`Error ${doing}: ${withAdvice(error).split('\n').map(printable).join('\n')}\n`)
+      const lines = hasLines ? withAdvice(error).split('\n') : [withAdvice(error)]
+      await context.io.writeErr(`Error ${doing}: ${lines.map(printable).join('\n')}\n`)
       throw new QuietExit(exitCodes.failed)
     }
   }

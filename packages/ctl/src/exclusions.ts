@@ -6,7 +6,6 @@ import type { Options } from 'yargs'
 import type { Arguments } from './arguments.ts'
 import type { Context } from './context.ts'
 import { CtlError, isYes } from './io.ts'
-import { printable } from './layout.ts'
 import { readFile, type WalkOptions } from './sources.ts'
 
 const MAX_FILE_BYTES = 1024 * 1024
@@ -57,7 +56,7 @@ export async function readExclusions(
     if (fault === undefined) continue
     hasFault = true
     const advice = fault.instead.map((one) => ` --exclude ${quoted(one)}`).join('')
-    await warn(printable(`--exclude ${quoted(pattern)} has no effect: ${fault.why}${advice && `. Write${advice}`}`))
+    await warn(`--exclude ${quoted(pattern)} has no effect: ${fault.why}${advice && `. Write${advice}`}`)
   }
   const asks = hasFault && !['force', 'dry-run', 'only-hash'].some((name) => args.flag(name))
   if (asks && io.ask !== undefined && !isYes(await io.ask('Continue anyway? [y/N] ')))

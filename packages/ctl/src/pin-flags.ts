@@ -15,7 +15,6 @@ import type { Options } from 'yargs'
 import { type Arguments, parseOption, readExpiry } from './arguments.ts'
 import type { Context } from './context.ts'
 import { CtlError, exitCodes } from './io.ts'
-import { printable } from './layout.ts'
 import { watchStuckCopies } from './stuck-copies.ts'
 import { printPin, printStatus } from './views.ts'
 
@@ -170,7 +169,7 @@ export async function finishChange(
   pin: Pin,
   target: 'pinned' | 'unpinned'
 ): Promise<void> {
-  if (pin.warning !== undefined) await context.warn(printable(pin.warning))
+  if (pin.warning !== undefined) await context.warn(pin.warning)
   let info: GlobalPinInfo | undefined
   if (args.flag('wait')) {
     const limit = args.integer('wait-limit') || (target === 'pinned' ? pin.replicationFactorMin : 0)

@@ -7,7 +7,7 @@
 import { printable, printableError } from '@quorate/base/printable'
 import { ApiError, DecodeError, encodeJson, errorBodyCodec, TransportError, WaitFailedError } from '@quorate/client'
 import { jsonIndentSpaces } from './context.ts'
-import { BrokenPipeError, CtlError, type ExitCode, errorMessage, exitCodes, type Io, QuietExit } from './io.ts'
+import { BrokenPipeError, CtlError, type ExitCode, exitCodes, type Io, QuietExit } from './io.ts'
 
 /**
  * Returns the message of an API or connection error, followed by a hint if an option or environment variable may fix
@@ -43,7 +43,7 @@ async function report(error: unknown, io: Io, json: boolean): Promise<ExitCode> 
   if (error instanceof BrokenPipeError) return exitCodes.ok
   if (error instanceof QuietExit) return error.exitCode
   if (io.signal.aborted) {
-    await io.writeErr(`error : ${errorMessage(io.signal.reason)}\n`)
+    await io.writeErr(`error : ${printableError(io.signal.reason)}\n`)
     return exitCodes.cancelled
   }
   if (error instanceof ApiError || error instanceof TransportError) {

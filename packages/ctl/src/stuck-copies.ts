@@ -97,7 +97,7 @@ export async function watchStuckCopies(
     if (mayFail && verdict.type === 'failed') throw new WaitFailedError(printable(verdict.reason), info)
     for (const warning of warnings.filter((text) => !reported.has(text))) {
       reported.add(warning)
-      await warn(printable(warning))
+      await warn(warning)
     }
     await pauseOrThrow(CHECK_PAUSE_MS, signal)
   }

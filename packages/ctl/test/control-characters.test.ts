@@ -8,8 +8,11 @@ const name = 'a\n\r\x1b\x7f\u0085\u009b\u2028b'
 const ONE_LINE = /^[^\p{Cc}\u2028]*\n$/u
 
 it('prints an error about such a name on one line', async () => {
-  await using peer = await FakePeer.start({ [`GET /allocations/${cid}`]: refuse(500, name) })
-  for (const words of [['add', name], ['pin', 'import', name], ['version', name], [`--${name}`]])
+  await using peer = await FakePeer.start({
+    [`GET /allocations/${cid}`]: refuse(500, name),
+    'GET /agent/members': refuse(500, name)
+  })
+  for (const words of [['add', name], ['pin', 'import', name], ['version', name], ['members'], [`--${name}`]])
     assert.match((await run(peer, words)).err, ONE_LINE)
   assert.match((await run(peer, ['pin', 'ls', cid])).out.split('Message: ')[1]!, ONE_LINE)
 })

@@ -123,6 +123,9 @@ describe('the Debian package under systemd', { skip }, () => {
     await set('ipfs_connector.embedded.send_bandwidth=1MB')
     await type('sudo systemctl reload quorate@quorate')
     await logged(/read the configuration again.*send_bandwidth/)
+    // The peer has taken the marker of the reload, and has therefore written no flight record.
+    await type('test -d /run/quorate-quorate -a ! -e /run/quorate-quorate/reloading')
+    await type('sudo test ! -e /var/lib/quorate/.quorate/raft/flight-records')
     const edit = (from: string, to: string) =>
       type(`sudo sed -i 's/"${from}"/"${to}"/' /var/lib/quorate/.quorate/service.json`)
     await edit('1MB', 'much')

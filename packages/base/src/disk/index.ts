@@ -34,6 +34,7 @@ export {
   startSafely,
   writeSafely
 } from './level-writes.ts'
+export { removeMarker } from './marker.ts'
 export {
   type DiskSpace,
   flushDriveCache,

@@ -265,7 +265,7 @@ export const command: Command = {
     } finally {
       bar?.clear()
     }
-    if (root?.warning !== undefined) await context.warn(printable(root.warning))
+    if (root?.warning !== undefined) await context.warn(root.warning)
     if (root?.shortfall !== undefined) {
       const advice = 'The content stays pinned, and the peers go on trying. See quorate-ctl doctor'
       await context.warn(`${printable(describeShortfall(root.shortfall))}. ${advice}`)

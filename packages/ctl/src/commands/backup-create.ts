@@ -6,7 +6,7 @@ import { backupJson, layoutNamedPin, linesOf, printResult } from '../backup/outp
 import { readExtras, targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command.ts'
 import { CtlError, exitCodes } from '../io.ts'
-import { counted, printable } from '../layout.ts'
+import { counted } from '../layout.ts'
 
 const doing = 'backing up'
 
@@ -28,7 +28,7 @@ export const command: Command = {
       return { name: target.name, ...(await createBackup(ports, { extras, onProgress, onWait }, context.signal)) }
     })
     const { name, backup, missing, newBlockCount, newBytes, warnings } = result
-    for (const warning of warnings) await context.warn(printable(warning))
+    for (const warning of warnings) await context.warn(warning)
     const json = { ...backupJson(backup), new_block_count: newBlockCount, new_bytes: newBytes, missing, warnings }
     await printResult(context, json, [
       ...linesOf('missing', missing, (pin) => `${layoutNamedPin(pin)}: block ${pin.block}: ${pin.reason}`),

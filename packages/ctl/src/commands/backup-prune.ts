@@ -6,7 +6,7 @@ import { linesOf, printResult } from '../backup/output.ts'
 import { targetFlags, targetOperand, withTarget } from '../backup/session.ts'
 import type { Command } from '../command.ts'
 import { CtlError } from '../io.ts'
-import { counted, printable } from '../layout.ts'
+import { counted } from '../layout.ts'
 
 export const command: Command = {
   examples: ['backup prune --keep-daily 7 --keep-monthly 12 --dry-run /mnt/backup'],
@@ -42,7 +42,7 @@ export const command: Command = {
       )
     )
     const { kept, removed, freedBytes, hiddenBytes, warnings } = result
-    for (const warning of warnings) await context.warn(printable(warning))
+    for (const warning of warnings) await context.warn(warning)
     const hasRule = remove.length > 0 || Object.values(keep).some((value) => value > 0)
     const [removes, frees] = dryRun ? ['would remove', 'free'] : ['removed', 'freed']
     const bytes = { freed_bytes: freedBytes, hidden_bytes: hiddenBytes }

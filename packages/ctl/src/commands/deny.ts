@@ -53,7 +53,7 @@ const layoutAllowed = ({ cid, erased, variants }: Denial): string =>
 export async function warnOfOldMembers({ client, signal, warn }: Context): Promise<void> {
   try {
     for (const { name, id, build } of await client.denials.tooOld({ signal }))
-      await warn(printable(`${name || id} runs ${build}, and serves denied content until it is upgraded`))
+      await warn(`${name || id} runs ${build}, and serves denied content until it is upgraded`)
   } catch (error) {
     await warn(`cannot check whether all members run a release that refuses denied content: ${errorMessage(error)}`)
   }

@@ -3,7 +3,7 @@
 import { globalRepoGcCodec } from '@quorate/client'
 import type { CommandEntry } from '../command.ts'
 import { exitCodes, QuietExit } from '../io.ts'
-import { layoutRepoGc, printable } from '../layout.ts'
+import { layoutRepoGc } from '../layout.ts'
 
 /**
  * Maximum number of deleted CIDs to list. At 70 bytes per CID, this fits in the largest response that the API client
@@ -36,7 +36,7 @@ export const commands: readonly CommandEntry[] = [
         const cause = error || keys.find((key) => key.error !== '')?.error
         return cause ? `${peername || id} has not collected all garbage: ${cause}` : []
       })
-      for (const failure of failures) await context.warn(printable(failure))
+      for (const failure of failures) await context.warn(failure)
       if (failures.length > 0 && args.flag('strict')) throw new QuietExit(exitCodes.refused)
     }
   }

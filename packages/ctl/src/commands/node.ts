@@ -145,14 +145,18 @@ export const commands: readonly CommandEntry[] = [
     name: 'reload',
     describe: 'Let the peer reload its configuration',
     examples: ['reload'],
-    run: likeConsul('reloading', async (_args, { client, print, signal }) => {
-      await print(reloadOutcomeCodec, await client.reload({ signal }), ({ applied, needRestart }) =>
-        [
-          'Configuration reload triggered',
-          ...applied.map((key) => `${key} has its new value now`),
-          ...needRestart.map((key) => `${key} has its new value after a restart`)
-        ].join('\n')
-      )
-    })
+    run: likeConsul(
+      'reloading',
+      async (_args, { client, print, signal }) => {
+        await print(reloadOutcomeCodec, await client.reload({ signal }), ({ applied, needRestart }) =>
+          [
+            'Configuration reload triggered',
+            ...applied.map((key) => `${key} has its new value now`),
+            ...needRestart.map((key) => `${key} has its new value after a restart`)
+          ].join('\n')
+        )
+      },
+      { hasLines: true }
+    )
   }
 ]

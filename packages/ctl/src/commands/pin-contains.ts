@@ -74,6 +74,6 @@ export async function showSearch({ client, io, json, signal, warn }: Context, ci
     await io.writeOut(`Pins that contain ${cid}: ${found.length}. Copies searched: ${searched}\n`)
   }
   for (const { peer, peername, why } of unasked)
-    await warn(printable(`the copies on ${peername || peer} were not all searched: ${why}`))
+    await warn(`the copies on ${peername || peer} were not all searched: ${why}`)
   return { found, files: entries, unasked }
 }

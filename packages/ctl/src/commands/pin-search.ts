@@ -8,7 +8,6 @@ import type { Arguments } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { CtlError, exitCodes, QuietExit } from '../io.ts'
-import { printable } from '../layout.ts'
 import { splitMetadata } from '../pin-flags.ts'
 import { printPins } from '../views.ts'
 import { hashTimeoutOf, hashTimeoutOption } from './deny.ts'
@@ -30,7 +29,7 @@ async function searchContaining(args: Arguments, context: Context, hashTimeoutMs
   let isComplete = true
   for (const { cid } of versions) {
     const { cids, error } = args.flag('variants') ? await findVariants(context, cid, hashTimeoutMs) : { cids: [] }
-    if (error !== undefined) await context.warn(printable(`the variants of ${cid} could not be computed: ${error}`))
+    if (error !== undefined) await context.warn(`the variants of ${cid} could not be computed: ${error}`)
     isComplete &&= error === undefined
     for (const one of [cid, ...cids]) if ((await showSearch(context, one)).unasked.length > 0) isComplete = false
   }

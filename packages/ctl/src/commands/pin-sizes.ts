@@ -12,7 +12,7 @@ import {
 import { type Arguments, parseOption } from '../arguments.ts'
 import type { Context } from '../context.ts'
 import { CtlError } from '../io.ts'
-import { layoutPin, printable } from '../layout.ts'
+import { layoutPin } from '../layout.ts'
 import { listView, sizedPinTable } from '../views.ts'
 
 function layoutSized({ pin, bytes, reportedBy }: SizedPin): string {
@@ -41,6 +41,5 @@ export async function listLargest(args: Arguments, context: Context): Promise<vo
   }
   const { pins, reported, gaps } = await client.sizes.largest(limit, { signal })
   await printSized(context, [...pins, ...reported])
-  for (const { peer, peername, reason } of gaps)
-    await warn(printable(`pins of ${peername || peer} may be missing: ${reason}`))
+  for (const { peer, peername, reason } of gaps) await warn(`pins of ${peername || peer} may be missing: ${reason}`)
 }

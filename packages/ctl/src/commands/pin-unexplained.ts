@@ -56,7 +56,7 @@ export const command: Command = {
       ...all.flatMap(({ peer, peername, error }) => (error ? `${peername || peer} was not checked: ${error}` : [])),
       ...Array.from(cids, (cid) => `${cid} is not an unexplained pin`)
     ]
-    for (const problem of problems) await context.warn(printable(problem))
+    for (const problem of problems) await context.warn(problem)
     if (problems.length > 0) throw new QuietExit(exitCodes.refused)
   }
 }

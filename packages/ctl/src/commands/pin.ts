@@ -12,7 +12,7 @@ const protection = (method: 'protect' | 'unprotect'): Command => ({
   run: async (args, context) => {
     const cid = parseOption('CID', args.operands[0] ?? '', parseCid)
     const pin = await context.client[method](cid, { signal: context.signal })
-    if (pin.warning !== undefined) await context.warn(printable(pin.warning))
+    if (pin.warning !== undefined) await context.warn(pin.warning)
     await printPin(context, pin)
   }
 })

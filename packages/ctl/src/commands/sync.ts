@@ -134,7 +134,7 @@ async function warnOfSkipped({ warn }: Context, { scan }: SyncOutcome): Promise<
   if (vanished)
     await warn(`vanished during the run, so any earlier copy stays: ${listPaths(vanished.map(([path]) => path))}`)
   const failed = unreadable.filter(([path]) => basename(path) !== 'lost+found')
-  for (const [, { error }] of failed) await warn(printable(error.message.toWellFormed()))
+  for (const [, { error }] of failed) await warn(error.message.toWellFormed())
   return failed.length
 }
 

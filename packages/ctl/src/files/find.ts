@@ -25,7 +25,7 @@ const find: FilesCommand['run'] = async (args, { client, io, signal, print, warn
     }
     if (step.skipped === undefined) continue
     isIncomplete ||= step.skipped.errorCode !== 'content-denied'
-    if (++skipped <= MAX_WARNINGS) await warn(printable(`skipped ${step.skipped.path}: ${step.skipped.error}`))
+    if (++skipped <= MAX_WARNINGS) await warn(`skipped ${step.skipped.path}: ${step.skipped.error}`)
   }
   if (skipped > MAX_WARNINGS) await warn(`skipped ${skipped - MAX_WARNINGS} more`)
   if (cutOff === 'limit' && limit !== undefined) await warn(`more names match than the limit of ${limit}`)

@@ -3,8 +3,8 @@
  * can be replayed. The core writes one when it halts, and an operator can request one with SIGUSR2.
  */
 
-import { unlink } from 'node:fs/promises'
 import { join } from 'node:path'
+import { removeMarker } from '@quorate/base/disk'
 import { openFlightRecordFiles, type Raft } from '@quorate/raft'
 import { blankKeys } from '../state/log/blank-keys.ts'
 
@@ -31,14 +31,7 @@ export async function recordOnSignal(
   raft: Pick<Raft<unknown>, 'dumpFlightRecord'>,
   { RUNTIME_DIRECTORY: folder }: NodeJS.ProcessEnv
 ): Promise<string | undefined> {
-  if (
-    folder &&
-    (await unlink(join(folder, 'reloading')).then(
-      () => true,
-      () => false
-    ))
-  )
-    return undefined
+  if (folder && (await removeMarker(join(folder, 'reloading')))) return undefined
   isRequested = true
   const writing = raft.dumpFlightRecord('SIGUSR2')
   isRequested = false

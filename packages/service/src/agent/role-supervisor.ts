@@ -4,8 +4,8 @@
  */
 
 import { once } from 'node:events'
-import { unlink } from 'node:fs/promises'
 import { errorMessage, type Logger, pauseOrThrow } from '@quorate/base'
+import { removeMarker } from '@quorate/base/disk'
 import type { Raft } from '@quorate/raft'
 import { IdentityInUseError } from '../cluster/identity-in-use.ts'
 import { watchForDuplicateIdentities } from '../cluster/members/duplicate-identities.ts'
@@ -101,12 +101,7 @@ export class RoleSupervisor implements RoleControl {
     const { config, options, network, role, stop } = this.#node
     if (!this.signal.aborted) await once(this.signal, 'abort')
     if (!stop.aborted || this.#end !== undefined || !(options.leave || config.cluster.leaveOnShutdown)) return
-    if (
-      await unlink(folderLayout(config.folder).stayOnce).then(
-        () => true,
-        () => false
-      )
-    )
+    if (await removeMarker(folderLayout(config.folder).stayOnce))
       return this.#log.warn('this peer stays in its cluster this time, because it stops for `migrate leave-kubo`')
     // Only a server stops looking for other servers here. A client needs a server in order to leave.
     if (role === 'server') await this.#hooks.disposeAsync()
