@@ -9,6 +9,8 @@ import { buildPrograms } from '../../tools/build-programs.ts'
 import { ratiosOf, textOf } from '../cluster/rows.ts'
 import { describeMachine } from '../support/machine.ts'
 import { median, withSpread } from '../support/statistics.ts'
+import type { UploadsInit } from '../uploads/copies.ts'
+import { runSmallWritesBench } from '../writes/loopback.ts'
 import { type ColdInit, runColdBench } from './run.ts'
 import type { MeasuredRow } from './scenario.ts'
 
@@ -23,7 +25,10 @@ export const mainRows = {
   'large-file': 'store a file of 1 GB',
   'fill-mixed': 'fill a new peer with 600 MB and a source tree',
   'fill-large': 'fill a new peer with 3 GB',
-  'kubo-small-files': 'store files of 10 KB, if Quorate uses Kubo'
+  'kubo-small-files': 'store files of 10 KB, if Quorate uses Kubo',
+  'small-writes --at-once=1':
+    'write files of 10 KB into a folder, one at a time (three copies, against one Kubo alone)',
+  'small-writes --at-once=16': 'the same, 16 at a time'
 }
 const NOT_IN_README = ['gateway-wrk', 'gateway-ranges', 'first-file']
 
@@ -79,13 +84,17 @@ function versionOf(program: string): string {
   return /\d+\.\d+\.\d+/.exec(execFileSync(join(folder, program), ['--version'], { encoding: 'utf8' }))![0]
 }
 
-export async function measureMainTable(init: ColdInit): Promise<void> {
+export async function measureMainTable(init: ColdInit & UploadsInit): Promise<void> {
   const rival = `IPFS Cluster ${versionOf('ipfs-cluster-service')} with Kubo ${versionOf('ipfs')}`
   // Report a missing program now, and not after half an hour.
   execFileSync('sh', ['-c', 'command -v wrk'])
   buildPrograms()
   const setting = { release: manifest.version, rival, machine: await describeMachine(tmpdir()) }
-  const measured = await runColdBench(Object.keys(mainRows), init)
+  const runs = init.runs ?? 5
+  const measured = [
+    ...(await runSmallWritesBench({ ...init, runs })),
+    ...(await runColdBench(Object.keys(mainRows), { ...init, runs }))
+  ]
   const { page, readme } = printMainTable(measured, setting)
   await writePrinted('benchmarks.md', page)
   await writePrinted('../README.md', readme)

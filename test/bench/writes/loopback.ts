@@ -16,19 +16,20 @@ import { addFile, inParallel, randomUpload, sendUpload, uploadOf } from '../clus
 import { printRow, type Unit } from '../cluster/rows.ts'
 import { untilQuiet } from '../cluster/turns.ts'
 import { makeTree } from '../cold/inputs.ts'
+import type { MeasuredRow } from '../cold/scenario.ts'
 import { printMachine } from '../support/machine.ts'
 import { peakResidentMb } from '../support/process.ts'
 import { FILE_BYTES, PATIENCE_MS, queryOf, type UploadsInit } from '../uploads/copies.ts'
 import { ownerToken, untilAllocating } from '../uploads/run.ts'
 
-/** Runs each way in turn, and prints their ratio. A way returns undefined if its program is missing. */
+/** Runs each way in turn, prints their ratio, and returns their values. A way returns undefined if its program is missing. */
 async function compare(
   what: string,
   unit: Unit,
   goal: number,
   { short, runs = short ? 1 : 3 }: UploadsInit,
   ways: Readonly<Record<string, () => Promise<number | undefined>>>
-): Promise<void> {
+): Promise<number[][]> {
   const columns = Object.keys(ways).map((name) => ({ name, values: [] as number[] }))
   for (let count = 0; count < runs; count++)
     for (const { name, values } of columns) {
@@ -36,7 +37,11 @@ async function compare(
       if (value !== undefined) values.push(value)
     }
   printRow(what, unit, columns, short ? undefined : { ratio: goal })
+  return columns.map(({ values }) => values)
 }
+
+const peakOf = async (peers: Peers): Promise<number> =>
+  Math.max(...(await Promise.all(peers.pids().map(peakResidentMb))))
 
 async function onFreshPeers<T>(init: PeersInit, measure: (peers: Peers) => Promise<T>): Promise<T> {
   const peers = await startQuorate(init)
@@ -44,16 +49,15 @@ async function onFreshPeers<T>(init: PeersInit, measure: (peers: Peers) => Promi
     await untilAllocating(peers)
     await untilQuiet(peers.pids())
     const result = await measure(peers)
-    console.log(
-      `  the largest peer has reached ${Math.max(...(await Promise.all(peers.pids().map(peakResidentMb))))} MB`
-    )
+    console.log(`  the largest peer has reached ${await peakOf(peers)} MB`)
     return result
   } finally {
     await peers.stop()
   }
 }
 
-export async function runSmallWritesBench(init: UploadsInit): Promise<void> {
+export async function runSmallWritesBench(init: UploadsInit): Promise<MeasuredRow[]> {
+  const measured: MeasuredRow[] = []
   const { short, bytes = FILE_BYTES, copies, asOwner } = init
   console.log(`small-writes: files/write of ${bytes} bytes into one folder, through a follower's proxy and at one Kubo`)
   await printMachine(tmpdir())
@@ -76,13 +80,16 @@ export async function runSmallWritesBench(init: UploadsInit): Promise<void> {
       )
       return files / seconds
     }
-    await compare(`${files} files, ${atOnce} at a time`, '/s', atOnce === 1 ? 0.25 : 0.75, init, {
+    const goal = atOnce === 1 ? 0.25 : 0.75
+    let peakMb = 0
+    const [ours = [], theirs = []] = await compare(`${files} files, ${atOnce} at a time`, '/s', goal, init, {
       async Quorate() {
         const proxyPort = await freePort()
         return await onFreshPeers({ ...init, proxyPort }, async (peers) => {
-          if (asOwner) return await rateAt(proxyPort, await ownerToken(peers, copies ?? 3))
-          if (copies !== undefined) await ctl(peers, ['files', 'copies', String(copies)])
-          return await rateAt(proxyPort)
+          if (!asOwner && copies !== undefined) await ctl(peers, ['files', 'copies', String(copies)])
+          const rate = await rateAt(proxyPort, asOwner ? await ownerToken(peers, copies ?? 3) : undefined)
+          peakMb = Math.max(peakMb, await peakOf(peers))
+          return rate
         })
       },
       async Kubo() {
@@ -97,7 +104,9 @@ export async function runSmallWritesBench(init: UploadsInit): Promise<void> {
         }
       }
     })
+    measured.push({ what: `small-writes --at-once=${atOnce}:`, unit: '/s', goal, ours, theirs, limit: [], peakMb })
   }
+  return measured
 }
 
 async function ctl(peers: Peers, args: readonly string[]): Promise<string> {
