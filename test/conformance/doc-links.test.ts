@@ -17,7 +17,8 @@ const pages = [
   'SECURITY.md',
   'docs/**/*.md',
   'packages/*/README.md',
-  'config/*/README.md'
+  'config/*/README.md',
+  'test/**/README.md'
 ]
   .flatMap((pattern) => globSync(pattern, { cwd: root }))
   .filter((page) => !page.includes('node_modules'))

@@ -1,4 +1,4 @@
-/** The command that runs the model test with fresh seeds, or replays a script. `docs/design/testing.md` describes it. */
+/** The command that runs the model test with fresh seeds, or replays a script. `test/model/README.md` describes it. */
 
 import { randomInt } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'

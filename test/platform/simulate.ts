@@ -1,7 +1,7 @@
 /**
  * Runs a test on a simulated platform, where a seed decides every delay and every random number. The test starts
  * daemons and commands with the usual helpers, and they run the built programs inside this process.
- * `docs/design/testing.md` describes what is simulated.
+ * `test/platform/README.md` describes what is simulated.
  */
 
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'

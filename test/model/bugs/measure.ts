@@ -1,4 +1,4 @@
-/** The command that measures the model test: it plants each bug in turn, and searches with fresh seeds. `docs/design/testing.md` describes it. */
+/** The command that measures the model test: it plants each bug in turn, and searches with fresh seeds. `test/model/README.md` describes it. */
 
 import { randomInt } from 'node:crypto'
 import { parseArgs } from 'node:util'

@@ -1,4 +1,4 @@
-/** The command that measures the simulated model test, or other tests, with random mutations. `docs/design/testing.md` describes it. */
+/** The command that measures the simulated model test, or other tests, with random mutations. `test/model/README.md` describes it. */
 
 import { execFile } from 'node:child_process'
 import { randomInt } from 'node:crypto'

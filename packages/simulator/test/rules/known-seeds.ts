@@ -1,6 +1,6 @@
 /**
- * The seeds that last found each bug (`known-seeds.json`). `../simulation/mutation-search.ts` writes them, `../simulation/mutations.sim.ts` tests
- * them, and the tables of the documentation show them. After a change of the core or the simulator, every seed gives a different run. Then search for
+ * The seeds that last found each bug (`known-seeds.json`). `../simulation/mutation-search.ts` writes them, and `../simulation/mutations.sim.ts` tests
+ * them. After a change of the core or the simulator, every seed gives a different run. Then search for
  * them again.
  */
 

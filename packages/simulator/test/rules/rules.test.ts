@@ -7,7 +7,7 @@ import { MUTATIONS } from '../../src/raft/bugs/mutations.ts'
 import { DRIVER_BUGS } from '../../src/raft/full/bugs.ts'
 import { readKnownSeeds } from './known-seeds.ts'
 import { RULES } from './rules.ts'
-import { generatedParts } from './table.ts'
+import { rulesTable, writtenTable } from './table.ts'
 
 const here = new URL('../../../raft/test/', import.meta.url)
 const root = new URL('../../../', here)
@@ -58,9 +58,7 @@ describe('the table of rules', () => {
     for (const { cpuSeconds } of findings) assert.ok(cpuSeconds < 600)
   })
 
-  for (const { path, wanted, written } of generatedParts()) {
-    it(`is up to date in ${path}; if not, run packages/simulator/test/simulation/write-tables.ts`, () => {
-      assert.deepEqual(written.split('\n'), wanted.split('\n'))
-    })
-  }
+  it('is up to date in docs/design/raft.md; if not, run packages/simulator/test/simulation/write-tables.ts', () => {
+    assert.deepEqual(writtenTable()?.split('\n'), rulesTable().split('\n'))
+  })
 })

@@ -5,7 +5,7 @@
  *
  * For each bug it prints the first seed that finds it, the judge, and the CPU time until then: once with all judges, and once with only those of
  * actual harm (`--no-harm` omits this). It stops after `--seconds` of CPU for each bug. `--write` stores the results as known seeds, which
- * `mutations.sim.ts` tests, and updates the tables of the documentation. Bugs outside of the core are searched for by name, or all of them with
+ * `mutations.sim.ts` tests. Bugs outside of the core are searched for by name, or all of them with
  * `--driver`.
  */
 
@@ -14,7 +14,6 @@ import { MUTATIONS, type Mutation, type SimulationReport, simulate } from '../..
 import { DRIVER_BUGS, type DriverBug } from '../../src/raft/full/bugs.ts'
 import { simulateFull } from '../../src/raft/full/simulate-full.ts'
 import { type Finding, type KnownSeed, readKnownSeeds, writeKnownSeeds } from '../rules/known-seeds.ts'
-import { writeTables } from '../rules/table.ts'
 
 const cpuSeconds = (): number => {
   const { user, system } = process.cpuUsage()
@@ -73,4 +72,3 @@ for (const name of positionals.length === 0 ? all : positionals) {
     Object.fromEntries([...MUTATIONS, ...DRIVER_BUGS].flatMap((bug) => (known[bug] ? [[bug, known[bug]]] : [])))
   )
 }
-if (values.write) writeTables()

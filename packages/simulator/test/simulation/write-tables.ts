@@ -1,9 +1,9 @@
 /**
- * Writes the tables of rules and seeds into the documentation (`../rules/table.ts`):
+ * Writes the table of rules into the documentation (`../rules/table.ts`):
  *
  *   npx node --conditions=quorate-source packages/simulator/test/simulation/write-tables.ts
  */
 
-import { writeTables } from '../rules/table.ts'
+import { writeTable } from '../rules/table.ts'
 
-writeTables()
+writeTable()

@@ -1,7 +1,7 @@
 /**
  * Bugs that a test can plant in the consensus core, each as patches of its source text. A simulator that finds nothing
  * proves little unless it also finds bugs that are there. `load-core.ts` applies the patches; the code that ships
- * contains no trace of them. `docs/design/testing.md` lists which seed finds which bug.
+ * contains no trace of them. `known-seeds.json` lists which seed finds which bug.
  */
 
 /** One replacement in the text of a file. */
