@@ -1,13 +1,11 @@
 /** Reloads and requested flight records do not delete the record of a halt. */
 
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
-import { once } from 'node:events'
+import { spawnSync } from 'node:child_process'
 import { mkdtempDisposable, readdir, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
-import { promisify } from 'node:util'
 import { openFlightRecords, recordOnSignal } from '../../src/agent/flight-records.ts'
 
 it('keeps the record of a halt, however many records are requested', async () => {
@@ -26,8 +24,9 @@ it('writes no record for the reload of the systemd unit, but for the next signal
   const unit = await readFile(new URL('../../../../config/systemd/quorate@.service', import.meta.url), 'utf8')
   assert.match(unit, /^RuntimeDirectory=/m)
   const script = /^ExecReload=\/bin\/sh -c '(.*)'$/m.exec(unit)![1]!
-  const env = { ...process.env, RUNTIME_DIRECTORY: folder.path, MAINPID: String(process.pid) }
-  await Promise.all([once(process, 'SIGUSR2'), promisify(execFile)('/bin/sh', ['-c', script], { env })])
+  const env = { ...process.env, RUNTIME_DIRECTORY: folder.path }
+  // The shell stands in for the daemon.
+  assert.equal(spawnSync('/bin/sh', ['-c', `MAINPID=$$; ${script}`], { env }).signal, 'SIGUSR2')
   const raft = { dumpFlightRecord: async () => 'written' }
   assert.deepEqual([await recordOnSignal(raft, env), await recordOnSignal(raft, env)], [undefined, 'written'])
 })
