@@ -13,7 +13,7 @@ exec 9>install.lock
 flock 9
 
 DEBIAN='docker.io docker-cli docker-buildx containerd runc iptables conntrack containernetworking-plugins iproute2 curl openssl jq procps'
-SYSTEMD='systemd,systemd-sysv,dbus,sudo,curl,openssl'
+SYSTEMD='systemd,systemd-sysv,dbus,sudo,curl,openssl,libatomic1'
 CONDA='kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3 kubernetes-helm etcd coredns docker-compose'
 
 # Runs `install_NAME` unless it has succeeded with the same list of packages before.
