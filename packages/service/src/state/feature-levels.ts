@@ -1,7 +1,7 @@
 /**
  * The feature levels of the log (decision 0016), which make rolling upgrades safe. A command that older releases would
  * apply differently is assigned a new level. The command is proposed only after the cluster has reached that level,
- * which happens when every server supports it. Used by `raft-consensus.ts`, and by all code that opens a log.
+ * which happens when every server supports it. Used by `level-gate.ts`, and by all code that opens a log.
  */
 
 import { ApiError } from '@quorate/client/api'

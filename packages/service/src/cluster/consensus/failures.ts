@@ -1,4 +1,4 @@
-/** Classifies the errors of a write, so that `raft-consensus.ts` can decide whether to retry it. */
+/** Classifies the errors of a write, so that `leader-calls.ts` can decide whether to retry it. */
 
 import type { PeerIdString } from '@quorate/client/api'
 

@@ -1,7 +1,7 @@
 /**
  * Forwards the writes of this peer to the leader in batches. Each RPC call has an overhead, and makes the leader append
  * a batch to its log. Those two cost more than the writes themselves, so fewer calls are much cheaper. Used by
- * `raft-consensus.ts`.
+ * `proposer.ts`.
  *
  * New writes are queued until the queue has as many writes as are in flight, which means sent but not answered yet. For
  * example, with 100 concurrent writers, about 50 wait for a commit while the next 50 collect in the queue. If at most

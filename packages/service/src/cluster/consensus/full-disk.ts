@@ -1,6 +1,6 @@
 /**
  * Decides which commands a leader with a full disk still appends to its log. It accepts everything except new pins, so
- * that an operator can remove content and members can restart. Used by `raft-consensus.ts`.
+ * that an operator can remove content and members can restart. Used by `proposer.ts`.
  */
 
 import { errorCode } from '@quorate/base'

@@ -1,6 +1,6 @@
 /**
  * Lets the small commands of a busy cluster share their trip through the log. Each trip costs every server messages, a
- * sync and a write to its state, however many commands it carries. Used on the leader by `raft-consensus.ts`.
+ * sync and a write to its state, however many commands it carries. Used on the leader by `proposer.ts`.
  *
  * Commands wait only if several callers are writing, and only in proportion to the *backlog*: the time by which recent
  * commits were slower than the quickest ones. A single caller, an idle cluster and a long link cause no backlog.

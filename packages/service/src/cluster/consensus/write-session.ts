@@ -1,7 +1,7 @@
 /**
  * Assigns sequence numbers to the writes of this process, so that a retried write is applied only once (`SessionTable`
  * of `@quorate/raft`). The numbers belong to a session, which the first write opens. If the session expires, the next
- * write opens a new one. Used by `raft-consensus.ts`.
+ * write opens a new one. Used by `proposer.ts`.
  */
 
 import { untilAborted } from '@quorate/base'

@@ -1,0 +1,84 @@
+/** Commits encoded pins, with as many of them in one command as possible. Used by `raft-consensus.ts`. */
+
+import { CallGroups } from '@quorate/base'
+import { ApiError, InvalidPinError } from '@quorate/client/api'
+import { batchLimits, type ClaimScope, splitBatch } from '../../state/log/ops.ts'
+import { decodePin } from '../../state/pins/pin-codec.ts'
+import type { LevelGate } from './level-gate.ts'
+import type { Proposer, WriteOptions } from './proposer.ts'
+
+/** After a command with many pins, the next command waits at most this long for the further pins of those callers. */
+const CALLERS_RETURN_MS = 5
+
+export interface PinsWriteOptions extends WriteOptions, Partial<ClaimScope> {
+  /**
+   * Pin only the CIDs that are not pinned at the moment when the command is applied. Another caller may have pinned a
+   * CID after this peer checked it, and that pin is then not overwritten.
+   */
+  readonly onlyNew?: boolean
+}
+
+export class PinCommits {
+  readonly #proposer: Proposer
+  readonly #level: LevelGate
+  /**
+   * Groups concurrent pins into one command. Each command needs a timeout, a sequence number, a log entry and a stored
+   * result. That overhead costs more than the pin itself.
+   */
+  readonly #pinGroups = this.#groupsOfPins(false)
+  readonly #newPinGroups = this.#groupsOfPins(true)
+
+  constructor(proposer: Proposer, level: LevelGate) {
+    this.#proposer = proposer
+    this.#level = level
+  }
+
+  one(record: Uint8Array, options: WriteOptions): Promise<void> {
+    // A client's write carries its own sequence number, so it cannot share a command with other writes.
+    if (options.stamp === undefined) return this.#pinGroups.add(record, options.signal)
+    return this.#commitPins(() => [record], options)
+  }
+
+  /** Like `one`, but leaves the pinset unchanged if the CID is pinned when the command is applied. */
+  oneNew(record: Uint8Array, signal: AbortSignal | undefined): Promise<void> {
+    return this.#newPinGroups.add(record, signal)
+  }
+
+  many(pins: readonly Uint8Array[], options: PinsWriteOptions): Promise<unknown> {
+    return Promise.all(
+      // A client's request is not split, because each command needs its own sequence number and the request has only
+      // one. Its pins always fit into one command.
+      (options.stamp === undefined ? splitBatch(pins) : [pins]).map((some) => this.#commitPins(() => some, options))
+    )
+  }
+
+  #groupsOfPins(onlyNew: boolean): CallGroups<Uint8Array> {
+    return new CallGroups((records, signal) => this.#commitPins(records, { signal, onlyNew }), {
+      maxItems: batchLimits.changes,
+      maxBytes: batchLimits.bytes,
+      bytesOf: ({ length }) => length,
+      returnMs: CALLERS_RETURN_MS
+    })
+  }
+
+  async #commitPins(records: () => readonly Uint8Array[], options: PinsWriteOptions): Promise<void> {
+    // A batch with `untilMs` does not overwrite the pins that were added or changed after that time. Every pin is newer
+    // than time 0, so `untilMs: 0` leaves all existing pins alone, which is what `onlyNew` asks for. The field is sent
+    // only if all servers support it, because a server of an older release would apply the command differently.
+    const isConditional = options.onlyNew === true && this.#level.supports('conditionalBatches')
+    const condition = isConditional ? { untilMs: 0 } : {}
+    const { result } = await this.#proposer.commit(
+      () => ({ kind: 'batch', pins: records(), unpins: [], scope: this.#level.scope(options), ...condition }),
+      options
+    )
+    // `RESULT_GONE` means that an earlier attempt was applied, and only its result is lost. A pin does not need the
+    // result.
+    if (result.ok || result.code === 'RESULT_GONE') return
+    if (result.code === 'TOO_MANY_CLAIMS') throw new InvalidPinError(result.message)
+    if (result.code === 'CONTENT_ERASED') throw new ApiError('content-denied', result.message)
+    const [first, ...others] = records()
+    if (first === undefined) return
+    const more = others.length === 0 ? '' : ` and ${others.length} more`
+    throw new Error(`Cannot pin ${decodePin(first).pin.cid}${more}: ${result.message}`)
+  }
+}
