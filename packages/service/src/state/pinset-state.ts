@@ -9,6 +9,7 @@
  * the state at some earlier index, and the remaining commands are replayed from the log. `apply` does not sync to disk.
  * `flush` does, and returns the index up to which the log may be compacted.
  *
+ * `state-tables.ts` holds the parts that are in memory, and `pin-reader.ts` and `state-view.ts` read the others.
  * `pin-batch.ts` defines the effect of each command, `state-store.ts` handles crashes, `snapshot-format.ts` defines
  * snapshots, and `generations.ts` switches to a restored database. A restored snapshot replaces the whole state. IPFS
  * Cluster merges a snapshot into its state instead (`dsstate.Unmarshal`), which makes deleted pins reappear.
@@ -16,81 +17,33 @@
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type AbortOptions, Lock, orUndefined } from '@quorate/base'
-import { assertFree, isDamage, spaceOf } from '@quorate/base/disk'
-import type { CidString, PeerIdString, Pin, PinPage, PinSearch } from '@quorate/client/api'
-import type { PageOptions, PinRecord, PinRecordReader, PinsetListener, PinsetView, TrashEntry } from '@quorate/ports'
-import { type Command, SessionTable, type StateMachine, type StateSnapshot, StorageFailedError } from '@quorate/raft'
-import { decodeTokenRecord } from './access/access-token.ts'
-import { decodePeerRecord, type PeerRecord } from './access/peer-record.ts'
-import { TokenTable } from './access/token-table.ts'
-import { decodeFence, FENCE_KEY } from './log/fence.ts'
+import { type AbortOptions, Lock } from '@quorate/base'
+import { isDamage } from '@quorate/base/disk'
+import type { CidString, Pin, PinPage, PinSearch } from '@quorate/client/api'
+import type { PageOptions, PinRecord, PinRecordReader, PinsetListener, TrashEntry } from '@quorate/ports'
+import { type Command, type StateMachine, type StateSnapshot, StorageFailedError } from '@quorate/raft'
+import type { TokenTable } from './access/token-table.ts'
 import type { OpResult } from './log/ops.ts'
-import { PinBatch } from './log/pin-batch.ts'
 import { decodeOperation } from './log/read-op.ts'
-import { decodeSeries, type Series } from './names/series.ts'
-import { decodeName, type StoredNames } from './names/stored-name.ts'
-import { decodeOwned, type OwnedContent } from './owners/owned-content.ts'
-import { OwnersState } from './owners/owners-state.ts'
+import type { Series } from './names/series.ts'
+import type { StoredNames } from './names/stored-name.ts'
+import type { OwnersState } from './owners/owners-state.ts'
 import type { ClaimedPin } from './pins/claims.ts'
-import { isOuterLineage, lineageFor } from './pins/marks.ts'
-import { cidToBytes, decodePin, idOfCid } from './pins/pin-codec.ts'
-import { scanPins } from './pins/pin-scan.ts'
-import { pinKey, trashKey } from './pins/pin-writes.ts'
-import { decodeEntry } from './pins/removed-pin.ts'
-import {
-  decodeClaims,
-  hasSuperseded,
-  isHidden,
-  listedRecordIn,
-  recordIn,
-  recordWithoutOwners
-} from './pins/stored-claims.ts'
+import { isOuterLineage } from './pins/marks.ts'
+import { type Entry, type PinAndEntry, PinReader } from './pins/pin-reader.ts'
+import { StateTables } from './state-tables.ts'
+import { holdStore, type StateView, viewOf } from './state-view.ts'
+import { assertSpace } from './store/flush-space.ts'
 import { keepAsDamaged, makeCurrent, nextGeneration, openCurrentGeneration } from './store/generations.ts'
-import { readKey, scan, scanPages } from './store/level-store.ts'
+import { readKey } from './store/level-store.ts'
 import { writeSnapshot } from './store/snapshot-format.ts'
 import { fill, recordsOf } from './store/snapshot-records.ts'
-import {
-  NAME_PREFIX,
-  type OnDamagedTable,
-  OWNED_PREFIX,
-  PEER_PREFIX,
-  PIN_PREFIX,
-  SERIES_PREFIX,
-  SESSION_PREFIX,
-  StateStore,
-  SUPERSEDED_PREFIX,
-  TOKEN_PREFIX,
-  TRASH_PREFIX,
-  TREE_PREFIX
-} from './store/state-store.ts'
-import { DenialsState } from './takedown/denials-state.ts'
-import { decodePurged, decodeTree, purgedKey, type StoredTree, type StoredTrees } from './trees/stored-tree.ts'
+import { type OnDamagedTable, StateStore } from './store/state-store.ts'
+import type { DenialsState } from './takedown/denials-state.ts'
+import { decodePurged, purgedKey, type StoredTree, type StoredTrees } from './trees/stored-tree.ts'
 
-/** The replicated records of the members, with the name and addresses that each member has published. */
-export interface PeerRecords {
-  /** Returns all records, sorted by peer ID. It returns the same array until a record changes. */
-  list(): readonly PeerRecord[]
-  get(peer: PeerIdString): PeerRecord | undefined
-}
-
-/** The pin of a CID and its trash entry. Either may be missing. */
-export interface PinAndEntry {
-  readonly pin: Pin | undefined
-  readonly entry: TrashEntry | undefined
-}
-
-/** A consistent view of the pinset and of the owners' records at one log index. */
-export interface StateView extends PinsetView {
-  /**
-   * Like `pages`, but each pin is derived without the claims of owners and trees. Pins that have no other claims are
-   * omitted, so a page may be empty.
-   */
-  pagesWithoutOwners(options?: AbortOptions): AsyncIterable<readonly PinRecord[]>
-  /** Yields the records of all owners, sorted by owner and then by CID. */
-  ownedPages(options?: AbortOptions): AsyncIterable<readonly OwnedContent[]>
-  treePages(options?: AbortOptions): AsyncIterable<readonly StoredTree[]>
-}
+export type { PeerRecords } from './state-tables.ts'
+export type { StateView } from './state-view.ts'
 
 /** The state without the methods that only this file may call. */
 export interface PinsetState extends Omit<LevelPinsetState, 'load' | 'owners' | 'denials'> {
@@ -167,30 +120,17 @@ class LevelPinsetState implements Required<StateMachine<OpResult>>, PinRecordRea
    * necessary. The damaged database is kept in the folder `damaged`.
    */
   readonly discarded: boolean
-  readonly peerRecords: PeerRecords = { list: () => this.#listPeers(), get: (peer) => this.#peers.get(peer) }
-  readonly owners = new OwnersState(() => this.#store)
-  readonly denials = new DenialsState(() => this.#store)
+  readonly #tables = new StateTables(() => this.#store)
+  readonly #pins = new PinReader(
+    () => this.#store,
+    () => this.#tables.series()
+  )
+  readonly peerRecords = this.#tables.peerRecords
+  readonly owners = this.#tables.owners
+  readonly denials = this.#tables.denials
   readonly #folder: string
   readonly #onChange: PinsetListener
   #store: StateStore
-  /** All peer records, cached in memory because every dial reads them. There are at most a few hundred. */
-  #peers = new Map<PeerIdString, PeerRecord>()
-  #sortedPeers: { readonly of: ReadonlyMap<PeerIdString, PeerRecord>; readonly list: readonly PeerRecord[] } | undefined
-  #tokens = TokenTable.empty
-  #names: StoredNames = new Map()
-  #series: ReadonlyMap<string, Series> = new Map()
-  #fence: Uint8Array | undefined
-  #trees = new Map<string, StoredTree>()
-  /** The ID of each tree, by the lineage of its root. */
-  #lineages = new Map<string, string>()
-  readonly #nameListeners = new Set<() => void>()
-  readonly #tokenListeners = new Set<() => void>()
-  /**
-   * The sessions that detect repeated writes, cached in memory. `apply` changes this table before it writes the batch,
-   * so the table is ahead of the database if the write fails. That is safe, because the state is not used again after a
-   * failed write.
-   */
-  #sessions = new SessionTable()
   /** Runs `apply`, `flush`, `restore` and `close` one at a time. */
   readonly #lock = new Lock()
 
@@ -203,7 +143,7 @@ class LevelPinsetState implements Required<StateMachine<OpResult>>, PinRecordRea
 
   /** Returns the access tokens and upload URLs. Each change produces a new table. */
   tokens(): TokenTable {
-    return this.#tokens
+    return this.#tables.tokens()
   }
 
   /**
@@ -211,28 +151,27 @@ class LevelPinsetState implements Required<StateMachine<OpResult>>, PinRecordRea
    * unchanged names are still the same objects.
    */
   names(): StoredNames {
-    return this.#names
+    return this.#tables.names()
   }
 
   /** Returns all series (`series.ts`) by ID. Each change produces a new map. */
   series(): ReadonlyMap<string, Series> {
-    return this.#series
+    return this.#tables.series()
   }
 
   /** See `log/fence.ts`. */
   fence(): number {
-    return decodeFence(this.#fence)
+    return this.#tables.fence()
   }
 
   /** Returns the records of all trees by ID. The map is updated in place, and each change produces a new record. */
   trees(): StoredTrees {
-    return this.#trees
+    return this.#tables.trees()
   }
 
   /** Returns the record of the tree with this lineage, if there is such a tree. */
   treeOf(lineage: string): StoredTree | undefined {
-    const id = this.#lineages.get(lineage.replace(/^outer/, 'files'))
-    return id === undefined ? undefined : this.#trees.get(id)
+    return this.#tables.treeOf(lineage)
   }
 
   /** Returns the record of the files that were purged from a tree (`purged-files.ts`), if it has one. */
@@ -260,100 +199,53 @@ class LevelPinsetState implements Required<StateMachine<OpResult>>, PinRecordRea
    * @returns a function that unsubscribes the listener
    */
   watchNames(listener: () => void): () => void {
-    this.#nameListeners.add(listener)
-    return () => void this.#nameListeners.delete(listener)
+    return this.#tables.watchNames(listener)
   }
 
   /** Calls `listener` after each change of the access tokens. @returns a function that unsubscribes the listener */
   watchTokens(listener: () => void): () => void {
-    this.#tokenListeners.add(listener)
-    return () => void this.#tokenListeners.delete(listener)
+    return this.#tables.watchTokens(listener)
   }
 
-  #setTokens(tokens: TokenTable): void {
-    if (tokens === this.#tokens) return
-    this.#tokens = tokens
-    for (const listener of this.#tokenListeners) listener()
-  }
-
-  #setNames(names: StoredNames): void {
-    if (names === this.#names) return
-    this.#names = names
-    for (const listener of this.#nameListeners) listener()
-  }
-
-  /** Loads the peer records, tokens, names, owners, denials and sessions into memory. */
-  async load(): Promise<void> {
-    const readAll = <T>(prefix: string, decode: (value: Uint8Array) => T): Promise<T[]> =>
-      Array.fromAsync(scan(this.#store.store, prefix), ([, value]) => decode(value))
-    const peers = await readAll(PEER_PREFIX, decodePeerRecord)
-    this.#peers = new Map(peers.map((record) => [record.peerId, record]))
-    this.#setTokens(TokenTable.of(await readAll(TOKEN_PREFIX, decodeTokenRecord)))
-    const names = await readAll(NAME_PREFIX, decodeName)
-    const series = await readAll(SERIES_PREFIX, decodeSeries)
-    this.#series = new Map(series.map((one) => [one.id, one]))
-    this.#fence = await readKey(this.#store.store, FENCE_KEY)
-    const trees = await readAll(TREE_PREFIX, decodeTree)
-    this.#trees = new Map(trees.map((tree) => [tree.id, tree]))
-    this.#lineages = new Map(trees.map(({ id }) => [lineageFor(id, false), id]))
-    this.#setNames(new Map(names.map((name) => [name.id, name])))
-    await this.owners.load()
-    await this.denials.load(this.#store)
-    this.#sessions = await SessionTable.fromRows(sessionRows(this.#store))
+  load(): Promise<void> {
+    return this.#tables.load()
   }
 
   // --- PinRecordReader
 
-  async get(cid: CidString): Promise<Pin | undefined> {
-    const stored = await this.#stored(cid)
-    return stored && decodePin(recordIn(stored)).pin
+  get(cid: CidString): Promise<Pin | undefined> {
+    return this.#pins.get(cid)
   }
 
-  async claims(cid: CidString): Promise<ClaimedPin | undefined> {
-    const stored = await this.#stored(cid)
-    return stored && decodeClaims(stored, this.#series)
+  claims(cid: CidString): Promise<ClaimedPin | undefined> {
+    return this.#pins.claims(cid)
   }
 
   /** Like `list`, but yields each pin with its claims. */
-  async *listClaims(options: AbortOptions = {}): AsyncGenerator<ClaimedPin> {
-    for await (const page of this.#storedPages(PIN_PREFIX, options))
-      for (const [, stored] of page) yield decodeClaims(stored, this.#series)
+  listClaims(options: AbortOptions = {}): AsyncGenerator<ClaimedPin> {
+    return this.#pins.listClaims(options)
   }
 
   /** Like `get`, but ignores superseded claims. Returns undefined if the pin has only superseded claims. */
-  async listed(cid: CidString): Promise<Pin | undefined> {
-    const stored = await this.#stored(cid)
-    const record = stored && listedRecordIn(stored)
-    return record && decodePin(record).pin
+  listed(cid: CidString): Promise<Pin | undefined> {
+    return this.#pins.listed(cid)
   }
 
-  async isHidden(cid: CidString): Promise<boolean> {
-    return isHidden(await this.#stored(cid))
+  isHidden(cid: CidString): Promise<boolean> {
+    return this.#pins.isHidden(cid)
   }
 
   /** Yields pages of the pins that have a superseded claim. */
-  async *supersededPages(options: AbortOptions = {}): AsyncGenerator<readonly ClaimedPin[]> {
-    const store = this.#store
-    using _use = store.use()
-    for await (const page of scanPages(store.store, SUPERSEDED_PREFIX, options)) {
-      const values = await store.getMany(page.map(([key]) => PIN_PREFIX + key.slice(SUPERSEDED_PREFIX.length)))
-      yield values.flatMap((stored) => (hasSuperseded(stored) ? decodeClaims(stored!, this.#series) : []))
-    }
+  supersededPages(options: AbortOptions = {}): AsyncGenerator<readonly ClaimedPin[]> {
+    return this.#pins.supersededPages(options)
   }
 
-  async #stored(cid: CidString): Promise<Uint8Array | undefined> {
-    const key = orUndefined(() => pinKey(cidToBytes(cid)))
-    if (key === undefined) return undefined
-    using _use = this.#store.use()
-    return await this.#store.get(key)
+  list(options: AbortOptions = {}): AsyncGenerator<Pin> {
+    return this.#pins.list(options)
   }
 
-  async *list(options: AbortOptions = {}): AsyncGenerator<Pin> {
-    for await (const page of this.#pages(options)) for (const [, record] of page) yield decodePin(record).pin
-  }
-
-  async *pages(options: PageOptions = {}): AsyncGenerator<readonly PinRecord[]> {
-    for await (const page of this.#pages(options)) yield page.map(toRecord)
+  pages(options: PageOptions = {}): AsyncGenerator<readonly PinRecord[]> {
+    return this.#pins.pages(options)
   }
 
   /**
@@ -362,79 +254,33 @@ class LevelPinsetState implements Required<StateMachine<OpResult>>, PinRecordRea
    *
    * @param withSuperseded - whether to include superseded claims and the operators' tree. The default is true
    */
-  async *recordsWithoutOwners(options: AbortOptions = {}, withSuperseded = true): AsyncGenerator<Entry> {
-    for await (const page of this.#storedPages(PIN_PREFIX, options))
-      for (const [key, stored] of page) {
-        const record = recordWithoutOwners(stored, withSuperseded)
-        if (record !== undefined) yield [key, record]
-      }
+  recordsWithoutOwners(options: AbortOptions = {}, withSuperseded = true): AsyncGenerator<Entry> {
+    return this.#pins.recordsWithoutOwners(options, withSuperseded)
   }
 
   async view(): Promise<StateView> {
-    const { store, snapshot, totals, close } = await this.#view()
-    async function* read<T>(prefix: string, options: PageOptions | undefined, convert: (page: Entry[]) => T[]) {
-      for await (const page of scanPages(store.store, prefix, { ...options, snapshot })) yield convert(page)
-    }
-    return {
-      index: totals.appliedIndex,
-      pages: (options) => read(PIN_PREFIX, options, (page) => page.map(toRecord)),
-      pagesWithoutOwners: (options) => read(PIN_PREFIX, options, (page) => page.flatMap(toRecordWithoutOwners)),
-      ownedPages: (options) => read(OWNED_PREFIX, options, (page) => page.map(([, value]) => decodeOwned(value))),
-      treePages: (options) => read(TREE_PREFIX, options, (page) => page.map(([, value]) => decodeTree(value))),
-      close
-    }
+    return viewOf(await holdStore(this.#store))
   }
 
   /** Searches the pins by name and metadata. Pins that have only superseded claims are omitted. */
-  async scan(query: PinSearch, options: AbortOptions = {}): Promise<PinPage> {
-    const after = query.after === undefined ? undefined : idOfCid(cidToBytes(query.after))
-    return await scanPins(this.#pages({ ...options, after }, false), query)
+  scan(query: PinSearch, options: AbortOptions = {}): Promise<PinPage> {
+    return this.#pins.scan(query, options)
   }
 
-  async withEntry(cid: CidString): Promise<PinAndEntry> {
-    const cidBytes = cidToBytes(cid)
-    using _use = this.#store.use()
-    // Read the pin first and the trash entry second, because the pin may be removed between the two reads. In the
-    // opposite order, the first read could come before the removal and the second after it, and neither would find
-    // anything.
-    const [record, entry] = await this.#store.getMany([pinKey(cidBytes), trashKey(cidBytes)])
-    return { pin: record && decodePin(recordIn(record)).pin, entry: entry && decodeEntry(entry) }
+  withEntry(cid: CidString): Promise<PinAndEntry> {
+    return this.#pins.withEntry(cid)
   }
 
   /**
    * Yields all entries of the trash, in the same order as `list`. This includes entries whose CID has been pinned
    * again.
    */
-  async *trashPages(options: PageOptions = {}): AsyncGenerator<readonly TrashEntry[]> {
-    for await (const page of this.#storedPages(TRASH_PREFIX, options)) yield page.map(([, entry]) => decodeEntry(entry))
-  }
-
-  async *#pages(options: PageOptions, withHidden = true): AsyncGenerator<Entry[]> {
-    for await (const all of this.#storedPages(PIN_PREFIX, options)) {
-      const page = withHidden ? all : all.filter(([, stored]) => !isHidden(stored))
-      if (page.length === 0) continue
-      for (const entry of page) entry[1] = withHidden ? recordIn(entry[1]) : listedRecordIn(entry[1])!
-      yield page
-    }
-  }
-
-  async *#storedPages(prefix: string, options: PageOptions): AsyncGenerator<Entry[]> {
-    const store = this.#store
-    using _use = store.use()
-    yield* scanPages(store.store, prefix, options)
+  trashPages(options: PageOptions = {}): AsyncGenerator<readonly TrashEntry[]> {
+    return this.#pins.trashPages(options)
   }
 
   count(): number {
     return this.#store.totals.pinCount
-  }
-
-  #listPeers(): readonly PeerRecord[] {
-    const peers = this.#peers
-    if (this.#sortedPeers?.of !== peers) {
-      const list = [...peers.values()].sort((a, b) => (a.peerId < b.peerId ? -1 : a.peerId > b.peerId ? 1 : 0))
-      this.#sortedPeers = { of: peers, list }
-    }
-    return this.#sortedPeers.list
   }
 
   // --- StateMachine
@@ -466,56 +312,22 @@ class LevelPinsetState implements Required<StateMachine<OpResult>>, PinRecordRea
       throw new Error(`cannot apply ${first} to ${throughIndex}: the state is at index ${appliedIndex}`)
     }
     const operations = commands.map((command) => decodeOperation(command.payload))
-    const batch = new PinBatch(
-      store.totals,
-      this.#peers,
-      this.#tokens,
-      this.#sessions,
-      this.#names,
-      this.#series,
-      this.owners.all,
-      this.denials.all,
-      this.#trees,
-      this.#fence
-    )
+    const batch = this.#tables.newBatch()
     await batch.load(store, operations)
     const results = operations.map((operation, position) => batch.apply(commands[position]!.index, operation))
     const { pins, digest } = batch
     await store.write(batch.writes(), { appliedIndex: throughIndex, pinCount: pins.pinCount, digest })
-    this.#peers = batch.peers
-    this.#fence = batch.fence
-    this.#setTokens(batch.tokens)
-    this.#series = pins.series
-    for (const [id, tree] of pins.trees.changed) {
-      if (tree === undefined) this.#lineages.delete(lineageFor(id, false))
-      else if (!this.#trees.has(id)) this.#lineages.set(lineageFor(id, false), id)
-      if (tree === undefined) this.#trees.delete(id)
-      else this.#trees.set(id, tree)
-    }
-    this.#setNames(batch.names)
-    this.denials.publish(batch.denials.all)
-    for (const { change, index } of pins.changes) this.#onChange(change, index)
-    this.owners.publish(pins.owners)
+    this.#tables.publish(batch, this.#onChange)
     return results
   }
 
   async snapshot(): Promise<StateSnapshot> {
-    const { store, snapshot, totals, close } = await this.#view()
+    const { store, snapshot, totals, close } = await holdStore(this.#store)
     return {
       index: totals.appliedIndex,
       chunks: (signal: AbortSignal) => writeSnapshot(totals, recordsOf(store, snapshot, signal)),
       close
     }
-  }
-
-  async #view() {
-    const store = this.#store
-    await using held = new AsyncDisposableStack()
-    held.use(store.use())
-    const { snapshot, totals } = await store.view()
-    held.defer(() => snapshot.close())
-    const kept = held.move()
-    return { store, snapshot, totals, close: () => kept.disposeAsync() }
   }
 
   restore(index: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
@@ -578,42 +390,6 @@ class LevelPinsetState implements Required<StateMachine<OpResult>>, PinRecordRea
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
-}
-
-type Entry = [key: string, record: Uint8Array]
-
-const toRecord = ([key, stored]: Entry): PinRecord => ({ id: key.slice(PIN_PREFIX.length), record: recordIn(stored) })
-
-function toRecordWithoutOwners([key, stored]: Entry): PinRecord | [] {
-  const record = recordWithoutOwners(stored, true, false)
-  return record === undefined ? [] : { id: key.slice(PIN_PREFIX.length), record }
-}
-
-async function* sessionRows(store: StateStore): AsyncGenerator<{ key: string; value: Uint8Array }> {
-  for await (const [key, value] of scan(store.store, SESSION_PREFIX)) {
-    yield { key: key.slice(SESSION_PREFIX.length), value }
-  }
-}
-
-/**
- * The free disk space that a flush requires. A flush writes LevelDB's write buffer to a table file, so this must exceed
- * the size of that buffer.
- */
-const FLUSH_BYTES = 20 * 1024 * 1024
-/**
- * On a small volume, a flush requires only this fraction of the volume to be free, instead of `FLUSH_BYTES`. The
- * fraction is smaller than the disk reserve of consensus (`disk-reserve.ts` of `@quorate/base`).
- */
-const FLUSH_PART = 1 / 32
-
-/**
- * Checks that the disk has enough free space for a flush. If LevelDB runs out of space while it writes a table, it
- * rejects all writes until it is opened again.
- *
- * @throws {Error} with the code `ENOSPC` if too little space is free
- */
-function assertSpace(folder: string): void {
-  assertFree(folder, Math.min(FLUSH_BYTES, Math.floor((spaceOf(folder)?.totalBytes ?? 0) * FLUSH_PART)))
 }
 
 /**

@@ -190,7 +190,7 @@ export class OwnersState {
     return () => void this.#pendingListeners.delete(listener)
   }
 
-  /** Loads the owners from the database. `pinset-state.ts` calls this after it has opened or restored the database. */
+  /** Loads the owners from the database. `state-tables.ts` calls this after the database was opened or restored. */
   async load(): Promise<void> {
     const { store, totals } = this.#current()
     const owners = new Map<string, StoredOwner>()
@@ -209,7 +209,7 @@ export class OwnersState {
   }
 
   /**
-   * Updates the owners in memory and notifies the listeners. `pinset-state.ts` calls this after it has written a batch.
+   * Updates the owners in memory and notifies the listeners. `state-tables.ts` calls this after a batch was written.
    */
   publish({ changed, changes, removed }: Pick<OwnerWrites, 'changed' | 'changes' | 'removed'>): void {
     for (const [name, owner] of changed) {

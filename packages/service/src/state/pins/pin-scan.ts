@@ -2,7 +2,7 @@
  * Searches the pinset by name and metadata, one page at a time. There is no index. A search reads the records in the
  * order of their CIDs, and decodes a whole record only if its name matches. Each call returns after a short time, even
  * if it has found nothing, and the next call continues from there. So a search never blocks a peer, however many pins
- * there are. Called by `pinset-state.ts`.
+ * there are. Called by `pin-reader.ts`.
  */
 
 import { type CidString, cidFromBytes, type Pin, type PinPage, type PinSearch } from '@quorate/client/api'

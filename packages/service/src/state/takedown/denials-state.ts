@@ -50,7 +50,7 @@ export class DenialsState {
     return () => void this.#listeners.delete(listener)
   }
 
-  /** Loads the list from the database. `pinset-state.ts` calls this after it has opened or restored the database. */
+  /** Loads the list from the database. `state-tables.ts` calls this after the database was opened or restored. */
   async load({ store }: StateStore): Promise<void> {
     const all = new Map<string, StoredDenial>()
     for await (const [key, value] of scan(store, DENIAL_PREFIX))
@@ -58,7 +58,7 @@ export class DenialsState {
     this.publish(all)
   }
 
-  /** Replaces the list and notifies the listeners. `pinset-state.ts` calls this after it has written a batch. */
+  /** Replaces the list and notifies the listeners. `state-tables.ts` calls this after a batch was written. */
   publish(all: StoredDenials): void {
     if (all === this.#all) return
     this.#all = all
