@@ -1,5 +1,5 @@
 /**
- * Pure functions that decide whether this peer should pin or unpin a CID. `tracker.ts` calls them for every change of
+ * Pure functions that decide whether this peer should pin or unpin a CID. `inbox.ts` calls them for every change of
  * the pinset, and `reconcile.ts` for every comparison of the pinset with the IPFS node. Repeating a comparison with the
  * same input changes nothing.
  *

@@ -17,6 +17,8 @@ interface Parts {
   readonly lookUp: KeptLookUp
   /** Writes updates to the store, and starts their operations. Must be called inside `OperationStore.exclusive`. */
   readonly write: (updates: readonly Update[]) => Promise<void>
+  /** Like `write`, but the operations start only when the caller pokes the runner. */
+  readonly record: (updates: readonly Update[]) => Promise<void>
   readonly clock: TrackerClock
   readonly logger: Logger
   readonly stopping: AbortSignal
