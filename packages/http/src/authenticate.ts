@@ -1,5 +1,5 @@
 /**
- * Determines who sent an HTTP request (the *sender*) and which access role the sender has. Called by `http-listener.ts`
+ * Determines who sent an HTTP request (the *sender*) and which access role the sender has. Called by `admission.ts`
  * for each request.
  *
  * A request carries one of the following credentials, or none:

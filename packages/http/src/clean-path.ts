@@ -4,7 +4,7 @@
  */
 
 import type { IncomingMessage } from 'node:http'
-import { pathOf } from './http-listener.ts'
+import { pathOf } from './admission.ts'
 
 /**
  * Returns the URL to redirect to: the path without repeated or trailing slashes, followed by the original query.

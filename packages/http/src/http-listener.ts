@@ -1,7 +1,6 @@
 /**
- * The HTTP listener on which the endpoints of a peer are built. It runs Fastify on one or more addresses. For each
- * request it checks the host, the origin, the credentials and the rate limit, sets the CORS headers and writes the
- * access log. `connections.ts` limits the number of connections.
+ * The HTTP listener on which the endpoints of a peer are built. It runs Fastify on one or more addresses, and writes
+ * the access log. `admission.ts` checks each request, and `connections.ts` limits the number of connections.
  *
  * An endpoint, such as the REST API in `service/src/api/rest/rest-api.ts`, only adds its routes.
  */
@@ -9,48 +8,27 @@
 import { rm, stat } from 'node:fs/promises'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { connect } from 'node:net'
-import { hostname } from 'node:os'
 import { dirname } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { Server as TlsServer } from 'node:tls'
 import { descriptorsFor, errorMessage, type Logger, type Startable } from '@quorate/base'
-import {
-  type AccessRole,
-  ApiError,
-  hideTokenSecrets,
-  pinLimits,
-  RouteNotFoundError,
-  UnauthorizedError
-} from '@quorate/client/api'
+import { ApiError, hideTokenSecrets, pinLimits, RouteNotFoundError } from '@quorate/client/api'
 import { decodeIdentity, type HttpApiSection, listenOptions } from '@quorate/config'
-import type { AccessTokens } from '@quorate/ports'
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
 import { AccessLog } from './access-log.ts'
+import { Admission, checkHook } from './admission.ts'
 import { AuditLog } from './audit-log.ts'
-import {
-  type AuthChallenge,
-  actingAs,
-  allowsAnybody,
-  authenticate,
-  authenticateToken,
-  checkRights,
-  type LimitRule,
-  rememberSender,
-  type Sender,
-  senderOf
-} from './authenticate.ts'
 import { beforeHead } from './before-head.ts'
 import { type Certificate, readCertificate, watchCertificate } from './certificate.ts'
-import { Connections, closeInStages } from './connections.ts'
-import { anyOriginHeaders, corsHeaders, preflightHeaders } from './cors.ts'
-import { codeOf, type ErrorResponse, retryAfter } from './error-response.ts'
-import { callerOf, ignoredHost, rememberCaller, TrustedProxies } from './forwarded.ts'
+import { Connections } from './connections.ts'
+import type { HttpEndpoint } from './endpoint.ts'
+import { codeOf, retryAfter } from './error-response.ts'
+import { callerOf, rememberCaller, TrustedProxies } from './forwarded.ts'
 import { serveHttp2 } from './http2.ts'
 import type { Libp2pSockets } from './libp2p-sockets.ts'
-import { keepPrivate } from './private-answer.ts'
-import { RateLimit } from './rate-limit.ts'
-import { requestBudget } from './request-budget.ts'
-import { hostRefusal, originRefusal, type WebAccessPolicy } from './web-access.ts'
+
+export { checkHook, pathOf } from './admission.ts'
+export type { EndpointContext, HttpEndpoint } from './endpoint.ts'
 
 /** How long running requests may continue when the listener stops. */
 const DRAIN_MS = 1_000
@@ -70,69 +48,13 @@ const MAX_URL_BYTES = 9 * pinLimits.nameCharacters + 4096
 const HANDSHAKE_TIMEOUT_MS = 120_000
 const MIN_TLS_VERSION = 'TLSv1.2'
 
-/** Describes one HTTP API to the listener: its routes, its access rules and its error format. */
-export interface HttpEndpoint {
-  /** The name in messages, such as `the REST API`. */
-  readonly name: string
-  /** The name of the configuration section, such as `api.restapi`. */
-  readonly section: string
-  /** The access tokens of the cluster. If omitted, every access token is refused. */
-  readonly tokens?: AccessTokens | undefined
-  /** Another header, besides `Authorization`, that may contain an access token. */
-  readonly tokenHeader?: string
-  /**
-   * Whether a path may contain percent-encoded bytes that are not valid UTF-8. If so, the routes must read the path
-   * from the raw URL.
-   */
-  readonly takesBytePaths?: boolean | ((url: string) => boolean)
-  /**
-   * Returns a realm if the request needs an access token, whatever other credentials and `anonymous_role` allow.
-   * Without a token, it gets a Basic challenge with that realm.
-   */
-  readonly tokenRealmOf?: (request: FastifyRequest) => string | undefined
-  /**
-   * Whether to disconnect a caller that has read nothing of its response for `idle_timeout`. Not every API wants this,
-   * because an operator may leave a long list open in a pager such as `less`.
-   */
-  readonly closesStalled?: boolean
-  /** Whether callers may use HTTP/2 on the addresses that have TLS. */
-  readonly speaksHttp2?: boolean
-  /** Returns the access role that a request requires, or `none` if it needs no credentials. */
-  readonly roleFor: (request: FastifyRequest) => AccessRole | 'none'
-  /**
-   * Returns the route's rule for limited tokens, which are the tokens of owners and the tokens that are restricted to
-   * certain IPNS names. If the route has no such rule, it refuses limited tokens.
-   */
-  readonly ruleFor?: (request: FastifyRequest) => LimitRule | undefined
-  /** Whether web pages of any origin may send this request. Such a request needs no credentials. */
-  readonly isForAnyOrigin?: (request: FastifyRequest) => boolean
-  /** Creates the answer for an error. */
-  readonly errorResponse: (error: unknown) => ErrorResponse
-  /**
-   * Adds the endpoint's routes and hooks. Its hooks run after the listener's own. Called once for each listen address.
-   */
-  readonly register: (app: FastifyInstance, context: EndpointContext) => void
-}
-
-export interface EndpointContext {
-  /** Aborts when the listener stops. The abort reason is the error to send for requests that arrive afterwards. */
-  readonly stopping: AbortSignal
-  /** Logs an error for which the endpoint has already sent a response. Only unexpected internal errors are logged. */
-  readonly report: (request: FastifyRequest, error: unknown) => void
-}
-
 export class HttpListener implements Startable {
   readonly #endpoint: HttpEndpoint
   readonly #config: HttpApiSection
   readonly #logger: Logger
   readonly #maxConnections: number
   readonly #proxies: TrustedProxies
-  readonly #rateLimit: RateLimit
-  /**
-   * The IP address behind each socket that came in over libp2p. The rate limit applies to this address, and not to the
-   * caller's peer ID. A caller could otherwise evade the limit by creating new peer IDs.
-   */
-  readonly #ipOf = new WeakMap<Duplex, string>()
+  readonly #admission: Admission
   readonly #stopping = new AbortController()
   readonly #apps: FastifyInstance[] = []
   #detached: Promise<FastifyInstance> | undefined
@@ -156,7 +78,7 @@ export class HttpListener implements Startable {
         `${endpoint.name} ignores the X-Forwarded headers from ${address}. If that is your reverse proxy, add it to ${endpoint.section}.trusted_proxies`
       )
     )
-    this.#rateLimit = new RateLimit(config)
+    this.#admission = new Admission(endpoint, config, this)
   }
 
   /** The audit log. Undefined before `start`, or if no audit log is configured. */
@@ -235,7 +157,7 @@ export class HttpListener implements Startable {
       const app = await this.#createApp({ isSecure: false })
       this.#apps.push(app)
       const onSocket = (socket: Duplex, ip: string): void => {
-        this.#ipOf.set(socket, ip)
+        this.#admission.rememberIp(socket, ip)
         app.server.emit('connection', socket)
       }
       this.#sockets = await listenOverLibp2p({ listen, privateKey: identity.privateKey, onSocket })
@@ -299,7 +221,7 @@ export class HttpListener implements Startable {
       maxHeaderSize: config.maxHeaderBytes + MAX_URL_BYTES,
       // By default Node checks its timeouts only every 30 seconds.
       connectionsCheckingInterval: connections.sweepIntervalMs,
-      // `#admit` rejects requests without a Host header, with a better message.
+      // `admission.ts` rejects requests without a Host header, with a better message.
       requireHostHeader: false
     }
     const isSecure = options.isSecure && sslCertFile !== undefined && sslKeyFile !== undefined
@@ -356,21 +278,7 @@ export class HttpListener implements Startable {
         drainMs: DRAIN_MS
       })
 
-    const policy: WebAccessPolicy = { ...config, section: endpoint.section, hostname: hostname() }
-    // The host check prevents DNS rebinding. That attack fails anyway with TLS, or if every request needs credentials
-    // (see `hostRefusal`).
-    const checksHost = !isSecure && allowsAnybody(config)
-    let acceptedHost: string | undefined
-    /**
-     * Throws if the host name is not allowed. The last accepted host is cached, because nearly all requests use the
-     * same host.
-     */
-    const checkHost = (host: string, request: IncomingMessage): void => {
-      if (!checksHost || host === acceptedHost) return
-      const fault = hostRefusal(policy, host)
-      if (fault !== undefined) throw this.#refusal(fault, request)
-      acceptedHost = host
-    }
+    const admit = this.#admission.checkFor(isSecure)
     const ownHeaders = Object.entries(config.headers)
     app.addHook(
       'onRequest',
@@ -379,7 +287,7 @@ export class HttpListener implements Startable {
         addPrefix(reply.raw, callerOf(request.raw).prefix)
         this.#accessLog?.watch(reply)
         for (const [name, values] of ownHeaders) reply.header(name, [...values])
-        return this.#admit(policy, checkHost, request, reply)
+        return admit(request, reply)
       })
     )
     app.setNotFoundHandler(() => {
@@ -395,113 +303,6 @@ export class HttpListener implements Startable {
     })
     await app.ready()
     return app
-  }
-
-  /**
-   * Applies the host, origin, rate limit and permission checks to a request. Throws if the request is rejected. A CORS
-   * preflight request is answered here. Any other request continues to its route.
-   */
-  #admit(
-    policy: WebAccessPolicy,
-    checkHost: (host: string, request: IncomingMessage) => void,
-    request: FastifyRequest,
-    reply: FastifyReply
-  ): Checked {
-    const { raw } = request
-    const { method = 'GET' } = raw
-    const client = callerOf(raw)
-    const { host: ownHost, origin } = raw.headers
-    if (ownHost === undefined && raw.httpVersion === '1.1')
-      throw new ApiError('bad-request', 'the request has no Host header, which HTTP/1.1 needs')
-    // Check both `Host` and `X-Forwarded-Host`, because a proxy may pass on an `X-Forwarded-Host` that a web page has
-    // set.
-    if (ownHost !== undefined) checkHost(ownHost, raw)
-    if (client.host !== undefined) {
-      checkHost(client.host, raw)
-      raw.headers.host = client.host
-    }
-    const { host } = raw.headers
-
-    if (this.#endpoint.isForAnyOrigin?.(request) === true) {
-      reply.headers(anyOriginHeaders)
-      if (method === 'OPTIONS') return reply.code(204).send()
-      const refusal = this.#rateLimit.take(this.#ipOf.get(raw.socket) ?? client.address)
-      if (refusal !== undefined) throw refusal
-      return undefined
-    }
-    const cors = {
-      origin,
-      method,
-      requestMethod: raw.headers['access-control-request-method'],
-      requestHeaders: raw.headers['access-control-request-headers']
-    }
-    if (method === 'OPTIONS' && cors.requestMethod !== undefined)
-      return reply.code(204).headers(preflightHeaders(this.#config, cors)).send()
-
-    const fetchSite = raw.headers['sec-fetch-site']?.toString()
-    const fetchDest = raw.headers['sec-fetch-dest']?.toString()
-    const originFault = originRefusal(policy, { method, host, isHttps: client.isHttps, origin, fetchSite, fetchDest })
-    if (originFault !== undefined) throw this.#refusal(originFault, raw)
-
-    const role = this.#endpoint.roleFor(request)
-    const { tokens, tokenHeader } = this.#endpoint
-    const realm = this.#endpoint.tokenRealmOf?.(request)
-    // A WebDAV client or its proxy may send a whole file before it reads a refusal.
-    if (realm !== undefined && method === 'PUT') closeInStages(raw, reply.raw)
-    // Credentials have not been checked yet, so the request has a sender only if it comes from another datacenter. Such
-    // a request needs no credentials, because its connection has already proved that it comes from a peer.
-    const peer = realm === undefined ? senderOf(raw) : undefined
-    const isPublic = role === 'none' || (method === 'OPTIONS' && realm === undefined)
-    const admitSender = (sender: Sender | AuthChallenge | undefined): undefined => {
-      if (peer === undefined) {
-        const known = sender === undefined || 'challenge' in sender ? undefined : sender
-        const refusal = this.#rateLimit.take(this.#ipOf.get(raw.socket) ?? client.address, known)
-        if (refusal !== undefined) {
-          reply.headers(corsHeaders(this.#config, cors))
-          throw refusal
-        }
-      }
-      if (sender !== undefined && role !== 'none') {
-        if ('challenge' in sender) {
-          reply.header('WWW-Authenticate', sender.challenge)
-          throw new UnauthorizedError(sender.message)
-        }
-        if (sender.name !== '' && peer === undefined) keepPrivate(reply.raw)
-        if (role === 'admin') this.#auditLog?.watch(reply, sender)
-        const acting = actingAs(sender, raw)
-        // Only an admin can act as an owner.
-        if (acting !== sender && role !== 'read' && (role !== 'admin' || this.#auditLog === undefined))
-          (this.#auditLog ?? this.fallbackAuditLog)?.watch(reply, sender, acting.owner)
-        checkRights(acting, role, () => this.#endpoint.ruleFor?.(request))
-        if (sender.owner !== undefined || method === 'POST' || method === 'PUT')
-          requestBudget.begin(sender.owner && `the owner ${sender.owner}`, reply.raw)
-        rememberSender(raw, acting)
-      }
-      reply.headers(corsHeaders(this.#config, cors))
-    }
-    // A browser that is asked for credentials at `/folder` would send them to every path, not only below `/folder/`.
-    // Any web page can make a browser send GET, HEAD and POST, so those are redirected before any challenge.
-    if (realm !== undefined && ['GET', 'HEAD', 'POST'].includes(method) && pathOf(raw).lastIndexOf('/') === 0)
-      return reply
-        .code(307)
-        .header('Location', `${pathOf(raw)}/`)
-        .send()
-    const identify = () =>
-      realm === undefined ? authenticate(this.#config, tokens, raw, tokenHeader) : authenticateToken(tokens, raw, realm)
-    const sender = isPublic ? undefined : (peer ?? identify())
-    if (!(sender instanceof Promise)) return admitSender(sender)
-    return sender.then((checked) => {
-      // The connection may have closed while the token was being verified. The route must not run then, because it
-      // would wait forever for a `close` event that has already fired.
-      if (raw.socket.destroyed) throw new ApiError('bad-request', 'the connection has closed')
-      return admitSender(checked)
-    })
-  }
-
-  /** Builds the error for a refused host or origin. It adds a hint if an untrusted proxy may be the cause. */
-  #refusal(fault: string, request: IncomingMessage): ApiError {
-    const ignored = ignoredHost(request, this.#endpoint.section)
-    return new ApiError('forbidden', ignored === undefined ? fault : `${fault}. ${ignored}`)
   }
 
   #answerError(reply: FastifyReply, error: unknown): FastifyReply {
@@ -566,38 +367,6 @@ async function removeDeadSocket(file: string): Promise<void> {
     socket.on('connect', () => socket.destroy())
   })
   if (isDead) await rm(file, { force: true })
-}
-
-/**
- * The result of a request check: the reply if the check has sent a response itself, undefined if the request may
- * continue, or a promise that resolves when it may continue.
- */
-type Checked = FastifyReply | undefined | Promise<undefined>
-
-/**
- * Turns a check into a Fastify hook. The hook completes synchronously unless the check returns a promise, so most
- * requests avoid the cost of a promise.
- *
- * @param check - throws or rejects if the request is refused
- */
-export function checkHook(check: (request: FastifyRequest, reply: FastifyReply) => Checked) {
-  return (request: FastifyRequest, reply: FastifyReply, done: (error?: Error) => void): void => {
-    let answered: Checked
-    try {
-      answered = check(request, reply)
-    } catch (error) {
-      done(error as Error)
-      return
-    }
-    if (answered === undefined) done()
-    else if (answered instanceof Promise) answered.then(() => done(), done)
-  }
-}
-
-/** The path of a request, without the query. */
-export function pathOf({ url = '/' }: IncomingMessage): string {
-  const question = url.indexOf('?')
-  return question === -1 ? url : url.slice(0, question)
 }
 
 /** Converts an error of Fastify (with a code `FST_…`) into an `ApiError`. Other errors are returned unchanged. */

@@ -1,6 +1,6 @@
 /**
  * Keeps responses to authenticated requests out of shared caches. nginx caches a response regardless of the request's
- * `Authorization` header, and would then serve it to anybody. Used by `http-listener.ts`.
+ * `Authorization` header, and would then serve it to anybody. Used by `admission.ts`.
  */
 
 import type { ServerResponse } from 'node:http'

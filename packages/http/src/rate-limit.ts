@@ -1,6 +1,6 @@
 /**
  * Limits the request rate of one HTTP endpoint. Each owner, access token and user has its own limit, and anonymous
- * requests are limited by address. All tokens of an owner share that owner's limit. Used by `http-listener.ts` and the
+ * requests are limited by address. All tokens of an owner share that owner's limit. Used by `admission.ts` and the
  * metrics server.
  *
  * This is a token bucket in the form of the generic cell rate algorithm. It stores only one number for each caller: the

@@ -1,7 +1,7 @@
 /**
  * Decides which web pages may use an HTTP endpoint. Browsers let any page send requests to the local machine and the
  * local network. Without these checks, a malicious page that an operator opens could pin, unpin and add members.
- * `http-listener.ts` calls these pure functions for each request.
+ * `admission.ts` calls these pure functions for each request.
  *
  * Callers other than browsers send no `Origin` header. They pass the checks if they use the peer's IP address or a
  * local host name. `cors.ts` creates the headers that let an allowed page read the response.
