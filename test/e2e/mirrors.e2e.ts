@@ -218,3 +218,37 @@ it('a share ends at a mirror and at a storing member, although another owner has
   await untilAnswer(410)
   assert.ok(await isPinned(mirror, { cid: id }))
 })
+
+it('a user’s pin with the mark of a tree is mirrored, exported and restored as an ordinary pin', async () => {
+  await using parts = new AsyncDisposableStack()
+  const [dc1, dc2] = await Promise.all([
+    startDatacenter(parts, 'dc1', 1),
+    startDatacenter(parts, 'dc2', 1, { mirrors: ['dc1'] })
+  ])
+  const [source, mirror] = [dc1.servers[0]!, dc2.servers[0]!]
+  await joinWan(dc1, dc2)
+  await until('trees are on', () => source.client.files.write('/a', Buffer.from('text'), { create: true }))
+  const { root } = await source.client.files.status()
+  const [cid, metadata] = [inlineCid(1), { 'quorate-tree': 'files' }]
+  await succeed(source, 'pin', 'add', '--name', 'files', '--metadata', 'quorate-tree=files', cid)
+  await until('the mirror copies the pin', () => isPinned(mirror, { cid }))
+  assert.ok(!(await isPinned(mirror, { cid: root })))
+
+  const target = join(mirror.folder, 'saved')
+  await succeed(source, 'backup', 'create', target)
+  await succeed(mirror, 'backup', 'restore', target)
+  assert.equal((await mirror.client.files.status()).root, root)
+  assert.deepEqual((await mirror.client.allocation(cid)).pin.metadata, metadata)
+
+  for (const isRunning of [true, false]) {
+    if (!isRunning) await source.stop()
+    const { stdout, stderr } = await run(source.programs.service, ['--config', source.folder, 'state', 'export'])
+    const pins = stdout
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line))
+    const marks = Object.fromEntries(pins.map((pin) => [pin.cid, pin.metadata?.['quorate-tree']]))
+    assert.deepEqual(marks, { [cid]: 'files', [root]: undefined })
+    assert.equal(stderr.match(/the tree of files/g)?.length, 1)
+  }
+})

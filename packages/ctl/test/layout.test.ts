@@ -214,6 +214,20 @@ serf_lan:
     assert.match((await run(peer, ['peers', 'rm', peerA])).err, /has a copy of 1 pin: /)
   })
 
+  it('by peers rm: a warning about a user’s pin that has the mark of a tree', async () => {
+    const metadata = { 'quorate-tree': 'files' }
+    const marked = (status: Parameters<typeof statusText>[0]): string =>
+      JSON.stringify({ ...JSON.parse(statusText('cluster_error', status)), metadata })
+    const claims = [{ holder: 'operators', id: '', pin: JSON.parse(pinText({ metadata })) }]
+    await using peer = await FakePeer.start({
+      'GET /peers': stream([JSON.stringify({ ...JSON.parse(idText), error: 'it does not answer' })]),
+      'GET /pins': stream([marked('pinned'), marked('pinning')]),
+      [`GET /pins/${cid}/claims`]: json(JSON.stringify({ cid, claims, names: [] })),
+      [`DELETE /peers/${peerA}`]: nothing
+    })
+    assert.match((await run(peer, ['peers', 'rm', peerA])).err, /has a copy of 1 pin: /)
+  })
+
   it('by pin ls', async () => {
     const everywhere = pinText({
       cid: otherCid,

@@ -32,7 +32,8 @@ export interface Retention {
  *
  * With the `lineage` of a tree of files (`service/src/state/pins/marks.ts`), `latest` is the pin of that tree's current
  * root. `versionAtMs` is then the time at which the version with the given CID was made, or 0 if the CID is neither a
- * current nor a staged root of that tree. Servers up to release 0.16.1 do not report that time.
+ * current nor a staged root of that tree. Servers up to release 0.16.1 do not report that time. `latest` is absent
+ * if the CID's pin has the mark of a tree because a user has set it.
  */
 export type KeptLookUp = (
   cid: CidString,

@@ -8,7 +8,7 @@
 import { promisify } from 'node:util'
 import { crc32, gunzip, gzip } from 'node:zlib'
 import { errorMessage } from '@quorate/base'
-import { cidToBytes } from '@quorate/client/api'
+import { cidToBytes, hasTreeMark, type Pin } from '@quorate/client/api'
 import { CID } from 'multiformats/cid'
 import type { Target } from '../ports.ts'
 import { isIdentity, withRoom } from './block-graph.ts'
@@ -16,7 +16,6 @@ import { storedLinks } from './block-index.ts'
 import { damaged, PINS_PATH, randomName, readFile, sha256 } from './layout.ts'
 
 const encoder = new TextEncoder()
-export const TREE_MARK = 'quorate-tree'
 const LINE_FEED = 0x0a
 const AVERAGE_LINES = 2048
 /** Size at which a pin file is closed even if no CID has caused a split. */
@@ -56,7 +55,7 @@ export function pinRoot(line: string): PinRoot {
     needs,
     part: type === 'shard-pin' ? 'shard' : type === 'clusterdag-pin' ? 'list' : undefined,
     reference: typeof reference === 'string' ? reference : undefined,
-    ...(typeof metadata === 'object' && metadata !== null && TREE_MARK in metadata && { isTree: true })
+    ...(hasTreeMark({ metadata: (metadata ?? {}) as Pin['metadata'] }) && { isTree: true })
   }
 }
 

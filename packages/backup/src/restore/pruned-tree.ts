@@ -8,11 +8,10 @@
 
 import { fallbackOn } from '@quorate/base'
 import { unescapeName } from '@quorate/base/byte-names'
-import { cidToBytes } from '@quorate/client/api'
+import { cidToBytes, treeMark } from '@quorate/client/api'
 import { builtInBytes, loadEditor, type TreeEdit, type TreeLink } from '@quorate/ipfs/blocks'
 import { CID } from 'multiformats/cid'
 import { BackupError } from '../errors.ts'
-import { TREE_MARK } from '../format/pin-list.ts'
 import type { BlockReader } from './block-reader.ts'
 import type { ErasedIn } from './denials.ts'
 import { type ListedPin, listedPin } from './listed-pin.ts'
@@ -60,7 +59,7 @@ interface Pruned {
 export async function pruneTree(parts: PruneComponents, saved: ListedPin, signal: AbortSignal): Promise<PrunedTree> {
   const pruner = new Pruner(parts, signal)
   const json = JSON.parse(saved.line) as { readonly metadata: Record<string, unknown> }
-  const isOuter = String(json.metadata[TREE_MARK]).startsWith('outer')
+  const isOuter = String(json.metadata[treeMark]).startsWith('outer')
   const leftOut: LeftOutEntry[] = []
   async function restOf(top: TreeLink, removed: boolean, isErased = false): Promise<TreeLink> {
     if (!isErased && pruner.erasedIn(top.cid) === undefined) return top

@@ -4,6 +4,7 @@
  */
 
 import type { PeerInfo } from '@quorate/client'
+import { hasTreeMark, isMarkedByUser, treeMark } from '@quorate/client/api'
 import type { Command } from '../command.ts'
 import type { Context } from '../context.ts'
 import { findPeer } from '../find-peer.ts'
@@ -49,6 +50,17 @@ export const command: Command = {
   }
 }
 
+/** Returns the mark of the tree of files whose root a pin is, or undefined for any other pin. */
+async function treeOf(
+  { client, signal }: Context,
+  cid: string,
+  metadata: Readonly<Record<string, string>>
+): Promise<string | undefined> {
+  if (!hasTreeMark({ metadata }) || metadata[treeMark] === 'upload') return undefined
+  const { claims } = await client.claims(cid, { signal }).catch(() => ({ claims: [] }))
+  return isMarkedByUser({ metadata }, claims) ? undefined : metadata[treeMark]
+}
+
 /**
  * Warns about pins of which no other reachable peer has a copy. It checks the status of the copies instead of the
  * allocations, because the leader may have reallocated a pin to a peer that cannot fetch it.
@@ -67,7 +79,7 @@ async function warnOfOnlyCopies(context: Context, peer: string, name: string): P
       // and a pin that is being removed, which needs no copy.
       const isSafe = others.some(([, { status }]) => /^(?:pinned|sharded|unpin)/.test(status))
       // During a write, a tree also has a pin for its next version, which has no copies yet and is not acknowledged.
-      const tree = /^(?:files|outer).*/.exec(metadata['quorate-tree'] ?? '')?.[0]
+      const tree = await treeOf(context, cid, metadata)
       if (tree !== undefined && (isSafe || !trees.has(tree))) trees.set(tree, isSafe ? undefined : cid)
       else if (tree === undefined && !isSafe) note(cid)
     }

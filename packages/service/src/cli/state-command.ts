@@ -7,7 +7,7 @@ import { open, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { errorCode, fallbackOn, pause } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
-import { type Denial, groupDenials, type Pin } from '@quorate/client/api'
+import { type Denial, groupDenials, hasTreeMark, isMarkedByUser, type Pin, type PinClaim } from '@quorate/client/api'
 import type { ServiceConfig } from '@quorate/config'
 import { folderLayout } from '../node/data-folder/paths.ts'
 import { isIpfsClusterRaft } from '../node/data-folder/raft-folder.ts'
@@ -33,14 +33,22 @@ export async function runStateExport(
 ): Promise<void> {
   const config = await loadCommandConfig(folder, io)
   using lock = await lockUnlessRunning(folder)
-  const write = (pins: AsyncIterable<Pin>): Promise<number> => writePins(treesAsPins(pins, io), file, io)
+  const write = (pins: AsyncIterable<Pin>): Promise<number> => writePins(pins, file, io)
   const count = await (lock === undefined ? exportRunning : exportStopped)(config, io, write, withoutOwners)
   io.err(`${count} pins written to ${file ?? 'standard output'}\n`)
 }
 
 /** An export cannot represent a tree of files, so its roots become ordinary pins, which keep the content. */
-async function* treesAsPins(pins: AsyncIterable<Pin>, io: CommandIo): AsyncGenerator<Pin> {
+async function* treesAsPins(
+  pins: AsyncIterable<Pin>,
+  claimsOn: (cid: string) => Promise<readonly Pick<PinClaim, 'holder' | 'pin'>[]>,
+  io: CommandIo
+): AsyncGenerator<Pin> {
   for await (const pin of pins) {
+    if (!hasTreeMark(pin) || isMarkedByUser(pin, await claimsOn(pin.cid))) {
+      yield pin
+      continue
+    }
     const lineage = lineageOf(pin)
     if (lineage !== undefined)
       io.err(
@@ -80,16 +88,19 @@ async function exportRunning(
   // The ordinary list of pins omits replaced pins, although they may be the only complete versions of their content. If
   // there are any, the backup route is used instead.
   const replaced = await ifKnown(Array.fromAsync(client.replacements()))
-  if (owners.length + replaced.length === 0) return await write(client.allocations({ consistency: 'linearizable' }))
+  const claimsOn = (cid: string) => ifKnown(client.claims(cid).then(({ claims }) => claims))
+  if (owners.length + replaced.length === 0)
+    return await write(treesAsPins(client.allocations({ consistency: 'linearizable' }), claimsOn, io))
   checkOwners(new Set(owners).size, withoutOwners, io)
   const { readLine } = await import('../features/backups/index.ts')
   async function* ofOperators(): AsyncGenerator<Pin> {
     const pinset = await client.backup.pinset()
     await using _open = { [Symbol.asyncDispose]: () => pinset.close() }
     for await (const lines of pinset.lines())
-      for (const { pin, owner } of lines.map(readLine)) if (owner === undefined) yield await withSnapshot(client, pin)
+      for (const { pin, owner, isTree } of lines.map(readLine))
+        if (owner === undefined) yield isTree ? await withSnapshot(client, pin) : pin
   }
-  return await write(ofOperators())
+  return await write(treesAsPins(ofOperators(), claimsOn, io))
 }
 
 /**
@@ -97,13 +108,12 @@ async function exportRunning(
  * pinned the tree's root as a snapshot, this returns the cluster's pin, so that the snapshot keeps its options.
  */
 export async function withSnapshot(client: Pick<QuorateClient, 'allocation'>, tree: Pin): Promise<Pin> {
-  if (lineageOf(tree) === undefined) return tree
   const { pin } = await client
     .allocation(tree.cid, { consistency: 'linearizable' })
     .catch(fallbackOn('pin-not-found', { pin: tree }))
   // The tree may have left this root meanwhile, and the snapshot alone may keep less.
   const keepsAll = pin.mode === 'recursive' && pin.expireAtMs === undefined
-  return keepsAll ? { ...pin, metadata: { ...pin.metadata, ...tree.metadata } } : tree
+  return keepsAll ? { ...pin, metadata: { ...tree.metadata, ...pin.metadata } } : tree
 }
 
 /**
@@ -170,7 +180,9 @@ async function exportStopped(
   async function* ofOperators(): AsyncGenerator<Pin> {
     for await (const [, record] of stored.pinset.recordsWithoutOwners()) yield decodePin(record).pin
   }
-  return await write(ofOperators())
+  const claimsOn = async (cid: string) =>
+    ((await stored.pinset.claims(cid))?.claims ?? []).map(({ claimant, pin }) => ({ holder: claimant, pin }))
+  return await write(treesAsPins(ofOperators(), claimsOn, io))
 }
 
 async function exportIpfsCluster(dataFolder: string, io: CommandIo, write: WritePins): Promise<number> {

@@ -12,7 +12,7 @@ import { inBatches } from '../../client-role/relay.ts'
 import { isExpired } from '../../pins/requests/local-pins.ts'
 import { isEverywhere } from '../../pins/requests/pin-request.ts'
 import { type ClaimedPin, claimOf, merge, OPERATORS, withoutOwners } from '../../state/pins/claims.ts'
-import { LINEAGE, SHARD_OF, TREE_RETENTION, withoutLineage } from '../../state/pins/marks.ts'
+import { LINEAGE, SHARD_OF, TREE_RETENTION } from '../../state/pins/marks.ts'
 import { decodePin, encodePin } from '../../state/pins/pin-codec.ts'
 import { checkFactors } from '../../state/pins/replication-factors.ts'
 import { isMarked } from '../../state/pins/stored-claims.ts'
@@ -31,6 +31,7 @@ import {
 } from '../owners/index.ts'
 import { restoreDenials, saveDenials } from '../takedown/index.ts'
 import type { Server } from './needs.ts'
+import { escaped } from './saved-pins.ts'
 
 const PINS_PER_TURN = 256
 
@@ -267,10 +268,10 @@ function widened(own: Pin, saved: Pin): Pin {
 
 const MARK = Buffer.from(LINEAGE)
 
-/** In a backup, the mark of a tree says that a pin is restored as a tree. So it is removed from all other pins. */
-const unmarked = (record: Uint8Array): Uint8Array =>
+/** Applies `escaped` to a record. Nearly all records lack the key, and are not decoded. */
+const escapedRecord = (record: Uint8Array): Uint8Array =>
   Buffer.from(record.buffer, record.byteOffset, record.length).includes(MARK)
-    ? encodePin(withoutLineage(decodePin(record).pin))
+    ? encodePin(escaped(decodePin(record).pin))
     : record
 
 /**
@@ -279,10 +280,10 @@ const unmarked = (record: Uint8Array): Uint8Array =>
  */
 async function* recordsOf(view: StateView, signal: AbortSignal): AsyncGenerator<readonly (Uint8Array | SavedClaim)[]> {
   for await (const page of view.pagesWithoutOwners({ signal }))
-    if (page.length > 0) yield page.map(({ record }) => unmarked(record))
+    if (page.length > 0) yield page.map(({ record }) => escapedRecord(record))
   for await (const page of view.ownedPages({ signal })) {
     const claims = page.flatMap((content) => savedClaimOf(content) ?? [])
-    if (claims.length > 0) yield claims.map((claim) => ({ ...claim, pin: withoutLineage(claim.pin) }))
+    if (claims.length > 0) yield claims.map((claim) => ({ ...claim, pin: escaped(claim.pin) }))
   }
   for await (const page of view.treePages({ signal })) {
     const trees = page.flatMap(({ id, current, bytes, keepMs }): (Uint8Array | SavedClaim)[] => {

@@ -1,7 +1,7 @@
 /**
  * Restores pins together with their content. As in an upload, the blocks are stored in this peer's IPFS node, and are
  * protected from its garbage collection until the holders have their copies. No pin is committed before all blocks have
- * arrived. A pin with the mark of a tree of files is restored as that tree.
+ * arrived. A line that stands for a tree of files is restored as that tree.
  */
 
 import { asError, errorMessage, threadTurns } from '@quorate/base'
@@ -116,13 +116,13 @@ export async function restorePins(
     })
   try {
     await findGaps(parts, entries, dag, signal)
-    const trees = new Set(entries.filter(({ pin, gap }) => lineageOf(pin) !== undefined && gap === undefined))
+    const trees = new Set(entries.filter(({ isTree, gap }) => isTree && gap === undefined))
     for (const entry of trees) results[entry.at] = await restoreTree(parts, entry, signal)
     const accepted = entries.filter((entry) => {
       const { at, gap, isErased } = entry
       if (trees.has(entry)) return false
       // A tree must have all its blocks. An incomplete one can only become an ordinary pin.
-      entry.pin = withoutLineage(entry.pin)
+      if (entry.isTree) entry.pin = withoutLineage(entry.pin)
       if (gap === undefined || (allowIncomplete && isErased !== true)) return true
       results[at] = refused(gap)
       return false

@@ -15,6 +15,7 @@ import {
 } from '@quorate/client/api'
 import type { BackupState, RestoreResult, SavedClaim } from '@quorate/ports'
 import { completePin, OWNER_PIN } from '../../state/import/complete-pin.ts'
+import { isTreeUpload, LINEAGE, lineageOf, withoutLineage } from '../../state/pins/marks.ts'
 import { decodePin } from '../../state/pins/pin-codec.ts'
 
 export interface SavedPin {
@@ -22,7 +23,24 @@ export interface SavedPin {
   /** The owner of the pin. Undefined for a pin of the operators. */
   readonly owner?: string | undefined
   readonly bytes?: number | undefined
+  /** True if the line stands for a tree of files. */
+  readonly isTree?: true
 }
+
+const ESCAPE = 'escaped:'
+const RESERVED_KEY = new RegExp(`^(?:${ESCAPE})*${LINEAGE}$`)
+
+const withKeys = <T>(metadata: Readonly<Record<string, T>>, rename: (key: string) => string): Record<string, T> =>
+  Object.fromEntries(
+    Object.entries(metadata).map(([key, value]) => [RESERVED_KEY.test(key) ? rename(key) : key, value])
+  )
+
+/**
+ * Prepares a pin that is no tree for a backup. Every release restores a line with the mark of a tree as a tree, so a
+ * user's key of that name gets a prefix, which `readLine` removes.
+ */
+export const escaped = (pin: Pin): Pin =>
+  isTreeUpload(pin) ? withoutLineage(pin) : { ...pin, metadata: withKeys(pin.metadata, (key) => ESCAPE + key) }
 
 export function lineOf(saved: Uint8Array | SavedClaim): string {
   if (saved instanceof Uint8Array) return encodeLine(pinCodec, decodePin(saved).pin).slice(0, -1)
@@ -32,6 +50,15 @@ export function lineOf(saved: Uint8Array | SavedClaim): string {
 
 export function readLine(line: string): SavedPin {
   const json = parseJson(line, 'the pin') as Record<string, unknown>
+  const { metadata } = json
+  if (!line.includes(LINEAGE) || typeof metadata !== 'object' || metadata === null) return readObject(json)
+  const saved = readObject({ ...json, metadata: withKeys({ ...metadata }, (key) => key.replace(ESCAPE, '')) })
+  // Releases without trees saved a user's key as it was, so the name must be that of a saved tree too.
+  const isTree = LINEAGE in metadata && lineageOf(saved.pin) !== undefined && /^files(?:$| of )/.test(saved.pin.name)
+  return isTree ? { ...saved, isTree } : saved
+}
+
+function readObject(json: Record<string, unknown>): SavedPin {
   const { owner, bytes, ...rest } = json
   if (json.type !== OWNER_PIN) return { pin: completePin(json) }
   if (typeof owner !== 'string') throw new DecodeError('pin.owner', 'it is not a string')

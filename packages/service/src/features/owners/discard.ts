@@ -9,7 +9,7 @@ import { IpfsRequestError, type PinRoot } from '@quorate/ipfs'
 import type { PinsetChange } from '@quorate/ports'
 import { type RpcRequest, type RpcResponse, rpcMethods } from '../../cluster/rpc/methods.ts'
 import { DISCARD_MS } from '../../cluster/rpc/schemas.ts'
-import { lineageOf } from '../../state/pins/marks.ts'
+import { likelyLineageOf } from '../../state/pins/marks.ts'
 import type { PeerParts } from '../feature.ts'
 import type { Peer } from './needs.ts'
 
@@ -90,7 +90,7 @@ function removedSince(pins: PeerParts['pins'], index: number | undefined): PinRo
     if (change.type === 'restored')
       throw new ApiError('not-ready', `this peer cannot list the pins removed since the log index ${index}`)
     const ended = change.type === 'unpin' ? change.pin : change.pin.mode === 'direct' ? change.before : undefined
-    return ended === undefined || lineageOf(ended) !== undefined ? [] : { cid: ended.cid, mode: ended.mode }
+    return ended === undefined || likelyLineageOf(ended) !== undefined ? [] : { cid: ended.cid, mode: ended.mode }
   })
 }
 

@@ -23,7 +23,7 @@ import {
   prepareUpdate,
   type ReplicationDefaults
 } from '../../pins/requests/pin-request.ts'
-import { withoutMarks } from '../../state/pins/marks.ts'
+import { userMetadata } from '../../state/pins/marks.ts'
 import { checkFactors } from '../../state/pins/replication-factors.ts'
 import type { ServerParts } from '../feature.ts'
 
@@ -60,7 +60,7 @@ export class OwnerRequests {
     let pin: Pin
     if (stated !== undefined && own !== undefined && !isExpired(own)) {
       const merged = mergeOptions(
-        { ...own, metadata: withoutMarks(own.metadata), userAllocations: [] },
+        { ...own, metadata: userMetadata(own.metadata), userAllocations: [] },
         options,
         stated
       )

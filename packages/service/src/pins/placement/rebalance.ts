@@ -15,7 +15,7 @@ import type { CidString, DiskUse, PeerIdString, Pin, RebalanceProgress } from '@
 import type { Metric, PinsetReader } from '@quorate/ports'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { MAX_PIN_SIZES } from '../../cluster/rpc/schemas.ts'
-import { isOuterLineage, LINEAGE, lineageOf } from '../../state/pins/marks.ts'
+import { isOuterLineage, LINEAGE, likelyLineageOf, lineageOf } from '../../state/pins/marks.ts'
 
 /**
  * A disk is considered balanced if its usage exceeds the average by no more than this fraction of its size. With an
@@ -211,7 +211,7 @@ export async function* rebalance(parts: RebalanceComponents, options: AbortOptio
         .filter((peer) => givers.has(peer))
         .sort((one, other) => excess.get(other)! - excess.get(one)!)
       // A tree is moved once, by its root, although it may have several pins.
-      const lineage = lineageOf(pin)
+      const lineage = likelyLineageOf(pin)
       if (giver === undefined || isOuterLineage(lineage) || (lineage !== undefined && trees.has(lineage))) continue
       if (lineage !== undefined) trees.add(lineage)
       const pins = waiting.getOrInsertComputed(giver, () => [])

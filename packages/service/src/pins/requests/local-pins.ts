@@ -51,7 +51,7 @@ import {
   withCopiesOfRoot,
   withoutOwners
 } from '../../state/pins/claims.ts'
-import { SHARD_OF, withoutMarks } from '../../state/pins/marks.ts'
+import { inheritedMetadata, SHARD_OF } from '../../state/pins/marks.ts'
 import { encodePin } from '../../state/pins/pin-codec.ts'
 import { isPart } from '../../state/pins/removed-pin.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
@@ -329,7 +329,7 @@ export class LocalPins implements Pins {
       // The CID is pinned only for other claimants, such as a version, a mirror or an upload. Use the options of that
       // pin as the starting point for the operators' claim. Leave out the expiry, because the operators' claim must not
       // expire together with the other claims.
-      const taken = { ...existing, metadata: withoutMarks(existing.metadata), expireAtMs: undefined }
+      const taken = { ...existing, metadata: inheritedMetadata(existing), expireAtMs: undefined }
       return stated.length === 0 ? taken : this.#merged(taken, mergeOptions(taken, options, stated))
     }
     if (source !== undefined) {

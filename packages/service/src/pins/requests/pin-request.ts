@@ -16,7 +16,7 @@ import {
 } from '@quorate/client/api'
 import type { PinPart } from '@quorate/ports'
 import { merge } from '../../state/pins/claims.ts'
-import { unmanaged, withoutMarks } from '../../state/pins/marks.ts'
+import { inheritedMetadata, unmanaged, userMetadata } from '../../state/pins/marks.ts'
 import { checkFactors } from '../../state/pins/replication-factors.ts'
 
 export interface ReplicationDefaults {
@@ -107,7 +107,7 @@ export function prepareUpdate(
     cid,
     mode: depth.mode,
     maxDepth: depth.maxDepth,
-    metadata: { ...withoutMarks({ ...own?.metadata, ...source.metadata }), ...withoutMarks(options.metadata) },
+    metadata: userMetadata({ ...own?.metadata, ...inheritedMetadata(source), ...options.metadata }),
     origins: options.origins.length > 0 ? options.origins : copied.origins,
     userAllocations: options.userAllocations,
     pinUpdate: source.cid === cid ? source.pinUpdate : source.cid,

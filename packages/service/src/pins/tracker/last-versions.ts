@@ -12,7 +12,7 @@ import { type AbortOptions, orUndefined } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
 import { inlineBytes, localBlock, NodeSet, PbNode, parseCid, unpackCid, walkDag } from '@quorate/ipfs/dag'
 import type { CID } from 'multiformats/cid'
-import { lineageOf } from '../../state/pins/marks.ts'
+import { likelyLineageOf, lineageOf } from '../../state/pins/marks.ts'
 import { EMPTY_ROOT } from '../../state/trees/stored-tree.ts'
 import { idOf, type LastVersion } from './operation-store.ts'
 import type { TrackerParts } from './parts.ts'
@@ -102,7 +102,7 @@ export class LastVersions {
    *   upgrade, or that names a root which is gone, as after a power failure
    */
   async lineagesOf(cid: CidString, removed: Pin | undefined, call: AbortOptions): Promise<readonly string[]> {
-    const lineage = removed && lineageOf(removed)
+    const lineage = removed && likelyLineageOf(removed)
     const known = lineage && this.#byLineage.get(lineage)?.cid
     if (lineage !== undefined && known !== cid && !(known && (await this.#isPinned(known, call))))
       if (await this.#isPinned(cid, call)) await this.#set(lineage, { lineage, cid, timestampMs: removed!.timestampMs })

@@ -19,8 +19,8 @@ import { purgeEntries } from '../../cluster/consensus/purge.ts'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { TRASH_IS_OFF } from '../../state/feature-levels.ts'
 import { batchLimits } from '../../state/log/ops.ts'
-import { claimOf, OPERATORS, rootClaimant, withoutOwners } from '../../state/pins/claims.ts'
-import { withoutMarks } from '../../state/pins/marks.ts'
+import { claimOf, isOfTree, OPERATORS, rootClaimant, withoutOwners } from '../../state/pins/claims.ts'
+import { isTreeUpload, likelyLineageOf, lineageOf, userMetadata, withoutMarks } from '../../state/pins/marks.ts'
 import { encodePin } from '../../state/pins/pin-codec.ts'
 import { isPart, keepsAllOf } from '../../state/pins/removed-pin.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
@@ -61,7 +61,15 @@ export class LocalTrash implements Trash {
     const latest = await this.#parts.state.latestRoot(lineage)
     const { current, staged } = this.#parts.state.treeOf(lineage) ?? {}
     const versionAtMs = [current, staged].find((version) => rootsOf(version).includes(cid))?.timestampMs ?? 0
-    return { pin, kept, ...(latest && { latest }), versionAtMs }
+    const isOrdinary = pin !== undefined && (await this.#isMarkedByUser(pin, versionAtMs))
+    return { pin, kept, ...(latest && !isOrdinary && { latest }), versionAtMs }
+  }
+
+  /** Whether a pin has the mark of a tree only because a user has set it. Such a pin does not follow the tree. */
+  async #isMarkedByUser(pin: Pin, versionAtMs: number): Promise<boolean> {
+    if (lineageOf(pin) === undefined || (versionAtMs > 0 && likelyLineageOf(pin) !== undefined)) return false
+    const [first] = (await this.#parts.state.claims(pin.cid))?.claims ?? []
+    return first !== undefined && !isOfTree(first) && lineageOf(first.pin) !== undefined
   }
 
   async *list(selection: TrashSelection, call: PageOptions = {}): AsyncGenerator<readonly TrashEntry[]> {
@@ -258,7 +266,9 @@ export class LocalTrash implements Trash {
 export function renewed(removed: Pin): Pin {
   const timestampMs = clusterClock.now()
   const expireAtMs = (removed.expireAtMs ?? 0) > clusterClock.latest() ? removed.expireAtMs : undefined
-  return { ...removed, metadata: withoutMarks(removed.metadata), expireAtMs, timestampMs }
+  // The roots of trees never enter the trash, but content that was being uploaded into a tree can.
+  const metadata = (isTreeUpload(removed) ? withoutMarks : userMetadata)(removed.metadata)
+  return { ...removed, metadata, expireAtMs, timestampMs }
 }
 
 type Find = (pins: readonly Pin[]) => Promise<readonly FoundContent[]>

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from 'node:crypto'
-import type { Pin } from '@quorate/client/api'
+import { type Pin, resemblesTreePin, treeMark } from '@quorate/client/api'
 import { clusterClock } from '@quorate/rules'
 
 /** Marks a pin that keeps a version of a name, or that follows a name. */
@@ -41,7 +41,7 @@ export const PARTS_UNTIL = 'car-parts-until'
  * itself is left out, because members that only store see the pin. The value `upload` marks the temporary claim on
  * content that is on its way into a tree, and is no lineage.
  */
-export const LINEAGE = 'quorate-tree'
+export const LINEAGE = treeMark
 
 /** In a backup, gives the retention period of a tree that has its own, in milliseconds. */
 export const TREE_RETENTION = 'quorate-tree-keep'
@@ -52,6 +52,17 @@ export const lineageFor = (tree: string, isOuter: boolean): string =>
 /** Returns the lineage of a tree's root. It is only a hint, because callers can set the same key. */
 export const lineageOf = ({ metadata }: Pick<Pin, 'metadata'>): string | undefined =>
   /^(?:files|outer)(?::[0-9a-f]{24})?$/.exec(metadata[LINEAGE] ?? '')?.[0]
+
+/**
+ * Like `lineageOf`, but also requires the name of a tree's pin and no other metadata. Use it where the claims cannot be
+ * read, as for a pin that has ended.
+ */
+export const likelyLineageOf = (pin: Pick<Pin, 'name' | 'metadata'>): string | undefined =>
+  resemblesTreePin(pin) ? lineageOf(pin) : undefined
+
+/** Whether a pin is the temporary claim on content that is on its way into a tree. */
+export const isTreeUpload = (pin: Pin): boolean =>
+  pin.metadata[LINEAGE] === 'upload' && pin.expireAtMs !== undefined && resemblesTreePin(pin)
 
 export const isOuterLineage = (lineage: string | undefined): boolean => lineage?.startsWith('outer') === true
 
@@ -78,8 +89,19 @@ export function unmanaged(metadata: Pin['metadata']): Pin['metadata'] {
   return others
 }
 
+/** Returns the metadata that a new claim takes over from a pin. A user's own key `LINEAGE` is no mark, and stays. */
+export function inheritedMetadata(pin: Pick<Pin, 'name' | 'metadata'>): Pin['metadata'] {
+  return resemblesTreePin(pin) ? {} : userMetadata(pin.metadata)
+}
+
+/** Removes the marks of versions, follows and mirrors from metadata that does not come from a tree. */
+export function userMetadata(metadata: Pin['metadata']): Pin['metadata'] {
+  const { [MIRRORED_FROM]: _from, [MIRRORED_CLUSTER]: _cluster, ...others } = unmanaged(metadata)
+  return others
+}
+
 /** Removes the marks of versions, follows, mirrors and trees. Used when the operators take over such a claim. */
 export function withoutMarks(metadata: Pin['metadata']): Pin['metadata'] {
-  const { [MIRRORED_FROM]: _from, [MIRRORED_CLUSTER]: _cluster, [LINEAGE]: _lineage, ...others } = unmanaged(metadata)
+  const { [LINEAGE]: _lineage, ...others } = userMetadata(metadata)
   return others
 }

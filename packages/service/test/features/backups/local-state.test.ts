@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import type { Pin } from '@quorate/client/api'
 import type { Claimant, StoredToken } from '@quorate/ports'
+import { lineOf, readLine } from '../../../src/features/backups/saved-pins.ts'
 import { OwnerLog } from '../../../src/features/owners/owner-log.ts'
 import { FEATURE_LEVELS } from '../../../src/state/feature-levels.ts'
 import { LINEAGE, MIRRORED_FROM, SHARD_OF, TREE_RETENTION } from '../../../src/state/pins/marks.ts'
@@ -174,12 +175,39 @@ it('saves pins, the claims of owners and trees that are not empty, and marks onl
     return [pin.cid, owner, bytes, pin.name, Object.keys(pin.metadata).sort()]
   })
   assert.deepEqual(rows, [
-    [testCid(1), '', 0, '', ['own']],
-    [testCid(2), 'ann', 5, '', ['own']],
+    [testCid(1), '', 0, '', [`escaped:${LINEAGE}`, 'own']],
+    [testCid(2), 'ann', 5, '', [`escaped:${LINEAGE}`, 'own']],
     [testCid(3), '', 0, 'files', [LINEAGE]],
     [testCid(5), 'ann', 7, 'files of ann', [LINEAGE, TREE_RETENTION]]
   ])
   assert.equal(count, 4)
+})
+
+it('reads a user’s pin back with its metadata and never as a tree, even if it looks like one', async (t) => {
+  const server = await open(t)
+  const owners = new OwnerLog(server)
+  await owners.create('ann', NO_LIMITS, 1)
+  const metadata = { [LINEAGE]: 'files', [`escaped:${LINEAGE}`]: 'x' }
+  await server.claim(testPin(1, { name: 'files', metadata }))
+  await server.claim(testPin(2, { name: 'upload', metadata: { [LINEAGE]: 'upload' }, expireAtMs: 4e12 }), 'upload')
+  await owners.claim('ann', [{ pin: testPin(3, { name: 'files of ann', metadata }), bytes: 5 }])
+  const lines = (await server.saved()).pages.flat().map(lineOf)
+  // Earlier releases restore every line that has this key as a tree.
+  assert.ok(lines.every((line) => !line.includes(`"${LINEAGE}"`)))
+  const read = lines.map(readLine)
+  assert.deepEqual(new Set(read.map(({ isTree }) => isTree)), new Set([undefined]))
+  const metadataOf = (at: number) => read.find(({ pin }) => pin.cid === testCid(at))?.pin.metadata
+  assert.deepEqual([1, 2, 3].map(metadataOf), [metadata, {}, metadata])
+})
+
+it('takes an unescaped mark for a tree only together with the name of a saved tree', () => {
+  const read = (name: string, mark: string) =>
+    readLine(lineOf(encodePin(testPin(1, { name, metadata: { [LINEAGE]: mark } }))))
+  assert.equal(read('files', 'outer').isTree, true)
+  assert.equal(read('files of ann', `files:${'a'.repeat(24)}`).isTree, true)
+  assert.equal(read('files', 'oak').isTree, undefined)
+  const { isTree, pin } = read('photos', 'files')
+  assert.deepEqual([isTree, pin.metadata], [undefined, { [LINEAGE]: 'files' }])
 })
 
 it('changes the version of the pinset only with its content, and yields no empty page', async (t) => {

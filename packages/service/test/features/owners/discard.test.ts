@@ -17,7 +17,8 @@ it('spares what was removed after the server has listed the trash, and deletes n
     pins: { allFollowed() {}, follow: feed.follow.bind(feed) },
     connector: { embedded: { discard }, pinLsCid() {} }
   } as never)
-  const pins = [testPin(1), testPin(2), testPin(3, { metadata: { [LINEAGE]: 'files' } })]
+  const metadata = { [LINEAGE]: 'files' }
+  const pins = [testPin(1), testPin(2, { name: 'a user’s', metadata }), testPin(3, { name: 'files', metadata })]
   for (const [at, pin] of pins.entries()) feed.publish({ type: 'unpin', cid: pin.cid, pin }, at + 1)
   feed.publish({ type: 'pin', pin: testPin(4, { mode: 'direct' }), before: testPin(4) }, 4)
   const content = { roots: [1, 2].map(rootOf), blocks: [], spared: [rootOf(0)], listedAt: 1 }

@@ -94,7 +94,12 @@ class Holder {
   /** Switches the tree to a version. A stopped holder misses the change, as after a snapshot. */
   async write(number: number, { isFetched = true, allocations = [SELF, 'other'] } = {}): Promise<void> {
     const old = this.current
-    this.current = testPin(number, { allocations, timestampMs: 1000 * number, metadata: { [LINEAGE]: 'files' } })
+    this.current = testPin(number, {
+      name: 'files',
+      allocations,
+      timestampMs: 1000 * number,
+      metadata: { [LINEAGE]: 'files' }
+    })
     if (!isFetched) this.ipfs.hangs.add(this.current.cid)
     await this.change('pin', this.current)
     if (old !== undefined) await this.change('unpin', old)
@@ -227,7 +232,7 @@ describe('the record of a last complete version', () => {
     timestampMs: 1000 * number
   })
   const root = (number: number, lineage = 'files', more: Partial<Pin> = {}): Pin =>
-    testPin(number, { timestampMs: 1000 * number, metadata: { [LINEAGE]: lineage }, ...more })
+    testPin(number, { name: 'files', timestampMs: 1000 * number, metadata: { [LINEAGE]: lineage }, ...more })
   const done = async () => undefined
 
   /** The node has pinned the roots of `records`. No server can tell whether a pin is a version. */
@@ -245,6 +250,13 @@ describe('the record of a last complete version', () => {
       lookUp.mock.mockImplementation(async () => ({ pin: undefined, kept: undefined, versionAtMs }))
     return { versions, store, ipfs, clock, lookUp, confirmAt }
   }
+
+  it('is never a removed pin to which a user has given the mark', async (t) => {
+    const { versions, ipfs } = await open(t)
+    ipfs.pins.set(testCid(1), 'recursive')
+    assert.deepEqual(await versions.lineagesOf(testCid(1), root(1, 'files', { name: 'photos' }), {}), [])
+    assert.deepEqual(await versions.lineagesOf(testCid(1), root(1), {}), ['files'])
+  })
 
   it('is replaced only by a complete recursive pin that is not older', async (t) => {
     const { versions, store, confirmAt } = await open(t, record(2))

@@ -24,11 +24,13 @@ import type { QuorateClient } from '@quorate/client'
 import {
   ApiError,
   type CidString,
+  isMarkedByUser,
   type MirrorDecision,
   type MirrorStatus,
   type Pin,
   type PinRequest,
-  readShareId
+  readShareId,
+  resemblesTreePin
 } from '@quorate/client/api'
 import type { MirrorRule } from '@quorate/config'
 import type { Pins, PinsetChange } from '@quorate/ports'
@@ -274,7 +276,8 @@ export class Mirror {
     for await (const [their, our] of joinSorted(list, ours.list({ signal }), (a, b) => compareCids(a.cid, b.cid))) {
       const { cid } = (their ?? our)!
       if (their !== undefined) this.#successors.noteCompared(their, our === undefined)
-      if (!this.#isShare(their) && this.#steps(source, cid, their, our).length === 0) continue
+      const mustAsk = this.#isShare(their) || this.#mayBeTree(their)
+      if (!mustAsk && this.#steps(source, cid, their, our).length === 0) continue
       if (our === undefined && their?.name === '' && unnamed.length < MAX_SUCCESSORS) unnamed.push(cid)
       if (their === undefined && removed.size < MAX_SUCCESSORS) removed.add(cid)
       else different.set(cid, their)
@@ -360,12 +363,31 @@ export class Mirror {
     if (index !== undefined) this.#advance(source, index)
   }
 
-  #steps(source: MirrorSource, cid: CidString, their: Pin | undefined, our: Pin | undefined) {
-    const wanted = their && copyOf(their, source, this.#rules, clusterClock.now())
+  #steps(source: MirrorSource, cid: CidString, their: Pin | undefined, our: Pin | undefined, isTree = false) {
+    const wanted = their && copyOf(their, source, this.#rules, clusterClock.now(), isTree)
     // No rule selects this copy any more, because its rule was removed or narrowed. The copy is kept, whatever happens
     // to the pin at the source.
     if (wanted === undefined && our !== undefined && !isSelected(our, this.#rules)) return []
     return planSteps(cid, source, wanted, our)
+  }
+
+  #mayBeTree(their: Pin | undefined): their is Pin {
+    return their !== undefined && resemblesTreePin(their) && isSelected(their, this.#rules)
+  }
+
+  /** Returns the CIDs of the pins that belong to trees of files. Users can set the same mark, so the claims decide. */
+  async #findTrees(pins: readonly (Pin | undefined)[], signal: AbortSignal): Promise<ReadonlySet<CidString>> {
+    const trees = new Set<CidString>()
+    const read = async (pin: Pin): Promise<void> => {
+      // A release without claims has no trees either.
+      const found = await this.#parts.theirs.claims(pin.cid, { signal }).catch((error: unknown) => {
+        if (!(error instanceof ApiError && error.status === 404)) throw error
+      })
+      if (found !== undefined && !isMarkedByUser(pin, found.claims)) trees.add(pin.cid)
+    }
+    const marked = pins.filter((pin) => this.#mayBeTree(pin))
+    for (const some of slicesOf(marked, MAX_ASKING)) await Promise.all(some.map(read))
+    return trees
   }
 
   #isShare(their: Pin | undefined): their is Pin {
@@ -389,7 +411,10 @@ export class Mirror {
     const { ours, logger } = this.#parts
     const held = new Map(await Promise.all([...changes.keys()].map(async (cid) => [cid, await ours.get(cid)] as const)))
     const shares = await this.#readShares([...changes.values()], signal)
-    const steps = [...changes].map(([cid, their]) => this.#steps(source, cid, shares.get(cid) ?? their, held.get(cid)))
+    const trees = await this.#findTrees([...changes.values()], signal)
+    const steps = [...changes].map(([cid, their]) =>
+      this.#steps(source, cid, shares.get(cid) ?? their, held.get(cid), trees.has(cid))
+    )
     const removed = steps.flat().filter(({ type }) => type === 'unpin')
     const requests = steps.flat().flatMap((step): PinRequest[] => (step.type === 'pin' ? [step] : []))
     if (removed.length > 0) await this.#source.confirm(source.record, signal)

@@ -7,11 +7,11 @@
  * copy is never mirrored again. Therefore mirrors cannot form a loop, whatever the rules are.
  */
 
-import type { CidString, Pin, PinOptions } from '@quorate/client/api'
+import { type CidString, hasTreeMark, type Pin, type PinOptions } from '@quorate/client/api'
 import type { MirrorRule } from '@quorate/config'
 import type { Claim } from '@quorate/ports'
 import { idIn } from '../../../state/pins/claims.ts'
-import { LINEAGE, MANAGED_BY, MIRRORED_CLUSTER, MIRRORED_FROM, unmanaged } from '../../../state/pins/marks.ts'
+import { MANAGED_BY, MIRRORED_CLUSTER, MIRRORED_FROM, unmanaged } from '../../../state/pins/marks.ts'
 
 /** The datacenter that is mirrored. */
 export interface MirrorSource {
@@ -33,20 +33,22 @@ export type Step =
  * Returns the options with which a pin of the source is copied.
  *
  * @param rules - the rules for `source`
- * @returns undefined if the pin is not copied, because no rule matches, or because the pin is itself a copy or an
- *   internal part of a sharded DAG
+ * @param isTree - whether the pin belongs to a tree of files. By default, the pin's mark is trusted
+ * @returns undefined if the pin is not copied, because no rule matches, or because the pin is itself a copy, an
+ *   internal part of a sharded DAG, or the pin of a tree
  */
 export function copyOf(
   pin: Pin,
   source: MirrorSource,
   rules: readonly MirrorRule[],
-  nowMs: number
+  nowMs: number,
+  isTree = hasTreeMark(pin)
 ): PinOptions | undefined {
   if (pin.type !== 'pin' && pin.type !== 'meta-pin') return undefined
   if (pin.metadata[MIRRORED_FROM] !== undefined) return undefined
   // A tree of files has a new root after every write, and its outer root contains the removed files. A snapshot that
-  // the operators have pinned has no such mark, and is copied.
-  if (pin.metadata[LINEAGE] !== undefined) return undefined
+  // the operators have pinned is an ordinary pin, and is copied.
+  if (isTree) return undefined
   if (!rules.some((rule) => matches(pin, rule))) return undefined
   // The copy gets no expiry if the source keeps the pin beyond that time. The source does so for a protected pin, and
   // may do so for others because its clock differs or its expiry is paused.

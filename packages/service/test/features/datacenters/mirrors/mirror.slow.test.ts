@@ -10,7 +10,7 @@ import type { SourceRecord } from '../../../../src/features/datacenters/mirrors/
 import { preparePin } from '../../../../src/pins/requests/pin-request.ts'
 import { ChangeFeed } from '../../../../src/state/pins/change-feed.ts'
 import { compareCids } from '../../../../src/state/pins/cid-order.ts'
-import { MIRRORED_FROM } from '../../../../src/state/pins/marks.ts'
+import { LINEAGE, MIRRORED_FROM } from '../../../../src/state/pins/marks.ts'
 import { silent, until } from '../../../cluster/consensus/fakes.ts'
 import { testCid, testPin } from '../../../state/fixtures.ts'
 
@@ -263,6 +263,37 @@ describe('a running mirror', () => {
       [testCid(5), testCid(4)]
     )
   })
+
+  for (const when of ['compares', 'follows'])
+    it(`copies a user’s pin with the mark of a tree, and no pin of a tree, while it ${when}`, async (t) => {
+      const [theirs, ours] = [new Datacenter(), new Datacenter()]
+      if (when === 'follows') {
+        const mirror = start(t, theirs, ours)
+        await until(() => mirror.status().state === 'following')
+      }
+      const cases = [
+        ['tree', 'files', 'files'],
+        ['tree', 'files of an owner, with removed files', `outer:${'a'.repeat(24)}`],
+        ['upload', 'upload for /a', 'upload'],
+        // The tree has left this root before the mirror asks.
+        [undefined, 'files', 'files'],
+        ['operators', 'mine', 'oak'],
+        ['operators', 'mine', 'outer'],
+        ['operators', 'files', 'files'],
+        ['version', 'upload', 'upload']
+      ] as const
+      for (const [at, [holder, name, mark]] of cases.entries()) {
+        const pin = testPin(at, { name, metadata: { [LINEAGE]: mark } })
+        if (holder !== undefined) theirs.claims.set(pin.cid, [{ holder, id: '', pin }])
+        theirs.set(pin)
+      }
+      if (when === 'compares') start(t, theirs, ours)
+      await until(() => [4, 5, 6, 7].every((at) => ours.pins.has(testCid(at))))
+      assert.deepEqual(
+        cases.map((_case, at) => ours.pins.get(testCid(at))?.metadata[LINEAGE]),
+        [undefined, undefined, undefined, undefined, 'oak', 'outer', 'files', 'upload']
+      )
+    })
 
   it('continues after an interruption without reading everything again', async (t) => {
     const [theirs, ours] = [new Datacenter(), new Datacenter()]
