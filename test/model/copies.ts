@@ -4,9 +4,9 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { ShownPin } from './cluster.ts'
 import type { Block } from './items.ts'
 import { noteLastVersions } from './last-versions.ts'
-import { ALL, type Entry, ROOT } from './model.ts'
+import { ALL, type Claim, type Entry, ROOT } from './model.ts'
 import type { Peer } from './peer.ts'
-import { demandNow, Violation, type World } from './world.ts'
+import { demand, demandNow, Violation, type World } from './world.ts'
 
 /** The pinset, and the blocks of the model that each pin keeps by itself. */
 export type Pinset = readonly (ShownPin & { readonly blocks: readonly Block[] })[]
@@ -53,7 +53,27 @@ export async function readCopies(world: World, blocks: readonly Block[]): Promis
   return ({ key }) => found.get(key)!
 }
 
-/** Whether an entry is sharded, and all copies of a shard's list are lost. Only an operator's upload can replace shards. */
+/** The claim that an upload without `shard` has made. If it names no copies, sharded content keeps those that it has. */
+export async function claimOfUpload(world: World, { item }: Entry, claim: Claim): Promise<Claim> {
+  if (claim.copies !== Infinity) return claim
+  const pins = await world.eventually(() => world.cluster.pins())
+  const min = pins.find(({ cid, type }) => cid === item.cid && type === 'meta-pin')?.replicationFactorMin ?? -1
+  return min < 0 ? claim : { ...claim, copies: min }
+}
+
+/** An upload that replaces lost shards may give the operators a claim for some seconds, which ends in their trash. */
+export async function afterMending(world: World, entry: Entry): Promise<void> {
+  if (!world.hadFault || entry.claims.has('operator')) return
+  await world.eventually(async () => {
+    const { claims } = await world.cluster.client().claims(entry.item.cid)
+    const pin = claims.find(({ holder }) => holder === 'operators')?.pin
+    const isBrief = pin?.type === 'meta-pin' && (pin.expireAtMs ?? Infinity) < Date.now() + 30_000
+    entry.mayStay ||= isBrief
+    demand(!isBrief, 'wrong-claims', `the operators keep their claim from the repair of ${entry.item.name}`)
+  })
+}
+
+/** Whether an entry is sharded, and all copies of a shard's list are lost. Only an upload with a pin replaces shards. */
 export async function hasLostShard(world: World, { item, owed }: Entry): Promise<boolean> {
   if (!world.hadLoss || owed === ALL) return false
   const pinset = await world.eventually(() => readPinset(world))

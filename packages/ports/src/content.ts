@@ -90,9 +90,13 @@ export interface UploadHandler {
    * Claims the roots of the finished upload. It is called even if the upload has the option `noPin`.
    *
    * @param options - the pin options, in which `userAllocations` lists the peers that received the blocks
+   * @param mend - to be called for a claimed root that turns out to be sharded
    */
-  keep(roots: readonly CidString[], options: UploadPinOptions): Promise<Shortfall | undefined>
+  keep(roots: readonly CidString[], options: UploadPinOptions, mend?: Mend): Promise<Shortfall | undefined>
 }
+
+/** Replaces the lost shards of a sharded root, using the blocks of the running upload. */
+export type Mend = (root: CidString) => Promise<void>
 
 export interface MeasureCall extends AbortOptions {
   /** Addresses from which the content may be fetched. They are treated as untrusted, because an owner supplies them. */

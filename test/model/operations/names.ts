@@ -3,7 +3,7 @@
 import type { NameVersions } from '@quorate/client'
 import { CID } from 'multiformats/cid'
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
-import { hasLostShard, isObtainable, readCopies, untilStored } from '../copies.ts'
+import { afterMending, hasLostShard, isObtainable, readCopies, untilStored } from '../copies.ts'
 import { checkContent } from '../judge.ts'
 import { ALL, type Claim, type Entry, ONE_COPY } from '../model.ts'
 import { demand, demandNow, type World } from '../world.ts'
@@ -85,7 +85,6 @@ export const nameOperations: Operations = {
       const { name, cid, sources, encoding } = entry.item
       const { options, claim } = pinOptions(world, args)
       if (lacksPeers(world, entry, claim) || (args['by-cid'] && !(await isObtainable(world, entry, ALL)))) return false
-      if (await hasLostShard(world, entry)) return false
       await pathOf(world, 'site')
       const { versions } = world.cluster.client(args.at)
       if (!args['by-cid'])
@@ -101,6 +100,7 @@ export const nameOperations: Operations = {
       entry.claim('version', await claimOn(world, entry, claim))
       entry.store(ALL)
       dropVersions(world, list)
+      await afterMending(world, entry)
       return true
     }
   },
@@ -113,7 +113,6 @@ export const nameOperations: Operations = {
       const { cluster } = world
       const both = [await world.entry(args.item), await world.entry(args.other)]
       if (both[0] === both[1] || both.some((entry) => lacksPeers(world, entry, ONE_COPY))) return false
-      for (const entry of both) if (await hasLostShard(world, entry)) return false
       await pathOf(world, 'site')
       for (const { item } of both)
         await world.request(false, () => collect(cluster.client().versions.upload('site', item.sources, item.encoding)))
@@ -124,6 +123,7 @@ export const nameOperations: Operations = {
           )
         )
       )
+      for (const entry of both) await afterMending(world, entry)
       await cluster.pins()
       const list = await cluster.client().versions.list('site')
       for (const entry of both) {

@@ -6,7 +6,7 @@ import type { AddSource } from '@quorate/client'
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
 import { inlineCid } from '../../e2e/support/content.ts'
 import { until } from '../../e2e/support/daemon.ts'
-import { watchUpload } from '../copies.ts'
+import { claimOfUpload, watchUpload } from '../copies.ts'
 import { SMALL } from '../items.ts'
 import { GOLD } from '../mirror.ts'
 import { mirroredPins, untilFollowed } from '../mirroring.ts'
@@ -137,7 +137,7 @@ export const overlapOperations: Operations = {
         return true
       }
       demand(added.at(-1)?.cid === cid, 'wrong-cid', `${entry.item.name} was added as ${added.at(-1)?.cid}`)
-      entry.claim('operator', claim)
+      entry.claim('operator', args.shard ? claim : await claimOfUpload(world, entry, claim))
       entry.store(ALL)
       return true
     }

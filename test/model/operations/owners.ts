@@ -2,7 +2,7 @@
 
 import { ApiError, type OwnerLimits, type PinOptions, type QuorateClient } from '@quorate/client'
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
-import { hasLostShard, isObtainable, untilStored } from '../copies.ts'
+import { afterMending, hasLostShard, isObtainable, untilStored } from '../copies.ts'
 import { UNFETCHABLE } from '../items.ts'
 import { ALL, type Claim, type Entry, ONE_COPY } from '../model.ts'
 import { allowShardsToStay, checkOwners, claimOf, usageOf } from '../owners.ts'
@@ -171,14 +171,15 @@ export const ownerOperations: Operations = {
 
   'owner-add': ofOwner({ options: { copies: COPIES.copies, car: FLAG, 'no-pin': FLAG } }, async (acting, args) => {
     const { client, entry } = acting
-    if (await hasLostShard(acting.world, entry)) return false
     const noPin = args['no-pin'] !== undefined
+    if (noPin && (await hasLostShard(acting.world, entry))) return false
     const how = { noPin, ...(args.car && { format: 'car' as const }) }
     const send = (options: Partial<PinOptions>) => upload(client, entry, { ...options, ...how })
     if (!(await ask(acting, noPin ? 'upload' : 'pin', noPin ? {} : args, send))) return true
     // No peer is promised to have blocks without a pin when the answer comes.
     if (noPin) await untilStored(acting.world, entry)
     else entry.store(ALL)
+    await afterMending(acting.world, entry)
     return true
   }),
 

@@ -11,7 +11,7 @@ import {
 } from '@quorate/client'
 import { CID } from 'multiformats/cid'
 import { archive, collect } from '../../../packages/ipfs/test/blocks.ts'
-import { holdersToKeep, isObtainable, untilStored, watchUpload } from '../copies.ts'
+import { claimOfUpload, hasLostShard, holdersToKeep, isObtainable, untilStored, watchUpload } from '../copies.ts'
 import type { Block } from '../items.ts'
 import { ALL, type Entry, ONE_COPY } from '../model.ts'
 import type { Args } from '../script.ts'
@@ -113,12 +113,15 @@ export const pinOperations: Operations = {
         local: args.local !== undefined
       }
       // Options may contradict the pin that exists. Content that an owner has in one piece stays so.
+      // Any upload must repair a lost shard.
       const mayRefuse =
-        entry.mayBePinned || (args.shard !== undefined && entry.isOwned) || lacksPeers(world, entry, claim)
+        (entry.mayBePinned && !(await hasLostShard(world, entry))) ||
+        (args.shard !== undefined && entry.isOwned) ||
+        lacksPeers(world, entry, claim)
       const sending = args.parted && !args.shard ? uploadInParts : upload
       const send = async () => (await sending(world.cluster.client(args.at), entry, { ...options, ...how }))!
       if (await world.request(mayRefuse, () => (world.isCollecting ? watchUpload(world, entry, send) : send()))) {
-        entry.claim('operator', claim)
+        entry.claim('operator', args.shard ? claim : await claimOfUpload(world, entry, claim))
         entry.store(ALL)
       } else world.mayHaveLeftovers ||= args.shard !== undefined
       return true

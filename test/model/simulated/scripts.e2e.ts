@@ -45,6 +45,12 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster keep-removed; add item=ab shard; rm item=ab; add item=a shard; erase item=a; gc; restore item=ab',
   'takes lost sharded content from an owner and for a name, once an operator has added it again':
     'cluster; add item=a shard; replace-disk peer=1 disk=1; add item=a shard; owner-add item=a; publish item=a',
+  'repairs lost shards with a plain upload, a CAR file and an upload in parts':
+    'cluster; add item=a shard; replace-disk peer=1 disk=1; add item=a; replace-disk peer=1 disk=1; add item=a car; replace-disk peer=1 disk=1; add item=a parted; gc; rm item=a',
+  'repairs lost shards with the upload of an owner, also if the operators have no claim':
+    'cluster; add item=a shard; replace-disk peer=1 disk=1; owner-add item=a; rm item=a; replace-disk peer=1 disk=1; owner-add item=a car; gc',
+  'repairs lost shards with the upload of a version':
+    'cluster; add item=a shard; replace-disk peer=1 disk=1; publish item=a; gc',
   'does not tell a new client of a member that was just removed':
     'cluster peers=2 client; add item=a; rebuild; sync item=ab at=2 checksum',
   'keeps a removed file after the retention period was set to zero':

@@ -1,6 +1,6 @@
 /** Implements the API operations that upload content (`add`) and read it (`cat`). */
 
-import { type AbortOptions, limitGarbageInSteps, retry, slicesOf, threadTurns } from '@quorate/base'
+import { type AbortOptions, errorCode, limitGarbageInSteps, retry, slicesOf, threadTurns } from '@quorate/base'
 import {
   type AddedOutput,
   type AddOptions,
@@ -84,6 +84,8 @@ export interface ContentOperationsInit {
 type UploadRoots = Pick<AddedFiles, 'root' | 'others'>
 
 interface PinningOfUpload {
+  /** The peers that the request itself prefers. The plan's options name the holders of an unsharded pin instead. */
+  readonly preferred: readonly PeerIdString[]
   readonly onGap: AddCall['onGap']
   readonly plan: CopyPlan
   readonly car: CarBlocks | undefined
@@ -196,7 +198,16 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       try {
         const missing = needsWholeDag && car && (await this.#carParts.findMissing(rootsOf(upload), car, call))
         if (missing) throw new InvalidPinError(`the DAG lacks block ${missing}, so nothing was pinned`)
-        const pinning = { onGap, car, mayLag, pinRoot, handler, warn, defaultName: names?.nameOf }
+        const pinning = {
+          preferred: options.userAllocations,
+          onGap,
+          car,
+          mayLag,
+          pinRoot,
+          handler,
+          warn,
+          defaultName: names?.nameOf
+        }
         if (plan !== undefined) shortfall = await this.#pinUpload(upload, { plan, ...pinning }, call)
         else if (handler !== undefined) await handler.keep(rootsOf(upload), options)
         else for (const cid of rootsOf(upload)) connector.embedded?.spare?.({ cid, mode: 'recursive' })
@@ -232,10 +243,12 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
    */
   async #pinUpload(
     { root, others }: UploadRoots,
-    { plan, onGap, car, mayLag, pinRoot, handler, warn, defaultName }: PinningOfUpload,
+    pinning: PinningOfUpload,
     call: AbortOptions
   ): Promise<Shortfall | undefined> {
-    const { copies } = this.#parts
+    const { plan, car, mayLag, pinRoot, handler, defaultName } = pinning
+    const { copies, sharded } = this.#parts
+    const mend = (cid: CidString) => sharded.mend(cid, call)
     const roots = rootsOf({ root, others })
     const options = { ...plan.pinOptions, ...(defaultName !== undefined && { defaultName }) }
     if (mayLag) {
@@ -249,13 +262,14 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       throw new InvalidPinError(
         `the upload has ${others.length + 1} roots. Send one folder, or use wrap-with-directory=true`
       )
-    if (handler !== undefined) shortfall = await handler.keep(roots, options)
+    if (handler !== undefined) shortfall = await handler.keep(roots, options, mend)
     else if (pinRoot !== undefined) {
       const pin = await pinRoot(root, plan.pinOptions)
       // If the cluster already stores this content in shards, the root has no copies of its own to wait for.
-      if (pin.type !== 'meta-pin') shortfall = await copies.wait(pin, call)
-    } else if (car !== undefined) shortfall = await this.#pinCar(roots, car, plan, options, call, { warn, onGap })
-    else shortfall = await this.#pinAdded(root, others, options, call, warn)
+      if (pin.type === 'meta-pin') await mend(root)
+      else shortfall = await copies.wait(pin, call)
+    } else if (car !== undefined) shortfall = await this.#pinCar(roots, car, options, pinning, call)
+    else shortfall = await this.#pinAdded(root, others, options, pinning, call)
     const damage = await repair?.()
     // `handler` is set if the upload is an owner's. Do not report damaged copies to an owner. Such a report counts all
     // copies in the cluster, and so would reveal that somebody else has pinned the same content.
@@ -295,11 +309,11 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
   async #pinCar(
     roots: readonly CidString[],
     blocks: CarBlocks,
-    plan: CopyPlan,
     options: UploadPinOptions,
-    call: AbortOptions,
-    { warn, onGap }: Pick<PinningOfUpload, 'warn' | 'onGap'>
+    pinning: PinningOfUpload,
+    call: AbortOptions
   ): Promise<Shortfall | undefined> {
+    const { plan, onGap } = pinning
     const { pins, connector } = this.#parts
     const parts = this.#carParts
     let hasParts = (await parts.findGap(roots, blocks, call)) !== undefined
@@ -317,25 +331,35 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       hasParts ||= PARTS_UNTIL in ((await pins.get(root))?.metadata ?? {})
       connector.wakePin?.(root)
     }
-    const shortfall = await this.#pinAdded(roots.at(-1)!, roots.slice(0, -1), options, call, warn)
+    const shortfall = await this.#pinAdded(roots.at(-1)!, roots.slice(0, -1), options, pinning, call)
     if (hasParts && shortfall === undefined) await parts.drop(roots, call)
     return shortfall
   }
 
+  /** Pins the CIDs, except for the roots of sharded content that refuse an unsharded pin. Returns those roots. */
   async #pinAll(
     cids: readonly CidString[],
     options: UploadPinOptions,
     call: Pick<AddCall, 'signal' | 'warn'>
-  ): Promise<void> {
-    if (cids.length === 0) return
+  ): Promise<Pin[]> {
+    if (cids.length === 0) return []
     const { pins } = this.#parts
     const requests = await Array.fromAsync(cids, async (cid) => ({
       cid,
       options: await withDefaultName(pins, cid, options, call)
     }))
     const refusals = await pins.pinMany(requests, call)
-    const refusal = refusals.find((error) => error !== undefined)
-    if (refusal !== undefined) throw refusal
+    const sharded: Pin[] = []
+    for (const [at, refusal] of refusals.entries())
+      if (refusal !== undefined) sharded.push(await this.#shardedOrThrow(cids[at]!, refusal))
+    return sharded
+  }
+
+  /** Returns the pin of a CID if its being sharded explains a refusal. Otherwise throws the refusal. */
+  async #shardedOrThrow(cid: CidString, refusal: unknown): Promise<Pin> {
+    const pin = errorCode(refusal) === 'invalid-pin' ? await this.#parts.pins.get(cid) : undefined
+    if (pin?.type !== 'meta-pin') throw refusal
+    return pin
   }
 
   /** Pins every top-level entry of an upload, and waits for their copies. */
@@ -343,17 +367,26 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     root: CidString,
     others: readonly CidString[],
     options: UploadPinOptions,
-    call: AbortOptions,
-    warn: AddCall['warn']
+    { preferred, warn }: PinningOfUpload,
+    call: AbortOptions
   ): Promise<Shortfall | undefined> {
-    const { pins, copies } = this.#parts
-    await this.#pinAll(others, options, { ...call, warn })
+    const { pins, copies, sharded } = this.#parts
+    const waiting = { ...call, mend: (cid: CidString) => sharded.mend(cid, call) }
+    const refused = await this.#pinAll(others, options, { ...call, warn })
     const named = await withDefaultName(pins, root, options, call)
-    let shortfall = await copies.wait(await pins.pin(root, named, { ...call, warn }), call)
+    const pinned = await pins.pin(root, named, { ...call, warn }).catch(async (refusal: unknown) => {
+      refused.push(await this.#shardedOrThrow(root, refusal))
+      return undefined
+    })
+    let shortfall = pinned && (await copies.wait(pinned, waiting))
+    for (const pin of refused) {
+      shortfall = worse(shortfall, await sharded.addStored(pin, { ...options, userAllocations: preferred }, call))
+      warn?.(`${pin.cid} was stored in shards already, and stays sharded`, pin.cid)
+    }
     for (const batch of slicesOf(others, CONCURRENT_WAITS)) {
       const some = batch.map(async (cid) => {
         const pin = await pins.get(cid)
-        return pin && (await copies.wait(pin, call))
+        return pin && (await copies.wait(pin, waiting))
       })
       shortfall = (await Promise.all(some)).reduce(worse, shortfall)
     }

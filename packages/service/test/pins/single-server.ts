@@ -91,7 +91,12 @@ export async function openServer(t: TestContext, level = SUPPORTED_LEVEL) {
     releaseEverywhere: async () => {}
   }
   const uploads = new ShardedUploads(
-    { connector, pins, copies: { repairer: async () => async () => undefined, wait: () => world.waitForCopies() } },
+    {
+      connector,
+      pins,
+      gapOf: async () => undefined,
+      copies: { repairer: async () => async () => undefined, wait: () => world.waitForCopies() }
+    },
     'a'
   )
   const list = () => Array.fromAsync(state.list())

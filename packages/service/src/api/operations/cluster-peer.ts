@@ -97,7 +97,7 @@ export function createClusterPeer(components: ClusterPeerComponents, init: Clust
   const { members, pins, connector, copies, rpc, health, workers, onRefused } = components
   const { refusing = connector, denyList } = components
   const status = new ClusterStatus(components, init)
-  const sharded = new ShardedUploads(components, init.id)
+  const sharded = new ShardedUploads({ ...components, gapOf: (root, call) => status.survey(call).gapOf(root) }, init.id)
   const holders = new Holders(components, init)
   const refuseIfReadOnly = (): void => {
     if (init.onlyStores?.() === true)

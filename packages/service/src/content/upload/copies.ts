@@ -16,7 +16,7 @@ import {
   type Shortfall
 } from '@quorate/client/api'
 import type { BlockCopies, IpfsBlock } from '@quorate/ipfs'
-import type { KeptLookUp, Pins, PinTracker } from '@quorate/ports'
+import type { KeptLookUp, Mend, Pins, PinTracker } from '@quorate/ports'
 import { nameOfPeer } from '../../cluster/peer-names.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { awaitedStatus, type StatusAsker } from '../../pins/copies/ask.ts'
@@ -68,6 +68,8 @@ export interface WaitOptions extends AbortOptions {
     peers: readonly PeerIdString[],
     isFull: boolean
   ) => Error
+  /** If the content is sharded, this is called first, to replace lost shards. Only an upload can do that. */
+  readonly mend?: Mend | undefined
 }
 
 export class Copies {
@@ -141,10 +143,10 @@ export class Copies {
    * @throws {ApiError} if there is no copy at all. The upload must then fail, because this peer may
    *   delete the uploaded blocks unless it is a holder itself
    */
-  async wait(pin: Pin, { ifShort, ...call }: WaitOptions): Promise<Shortfall | undefined> {
+  async wait(pin: Pin, { ifShort, mend, ...call }: WaitOptions): Promise<Shortfall | undefined> {
     const { members, pins, blockerTo, logger } = this.#components
     const { cid } = pin
-    if (pin.type === 'meta-pin') return await this.#waitForShards(pin, call)
+    if (pin.type === 'meta-pin') return await this.#waitForShards(pin, mend, call)
     const sinceMs = performance.now()
     const count = leastCopies(pin, members)
     const { holders, fullMembers } = countedHolders(members)(pin)
@@ -173,7 +175,7 @@ export class Copies {
     const confirmed = await this.#lessees(cid, holders, count, call)
     for (const peer of confirmed ?? []) missing.delete(peer)
     let copies = confirmed?.length ?? (await awaitCopies({ ...asking, holders, count }))
-    if (isSharded) return await this.#waitForShards(pin, call)
+    if (isSharded) return await this.#waitForShards(pin, mend, call)
     // A storing member could report a copy that it does not have. So if any holder is an ordinary member, at least one
     // such holder must confirm its copy too.
     const isOnlyClaimed = () => copies > 0 && fullMembers.length > 0 && fullMembers.every((peer) => missing.has(peer))
@@ -205,9 +207,7 @@ export class Copies {
     if (copies < count && ifShort !== undefined)
       throw ifShort(copies, causes, [...missing.keys()], !full.isDisjointFrom(missing))
     if (copies === 0) {
-      // Only a sharded upload contains the block that lists a shard, and only operators can send one.
-      const remedy = pin.type === 'shard-pin' ? 'an operator should add the content again with --shard' : 'add it again'
-      const message = `no peer has stored ${cid} yet. It stays pinned, but ${remedy} to be safe`
+      const message = `no peer has stored ${cid} yet. It stays pinned, but add it again to be safe`
       const code = full.isDisjointFrom(missing) ? 'not-enough-allocations' : 'disk-full'
       throw createApiError(code, [message, ...causes].join('. '))
     }
@@ -236,8 +236,10 @@ export class Copies {
 
   async #waitForShards(
     { cid, replicationFactorMin: minimum }: Pin,
+    mend: Mend | undefined,
     call: AbortOptions
   ): Promise<Shortfall | undefined> {
+    await mend?.(cid)
     let shortfall: Shortfall | undefined
     for await (const shard of this.#withShards([cid])) {
       shortfall = worse(shortfall, await this.wait(shard, call))

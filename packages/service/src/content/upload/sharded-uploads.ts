@@ -19,23 +19,32 @@
  * An upload never reuses a shard that belongs to a pinned root. A server that runs an earlier release would remove the
  * shard together with that root, although the upload still needs it. To get a shard with a different CID, the upload
  * increases a counter that is stored in the list.
+ *
+ * An upload without `shard=true` does not contain the lists, and lost lists cannot be built again, because they depend
+ * on the order of the blocks and on the peer. Such an upload repairs sharded content by giving its root new shards.
  */
 
+import type { AbortOptions } from '@quorate/base'
 import {
   type AddedOutput,
   type AddOptions,
   type CidString,
+  defaultAddOptions,
   InvalidPinError,
   type PeerIdString,
+  type Pin,
   PinNotFoundError,
+  type PinOptions,
   type Shortfall
 } from '@quorate/client/api'
-import type { AddEntry, IpfsBlock, IpfsConnector } from '@quorate/ipfs'
-import { blockKey, DeniedBlockError, inlineBytes, parseCid, RAW } from '@quorate/ipfs/dag'
+import { type AddEntry, type IpfsBlock, type IpfsConnector, ipfsDeadline } from '@quorate/ipfs'
+import { blockKey, DeniedBlockError, inlineBytes, linksOf, NodeSet, parseCid, RAW } from '@quorate/ipfs/dag'
 import { AddError, BlockQueue, type ImportCall, importFiles, isTopEntry } from '@quorate/ipfs/import'
-import type { Pins, PinsetRequest, RefusedUpload } from '@quorate/ports'
+import type { Pins, PinsetRequest, RefusedUpload, UploadPinOptions } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import { CID } from 'multiformats/cid'
+import { type ContentGap, chainOf } from '../../pins/status/shard-chain.ts'
+import { withCopiesOfRoot } from '../../state/pins/claims.ts'
 import { SHARD_OF } from '../../state/pins/marks.ts'
 import { blockOf } from './car-parts.ts'
 import { type Copies, worse } from './copies.ts'
@@ -55,11 +64,17 @@ const MAX_SHARD_BLOCKS = 16_384
 const UNFINISHED_MS = 24 * 60 * 60 * 1000
 /** Number of shards in progress at a time. One shard is replicated to its holders while the next is being read. */
 const CONCURRENT_COPIES = 2
+/** During a repair, a block that no peer sends within this time counts as lost. */
+const LOST_MS = 5_000
+/** The least lifetime of the operators' claim with which a repair switches a root to new shards. */
+const SWITCH_MS = 15_000
 
 export interface ShardedUploadsComponents {
   readonly connector: Pick<IpfsConnector, 'putBlocks' | 'getBlock'>
   readonly pins: Pick<Pins, 'get' | 'claims' | 'listed' | 'pinMany'>
   readonly copies: Pick<Copies, 'wait' | 'repairer'>
+  /** Returns why a shard of the root has no confirmed copy, or undefined if all shards have one. */
+  readonly gapOf: (root: Pin, call: AbortOptions) => Promise<ContentGap | undefined>
   readonly onRefused?: (refusal: RefusedUpload) => unknown
 }
 
@@ -111,7 +126,9 @@ export class ShardedUploads {
           last = { ...output, allocations: [] }
         }
       }
-      await upload.finish(root, names?.nameOf)
+      await upload.finish(root, () =>
+        withDefaultName(this.#parts.pins, root, { ...options, defaultName: names?.nameOf }, { signal })
+      )
       const { shortfall } = upload
       if (last !== undefined) yield { ...last, ...(shortfall && { shortfall }) }
     } catch (error) {
@@ -121,6 +138,71 @@ export class ShardedUploads {
       abandoned.abort()
       await upload.end()
       if (denied !== undefined) await this.#parts.onRefused?.({ cid: denied.toString(), shards: upload.shards })
+    }
+  }
+
+  /** Pins a sharded root again for the operators, as `add` does, but with blocks that are already stored. */
+  async addStored(root: Pin, asked: UploadPinOptions, call: AbortOptions): Promise<Shortfall | undefined> {
+    const options = { ...withCopiesOfRoot(asked, root), shardSizeBytes: root.shardSizeBytes }
+    return await this.#split(root.cid, options, () => withDefaultName(this.#parts.pins, root.cid, options, call), call)
+  }
+
+  /** Gives sharded content new shards if one is lost, and leaves its claims as they are. Call it during an upload. */
+  async mend(cid: CidString, call: AbortOptions): Promise<void> {
+    const { pins } = this.#parts
+    const root = await pins.get(cid)
+    if (root?.type !== 'meta-pin' || !(await this.#isLost(root, call))) return
+    const { replicationFactorMin, replicationFactorMax, shardSizeBytes } = root
+    const options = { ...defaultAddOptions, replicationFactorMin, replicationFactorMax, shardSizeBytes }
+    // Only a claim of the operators can switch a root to other shards. If they have none, they get one that expires
+    // soon. Unpinning it instead would also end the claims of versions, follows and mirrors.
+    const claimOfOperators = async (): Promise<PinOptions> => {
+      const own = (await pins.claims(cid, call)).claims.find(({ holder }) => holder === 'operators')?.pin
+      const soonMs = clusterClock.after(SWITCH_MS)
+      if (own === undefined) return { ...options, expireAtMs: soonMs }
+      return { ...own, pinUpdate: undefined, expireAtMs: own.expireAtMs && Math.max(own.expireAtMs, soonMs) }
+    }
+    await this.#split(cid, options, claimOfOperators, call)
+  }
+
+  async #isLost(root: Pin, call: AbortOptions): Promise<boolean> {
+    if ((await this.#parts.gapOf(root, call)) !== undefined) return true
+    // A holder may not have noticed its loss yet. It can fetch every block from the upload, except for the list.
+    for (const shard of (await chainOf(root, this.#parts, call)).shards)
+      if ((await this.#read(shard.cid, call).catch(() => call.signal?.throwIfAborted())) === undefined) return true
+    return false
+  }
+
+  async #read(cid: CidString, call: AbortOptions): Promise<Uint8Array> {
+    using deadline = ipfsDeadline('block/get', LOST_MS, call.signal)
+    return await this.#parts.connector.getBlock(cid, { signal: deadline.signal })
+  }
+
+  /** Puts the blocks of a stored DAG into new shards, and switches the root to them. */
+  async #split(
+    root: CidString,
+    ofShards: PinOptions,
+    ofRoot: () => Promise<PinOptions>,
+    call: AbortOptions
+  ): Promise<Shortfall | undefined> {
+    const abandoned = new AbortController()
+    const signal = call.signal === undefined ? abandoned.signal : AbortSignal.any([call.signal, abandoned.signal])
+    const options = { ...defaultAddOptions, ...ofShards, format: 'unixfs' } as const
+    const upload = new Upload(this.#parts, { self: this.#self, taken: this.#taken, options, signal })
+    const seen = new NodeSet()
+    try {
+      for (const open = [parseCid(root)]; open.length > 0; ) {
+        const cid = open.pop()!
+        if (!seen.add(cid)) continue
+        const bytes = inlineBytes(cid) ?? (await this.#read(cid.toString(), { signal }))
+        await upload.add({ cid: cid.toString(), bytes })
+        for (const link of linksOf(cid, bytes).toReversed()) open.push(link)
+      }
+      await upload.finish(root, ofRoot)
+      return upload.shortfall
+    } finally {
+      abandoned.abort()
+      await upload.end()
     }
   }
 }
@@ -181,9 +263,9 @@ class Upload {
   }
 
   /** Closes the last shard, waits until all shards have copies, and pins the root. */
-  async finish(root: CidString, defaultName: TopNames['nameOf'] | undefined): Promise<void> {
+  async finish(root: CidString, optionsOfRoot: () => Promise<PinOptions>): Promise<void> {
     const { connector, pins, copies } = this.#parts
-    const { options, signal } = this.#init
+    const { signal } = this.#init
     // Content that is inlined in its CID has no blocks. It gets an empty shard, because a root must reference a last
     // shard.
     if (this.#shards.length === 0) this.#open ??= this.#begin()
@@ -197,12 +279,10 @@ class Upload {
     // they already had. Repair the new shards before the root switches to them, while the old shards still exist.
     const repair = await copies.repairer(before === undefined ? [root] : this.#shards.slice(-1), { signal })
     if (before !== undefined) this.shortfall = worse(this.shortfall, await repair())
-    const { name } = await withDefaultName(pins, root, { ...options, defaultName }, { signal })
+    const options = await optionsOfRoot()
     const ofRoot = { expireAtMs: undefined, metadata: { [SHARD_OF]: root } }
-    await this.#pin(this.#shards.map((_cid, at) => this.#shard(at, ofRoot, name)))
-    await this.#pin([
-      { cid: root, options: { ...options, name }, part: { type: 'meta-pin', reference: this.#shards.at(-1) } }
-    ])
+    await this.#pin(this.#shards.map((_cid, at) => this.#shard(at, ofRoot, options.name)))
+    await this.#pin([{ cid: root, options, part: { type: 'meta-pin', reference: this.#shards.at(-1) } }])
     if (before === undefined) this.shortfall = worse(this.shortfall, await repair())
   }
 

@@ -37,7 +37,7 @@ export interface Chain {
   readonly gap?: ContentGap
 }
 
-export const ADD_AGAIN = 'add it again with "add --shard", or remove it with "pin rm" and restore it from a backup'
+export const ADD_AGAIN = 'add it again, or remove it with "pin rm" and restore it from a backup'
 
 /** Finds the shards of `root` in the pinset, and reports a gap if any are missing. */
 export async function chainOf(root: Pin, components: ChainComponents, call: AbortOptions): Promise<Chain> {

@@ -17,7 +17,15 @@ import {
 } from '@quorate/client/api'
 import { type IpfsBlock, IpfsRequestError, type PinRoot } from '@quorate/ipfs'
 import { inlineBytes, MultihashSet, mayHaveLinks, packCid, parseCid, unpackCid } from '@quorate/ipfs/dag'
-import type { AddCall, ContentApi, OwnedContent, OwnerRequest, UploadHandler, UploadPinOptions } from '@quorate/ports'
+import type {
+  AddCall,
+  ContentApi,
+  Mend,
+  OwnedContent,
+  OwnerRequest,
+  UploadHandler,
+  UploadPinOptions
+} from '@quorate/ports'
 import { clusterClock, holdMemory, reserveMemory } from '@quorate/rules'
 import { worse } from '../../../content/upload/copies.ts'
 import { isEverywhere } from '../../../pins/requests/pin-request.ts'
@@ -246,14 +254,14 @@ class OwnerUpload implements UploadHandler {
     this.#arrived.add(cid, bytes.length)
   }
 
-  async keep(roots: readonly CidString[], options: UploadPinOptions): Promise<Shortfall | undefined> {
+  async keep(roots: readonly CidString[], options: UploadPinOptions, mend?: Mend): Promise<Shortfall | undefined> {
     if (roots.every((root) => inlineBytes(parseCid(root))?.length === 0) && this.#blocks.size > 0)
       throw new InvalidPinError('the CAR file has no root. An owner must send each DAG whole, with its root')
     const measured: MeasuredRoot[] = []
     for (const cid of roots) measured.push(await this.#measure({ cid, mode: 'recursive' }))
     let shortfall: Shortfall | undefined
     for (let at = 0; at < measured.length; at += ROOTS_AT_ONCE)
-      shortfall = worse(shortfall, await this.#claim(measured.slice(at, at + ROOTS_AT_ONCE), options))
+      shortfall = worse(shortfall, await this.#claim(measured.slice(at, at + ROOTS_AT_ONCE), options, mend))
     return shortfall
   }
 
@@ -335,7 +343,8 @@ class OwnerUpload implements UploadHandler {
 
   async #claim(
     roots: readonly MeasuredRoot[],
-    { defaultName, ...options }: UploadPinOptions
+    { defaultName, ...options }: UploadPinOptions,
+    mend: Mend | undefined
   ): Promise<Shortfall | undefined> {
     const { userAllocations: placed } = options
     const nameOf = async (cid: CidString): Promise<string> =>
@@ -351,7 +360,7 @@ class OwnerUpload implements UploadHandler {
         roots.map((root, at) => ({ ...root, placed, options: { ...options, name: names[at]!, userAllocations: [] } }))
       )
     })
-    const waits = (pins ?? []).map((pin) => this.#parts.copies.wait(withHolders(pin, placed), this.#call))
+    const waits = (pins ?? []).map((pin) => this.#parts.copies.wait(withHolders(pin, placed), { ...this.#call, mend }))
     return (await Promise.all(waits)).reduce(worse, undefined)
   }
 
