@@ -142,9 +142,10 @@ export class ShardedUploads {
   }
 
   /** Pins a sharded root again for the operators, as `add` does, but with blocks that are already stored. */
-  async addStored(root: Pin, asked: UploadPinOptions, call: AbortOptions): Promise<Shortfall | undefined> {
+  async addStored(root: Pin, { defaultName, ...asked }: UploadPinOptions, call: AbortOptions): Promise<Shortfall | undefined> {
     const options = { ...withCopiesOfRoot(asked, root), shardSizeBytes: root.shardSizeBytes }
-    return await this.#split(root.cid, options, () => withDefaultName(this.#parts.pins, root.cid, options, call), call)
+    const named = { ...options, defaultName }
+    return await this.#split(root.cid, options, () => withDefaultName(this.#parts.pins, root.cid, named, call), call)
   }
 
   /** Gives sharded content new shards if one is lost, and leaves its claims as they are. Call it during an upload. */

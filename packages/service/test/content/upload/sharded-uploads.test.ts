@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { defaultAddOptions } from '@quorate/client/api'
+import { defaultPinOptions, defaultAddOptions } from '@quorate/client/api'
 import type { IpfsBlock } from '@quorate/ipfs'
 import { DAG_CBOR, DAG_PB, linksOf, parseCid, RAW } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
@@ -114,4 +114,17 @@ describe('a sharded upload', () => {
     await assert.rejects(cluster.addSharded(file(5)), { message: 'no peer has it' })
     assert.equal(cluster.world.held, 0)
   })
+})
+
+it('gives stored content new shards, with requests that a client can send to a server', async (t) => {
+  const server = await openServer(t)
+  const cid = await server.addSharded(fileOf(6), { replicationFactorMin: 2, replicationFactorMax: 2 })
+  const before = (await server.pins.get(cid))!
+  const { mock } = t.mock.method(server.pins, 'pinMany')
+  await server.uploads.addStored(before, { ...defaultPinOptions, defaultName: () => 'file' }, {})
+  for (const call of mock.calls) assert.doesNotThrow(() => structuredClone(call.arguments[0]))
+  const after = (await server.pins.get(cid))!
+  assert.notEqual(after.reference, before.reference)
+  assert.deepEqual([after.type, after.name, after.replicationFactorMin], ['meta-pin', 'big', 2])
+  assert.equal(server.world.held, 0)
 })
