@@ -58,6 +58,8 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Peer.passOn': { to: 'no peer', method: 'Tracker.count', payload: Uint8Array.of(0xf6), timeoutMs: 1000 },
     'Peer.duplicates': { session: joiner.session },
     'Cluster.membership': { name: id, life: { boot: 1, bootId: '3'.repeat(16), term: 1, lastIndex: 1 } },
+    'Peer.storedIpfsId': null,
+    'Cluster.ipfsKeyUser': { ipfsId: id },
     'Cluster.firstMembers': { voters: ['x'] },
     'Cluster.found': { clusterId: '4'.repeat(32), round: 1, voters: [id] },
     'Cluster.join': joiner,

@@ -121,6 +121,7 @@ describe('a member that only stores, and says what it likes', () => {
       assert.deepEqual(await allowedOf(liar, daemon), [
         ...[
           'Cluster.follow',
+          'Cluster.ipfsKeyUser',
           'Cluster.joinClient',
           'Cluster.membership',
           'Erasures.listed',

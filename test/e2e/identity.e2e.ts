@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { access, cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, describe, it } from '../platform/suite.ts'
-import { absentCid, allocationsOf } from './support/content.ts'
+import { absentCid, allocationsOf, folderBytes, readContent, untilStatus } from './support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, initPeers, run, until } from './support/daemon.ts'
 import { PinLoad } from './support/pin-load.ts'
 
@@ -311,5 +311,110 @@ describe('a cluster that lost its majority', () => {
     assert.match(stdout, /is finished now/)
     await alone!.start().ready()
     assert.equal((await allocationsOf(alone!)).size, 1)
+  })
+})
+
+describe('a cloned machine', () => {
+  let daemons: readonly Daemon[] = []
+  let cid = ''
+  after(() => cleanUp(daemons))
+
+  const KEY = join('ipfs', 'identity.key')
+  const service = ({ programs, folder }: Daemon, ...args: string[]) =>
+    run(programs.service, ['--config', folder, ...args])
+  const joining = (): string[] => ['--join', `127.0.0.1:${daemons[0]!.swarmPort}`]
+  const remove = (daemon: Daemon, ...names: string[]) =>
+    Promise.all(names.map((name) => rm(join(daemon.folder, name), { recursive: true, force: true })))
+  const ipfsFindings = async (): Promise<string> => (await daemons[0]!.ctl('doctor')).stdout
+
+  async function assertRefused(daemon: Daemon, args: readonly string[], cause: RegExp): Promise<void> {
+    assert.equal(await daemon.start(args, {}, 'agent').exited(), 1, daemon.log)
+    assert.match(daemon.log, cause)
+    assert.match(daemon.log, /quorate-service init --new-identity/)
+  }
+
+  it('is refused as a server and as a client, with or without its identity file', async () => {
+    daemons = await initPeers(4)
+    const [server, client, serverClone, clientClone] = daemons as [Daemon, Daemon, Daemon, Daemon]
+    await server.start().ready()
+    await client.start(['--client', ...joining()]).ready()
+    const file = join(server.folder, 'file')
+    await writeFile(file, 'content of the original')
+    cid = (await server.ctl('add', '--quieter', file)).stdout.trim()
+    await untilStatus([server, client], cid, 'pinned')
+    await Promise.all([client.stop(), server.stop()])
+    // The clones keep their own configuration, because they need other ports.
+    const filter = (path: string): boolean => !/(?:service\.json|ballast)$/.test(path)
+    await cp(server.folder, serverClone.folder, { recursive: true, filter })
+    await cp(client.folder, clientClone.folder, { recursive: true, filter })
+    await Promise.all([server.start().ready(), client.start(joining()).ready()])
+
+    await assertRefused(clientClone, joining(), /identity/)
+    await remove(clientClone, 'identity.json')
+    await assertRefused(clientClone, joining(), /IPFS key of this peer .* is in use by peer2/)
+    await assertRefused(clientClone, ['--client', '--bootstrap', server.address], /IPFS key of this peer/)
+    await remove(serverClone, 'identity.json')
+    await assertRefused(serverClone, ['--server', ...joining()], /is that of peer/)
+    await rename(join(serverClone.folder, 'raft'), join(serverClone.folder, 'moved'))
+    await assertRefused(serverClone, ['--server', ...joining()], /IPFS key of this peer .* is in use by peer1/)
+    await rm(join(serverClone.folder, 'raft'), { recursive: true, force: true })
+    await rename(join(serverClone.folder, 'moved'), join(serverClone.folder, 'raft'))
+    assert.equal((await Array.fromAsync(server.client.peers())).length, 2)
+  })
+
+  it('becomes a new peer whose copies count, even if the command was interrupted', async () => {
+    const [server, , ...clones] = daemons as [Daemon, Daemon, Daemon, Daemon]
+    assert.match((await service(server, 'init', '--new-identity', '-f')).stderr, /cannot lock/)
+    for (const clone of clones) {
+      // A folder in place of a temporary file ends the command half-way.
+      await mkdir(join(clone.folder, `${KEY}.new`, 'obstacle'), { recursive: true })
+      assert.equal((await service(clone, 'init', '--new-identity', '-f')).code, 1)
+      await assertRefused(clone, [], /was interrupted/)
+      await remove(clone, `${KEY}.new`)
+      const { code, stderr } = await service(clone, 'init', '--new-identity')
+      assert.equal(code, 0, stderr)
+      Object.assign(clone, { id: /new ID (\w+)/.exec(stderr)![1] })
+      const packs = join(clone.folder, 'ipfs', 'packs')
+      const before = await folderBytes(packs)
+      await clone.start(joining()).ready()
+      await untilStatus([clone], cid, 'pinned')
+      assert.equal(String(await readContent(clone, cid)), 'content of the original')
+      assert.ok(before > 0)
+      assert.equal(await folderBytes(packs), before)
+    }
+    const roles = await Promise.all(clones.map(async ({ client }) => (await client.agent()).role))
+    assert.deepEqual(roles, ['server', 'client'])
+    await until('doctor is content', async () => /IPFS nodes respond and can reach/.test(await ipfsFindings()))
+  })
+
+  it('joins with the key of a lost peer, and starts as a member even when that peer is back', async () => {
+    const [, client, , clone] = daemons as [Daemon, Daemon, Daemon, Daemon]
+    await Promise.all([client.stop('SIGKILL'), clone.stop()])
+    await service(clone, 'init', '--new-identity', '-f')
+    await cp(join(client.folder, KEY), join(clone.folder, KEY))
+    await clone.start([...joining(), '--node', 'replacement']).ready()
+    await client.start(joining()).ready()
+    await until('doctor names the cause', async () =>
+      /have the same key.*init --new-ipfs-key/s.test(await ipfsFindings())
+    )
+    await client.stop()
+    assert.equal((await service(client, 'init', '--new-ipfs-key')).code, 0)
+    await client.start(joining()).ready()
+    await untilStatus([client], cid, 'pinned')
+    assert.doesNotMatch(await ipfsFindings(), /same key/)
+  })
+
+  it('forms no cluster with another clone', async () => {
+    const clones = await initPeers(2)
+    const [original] = daemons as [Daemon]
+    daemons = [...daemons, ...clones]
+    for (const clone of clones) await cp(join(original.folder, KEY), join(clone.folder, KEY))
+    const retry = ['--retry-join', `127.0.0.1:${clones[0]!.swarmPort}`, '--retry-interval', '500ms']
+    for (const clone of clones) clone.start(['--server', '--bootstrap-expect', '2', ...retry])
+    const refused = await until('one is refused', () => clones.find(({ log }) => /IPFS key of this peer/.test(log)))
+    await Promise.all(clones.map((clone) => clone.stop()))
+    await service(refused, 'init', '--new-ipfs-key')
+    for (const clone of clones) clone.start(['--server', '--bootstrap-expect', '2', ...retry])
+    for (const clone of clones) await clone.ready()
   })
 })

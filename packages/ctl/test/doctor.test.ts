@@ -89,6 +89,27 @@ describe('doctor', () => {
     assert.doesNotMatch(slow, /check that cluster\.secret|peers rm/)
   })
 
+  it('names a shared IPFS key instead of blaming the address, and accepts a shared Kubo', () => {
+    const findings = (...addresses: string[]) =>
+      diagnose({
+        ...healthy,
+        ...seen(port('ipfs', '10.0.0.2:4001', 'unconnected')),
+        peers: healthy.peers.map((one, at) => ({
+          ...one,
+          ipfs: { id: 'same', addresses: [addresses[at]!], error: '' }
+        }))
+      }).filter(({ check }) => check === 'ipfs')
+    const [cloned, ...others] = findings('/ip4/10.0.0.1/tcp/4001', '/ip4/10.0.0.2/tcp/4001')
+    assert.deepEqual([cloned!.ok, others], [false, []])
+    assert.match(cloned!.message, /alpha, beta have the same key \(same\)/)
+    assert.match(cloned!.advice, /quorate-service init --new-ipfs-key/)
+    const shared = findings('/ip4/10.0.0.1/tcp/4001', '/ip4/10.0.0.1/tcp/4001')
+    assert.deepEqual(
+      shared.map(({ ok, note }) => [ok, note]),
+      [[true, true]]
+    )
+  })
+
   it('gives the ID in the command that removes a lost member whose name a new peer has', () => {
     const findings = (role: 'server' | 'client') =>
       diagnose({

@@ -28,7 +28,7 @@ export function conflictOf(
 ): string | undefined {
   if (known?.status === 'alive' && known.record.processId !== processId && isHeard) {
     const { name, addresses } = known.record
-    return `the peer ID ${peerId} is in use by ${name} at ${addresses.join(', ')}. Was the identity file of a node copied?`
+    return `the peer ID ${peerId} is in use by ${name} at ${addresses.join(', ')}. Was the identity file of a node copied? To make a clone a new peer, run \`quorate-service init --new-identity\` on it`
   }
   const named = names.named(name)
   if (named === undefined || named.record.peerId === peerId) return undefined

@@ -379,7 +379,7 @@ class Libp2pGossip implements Gossip {
     if (now() < this.#nextDuplicateWarningMs) return
     this.#nextDuplicateWarningMs = now() + DUPLICATE_WARNING_MS
     this.#init.log.warn(
-      `Another process uses the identity of this node: ${record.peerId}, named ${record.name}, at ${record.addresses.join(', ')}. Was its identity file copied?`
+      `Another process uses the identity of this node: ${record.peerId}, named ${record.name}, at ${record.addresses.join(', ')}. Was its identity file copied? To make a clone a new peer, run \`quorate-service init --new-identity\` on it`
     )
   }
 

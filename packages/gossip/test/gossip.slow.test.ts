@@ -175,7 +175,7 @@ describe('a join', () => {
     const { failures } = await copy.gossip.join([a.address])
     assert.match(
       failures[0]?.reason ?? '',
-      /^the peer ID \S+ is in use by original at \S+\. Was the identity file of a node copied\?$/
+      /^the peer ID \S+ is in use by original at \S+\. Was the identity file of a node copied\? To make a clone a new peer, run `quorate-service init --new-identity` on it$/
     )
     assert.deepEqual(seenBy(a), ['a alive', 'original alive'])
   })

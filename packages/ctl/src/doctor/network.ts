@@ -7,6 +7,7 @@ import { isIP } from 'node:net'
 import { describePortCheck, type PortCheck } from '@quorate/client'
 import { disagreement, type Facts, nameOf } from './facts.ts'
 import { type Finding, fine, listNames, problem, unknown } from './finding.ts'
+import { sharedIpfsIds, shareIpfsId } from './ipfs-keys.ts'
 
 /** For each network, the settings that define the address which a node advertises. */
 const addressSettings: Readonly<Record<PortCheck['network'], string>> = {
@@ -26,9 +27,16 @@ interface Attempt extends PortCheck {
  * Returns all connection attempts of the health checks. A node's test of its own port is included only if no other node
  * has tested that port.
  */
-function attemptsOf({ checks = [] }: Facts): readonly Attempt[] {
+function attemptsOf(facts: Facts): readonly Attempt[] {
+  const { checks = [] } = facts
   const all = checks.flatMap(({ id, name, ports }) =>
-    ports.map((port) => ({ ...port, from: name, isOwn: port.peer === id }))
+    ports
+      // An IPFS node never connects to its own ID, whatever the address. `sharedIpfsIds` reports that.
+      .map(
+        (port): PortCheck =>
+          port.state === 'unconnected' && shareIpfsId(facts, id, port.peer) ? { ...port, state: 'open' } : port
+      )
+      .map((port) => ({ ...port, from: name, isOwn: port.peer === id }))
   )
   const isSilent = (peer: string): boolean => checks.some(({ id, state }) => id === peer && state === 'silent')
   const isChecked = ({ peer, network }: PortCheck): boolean =>
@@ -199,6 +207,7 @@ export function ipfsPorts(facts: Facts): Finding[] {
         'read the log of that peer. If it uses Kubo, start the Kubo daemon, or correct ipfs_connector.ipfshttp.node_multiaddress'
       )
     ),
+    ...sharedIpfsIds(facts),
     ...failedPorts(facts, 'ipfs', 'ipfs')
   ]
   if (found.length > 0) return found

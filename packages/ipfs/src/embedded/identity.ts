@@ -7,8 +7,9 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
-import { errorMessage, fallbackOn, type Logger } from '@quorate/base'
-import { nodeFileSystem, writeFileAtomically } from '@quorate/base/disk'
+import { peerIdFromPrivateKey } from '@libp2p/peer-id'
+import { errorMessage, fallbackOn, type Logger, orUndefined } from '@quorate/base'
+import { exists, nodeFileSystem, writeFileAtomically } from '@quorate/base/disk'
 
 const NAME = 'identity.key'
 
@@ -32,6 +33,26 @@ export async function loadOrCreateIdentity(folder: string, logger: Logger): Prom
       logger.warn({ path, error: errorMessage(error) }, 'the key of the IPFS node is damaged: it gets a new ID')
     }
   }
+  return await createKey(folder)
+}
+
+/** Returns the peer ID of the node in `folder` without starting it. Undefined if the node has no usable key. */
+export async function readNodeId(folder: string): Promise<string | undefined> {
+  const bytes = await readFile(join(folder, NAME)).catch(() => undefined)
+  return bytes && orUndefined(() => peerIdFromPrivateKey(privateKeyFromProtobuf(bytes)).toString())
+}
+
+/**
+ * Replaces the key of a stopped node atomically. A missing key is not created, because a key marks the packs in the
+ * folder as the node's own (`store/pack-origin.ts`).
+ *
+ * @returns the new peer ID, or undefined if the node had no key
+ */
+export async function renewNodeKey(folder: string): Promise<string | undefined> {
+  return (await exists(join(folder, NAME))) ? peerIdFromPrivateKey(await createKey(folder)).toString() : undefined
+}
+
+async function createKey(folder: string): Promise<PrivateKey> {
   const key = await generateKeyPair('Ed25519')
   await writeFileAtomically(nodeFileSystem, folder, NAME, privateKeyToProtobuf(key), `${NAME}.new`)
   return key

@@ -9,6 +9,7 @@ import { peerIdOf } from '@quorate/config'
 import { anonymousApis, openApiWarning } from '@quorate/http'
 import { BootstrapExpect } from '../cluster/bootstrap/bootstrap-expect.ts'
 import type { BootstrapContext } from '../cluster/bootstrap/context.ts'
+import { readStoredIpfsId } from '../cluster/bootstrap/copied-ipfs-key.ts'
 import { wasMember } from '../cluster/bootstrap/own-cluster.ts'
 import { firstServerCount, serverCountWarning } from '../cluster/bootstrap/server-count.ts'
 import { isClient, startMode } from '../cluster/bootstrap/start-mode.ts'
@@ -17,6 +18,7 @@ import { type JoinLoop, keepJoined } from '../cluster/members/keep-joined.ts'
 import { describeSelf } from '../cluster/members/peer-directory.ts'
 import { Pool } from '../cluster/members/pool.ts'
 import { type Network, openNetwork } from '../cluster/network/network.ts'
+import { rpcMethods } from '../cluster/rpc/methods.ts'
 import { WideAreaLink } from '../features/datacenters/index.ts'
 import { featureCalls } from '../features/index.ts'
 import { PeerstoreFile } from '../node/data-folder/peerstore-file.ts'
@@ -60,6 +62,11 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
     savePeerstore: (addresses) => peerstore.write(addresses)
   })
   parts.defer(() => network.stop())
+  const storedIpfsId = () => readStoredIpfsId(config)
+  network.rpc.handle(rpcMethods.peer.storedIpfsId, async () => {
+    const ipfsId = await storedIpfsId()
+    return ipfsId === undefined ? {} : { ipfsId }
+  })
   const known = await peerstore.read()
   for (const { line, text, reason } of known.problems) {
     log.warn({ line, text, reason }, `${peerstore.path} has a line that is no address, ignoring it`)
@@ -145,6 +152,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
     pool,
     wideArea,
     bootstrapExpect,
+    storedIpfsId,
     agent,
     isFirstJoin: () => joinCount++ === 0,
     joinFailed,

@@ -11,6 +11,7 @@ import { KUBO_VARIABLE, type RunDaemonOptions, requireConfig, type ServiceConfig
 import { ConfigError, StartError } from '@quorate/config/errors'
 import { openApiWarning } from '@quorate/http'
 import { dropPreparedThread } from '@quorate/ipfs/thread'
+import { isIdentityUnfinished } from '../cluster/bootstrap/new-identity.ts'
 import { isCutShort } from '../cluster/bootstrap/recover.ts'
 import { withFormerNodes } from '../cluster/bootstrap/rejoin.ts'
 import { prepareAgentFolder } from '../node/data-folder/agent-folder.ts'
@@ -82,6 +83,8 @@ export async function runDaemon(given: RunDaemonOptions): Promise<number> {
     if (configured.ipfsConnector.kind === 'ipfshttp') dropPreparedThread()
     const config = options.rejoin === true ? await withFormerNodes(configured) : configured
     logConfig(config, isNew, logger('config'))
+    if (await isIdentityUnfinished(options.folder))
+      throw new StartError('`quorate-service init --new-identity` was interrupted: run it again to finish it')
     const identity = await loadIdentity(options.folder, process.env)
     await refuseUnusableRaft(config, options.folder)
     const version = packageVersion()

@@ -9,12 +9,13 @@ import { type CommandIo, Questions } from '../node/terminal/io.ts'
 import { kuboMultiaddr } from '../node/terminal/kubo-address.ts'
 import { last, list, UsageError } from '../node/terminal/values.ts'
 import { settingsOf } from './daemon-syntax.ts'
-import type { initOptions } from './init-syntax.ts'
+import { initOptions } from './init-syntax.ts'
 
 type InitArguments = Arguments<InferredOptionTypes<typeof initOptions> & { 'source-url': string | undefined }>
 
 /** @returns the exit code: 0 if the folder was created, 1 if the user declined or an argument is invalid */
 export async function runInit(parsed: InitArguments, io: CommandIo): Promise<number> {
+  if (parsed['new-identity'] || parsed['new-ipfs-key']) return await runRenewal(parsed, io)
   const sourceUrl = parsed['source-url']
   const consensus = last(parsed.consensus) ?? 'raft'
   const peers = list(parsed.peers)
@@ -73,4 +74,18 @@ export async function runInit(parsed: InitArguments, io: CommandIo): Promise<num
   if (settings.some(({ option }) => option === '--close-apis'))
     io.err('the APIs need an access token. When the peer is running, `quorate-service admin-token` creates one.\n')
   return 0
+}
+
+/** Runs `--new-identity` or `--new-ipfs-key`. Neither writes a configuration, so the other options are refused. */
+async function runRenewal(parsed: InitArguments, io: CommandIo): Promise<number> {
+  const own = parsed['new-identity'] ? 'new-identity' : 'new-ipfs-key'
+  const isGiven = ([name, option]: [string, object]): boolean =>
+    name !== own && parsed[name] !== undefined && parsed[name] !== ('default' in option ? option.default : undefined)
+  const [name] = Object.entries(initOptions).find(isGiven) ?? []
+  const other = name === undefined ? parsed['source-url'] : `--${name}`
+  if (other !== undefined)
+    throw new UsageError(`cannot use ${other} with --${own}. To change a setting, use \`quorate-service config set\``)
+  const { runNewIdentity, runNewIpfsKey } = await import('./new-identity-command.ts')
+  const folder = configFolder(last(parsed.config), io.env)
+  return await (own === 'new-identity' ? runNewIdentity(folder, parsed.force === true, io) : runNewIpfsKey(folder, io))
 }

@@ -15,5 +15,7 @@ export const initOptions = {
   ...settingOptions,
   'custom-secret': { alias: 's', ...flagOption('ask for the secret of the cluster (or use --secret-file)') },
   peers: textOption('comma list of addresses of the other first peers, each ending in /p2p/<peer ID>'),
-  randomports: flagOption('listen on ports that are free now')
+  randomports: flagOption('listen on ports that are free now'),
+  'new-identity': flagOption('make a cloned folder a new peer that keeps its content and configuration'),
+  'new-ipfs-key': flagOption('replace only the key of the embedded IPFS node; the peer stays a member')
 } as const

@@ -13,7 +13,7 @@ export class IdentityInUseError extends Error {
   /** @param address - the address at which the other process was seen */
   constructor(peer: string, address: string) {
     super(
-      `another daemon runs with the identity of this peer, ${peer}, at ${address}: stop one of them, or give one a new identity`
+      `another daemon runs with the identity of this peer, ${peer}, at ${address}: stop one of them, or make the clone a new peer with \`quorate-service init --new-identity\``
     )
   }
 }

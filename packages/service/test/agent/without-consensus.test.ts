@@ -98,7 +98,7 @@ it('a node pins what a client asks for, in a process without consensus', async (
     rpc: rpc.asPeerRpc,
     connected: () => new Set(['a']),
     bandwidth: () => ({}),
-    trust: { rightsOf: () => 'full' },
+    trust: { rightsOf: () => 'full', limitOf: () => undefined },
     libp2p: { getMultiaddrs: () => [] }
   } as unknown as StartRoleComponents['network']
   const denials = {

@@ -54,6 +54,31 @@ async function temporaryFolder(context: TestContext): Promise<string> {
   return join(folder, 'peer')
 }
 
+describe('init --new-identity', () => {
+  it('changes nothing unless it can be obeyed and is confirmed, and then keeps the old identity', async (context) => {
+    const folder = await temporaryFolder(context)
+    const init = (args: string[], env = {}) => run(['--config', folder, 'init', ...args], { env })
+    const read = (name: string) => readFile(join(folder, name), 'utf8')
+    await init(['--ipfs', '127.0.0.1:5001'])
+    const [identity, config] = [await read('identity.json'), await read('service.json')]
+    for (const [args, env, message] of [
+      [['--new-identity'], {}, /nothing was changed/],
+      [['--new-identity', '-f', '--randomports'], {}, /cannot use --randomports with --new-identity/],
+      [['--new-identity', '-f', '--set', 'cluster.peername=a'], {}, /cannot use --set with/],
+      [['--new-identity', '-f', '--new-ipfs-key'], {}, /cannot use --new-ipfs-key with/],
+      [['--new-identity', '-f'], { CLUSTER_ID: id }, /CLUSTER_ID overrides identity.json/],
+      [['--new-ipfs-key'], {}, /this peer uses Kubo/]
+    ] as const) {
+      const { code, err } = await init([...args], env)
+      assert.match(err, message)
+      assert.deepEqual([code, await read('identity.json')], [1, identity])
+    }
+    assert.match((await init(['--new-identity', '-f'])).err, /The key of Kubo was not changed/)
+    assert.notEqual(await read('identity.json'), identity)
+    assert.deepEqual([await read('identity.json.old'), await read('service.json')], [identity, config])
+  })
+})
+
 describe('the command line', () => {
   it('without a command prints help and fails', async () => {
     const { code, out } = await run([])

@@ -16,6 +16,8 @@ import { type Calls, directCalls } from './calls.ts'
 import type { ArgumentsOf } from './channel.ts'
 import { NodeThread } from './node-thread.ts'
 
+export { readNodeId, renewNodeKey } from '../identity.ts'
+
 export interface EmbeddedConnectorInit extends EmbeddedNodeInit {
   readonly logger: Logger
   readonly limits?: Partial<ConnectorLimits>

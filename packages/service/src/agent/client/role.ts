@@ -3,6 +3,7 @@
 import { errorMessage } from '@quorate/base'
 import { StartError } from '@quorate/config/errors'
 import type { ClientBootstrap } from '../../cluster/bootstrap/client.ts'
+import { refuseKeyOfMember } from '../../cluster/bootstrap/copied-ipfs-key.ts'
 import type { ServerAddresses } from '../../cluster/members/pool.ts'
 import { readClientFile, writeClientFile } from '../../node/data-folder/client-file.ts'
 import type { OpenNode } from '../open-node.ts'
@@ -20,7 +21,9 @@ export function clientRole(node: OpenNode, bootstrap: ClientBootstrap): Role {
   const log = logger('cluster')
   let saving = Promise.resolve()
   let isRebuilt = false
+  let wasAccepted = false
   const onServers = (known: readonly ServerAddresses[]): void => {
+    wasAccepted = true
     // A new server is listed before it has published its addresses. Save the addresses that this client has used for
     // it, so that the client can reach it after a restart.
     const withAddresses = async ({ id, addresses }: ServerAddresses) => ({
@@ -54,6 +57,8 @@ export function clientRole(node: OpenNode, bootstrap: ClientBootstrap): Role {
         await writeClientFile(folder, { clusterId, removed: true, servers: known })
         await pool.leave({ permanent: true })
         if (isRebuilt) throw new StartError(REBUILT)
+        // A clone whose identity file was replaced looks like a client that was removed while it was down.
+        if (!wasAccepted) await refuseKeyOfMember(node, known)
         log.info('this peer is no longer a client of the cluster and stops')
       } else log.info('the peer has stopped')
       return { exitCode: 0 }

@@ -32,7 +32,7 @@ export const metricTtlMs = ({ cluster }: ServiceConfig): number => 2 * cluster.m
 export interface PeerComponents {
   readonly config: ServiceConfig
   readonly network: Pick<Network, 'id' | 'libp2p' | 'rpc' | 'connected' | 'bandwidth'> & {
-    readonly trust: Pick<Network['trust'], 'rightsOf'>
+    readonly trust: Pick<Network['trust'], 'rightsOf' | 'limitOf'>
   }
   readonly agent?: Agent | undefined
   /** See `OpenNode.isFirstJoin`. By default it always returns false. */

@@ -5,6 +5,7 @@ import { savedServicesOf } from '@quorate/discovery'
 import type { RefusedUpload } from '@quorate/ports'
 import { createClusterPeer } from '../../api/operations/cluster-peer.ts'
 import type { Workers } from '../../api/operations/workers.ts'
+import { answerIpfsKeyUsers } from '../../cluster/members/ipfs-key-users.ts'
 import { PeerDirectory } from '../../cluster/members/peer-directory.ts'
 import { createPeerHealth } from '../../cluster/monitor/health.ts'
 import { Copies } from '../../content/upload/copies.ts'
@@ -41,6 +42,7 @@ export function createCore(
   const { members, pins } = sources
   const { lookUp } = sources.trash
   const directory = new PeerDirectory({ libp2p, rpc, members, connector }, { id, peername, version })
+  answerIpfsKeyUsers({ id, rpc, connected: () => network.connected(), trust: network.trust, members, directory })
   const checks = createChecks(node, ipfs, sources, tracker)
   const health = createPeerHealth({
     checks: (options, call) => checks.run(options, call),

@@ -12,6 +12,7 @@ import type { ServerAddresses } from '../members/pool.ts'
 import { backUpData } from './back-up-data.ts'
 import { clientWaitsFor } from './bootstrap-expect-plan.ts'
 import type { BootstrapContext } from './context.ts'
+import { refuseKeyOfMember } from './copied-ipfs-key.ts'
 import { findServers } from './find-servers.ts'
 import { askNamedPeers, useNamedPeers } from './own-cluster.ts'
 
@@ -74,6 +75,7 @@ async function findCluster(context: BootstrapContext): Promise<ClientBootstrap> 
     context.announceWaiting()
     found = await (cluster.role === 'storing' ? askForServers(context) : waitForServers(context))
   }
+  if (!found.joined) await refuseKeyOfMember(context, found.servers)
   // A client that returns to its old cluster keeps its data. It then still knows which pins it holds, and can delete
   // the ones that were removed in the meantime.
   if (!found.joined && found.clusterId !== stored?.clusterId) await backUpData(config, log)

@@ -22,6 +22,8 @@ export interface BootstrapContext {
   /** The nodes that this node knows through gossip. */
   readonly pool: Pool
   readonly bootstrapExpect: BootstrapExpect
+  /** Reads the ID of the embedded IPFS node from the data folder. Resolves to undefined if there is no key. */
+  readonly storedIpfsId?: () => Promise<string | undefined>
   /** Sets the text that tells API callers what the node is doing, such as `it is joining a cluster`. */
   readonly setStep: (step: string) => void
   /** Logs the address of the API. It is called if the node may have to wait a long time for its cluster. */

@@ -17,6 +17,7 @@ import { isMigrated } from '../../node/data-folder/migration-file.ts'
 import type { PeerstoreFile } from '../../node/data-folder/peerstore-file.ts'
 import { moveStrayData } from './back-up-data.ts'
 import { type BootstrapContext, firstConfig, type ServerData } from './context.ts'
+import { refuseKeyOfFounder } from './copied-ipfs-key.ts'
 import { agreeOnPeerset } from './init-peerset.ts'
 import type { Plan } from './plan.ts'
 import { rejoinCluster } from './rejoin.ts'
@@ -36,6 +37,7 @@ export async function formCluster(
   if (plan.asks && alone && context.peerstorePeers.length === 0) await refuseMistypedPeers(peerstore)
   const outcome = plan.asks ? await agree(plan.voters, false, context) : undefined
   if (outcome?.type === 'returns') return await rejoinCluster(outcome, context)
+  await refuseKeyOfFounder(context, plan.voters)
   const clusterId = alone ? randomClusterId() : clusterIdOfPeerset(plan.voters)
   const group = alone ? newGroup(clusterId, network.id) : bootstrapGroup(clusterId)
   await moveStrayData(config, log)

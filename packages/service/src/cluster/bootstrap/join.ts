@@ -24,6 +24,7 @@ import type { Network } from '../network/network.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import { backUpData, backUpImport } from './back-up-data.ts'
 import type { BootstrapContext, ServerData } from './context.ts'
+import { CopiedIpfsKeyError, refuseKeyOfMember } from './copied-ipfs-key.ts'
 import { listOldPins } from './old-pins.ts'
 import type { Plan } from './plan.ts'
 import { keepContentOfServer } from './rebuilt-cluster.ts'
@@ -45,6 +46,8 @@ export interface JoinInit extends Pick<JoinRequest, 'peername' | 'session' | 'in
   readonly dialTimeoutMs: number
   /** How long the contacted peer may take to find its leader and commit the change. */
   readonly answerTimeoutMs: number
+  /** Called with the ID of each contacted peer, before that peer is asked. */
+  readonly beforeRequest?: (peer: string) => Promise<void>
   readonly signal: AbortSignal
 }
 
@@ -70,7 +73,7 @@ export async function askToJoin(components: JoinComponents, init: JoinInit): Pro
       try {
         return await askAt(address, components, init)
       } catch (error) {
-        if (init.signal.aborted) throw error
+        if (init.signal.aborted || error instanceof CopiedIpfsKeyError) throw error
         if (attempt < MAX_ATTEMPTS && closedBeforeRequest(error)) {
           await pause(RETRY_AFTER_MS, init.signal)
           continue
@@ -96,6 +99,7 @@ async function askAt(address: string, { libp2p, rpc, logger }: JoinComponents, i
   const signal = AbortSignal.any([init.signal, AbortSignal.timeout(init.dialTimeoutMs)])
   const connection = await libp2p.dial(multiaddr(address), { signal })
   const target = connection.remotePeer.toString()
+  await init.beforeRequest?.(target)
   logger.info({ address, peer: target }, 'asking to join')
   const request = {
     peername: init.peername,
@@ -148,6 +152,7 @@ export async function joinCluster(
       current: current && { clusterId: current.clusterId, name: nameIn(current, network.id) },
       dialTimeoutMs: config.cluster.dialPeerTimeoutMs,
       answerTimeoutMs: raft.waitForLeaderTimeoutMs + JOIN_MARGIN_MS,
+      beforeRequest: (id) => refuseKeyOfMember(context, [{ id, addresses: [] }]),
       signal: stop
     }
   ).catch(async (error: unknown) => {

@@ -42,7 +42,7 @@ export async function makePlan(
   const membership = await readMembership(config.folder).catch(orDamaged)
   if (group !== undefined && peerOf(nameIn(group, network.id)) !== network.id) {
     throw new StartError(
-      `the consensus data in ${raft.dataFolder} is that of peer ${peerOf(nameIn(group, network.id))}, and this peer is ${network.id}: move it away, or put its identity.json back`
+      `the consensus data in ${raft.dataFolder} is that of peer ${peerOf(nameIn(group, network.id))}, and this peer is ${network.id}: move it away, or put its identity.json back. To make a clone a new peer, run \`quorate-service init --new-identity\``
     )
   }
   const stored = group === undefined ? undefined : await inspect(raft.dataFolder, group)

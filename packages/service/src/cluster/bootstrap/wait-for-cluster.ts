@@ -10,6 +10,7 @@ import { bootstrapGroup, type Proposal, writeGroup } from '../../node/data-folde
 import { moveStrayData } from './back-up-data.ts'
 import { type NextStep, nextStep, opinionOf } from './bootstrap-expect-plan.ts'
 import { type BootstrapContext, firstConfig, type ServerData } from './context.ts'
+import { CopiedIpfsKeyError, refuseKeyOfFounder } from './copied-ipfs-key.ts'
 import { joinCluster } from './join.ts'
 import type { Plan } from './plan.ts'
 
@@ -49,7 +50,7 @@ export async function formOrJoin(
     try {
       return await joinCluster({ addresses, current: undefined }, context)
     } catch (error) {
-      if (stop.aborted || !(error instanceof StartError)) throw error
+      if (stop.aborted || !(error instanceof StartError) || error instanceof CopiedIpfsKeyError) throw error
       pool.setWaitingFor(error.message)
       log.warn(`${error.message}. Trying again in ${JOIN_PAUSE_MS / 1_000} s`)
       await pauseOrThrow(JOIN_PAUSE_MS, stop)
@@ -67,7 +68,14 @@ async function waitForCluster(context: BootstrapContext, hasLeft: boolean): Prom
   const logger = context.logger('raft')
   const look = (): NextStep => nextStep({ ...pool.ownServer(), hasLeft }, pool.otherServers())
   const report = reporter(logger)
-  bootstrapExpect.setOpinion((voters) => opinionOf(look(), voters))
+  // The IPFS keys are compared before this server agrees, because the other servers would wait for it afterwards.
+  const hasKey = (await context.storedIpfsId?.()) !== undefined
+  let compared = ''
+  const isCleared = (voters: readonly string[]): boolean => !hasKey || voters.join() === compared
+  bootstrapExpect.setOpinion((voters) => {
+    const opinion = opinionOf(look(), voters)
+    return opinion === 'agrees' && !isCleared(voters) ? 'later' : opinion
+  })
   for (;;) {
     signal.throwIfAborted()
     const proposal = bootstrapExpect.accepted()
@@ -88,6 +96,11 @@ async function waitForCluster(context: BootstrapContext, hasLeft: boolean): Prom
     }
     const next = look()
     if (next.type === 'join') return next
+    if (next.type === 'form' && !isCleared(next.voters)) {
+      await refuseKeyOfFounder(context, next.voters)
+      compared = next.voters.join()
+      continue
+    }
     if (next.type === 'form') {
       const [coordinator] = next.voters
       pool.setWaitingFor(`forming a cluster of ${next.voters.map(pool.nameOf).join(', ')}`)

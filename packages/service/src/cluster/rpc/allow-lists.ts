@@ -33,6 +33,7 @@ export const CALLS_FROM: Readonly<Record<PeerLimit, ReadonlySet<string>>> = {
     peer.info,
     peer.duplicates,
     cluster.membership,
+    cluster.ipfsKeyUser,
     cluster.joinClient,
     cluster.follow,
     pins.get,

@@ -110,7 +110,9 @@ export const rpcMethods = {
      * Lists the connections to other processes that have the same identity as the calling peer
      * (`cluster/network/sessions.ts`).
      */
-    duplicates: unary('Peer.duplicates', 'open', { session }, { duplicates: z.array(duplicate).max(MAX_DUPLICATES) })
+    duplicates: unary('Peer.duplicates', 'open', { session }, { duplicates: z.array(duplicate).max(MAX_DUPLICATES) }),
+    /** Returns the ID of the called peer's embedded IPFS node, even before that node has started. */
+    storedIpfsId: unary('Peer.storedIpfsId', 'open', nothing, { ipfsId: peerId.optional() })
   },
   cluster: {
     /** Returns whether the calling peer is a member, and whether its consensus data is up to date. */
@@ -143,6 +145,8 @@ export const rpcMethods = {
         knowsStoring: z.boolean().optional()
       }
     ),
+    /** Names a running peer that has the same IPFS key as the calling peer, which is about to join. */
+    ipfsKeyUser: unary('Cluster.ipfsKeyUser', 'open', { ipfsId: peerId }, { user: peerId.optional() }),
     /** Exchanges the lists of first members before a new cluster starts. Only a peer that is also starting answers. */
     firstMembers: unary(
       'Cluster.firstMembers',

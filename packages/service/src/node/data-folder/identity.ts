@@ -23,13 +23,8 @@ import { ConfigFolderError, fileFault } from '@quorate/config/errors'
 import { saveJson } from './config-file.ts'
 import { folderLayout } from './paths.ts'
 
-/**
- * The advice names a new folder, because running `init` in the existing folder would also replace `service.json` and
- * the cluster secret in it.
- */
 const ADVICE =
-  'Put back a copy of the file, or set CLUSTER_ID and CLUSTER_PRIVATEKEY. To get a new identity, run `quorate-service --config NEW-FOLDER init`, ' +
-  'and copy its identity.json'
+  'Put back a copy of the file, or set CLUSTER_ID and CLUSTER_PRIVATEKEY. To get a new identity, run `quorate-service init --new-identity`'
 
 /** Creates a new identity with an Ed25519 key. */
 export async function createIdentity(): Promise<Identity> {

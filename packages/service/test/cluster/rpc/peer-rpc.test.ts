@@ -256,11 +256,13 @@ describe('the table of methods', () => {
     assert.deepEqual(open.map(({ name }) => name).sort(), [
       'Cluster.firstMembers',
       'Cluster.found',
+      'Cluster.ipfsKeyUser',
       'Cluster.join',
       'Cluster.joinClient',
       'Cluster.membership',
       'Peer.duplicates',
-      'Peer.info'
+      'Peer.info',
+      'Peer.storedIpfsId'
     ])
   })
 

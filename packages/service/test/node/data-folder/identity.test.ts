@@ -77,7 +77,7 @@ describe('identity.json', () => {
   it('causes different errors if it is missing or invalid', async (context) => {
     await assert.rejects(loadIdentity(await temporaryFolder(context), {}), {
       code: 'NO_IDENTITY',
-      message: /there is no such file\. Put back a copy.*--config NEW-FOLDER init/
+      message: /there is no such file\. Put back a copy.*quorate-service init --new-identity/
     })
   })
 })
