@@ -327,8 +327,13 @@ describe('a cloned machine', () => {
     Promise.all(names.map((name) => rm(join(daemon.folder, name), { recursive: true, force: true })))
   const ipfsFindings = async (): Promise<string> => (await daemons[0]!.ctl('doctor')).stdout
 
-  async function assertRefused(daemon: Daemon, args: readonly string[], cause: RegExp): Promise<void> {
-    assert.equal(await daemon.start(args, {}, 'agent').exited(), 1, daemon.log)
+  async function assertRefused(
+    daemon: Daemon,
+    args: readonly string[],
+    cause: RegExp,
+    command = 'agent'
+  ): Promise<void> {
+    assert.equal(await daemon.start(args, {}, command).exited(), 1, daemon.log)
     assert.match(daemon.log, cause)
     assert.match(daemon.log, /quorate-service init --new-identity/)
   }
@@ -352,7 +357,7 @@ describe('a cloned machine', () => {
     await assertRefused(clientClone, joining(), /identity/)
     await remove(clientClone, 'identity.json')
     await assertRefused(clientClone, joining(), /IPFS key of this peer .* is in use by peer2/)
-    await assertRefused(clientClone, ['--client', '--bootstrap', server.address], /IPFS key of this peer/)
+    await assertRefused(clientClone, ['--client', '--bootstrap', server.address], /IPFS key of this peer/, 'daemon')
     await remove(serverClone, 'identity.json')
     await assertRefused(serverClone, ['--server', ...joining()], /is that of peer/)
     await rename(join(serverClone.folder, 'raft'), join(serverClone.folder, 'moved'))
@@ -367,7 +372,7 @@ describe('a cloned machine', () => {
     assert.match((await service(server, 'init', '--new-identity', '-f')).stderr, /cannot lock/)
     for (const clone of clones) {
       // A folder in place of a temporary file ends the command half-way.
-      await mkdir(join(clone.folder, `${KEY}.new`, 'obstacle'), { recursive: true })
+      await mkdir(join(clone.folder, `${KEY}.new`, 'blocker'), { recursive: true })
       assert.equal((await service(clone, 'init', '--new-identity', '-f')).code, 1)
       await assertRefused(clone, [], /was interrupted/)
       await remove(clone, `${KEY}.new`)

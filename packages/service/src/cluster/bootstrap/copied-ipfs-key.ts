@@ -1,7 +1,7 @@
 /**
  * Keeps a node out of a cluster if a running peer has the same IPFS key, because two IPFS nodes with one ID cannot
  * connect to each other. Only a node whose data folder already has a key is checked, and only before it becomes a
- * member. A peer that does not answer, such as a lost peer that this node replaces, is no obstacle.
+ * member. A peer that does not answer, such as a lost peer that this node replaces, is ignored.
  */
 
 import { errorMessage } from '@quorate/base'
