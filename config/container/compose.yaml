@@ -18,18 +18,21 @@ x-peer: &peer
     interval: 10s
     start_period: 2m
   environment:
-    CLUSTER_SECRET: ${CLUSTER_SECRET:?put CLUSTER_SECRET into the file .env, see README.md}
+    CLUSTER_SECRET: ${CLUSTER_SECRET:?put CLUSTER_SECRET and QUORATE_API_PASSWORD into the file .env, see README.md}
     CLUSTER_EMBEDDED_NETWORK: ${CLUSTER_EMBEDDED_NETWORK:-public}
     CLUSTER_RAFT_BOOTSTRAPEXPECT: ${CLUSTER_RAFT_BOOTSTRAPEXPECT:-3}
     CLUSTER_RETRYJOIN: ${CLUSTER_RETRYJOIN:-peer0,peer1,peer2}
     CLUSTER_RETRYINTERVAL: ${CLUSTER_RETRYINTERVAL:-2s}
     CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: ${CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS:-/ip4/0.0.0.0/tcp/9094}
     CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: ${CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS:-/ip4/0.0.0.0/tcp/8080}
+    # The password of the API and the gateway. A cluster that already runs may lack it, but a new one does not start without it.
+    QUORATE_API_PASSWORD: ${QUORATE_API_PASSWORD:-}
+    QUORATE_REQUIRE_PASSWORD: ${QUORATE_REQUIRE_PASSWORD:-true}
     # Keeps the container running after `leave`, because a restarted peer would join again. `quorate-offline` needs it too.
     QUORATE_SUPERVISE: "true"
 
 # Each peer advertises its name, because a container may get another address at each start.
-# The ports are only on loopback, because the API has no password.
+# The ports are only on loopback, because they have no HTTPS. Before version 28, Docker lets the local network reach them anyway.
 services:
   peer0:
     <<: *peer

@@ -18,6 +18,14 @@ if [ "$(id -u)" = 0 ]; then
   exec setpriv --reuid=1000 --regid=100 --clear-groups env HOME=/home/ipfs "$0" "$@"
 fi
 
+# The user `admin` is added to those of the two APIs that compose.yaml publishes.
+password=${QUORATE_API_PASSWORD:-}
+if [ -n "$password" ]; then
+  case $password in *,*) fail 'QUORATE_API_PASSWORD must not contain a comma, which separates the users of an API' ;; esac
+  export CLUSTER_RESTAPI_BASICAUTHCREDENTIALS="${CLUSTER_RESTAPI_BASICAUTHCREDENTIALS:+$CLUSTER_RESTAPI_BASICAUTHCREDENTIALS,}admin:$password"
+  export CLUSTER_GATEWAY_BASICAUTHCREDENTIALS="${CLUSTER_GATEWAY_BASICAUTHCREDENTIALS:+$CLUSTER_GATEWAY_BASICAUTHCREDENTIALS,}admin:$password"
+fi
+
 is_daemon=false
 for word; do
   case $word in
@@ -41,9 +49,11 @@ if [ ! -e "$folder/service.json" ] && [ ! -L "$folder/service.json" ]; then
   if [ "${IPFS_CLUSTER_CONSENSUS:-raft}" != raft ]; then
     printf '%s\n' "warning: IPFS_CLUSTER_CONSENSUS=$IPFS_CLUSTER_CONSENSUS is ignored: Quorate uses raft. New peers form one cluster only with --bootstrap-expect and --retry-join, or with --bootstrap" >&2
   fi
+  [ -n "$password" ] || [ "${QUORATE_REQUIRE_PASSWORD:-false}" = false ] || check-password.mjs new
   quorate-service init
 elif env | grep -q '^CLUSTER_[A-Z]*_BASICAUTHCREDENTIALS=.'; then
   store-passwords.mjs "$folder/service.json"
 fi
+[ -n "$password" ] || check-password.mjs warn "$folder/service.json"
 [ "${QUORATE_SUPERVISE:-false}" != true ] || exec supervise.sh "$folder" "$@"
 exec quorate-service "$@"

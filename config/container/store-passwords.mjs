@@ -13,7 +13,9 @@ try {
   for (const [name, api] of Object.entries(document.api ?? {})) {
     const pairs = process.env[`CLUSTER_${name.toUpperCase()}_BASICAUTHCREDENTIALS`]?.split(',')
     const users = pairs?.map((pair) => /^\s*([^:]+?)\s*:(.+)$/s.exec(pair)?.slice(1))
-    if (api?.basic_auth_credentials && users?.every(Boolean)) api.basic_auth_credentials = Object.fromEntries(users)
+    // Commands such as `state export` do not pass the entry point, and find QUORATE_API_PASSWORD only in this file.
+    const isStored = api?.basic_auth_credentials || (api && process.env.QUORATE_API_PASSWORD)
+    if (isStored && users?.every(Boolean)) api.basic_auth_credentials = Object.fromEntries(users)
   }
   // A link leads to a file that somebody else manages.
   if (JSON.stringify(document) !== before && lstatSync(file).isFile()) {

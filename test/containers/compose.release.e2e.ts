@@ -9,7 +9,7 @@ import { until } from '../e2e/support/daemon.ts'
 import { Section } from '../e2e/support/manual.ts'
 import { type Bed, CHECKOUT, createBed, quote, runOutside, skip } from './bed.ts'
 import { buildImages, IMAGES, OLD_COMMIT } from './images.ts'
-import { Load, summarize } from './load.ts'
+import { Load, summarize, type Targets } from './load.ts'
 
 const PATIENCE_MS = 600_000
 const FIRST_PEERS = [0, 1, 2]
@@ -18,15 +18,11 @@ const CLIENT = 5
 
 const section = (heading: string) => new Section('config/container/README.md', heading)
 
-/** The published ports of these peers. */
-const portsOf = (peers: readonly number[]) => ({
-  apis: peers.map((peer) => `http://127.0.0.1:9${peer}94`),
-  gateways: peers.map((peer) => `http://127.0.0.1:8${peer}80`)
-})
-
 /** A copy of config/container in a bed, and the person who types in it. */
 class Project {
   readonly #bed: Bed
+  /** `user:password`, once `.env` has a password. */
+  #credentials: string | undefined
 
   constructor(bed: Bed) {
     this.#bed = bed
@@ -39,6 +35,36 @@ class Project {
 
   type(command: string, input = ''): Promise<string> {
     return this.#bed.run(`cd /state/config/container\n${command}`, { input, timeoutMs: PATIENCE_MS })
+  }
+
+  /** The published ports of these peers. */
+  portsOf(peers: readonly number[]): Targets {
+    return {
+      apis: peers.map((peer) => `http://127.0.0.1:9${peer}94`),
+      gateways: peers.map((peer) => `http://127.0.0.1:8${peer}80`),
+      ...(this.#credentials && { credentials: this.#credentials })
+    }
+  }
+
+  /** Sends the password of `.env` with all later requests. */
+  async readPassword(): Promise<void> {
+    this.#credentials = await this.type('. ./.env; printf admin:%s "$QUORATE_API_PASSWORD"')
+  }
+
+  /** Checks the API, the web page and the gateway, both at the published ports and at each container's own address. */
+  async assertPasswordIsRequired(): Promise<void> {
+    for (const peer of FIRST_PEERS) {
+      const format = '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}'
+      const address = (await this.type(`docker inspect --format '${format}' quorate-peer${peer}-1`)).trim()
+      const { apis, gateways } = this.portsOf([peer])
+      const urls = [
+        ...[...apis, `http://${address}:9094`].flatMap((api) => [`${api}/id`, `${api}/ui/`]),
+        ...[...gateways, `http://${address}:8080`].map((gateway) => `${gateway}/ipfs/bafkqaaa`)
+      ]
+      const curl = `curl --silent --write-out '%{http_code} ' ${urls.map((url) => `-o /dev/null ${url}`).join(' ')}`
+      assert.equal(await this.type(curl), '401 '.repeat(urls.length))
+      assert.equal(await this.type(`${curl} --user ${this.#credentials}`), '200 '.repeat(urls.length))
+    }
   }
 
   /** Writes the README's example once for each of these peers. */
@@ -71,8 +97,9 @@ class Project {
   }
 
   async get<Row>(path: string): Promise<Row[]> {
+    const user = this.#credentials === undefined ? '' : `--user ${this.#credentials}`
     const lines = await this.#bed.run(
-      `curl --silent --show-error --fail-with-body ${quote(portsOf([0]).apis[0] + path)}`
+      `curl --silent --show-error --fail-with-body ${user} ${quote(this.portsOf([0]).apis[0] + path)}`
     )
     return lines.split('\n').flatMap((line) => (line === '' ? [] : JSON.parse(line)))
   }
@@ -93,7 +120,7 @@ it('takes a cluster from its installation to a reinstallation with Compose', { s
   t.after(() => bed.stop())
   await buildImages(bed)
   const project = new Project(bed)
-  const load = await Load.start(bed, portsOf([0]))
+  const load = await Load.start(bed, project.portsOf([0]))
 
   let hasFailed = false
   /** Each step builds on the one before, so a failure ends the test. */
@@ -116,8 +143,16 @@ it('takes a cluster from its installation to a reinstallation with Compose', { s
 
   /** Stops sending requests to the other peers, and lets the running ones end. */
   async function useOnly(peers: readonly number[]): Promise<void> {
-    await load.use(portsOf(peers))
+    await load.use(project.portsOf(peers))
     await load.progress({ reads: 1, writes: 1 })
+  }
+
+  async function restartOneByOne(): Promise<void> {
+    for (const command of section('Upgrade').left) {
+      await useOnly(FIRST_PEERS.filter((peer) => !command.endsWith(`peer${peer}`)))
+      await typeSlowly(command)
+    }
+    await useOnly(FIRST_PEERS)
   }
 
   async function add(peer: number): Promise<void> {
@@ -134,7 +169,9 @@ it('takes a cluster from its installation to a reinstallation with Compose', { s
     await bed.run(`docker tag ${IMAGES.old} quorate`)
     const install = section('Three peers')
     install.take('cd config/container')
-    await project.type(install.take('echo'))
+    await project.type(install.take('echo "CLUSTER_SECRET'))
+    // That release was installed without a password.
+    install.take('echo "QUORATE_API_PASSWORD')
     await project.type('echo CLUSTER_EMBEDDED_NETWORK=private >> .env')
     for (const command of install.left) await project.type(command)
     await planned(() => project.settle(FIRST_PEERS))
@@ -145,13 +182,8 @@ it('takes a cluster from its installation to a reinstallation with Compose', { s
     await bed.run(`docker tag ${IMAGES.current} quorate`)
     // With four copies, one is left when three of five servers are lost.
     await project.type(`printf 'CLUSTER_REPLICATIONFACTORMIN=2\\nCLUSTER_REPLICATIONFACTORMAX=4\\n' >> .env`)
-    await planned(async () => {
-      for (const command of section('Upgrade').left) {
-        await useOnly(FIRST_PEERS.filter((peer) => !command.endsWith(`peer${peer}`)))
-        await typeSlowly(command)
-      }
-      await useOnly(FIRST_PEERS)
-    })
+    await planned(restartOneByOne)
+    assert.match(await project.type('docker compose logs peer0'), /the API has no password.*QUORATE_API_PASSWORD/)
     const images = await project.type(`docker inspect --format '{{.Image}}' $(docker compose ps --quiet)`)
     assert.equal(images, (await bed.run(`docker inspect --format '{{.Id}}' ${IMAGES.current}`)).repeat(3))
     const pins = await project.get<{ replication_factor_max: number }>('/allocations')
@@ -180,7 +212,7 @@ it('takes a cluster from its installation to a reinstallation with Compose', { s
   await step('recovers from the loss of three of five servers', async () => {
     const recovery = section('Recover from a lost majority')
     await project.type('docker compose kill peer2 peer3 peer4')
-    await load.use(portsOf([0, 1]))
+    await load.use(project.portsOf([0, 1]))
     const phase = await load.during(async () => {
       await project.type(recovery.take('docker compose rm'))
       await project.type(recovery.take('docker volume rm'))
@@ -205,7 +237,7 @@ it('takes a cluster from its installation to a reinstallation with Compose', { s
   })
 
   await step('shrinks to three servers', async () => {
-    await load.use(portsOf(FIRST_PEERS))
+    await load.use(project.portsOf(FIRST_PEERS))
     await planned(async () => {
       for (const peer of [4, 3]) await remove(peer)
     })
@@ -216,7 +248,7 @@ it('takes a cluster from its installation to a reinstallation with Compose', { s
   await step('replaces a lost volume', async () => {
     const ids = async () => (await project.get<{ id: string }>('/peers')).map(({ id }) => id)
     const before = await ids()
-    await load.use(portsOf([0, 2]))
+    await load.use(project.portsOf([0, 2]))
     const phase = await load.during(async () => {
       await project.type('docker compose kill peer1')
       const { left } = section('Replace a lost volume')
@@ -232,10 +264,32 @@ it('takes a cluster from its installation to a reinstallation with Compose', { s
     assert.equal((await ids()).filter((id) => !before.includes(id)).length, 1)
   })
 
+  await step('adds a password', async () => {
+    for (const command of section('The password').left) await project.type(command)
+    await project.readPassword()
+    await load.use(project.portsOf(FIRST_PEERS))
+    await planned(restartOneByOne)
+    await project.assertPasswordIsRequired()
+  })
+
   await step('keeps all acknowledged content through a reinstall', async () => {
     for (const command of section('Reinstall').left) await project.type(command)
-    await load.use(portsOf(FIRST_PEERS))
+    await load.use(project.portsOf(FIRST_PEERS))
     await planned(() => project.settle(FIRST_PEERS))
     t.diagnostic(`${await load.verify()} acknowledged files were read back`)
+  })
+
+  await step('installs a new cluster only with a password', async () => {
+    await project.type('docker compose down --volumes')
+    const install = section('Three peers')
+    install.take('cd config/container')
+    await project.type(install.take('echo "CLUSTER_SECRET'))
+    await project.type('echo CLUSTER_EMBEDDED_NETWORK=private >> .env')
+    await assert.rejects(project.type('docker compose up --wait'))
+    assert.match(await project.type('docker compose logs'), /A new cluster needs a password/)
+    for (const command of install.left) await project.type(command)
+    await project.readPassword()
+    await project.settle(FIRST_PEERS)
+    await project.assertPasswordIsRequired()
   })
 })

@@ -55,7 +55,7 @@ async function write(): Promise<void> {
 }
 
 async function read({ cid, content } = pick(acknowledged)): Promise<void> {
-  const answer = await send(`${pick(targets.gateways)}/ipfs/${cid}`)
+  const answer = await send(`${pick(targets.gateways)}/ipfs/${cid}`, targets.credentials)
   if (!answer.equals(content)) throw new Error(`the gateway returned other bytes for ${cid}`)
 }
 

@@ -13,7 +13,7 @@ export interface Targets {
   readonly apis: readonly string[]
   /** URLs of the gateway. Each read goes to one of them. */
   readonly gateways: readonly string[]
-  /** `user:password` for the API. */
+  /** `user:password` for the API and the gateway. */
   readonly credentials?: string
 }
 

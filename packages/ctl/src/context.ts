@@ -138,11 +138,13 @@ async function connect(
     throw new CtlError(`option --host mixes URLs and multiaddrs: ${hosts.join(',')}. Write all as URLs, or none`)
   }
   const timeoutMs = readTimeout(args)
-  const basicAuth = args.text('basic-auth') || io.env.CLUSTER_CREDENTIALS || ''
+  const credentials = args.text('basic-auth') || io.env.CLUSTER_CREDENTIALS || ''
+  const basicAuth = credentials || (io.env.QUORATE_API_PASSWORD ? `admin:${io.env.QUORATE_API_PASSWORD}` : '')
   // Trim the token, because an environment file with Windows line endings leaves a carriage return at the end.
   const token = (args.text('token') || io.env.QUORATE_TOKEN || '').trim()
-  const isSecret = basicAuth !== '' || (token !== '' && !hosts.every(isOnThisMachine))
-  // Use HTTPS for a password, or for a token that is sent to another machine, unless the user passes `--force-http`.
+  const isSecret = credentials !== '' || ((token !== '' || basicAuth !== '') && !hosts.every(isOnThisMachine))
+  // `--basic-auth` always enables HTTPS, as in IPFS Cluster. A token or QUORATE_API_PASSWORD does so only for another
+  // machine.
   const https = args.flag('https') || (isSecret && !args.flag('force-http'))
   const owner = args.has('owner') ? args.parsed('owner', parseOwnerName) : undefined
   const link =

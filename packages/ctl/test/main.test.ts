@@ -45,6 +45,14 @@ describe('global options', () => {
     assert.deepEqual(peer.authorizations, [`Basic ${btoa('me:secret')}`, `Basic ${btoa('you:x')}`])
   })
 
+  it('send QUORATE_API_PASSWORD to this machine without HTTPS, unless there are other credentials', async () => {
+    await using peer = await FakePeer.start({ 'GET /version': version })
+    const options = { env: { QUORATE_API_PASSWORD: 'secret' } }
+    for (const flags of [[], ['-f', '--basic-auth', 'you:x'], ['--token', 'mine']])
+      assertRun(await run(peer, [...flags, 'version'], options), { out: '1.1.6\n' })
+    assert.deepEqual(peer.authorizations, [`Basic ${btoa('admin:secret')}`, `Basic ${btoa('you:x')}`, 'Bearer mine'])
+  })
+
   it('log requests, without credentials, when asked to', async () => {
     await using peer = await FakePeer.start({ 'GET /version': version })
     const { err } = await run(peer, ['-d', '-f', '--basic-auth', 'me:secret', 'version'])

@@ -8,6 +8,7 @@ import { parse } from 'yaml'
 import { ipfsClusterDocument } from '../../../packages/config/test/ipfs-cluster-folder.ts'
 import {
   CONTAINER_FILES,
+  type Container,
   checkCopies,
   createContainers,
   ENTRY_POINT,
@@ -72,14 +73,44 @@ describe('the container', { skip: skipWithoutHosts }, () => {
     const first = peers[0]!
     const isReady = services[0]!.healthcheck.test.slice(1).join(' ')
 
+    const [, second, third] = peers as [Container, Container, Container]
+    const password = secret()
+    /** The statuses of the API, the web page and the gateway, for a caller on another host. */
+    const statuses = ({ hostname }: Container, options = '') => {
+      const urls = ['9094/id', '9094/ui/', '8080/ipfs/bafkqaaa'].map((url) => `-o /dev/null http://${hostname}:${url}`)
+      return third.host.run(`curl --silent --noproxy '*' --write-out '%{http_code} ' ${options} ${urls.join(' ')}`)
+    }
+
+    // A new cluster does not start without a usable password. `timeout` passes the signal on to all processes.
+    const refused = first.host.start(`timeout 60 ${ENTRY_POINT} daemon`)
+    await refused.logged('A new cluster needs a password')
+    await refused.stop()
+    first.host.env.QUORATE_API_PASSWORD = 'a,b'
+    await assert.rejects(first.host.run(`${ENTRY_POINT} daemon`), /must not contain a comma/)
+    assert.deepEqual(await readdir(first.host.file('volume')), [])
+
+    first.host.env.QUORATE_API_PASSWORD = password
     assert.equal((await first.host.attempt('health-check.mjs')).code, 1)
     await start(first).logged('waiting for 2 more servers')
     await first.host.run('health-check.mjs')
     await assert.rejects(first.host.run(isReady), /status 503[\s\S]*waiting for 2 more servers/)
+    // The other peers need no password, because their cluster already runs.
     await Promise.all(peers.slice(1).map((peer) => start(peer).ready()))
+    assert.doesNotMatch(first.host.daemon.log, /no password|without a password/)
+    assert.equal(await statuses(first), '401 401 401 ')
+    assert.equal(await statuses(second), '200 200 200 ')
 
+    // One existing volume gets the password, and the other starts without it while no peer runs.
+    second.host.env.QUORATE_API_PASSWORD = password
     await restartWithOtherAddresses(bed, peers)
-    await checkCopies(peers, 'quorate-ctl --host /dns4/peer0/tcp/9094')
+    assert.match(third.host.daemon.log, /warning: the API has no password.*QUORATE_API_PASSWORD=.*>> \.env/)
+    for (const peer of [first, second]) {
+      assert.equal(await statuses(peer), '401 401 401 ')
+      assert.equal(await statuses(peer, `--user admin:${password}`), '200 200 200 ')
+    }
+    assert.match(await second.host.run('quorate-ctl members'), /peer2/)
+    await checkCopies(peers, `QUORATE_API_PASSWORD=${password} quorate-ctl --force-http --host /dns4/peer0/tcp/9094`)
+    assert.match(await second.host.run('quorate-service state export'), /"cid"/)
     await first.host.run(isReady)
   })
 })

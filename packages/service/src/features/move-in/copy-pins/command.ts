@@ -61,7 +61,8 @@ async function readSecret(parsed: Parsed, option: string, variable = ''): Promis
 async function migrate(source: PinSource, parsed: Parsed, io: CommandIo): Promise<number> {
   const waitMs = readWait(last(parsed.wait)!)
   const token = io.env.QUORATE_TOKEN?.trim()
-  const basicAuth = io.env.CLUSTER_CREDENTIALS?.trim()
+  const password = io.env.QUORATE_API_PASSWORD
+  const basicAuth = io.env.CLUSTER_CREDENTIALS?.trim() || (password && `admin:${password}`)
   const client = createClient(
     await clientOptions(parsed, io, { ...(token && { token }), ...(basicAuth && { basicAuth }) })
   )
