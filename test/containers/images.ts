@@ -19,7 +19,9 @@ async function publish(bed: Bed, tag: string): Promise<void> {
 async function build(bed: Bed, tag: string, commit = ''): Promise<void> {
   await runOutside(`cd ${quote(CHECKOUT)}; ${script} ${quote(join(bed.state, 'build'))} ${commit}`)
   await bed.run(`cd /state/build
-    docker build --network none --tag node:26-trixie-slim node
+    # Each release names the Node.js of its time.
+    base=$(grep --only-matching --max-count 1 'node:[0-9]*-trixie-slim' source/config/container/Dockerfile)
+    docker build --network none --tag "$base" node
     docker build --network none --tag ${tag} --file source/config/container/Dockerfile source`)
 }
 
