@@ -207,6 +207,14 @@ describe('five peers with three copies of each pin', () => {
     await until('the old ID is gone', async () => !(await memberIds()).includes(lost.id))
     assert.match((await first.ctl('peers', 'rm', lost.name)).stderr, /has replaced it. Nothing was removed/)
     assert.deepEqual(await memberIds(), living.map(({ id }) => id).sort())
+
+    await until('the replacement has recorded the removal', async () =>
+      (await first.client.metrics('replaces')).some(({ peer, value }) => peer === replacement.id && value === '')
+    )
+    await Promise.all(living.map((daemon) => daemon.stop()))
+    await Promise.all(living.map((daemon) => daemon.start().ready()))
+    assert.match((await first.ctl('peers', 'rm', lost.name)).stderr, /Nothing was removed/)
+    assert.deepEqual(await memberIds(), living.map(({ id }) => id).sort())
   })
 })
 

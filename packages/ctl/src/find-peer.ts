@@ -9,6 +9,8 @@ import type { Context } from './context.ts'
 import { CtlError } from './io.ts'
 import { describeMember, hasName, type NamedMember, namedMembers } from './namesakes.ts'
 
+type Found = NamedMember & { readonly isOnlyGossiped?: true }
+
 /**
  * Returns the peer ID of the member that `text` identifies.
  *
@@ -25,11 +27,7 @@ export async function findPeer(context: Context, text: string, meant?: 'lost' | 
     const named = await membersNamed(context, text).catch(() => Promise.reject(error))
     const found = named.length === 1 ? named[0] : meant && replacementIn(named)?.[meant]
     if (found !== undefined) {
-      if (meant === 'lost' && found.state !== 'down' && (await isReplacement(context, found)))
-        throw new CtlError(
-          `the lost peer named ${JSON.stringify(text)} is not a member any more, and the running peer ${found.id} has replaced it. ` +
-            'Nothing was removed. To remove the running peer, give its ID'
-        )
+      if (meant === 'lost' && found.state !== 'down') await refuseReplacement(context, found, text)
       return found.id
     }
     if (named.length > 1)
@@ -54,20 +52,40 @@ function replacementIn(named: readonly NamedMember[]): Record<'lost' | 'replacem
 }
 
 /**
- * Whether a member has taken over the name of a lost peer. A replacement reports the metric `replaces`, with an empty
- * value once the lost peer has been removed. Gossip may also still list the lost peer.
+ * Refuses a running member that has, or may have, taken over the name of a lost peer. A replacement reports the metric
+ * `replaces`, with an empty value once the lost peer has been removed. Gossip may also still list the lost peer.
  */
-async function isReplacement({ client, signal }: Context, member: NamedMember): Promise<boolean> {
-  for await (const { id, name, status } of client.members({ signal }))
-    if (id !== member.id && status === 'failed' && hasName(member, name.replace(`~${id.slice(-6)}`, ''))) return true
-  const metrics = await client.metrics('replaces', { signal }).catch((error: unknown) => {
-    if (error instanceof ApiError && error.status === 404) return []
-    throw error
-  })
-  return metrics.some(({ peer }) => peer === member.id)
+async function refuseReplacement(context: Context, member: Found, text: string): Promise<void> {
+  const { client, signal } = context
+  const quoted = JSON.stringify(text)
+  const advice = 'Nothing was removed. To remove the running peer, give its ID'
+  // Servers keep metrics only in memory. Until a member's `ping` has arrived, a missing `replaces` proves nothing.
+  const isUnknown = member.isOnlyGossiped !== true && (await reports(context, member, 'ping')) === false
+  const isListed = (await Array.fromAsync(client.members({ signal }))).some(
+    ({ id, name, status }) =>
+      id !== member.id && status === 'failed' && hasName(member, name.replace(`~${id.slice(-6)}`, ''))
+  )
+  if (isListed || (await reports(context, member, 'replaces')))
+    throw new CtlError(
+      `the lost peer named ${quoted} is not a member any more, and the running peer ${member.id} has replaced it. ${advice}`
+    )
+  if (isUnknown)
+    throw new CtlError(
+      `the running peer ${member.id} has not reported yet whether it has replaced a lost peer named ${quoted}. ${advice}, or try again`
+    )
 }
 
-async function membersNamed({ client, signal }: Context, text: string): Promise<readonly NamedMember[]> {
+/** Returns whether a member currently reports a metric, or undefined if the API does not offer that metric. */
+async function reports({ client, signal }: Context, member: NamedMember, name: string): Promise<boolean | undefined> {
+  try {
+    return (await client.metrics(name, { signal })).some(({ peer }) => peer === member.id)
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 404) return undefined
+    throw error
+  }
+}
+
+async function membersNamed({ client, signal }: Context, text: string): Promise<readonly Found[]> {
   const peers = await Array.fromAsync(client.peers({ signal }))
   const gossiped = await Array.fromAsync(client.members({ signal }))
   const listed = gossiped.filter(({ name }) => name === text)
@@ -82,5 +100,11 @@ async function membersNamed({ client, signal }: Context, text: string): Promise<
   if (named.length > 0) return named
   // Fall back to nodes that only gossip knows. Such a node is not a member, but can still be removed from the gossip
   // list.
-  return listed.map(({ id, name, role, status }) => ({ id, name, role, state: status === 'alive' ? 'alive' : 'down' }))
+  return listed.map(({ id, name, role, status }) => ({
+    id,
+    name,
+    role,
+    state: status === 'alive' ? 'alive' : 'down',
+    isOnlyGossiped: true
+  }))
 }

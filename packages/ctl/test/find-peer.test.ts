@@ -135,3 +135,21 @@ it('does not remove a replacement by its name after the lost member is gone', as
     assert.equal((await run(peer, ['peers', 'rm', peerB])).code, 0)
   }
 })
+
+it('does not remove a running member by its name before its metrics have arrived', async () => {
+  for (const [pinging, isRemoved] of [
+    [ipfsPeer, false],
+    [peerB, true]
+  ] as const) {
+    await using peer = await FakePeer.start({
+      'GET /peers': stream([JSON.stringify({ id: peerB, peername: 'b' })]),
+      'GET /agent/members': stream([]),
+      'GET /monitor/metrics/ping': json(JSON.stringify([{ name: 'ping', peer: pinging, value: '' }])),
+      'GET /monitor/metrics/replaces': json('[]'),
+      [`DELETE /peers/${peerB}`]: nothing
+    })
+    const { code, err } = await run(peer, ['peers', 'rm', 'b'])
+    assert.deepEqual([code, peer.requests.includes(`DELETE /peers/${peerB}`)], [isRemoved ? 0 : 1, isRemoved], err)
+    if (!isRemoved) assert.match(err, new RegExp(`${peerB} has not reported yet`))
+  }
+})

@@ -1,12 +1,13 @@
 /**
- * Restricts the metrics that a storing member may report to the ones about its own disk, queue and IPFS node. All other
- * metrics are dropped. Used by `agent/shared/exchange.ts`.
+ * Restricts the metrics that a storing member may report to the ones about its own disk, queue, name and IPFS node. All
+ * other metrics are dropped. Used by `agent/shared/exchange.ts`.
  */
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import { orUndefined } from '@quorate/base'
 import { formatPing, parsePing } from './informers/ping.ts'
+import { REPLACES_METRIC } from './informers/predecessors.ts'
 import type { MeasuredMetric } from './metric-store.ts'
 
 const NUMBERS: ReadonlySet<string> = new Set([
@@ -29,6 +30,8 @@ export function limitStoringMetric(metric: MeasuredMetric): MeasuredMetric | und
   const weight = Math.max(-MAX_WEIGHT, Math.min(Math.trunc(metric.weight), MAX_WEIGHT))
   if (name.startsWith('tag:')) return value.length <= MAX_TAG_LENGTH ? { ...metric, weight: 0 } : undefined
   if (NUMBERS.has(name)) return /^\d{1,20}$/.test(value) ? { ...metric, weight, partitionable: false } : undefined
+  // Without a value, this metric only keeps `peers rm` from removing the member by its name. It retires no member.
+  if (name === REPLACES_METRIC) return value === '' ? { ...metric, weight: 0, partitionable: false } : undefined
   return name === 'ping' ? { ...metric, weight: 0, partitionable: false, value: withOneNode(value) } : undefined
 }
 

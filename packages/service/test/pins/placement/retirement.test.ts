@@ -8,7 +8,9 @@ import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Pin } from '@quorate/client/api'
 import type { Member } from '@quorate/ports'
+import { measured } from '../../../src/cluster/monitor/informers/measured.ts'
 import { createPredecessorsInformer } from '../../../src/cluster/monitor/informers/predecessors.ts'
+import { limitStoringMetric } from '../../../src/cluster/monitor/storing-metrics.ts'
 import type { CheckAnswer } from '../../../src/cluster/rpc/methods.ts'
 import { Retirement, type RetirementComponents } from '../../../src/pins/placement/retirement.ts'
 import { silent } from '../../cluster/consensus/fakes.ts'
@@ -199,8 +201,8 @@ describe('what a peer reports to replace', () => {
     const folder = await mkdtemp(join(tmpdir(), 'quorate-predecessors-'))
     context.after(() => rm(folder, { recursive: true }))
     const connected = new Set<string>()
-    const start = (isFirstJoin: boolean) => {
-      const members = { list: () => [member('new', 'b'), ...others] }
+    const start = (isFirstJoin: boolean, self = [member('new', 'b')]) => {
+      const members = { list: () => [...self, ...others] }
       const parts = { id: 'new', folder, members, connected: () => connected, isFirstJoin: () => isFirstJoin }
       const informer = createPredecessorsInformer(parts, 1_000)
       return async () => (await informer.measure())[0]?.value
@@ -224,6 +226,51 @@ describe('what a peer reports to replace', () => {
     assert.equal(await measure(), undefined)
     others[0] = down('sibling')
     assert.deepEqual([await measure(), await start(false)(), await readdir(folder)], [undefined, undefined, []])
+  })
+
+  it('stays an empty list across restarts once the lost member is removed, while it keeps the name', async (context) => {
+    const others = [down('old')]
+    const { start } = await setUpPeer(context, others)
+    const measure = start(true)
+    assert.equal(await measure(), 'old')
+    others.pop()
+    assert.deepEqual([await measure(), await start(false)(), await start(false)()], ['', '', ''])
+    assert.equal(await start(false, [])(), '', 'before it knows the members')
+    assert.equal(await start(false, [member('new', 'renamed')])(), undefined)
+  })
+
+  it('is an empty list if the lost member was removed while this peer was down', async (context) => {
+    const others = [down('old')]
+    const { start } = await setUpPeer(context, others)
+    await start(true)()
+    others.pop()
+    assert.deepEqual([await start(false)(), await start(false)()], ['', ''])
+  })
+
+  it('is an empty list after any lost member of its name was removed, but not a running one', async (context) => {
+    for (const [last, reported] of [
+      [down('sibling'), ''],
+      [down('sibling', 'B', { role: 'client' }), ''],
+      [member('sibling', 'b'), undefined],
+      [down('sibling', 'c'), undefined]
+    ] as const) {
+      const others = [member('sibling', last.peername)]
+      const { start } = await setUpPeer(context, others)
+      const measure = start(true)
+      await measure()
+      others[0] = last
+      await measure()
+      others.pop()
+      assert.deepEqual([await measure(), await start(false)()], [reported, reported])
+    }
+  })
+
+  it('is an empty list for a storing member, and the servers accept no other list from it', async (context) => {
+    const storing = {} as NonNullable<Member['storing']>
+    const { start } = await setUpPeer(context, [down('old', 'b', { storing })])
+    assert.equal(await start(true, [member('new', 'b', { storing })])(), '')
+    const accepted = (value: string) => limitStoringMetric({ ...measured('replaces', value), ttlMs: 1_000 })?.value
+    assert.deepEqual([accepted(''), accepted('old')], ['', undefined])
   })
 
   it('is withdrawn permanently when the member returns', async (context) => {

@@ -6,10 +6,14 @@
  * replaces only members that have its name and role and that were down when it first joined. If it ever sees such a
  * member running, it permanently stops reporting that it replaces anyone. The list of replaced members is stored in
  * `replaces.json`.
+ *
+ * The file also records that a lost member of this peer's name has been removed. The peer then keeps reporting the
+ * metric with an empty value, so that `peers rm NAME` does not mistake it for the lost member (`ctl/src/find-peer.ts`).
  */
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { pauseOrThrow } from '@quorate/base'
 import type { PeerIdString } from '@quorate/client/api'
 import type { Informer, Member, Members } from '@quorate/ports'
@@ -18,15 +22,20 @@ import { readChecked, writeChecked } from '../../../node/data-folder/group-file.
 import { measured } from './measured.ts'
 
 /**
- * The metric that lists the replaced members as comma-separated peer IDs. Only a peer that has replaced a member
- * reports it.
+ * The metric that lists the replaced members as comma-separated peer IDs. Only a peer whose name a lost member has
+ * or had reports it.
  */
 export const REPLACES_METRIC = 'replaces'
 const FILE = 'replaces.json'
 const MAX_PREDECESSORS = 16
 const JOIN_INTERVAL_MS = 250
 
-const schema = z.object({ peers: z.array(z.string().max(128)).max(MAX_PREDECESSORS) })
+const schema = z.object({
+  peers: z.array(z.string().max(128)).max(MAX_PREDECESSORS),
+  /** The name, in lower case, that this peer shared with a lost member until that member was removed. */
+  lostName: z.string().optional()
+})
+type Saved = z.infer<typeof schema>
 
 /**
  * Returns the other members that have the same name and role as `member`. Storing members are left out. As in gossip,
@@ -59,39 +68,55 @@ export interface PredecessorsComponents {
 
 export function createPredecessorsInformer(components: PredecessorsComponents, ttlMs: number): Informer {
   const { id, folder, members, connected, isFirstJoin } = components
+  let saved: Saved | undefined
   let replaced: readonly PeerIdString[] | undefined
-  let saved: readonly PeerIdString[] = []
+  let lostName: string | undefined
+  /** The members of this peer's name, in any role, that were down at the last measurement. */
+  let down: readonly PeerIdString[] = []
   let isReported = false
 
-  async function namesakes(signal: AbortSignal | undefined): Promise<readonly Member[]> {
-    for (; ; await pauseOrThrow(JOIN_INTERVAL_MS, signal, { ref: false })) {
-      const all = members.list()
-      const self = all.find((member) => member.id === id)
-      // Once this peer has received its own record, it also has the records of all peers that joined before it.
-      if (self !== undefined && self.addresses.length > 0) return namesakesOf(self, all)
-    }
+  // Once this peer has received its own record, it also has the records of all peers that joined before it.
+  const ownRecord = () => members.list().find((member) => member.id === id && member.addresses.length > 0)
+  const isRunning = (member: Member): boolean => member.status === 'alive' || connected().has(member.id)
+
+  async function save(record: Saved): Promise<void> {
+    if (isDeepStrictEqual(record, saved)) return
+    if (isEmpty(record)) await rm(join(folder, FILE), { force: true })
+    else await writeChecked(folder, FILE, record)
+    saved = record
   }
 
   return {
     name: REPLACES_METRIC,
     ttlMs,
     async measure({ signal } = {}) {
-      const others = await namesakes(signal)
+      // A damaged file is treated as missing, so the old member is not removed.
+      saved ??= (await readChecked(join(folder, FILE), schema).catch(() => undefined)) ?? { peers: [] }
+      let self = ownRecord()
+      // A restarted replacement must not look like an ordinary peer while it waits for the list of members.
+      if (self === undefined && !isEmpty(saved)) return [measured(REPLACES_METRIC, '')]
+      for (; self === undefined; self = ownRecord()) await pauseOrThrow(JOIN_INTERVAL_MS, signal, { ref: false })
+      const all = members.list()
+      const name = self.peername.toLowerCase()
+      const others = namesakesOf(self, all)
       const ids = others.map((member) => member.id)
-      const isShared = others.some((member) => member.status === 'alive' || connected().has(member.id))
       if (replaced === undefined) {
-        // A damaged file is treated as missing, so the old member is not removed.
-        saved = (await readChecked(join(folder, FILE), schema).catch(() => undefined))?.peers ?? []
-        replaced = isFirstJoin() ? ids.slice(0, MAX_PREDECESSORS) : saved
+        replaced = isFirstJoin() ? ids.slice(0, MAX_PREDECESSORS) : saved.peers
+        down = saved.peers
+        lostName = saved.lostName
       }
-      replaced = isShared ? [] : replaced.filter((peer) => ids.includes(peer))
-      if (replaced.join() !== saved.join()) {
-        if (replaced.length === 0) await rm(join(folder, FILE), { force: true })
-        else await writeChecked(folder, FILE, { peers: replaced })
-        saved = replaced
-      }
-      isReported ||= replaced.length > 0
-      return isReported ? [measured(REPLACES_METRIC, replaced.join())] : []
+      replaced = others.some(isRunning) ? [] : replaced.filter((peer) => ids.includes(peer))
+      if (down.some((peer) => !all.some((member) => member.id === peer))) lostName = name
+      down = all
+        .filter((member) => member.id !== id && member.peername.toLowerCase() === name && !isRunning(member))
+        .map((member) => member.id)
+      // A full disk must not suppress the metric. The next measurement repeats the write.
+      await save({ peers: [...replaced], ...(lostName !== undefined && { lostName }) }).catch(() => undefined)
+      // A storing member retires no member, but its name must be protected before the lost member is removed.
+      isReported ||= replaced.length > 0 || (self.storing !== undefined && down.length > 0)
+      return isReported || lostName === name ? [measured(REPLACES_METRIC, replaced.join())] : []
     }
   }
 }
+
+const isEmpty = ({ peers, lostName }: Saved): boolean => peers.length === 0 && lostName === undefined
