@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { readdir, writeFile } from 'node:fs/promises'
+import { readdir, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, describe, it } from '../platform/suite.ts'
 import { absentCid, allocationsOf, readContent, untilStatus } from './support/content.ts'
@@ -164,6 +164,41 @@ describe('a client of three servers', () => {
     assert.doesNotMatch(client.log, /joined the cluster/)
   })
 
+  /** How the first server lists a node in `members`. */
+  const listed = async ({ id }: Daemon): Promise<string> => {
+    const node = (await Array.fromAsync(servers[0]!.client.members())).find((member) => member.id === id)
+    return `${node?.status} ${node?.role}`
+  }
+
+  it('stays listed as a client after a refused start as a server', async () => {
+    await client.stop()
+    // The address has the wrong peer ID, so the join fails while gossip reaches the nodes that it remembers.
+    const wrong = servers[1]!.address.replace(servers[1]!.id, servers[2]!.id)
+    assert.equal(await client.start(['--bootstrap', wrong]).exited(), 1, client.log)
+    assert.match(client.log, /cannot join a cluster/)
+    assert.match(await listed(client), / client$/)
+    await client.start().ready()
+    await until('it is listed as running', async () => (await listed(client)) === 'alive client')
+  })
+
+  it('is not what a server is listed as after a refused start as a client', async () => {
+    const server = servers[2]!
+    const asClient = ['--client', '--join', servers[0]!.address]
+    await server.stop()
+    await until('it has left', async () => (await listed(server)) === 'left server')
+    assert.equal(await server.start(asClient).exited(), 1)
+    assert.match(server.log, /this peer is a server/)
+    assert.equal(await listed(server), 'left server')
+
+    // Without its consensus data, only the other servers can refuse it.
+    await rename(join(server.folder, 'raft'), join(server.folder, 'lost'))
+    assert.equal(await server.start(asClient).exited(), 1)
+    assert.match(server.log, /cannot be a client too/)
+    await until('it has left again', async () => (await listed(server)) === 'left server')
+    await server.start().ready()
+    await until('it is listed as running', async () => (await listed(server)) === 'alive server')
+  })
+
   it('gives its pins to the servers before it deletes them, when it holds none any more', async () => {
     const bytes = randomBytes(300_000)
     const file = join(client.folder, 'moved')
@@ -188,5 +223,12 @@ describe('a client of three servers', () => {
     client.start()
     assert.equal(await client.exited(), 1)
     assert.match(client.log, /this peer was removed from cluster/)
+  })
+
+  it('is listed in its new role once the cluster has accepted it', async () => {
+    await client.start(['--client', '--bootstrap', servers[0]!.address]).ready()
+    await client.stop()
+    await client.start(['--bootstrap', servers[0]!.address]).ready()
+    await until('it is listed as a server', async () => (await listed(client)) === 'alive server')
   })
 })

@@ -178,6 +178,8 @@ export interface Gossip {
    * @throws {GossipInputError} if the tags are too large
    */
   setTags(tags: Readonly<Record<string, string>>): Promise<void>
+  /** Changes the role of this node. */
+  setRole(role: Member['role']): Promise<void>
   /**
    * Closes all links without any announcement. Unless `leave` was called first, the other members will list this node
    * as failed.

@@ -234,6 +234,10 @@ class Libp2pGossip implements Gossip {
     await this.#publish(() => ({ tags: { ...tags } }))
   }
 
+  async setRole(role: Member['role']): Promise<void> {
+    await this.#publish(() => ({ role }))
+  }
+
   async close(): Promise<void> {
     if (this.#closed.signal.aborted) return
     this.#closed.abort(new Error('the gossip of this node was closed'))

@@ -8,9 +8,10 @@ import type { PeerInfo } from '@quorate/client/api'
 import { peerIdOf } from '@quorate/config'
 import { anonymousApis, openApiWarning } from '@quorate/http'
 import { BootstrapExpect } from '../cluster/bootstrap/bootstrap-expect.ts'
+import { refuseClientStart } from '../cluster/bootstrap/client.ts'
 import type { BootstrapContext } from '../cluster/bootstrap/context.ts'
 import { readStoredIpfsId } from '../cluster/bootstrap/copied-ipfs-key.ts'
-import { wasMember } from '../cluster/bootstrap/own-cluster.ts'
+import { refuseServerStart } from '../cluster/bootstrap/read-folder.ts'
 import { firstServerCount, serverCountWarning } from '../cluster/bootstrap/server-count.ts'
 import { isClient, startMode } from '../cluster/bootstrap/start-mode.ts'
 import { autoJoin } from '../cluster/members/auto-join.ts'
@@ -21,6 +22,7 @@ import { type Network, openNetwork } from '../cluster/network/network.ts'
 import { rpcMethods } from '../cluster/rpc/methods.ts'
 import { WideAreaLink } from '../features/datacenters/index.ts'
 import { featureCalls } from '../features/index.ts'
+import { roleIn } from '../node/data-folder/last-start.ts'
 import { PeerstoreFile } from '../node/data-folder/peerstore-file.ts'
 import type { Daemon } from './daemon.ts'
 import { LocalAgent } from './node/local-agent.ts'
@@ -85,6 +87,10 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
     config.consensus.raft.dataFolder
   )
   const role = (await isClient(config, options)) ? 'client' : 'server'
+  const formerRole = await roleIn(config.folder)
+  // Gossip announces this node as soon as it opens, so a start that is refused later would change the others' lists.
+  const folder = { config, options, network, bootstrapExpect }
+  await (role === 'client' ? refuseClientStart(folder) : refuseServerStart(folder, formerRole === 'server'))
   const { peername } = config.cluster
   const isChosen = mode !== 'auto' || options.flags.some((flag) => flag.variable === 'CLUSTER_PEERNAME')
   // IPFS Cluster allows several peers to have the same name, but gossip needs unique names. Unless the operator chose
@@ -100,7 +106,9 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
   const pool = await Pool.open({
     config,
     network,
-    role,
+    // The cluster may refuse a change of role, so a member keeps its former role until `Pool.setRole` is called. Servers
+    // that expect each other are the exception, because they find each other by their role.
+    role: mode === 'expect' && role === 'server' ? role : (formerRole ?? role),
     ...names,
     version,
     joinPort: options.clusterPort,
@@ -109,7 +117,7 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
     logger
   })
   parts.defer(() => pool.close())
-  const isMember = await wasMember(config)
+  const isMember = formerRole !== undefined
   // The warning is skipped for an existing member, whose cluster may have more servers than its options suggest.
   const tooFew = role === 'server' && !isMember ? serverCountWarning(firstServerCount(config, mode, id)) : undefined
   if (tooFew !== undefined) log.warn(tooFew)

@@ -34,7 +34,11 @@ export async function runNode(daemon: Daemon, lost: string | undefined, onReady?
       supervisor.adopt(running)
       // 4. Become ready.
       await becomeReady(node, running, supervisor.signal)
-      if (!supervisor.signal.aborted) onReady?.()
+      if (!supervisor.signal.aborted) {
+        onReady?.()
+        // A former server that starts as a client knows only at this point that the cluster has accepted it.
+        await node.pool.setRole(node.role)
+      }
       const tasks = new Tasks()
       for (const { whenReady } of running.features.all) if (whenReady !== undefined) tasks.run(whenReady)
       await using _tasks = { [Symbol.asyncDispose]: () => tasks.stop() }
@@ -51,8 +55,8 @@ export async function runNode(daemon: Daemon, lost: string | undefined, onReady?
 
 /**
  * Calls `run` and cleans up afterwards. The listeners are closed unless the node is going to start again. If the daemon
- * was told to stop, the node announces by gossip that it is leaving. If the node gave up joining other nodes, that
- * error is thrown in place of any other result.
+ * was told to stop or could not change its role, the node announces by gossip that it is leaving. If the node gave up
+ * joining other nodes, that error is thrown in place of any other result.
  */
 async function leaveGossipAfter(daemon: Daemon, node: OpenNode, run: () => Promise<Outcome>): Promise<Outcome> {
   let outcome: Outcome | undefined
@@ -65,6 +69,7 @@ async function leaveGossipAfter(daemon: Daemon, node: OpenNode, run: () => Promi
     throw error
   } finally {
     if (outcome === undefined || 'exitCode' in outcome) await node.endpoints[Symbol.asyncDispose]()
-    if (daemon.stopping.signal.aborted) await Promise.all([node.pool.leave(), node.wideArea.leave()])
+    const isRoleRefused = outcome === undefined && node.pool.gossip.self.role !== node.role
+    if (daemon.stopping.signal.aborted || isRoleRefused) await Promise.all([node.pool.leave(), node.wideArea.leave()])
   }
 }

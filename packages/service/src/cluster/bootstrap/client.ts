@@ -11,7 +11,7 @@ import { readGroup } from '../../node/data-folder/group-file.ts'
 import type { ServerAddresses } from '../members/pool.ts'
 import { backUpData } from './back-up-data.ts'
 import { clientWaitsFor } from './bootstrap-expect-plan.ts'
-import type { BootstrapContext } from './context.ts'
+import type { BootstrapContext, FolderContext } from './context.ts'
 import { refuseKeyOfMember } from './copied-ipfs-key.ts'
 import { findServers } from './find-servers.ts'
 import { askNamedPeers, useNamedPeers } from './own-cluster.ts'
@@ -35,21 +35,38 @@ export interface ClientBootstrap {
  */
 export async function bootstrapClient(context: BootstrapContext): Promise<ClientBootstrap> {
   const found = await findCluster(context)
+  if (found.joined) await context.pool.setRole('client')
   await context.pool.setCluster(found.clusterId)
   context.setStep(found.joined ? 'it is starting' : 'it is joining a cluster')
   return found
 }
 
-async function findCluster(context: BootstrapContext): Promise<ClientBootstrap> {
-  const { config, options, network, logger } = context
+/**
+ * Refuses a start as a client that the data folder rules out. It must be called before gossip opens.
+ *
+ * @throws {StartError} if this peer is a server, or was removed and is not told to join
+ */
+export async function refuseClientStart({ config, options, network }: FolderContext): Promise<void> {
   const { cluster, consensus } = config
   const { dataFolder } = consensus.raft
-  const log = logger('cluster')
   if ((await readGroup(dataFolder)) !== undefined) {
     throw new StartError(
       `this peer is a server: ${dataFolder} has its consensus data. Start it as a server: with --server, or \`quorate-service daemon\` without --client. To make it a client, remove it from the cluster first (quorate-ctl peers rm ${network.id})`
     )
   }
+  const stored = await readClientFile(config.folder)
+  const isToldToJoin = options.bootstrap.length + cluster.startJoin.length + cluster.retryJoin.length > 0
+  if (stored?.removed === true && !isToldToJoin) {
+    throw new StartError(
+      `this peer was removed from cluster ${stored.clusterId}. To join again, start it with --join <address of a node of the cluster>`
+    )
+  }
+}
+
+async function findCluster(context: BootstrapContext): Promise<ClientBootstrap> {
+  const { config, options, logger } = context
+  const { cluster } = config
+  const log = logger('cluster')
   const stored = await readClientFile(config.folder)
   if (stored?.removed === false) {
     const { clusterId } = stored
@@ -61,12 +78,6 @@ async function findCluster(context: BootstrapContext): Promise<ClientBootstrap> 
       const servers = new Map([...stored.servers, ...own.flatMap(({ peers }) => peers)].map((one) => [one.id, one]))
       return { clusterId, servers: [...servers.values()], joined: true }
     }
-  }
-  const isToldToJoin = options.bootstrap.length + cluster.startJoin.length + cluster.retryJoin.length > 0
-  if (stored?.removed === true && !isToldToJoin) {
-    throw new StartError(
-      `this peer was removed from cluster ${stored.clusterId}. To join again, start it with --join <address of a node of the cluster>`
-    )
   }
   let found: ClientBootstrap
   if (options.bootstrap.length > 0) {

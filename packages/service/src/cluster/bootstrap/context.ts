@@ -35,6 +35,9 @@ export interface BootstrapContext {
   readonly stop: AbortSignal
 }
 
+/** The parts that are needed to judge the data folder. They exist before gossip opens. */
+export type FolderContext = Pick<BootstrapContext, 'config' | 'options' | 'network' | 'bootstrapExpect'>
+
 /** Describes the consensus data with which a server will run. */
 export interface ServerData {
   readonly group: Group

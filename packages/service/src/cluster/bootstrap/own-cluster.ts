@@ -6,8 +6,6 @@
 
 import { multiaddr } from '@multiformats/multiaddr'
 import { errorMessage } from '@quorate/base'
-import type { ServiceConfig } from '@quorate/config'
-import { roleIn } from '../../node/data-folder/last-start.ts'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import type { BootstrapContext } from './context.ts'
 
@@ -18,12 +16,6 @@ import type { BootstrapContext } from './context.ts'
 const ASK_TIMEOUT_MS = 5_000
 
 export type MembershipAnswer = RpcResponse<typeof rpcMethods.cluster.membership>
-
-/**
- * Returns whether this peer was a server or a client of a cluster when it last ran. Damaged files are ignored here,
- * because a later step of the start reports them.
- */
-export const wasMember = async ({ folder }: ServiceConfig): Promise<boolean> => (await roleIn(folder)) !== undefined
 
 /** Asks each peer in `--bootstrap` which cluster it is in, and returns the responses that arrive in time. */
 export async function askNamedPeers(context: BootstrapContext): Promise<readonly MembershipAnswer[]> {

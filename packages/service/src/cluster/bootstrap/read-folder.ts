@@ -10,11 +10,12 @@ import {
   type Group,
   mendGroup,
   nameIn,
+  readGroup,
   readMembership,
   seedOf
 } from '../../node/data-folder/group-file.ts'
 import { namesIn, peersOf } from '../consensus/member-names.ts'
-import type { BootstrapContext } from './context.ts'
+import type { BootstrapContext, FolderContext } from './context.ts'
 import { askNamedPeers, useNamedPeers } from './own-cluster.ts'
 import { clusterOf, needsNoJoin, type Plan, planStart, type StartFacts } from './plan.ts'
 import { startMode } from './start-mode.ts'
@@ -31,7 +32,46 @@ export const EMPTY_DISK: DiskPosition = { term: 0, lastIndex: 0 }
 export async function makePlan(
   context: BootstrapContext
 ): Promise<{ plan: Plan; position: DiskPosition; namedMembers: readonly string[] }> {
-  const { config, options, network, bootstrapExpect, lost } = context
+  const { network } = context
+  const { found, position } = await readFacts(context, context.lost)
+  const clusterId = clusterOf(found)
+  const answers = clusterId === undefined ? [] : await askNamedPeers(context)
+  if (!needsNoJoin(found, answers, context.peerstorePeers))
+    return { plan: planStart(found), position, namedMembers: [] }
+  const own = answers.filter((answer) => answer.clusterId === clusterId)
+  await useNamedPeers(own, context)
+  const listed = new Set(own.flatMap(({ peers }) => peers.map(({ id }) => id)))
+  const namedMembers = [...listed].filter((id) => id !== network.id)
+  return { plan: planStart({ ...found, bootstrap: [] }), position, namedMembers }
+}
+
+/**
+ * Refuses a start as a server that the data folder rules out. It must be called before gossip opens.
+ *
+ * @param isServer - whether the folder says that this peer is a server of a cluster
+ * @throws {StartError} if the start is refused
+ */
+export async function refuseServerStart(context: FolderContext, isServer: boolean): Promise<void> {
+  // No plan refuses a member, so its log need not be read twice. `makePlan` deals with damaged files.
+  if (isServer)
+    return refuseOthersData(await readGroup(context.config.consensus.raft.dataFolder).catch(() => undefined), context)
+  const plan = planStart((await readFacts(context, undefined)).found)
+  if (plan.type === 'refuse') throw new StartError(plan.reason)
+}
+
+function refuseOthersData(group: Group | undefined, { config, network }: FolderContext): void {
+  const owner = group === undefined ? network.id : peerOf(nameIn(group, network.id))
+  if (owner === network.id) return
+  throw new StartError(
+    `the consensus data in ${config.consensus.raft.dataFolder} is that of peer ${owner}, and this peer is ${network.id}: move it away, or put its identity.json back. To make a clone a new peer, run \`quorate-service init --new-identity\``
+  )
+}
+
+async function readFacts(
+  context: FolderContext,
+  lost: string | undefined
+): Promise<{ found: StartFacts; position: DiskPosition }> {
+  const { config, options, network, bootstrapExpect } = context
   const raft = config.consensus.raft
   let damage: string | undefined
   const orDamaged = (error: unknown): undefined => {
@@ -40,11 +80,7 @@ export async function makePlan(
   }
   const group = await mendGroup(raft.dataFolder).catch(orDamaged)
   const membership = await readMembership(config.folder).catch(orDamaged)
-  if (group !== undefined && peerOf(nameIn(group, network.id)) !== network.id) {
-    throw new StartError(
-      `the consensus data in ${raft.dataFolder} is that of peer ${peerOf(nameIn(group, network.id))}, and this peer is ${network.id}: move it away, or put its identity.json back. To make a clone a new peer, run \`quorate-service init --new-identity\``
-    )
-  }
+  refuseOthersData(group, context)
   const stored = group === undefined ? undefined : await inspect(raft.dataFolder, group)
   const unreadable = typeof stored === 'string' ? stored : undefined
   const { position, members } =
@@ -66,15 +102,7 @@ export async function makePlan(
     waits: ['wait', 'expect'].includes(startMode(config, options)),
     hasPromised: bootstrapExpect.accepted() !== undefined
   }
-  const clusterId = clusterOf(found)
-  const answers = clusterId === undefined ? [] : await askNamedPeers(context)
-  if (!needsNoJoin(found, answers, context.peerstorePeers))
-    return { plan: planStart(found), position, namedMembers: [] }
-  const own = answers.filter((answer) => answer.clusterId === clusterId)
-  await useNamedPeers(own, context)
-  const listed = new Set(own.flatMap(({ peers }) => peers.map(({ id }) => id)))
-  const namedMembers = [...listed].filter((id) => id !== network.id)
-  return { plan: planStart({ ...found, bootstrap: [] }), position, namedMembers }
+  return { found, position }
 }
 
 /**

@@ -10,6 +10,7 @@ import type { ServiceConfig } from '@quorate/config'
 import { StartError } from '@quorate/config/errors'
 import { readClientFile } from '../../node/data-folder/client-file.ts'
 import { newIncarnation } from '../../node/data-folder/group-file.ts'
+import { roleIn } from '../../node/data-folder/last-start.ts'
 import { PeerstoreFile } from '../../node/data-folder/peerstore-file.ts'
 import type { JoinAnswer } from '../consensus/membership.ts'
 import { IdentityInUseError } from '../identity-in-use.ts'
@@ -19,7 +20,6 @@ import { nameOfPeer } from '../peer-names.ts'
 import { type RpcRequest, rpcMethods } from '../rpc/methods.ts'
 import type { BootstrapContext, ServerData } from './context.ts'
 import { JOIN_MARGIN_MS, startAsLearner } from './join.ts'
-import { wasMember } from './own-cluster.ts'
 
 const PAUSE_FIRST_MS = 100
 const PAUSE_LONGEST_MS = 2_000
@@ -137,7 +137,7 @@ export async function rejoinCluster(
  * member finds the others anyway.
  */
 export async function withFormerNodes(config: ServiceConfig): Promise<ServiceConfig> {
-  if (await wasMember(config)) return config
+  if ((await roleIn(config.folder)) !== undefined) return config
   const { cluster } = config
   const { addresses } = await new PeerstoreFile(cluster.peerstoreFile).read()
   const servers = (await readClientFile(config.folder))?.servers ?? []

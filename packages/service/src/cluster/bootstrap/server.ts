@@ -60,6 +60,7 @@ export async function bootstrapServer(context: BootstrapContext): Promise<Server
   if (plan.type === 'restart') await refuseRebuiltCluster(group, context)
   context.bootstrapExpect.setCluster(group.clusterId)
   await pool.setCluster(group.clusterId)
+  await pool.setRole('server')
   if (isDamaged) {
     context.logger('cluster').warn(REPAIRING)
     pool.setWaitingFor(REPAIRING)

@@ -122,6 +122,11 @@ export class Pool {
     await this.gossip.setTags(tagsOf(this.#init, clusterId, isFormer))
   }
 
+  /** Tells the other nodes the role in which the cluster has accepted this node, unless they know it already. */
+  async setRole(role: PoolInit['role']): Promise<void> {
+    if (role !== this.gossip.self.role) await this.gossip.setRole(role)
+  }
+
   /** Tells the other nodes the addresses on which this server has started to listen for other datacenters. */
   async setWideAreaAddresses(wideAreaAddresses: readonly string[]): Promise<void> {
     this.#init = { ...this.#init, wideAreaAddresses }

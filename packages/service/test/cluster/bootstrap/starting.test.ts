@@ -8,9 +8,9 @@ import { openSegmentLog } from '@quorate/raft'
 import type { ServiceConfig } from '../../../../config/src/schema.ts'
 import { temporaryFolder } from '../../../../config/test/temporary-folder.ts'
 import type { BootstrapExpect } from '../../../src/cluster/bootstrap/bootstrap-expect.ts'
-import { bootstrapClient } from '../../../src/cluster/bootstrap/client.ts'
+import { refuseClientStart } from '../../../src/cluster/bootstrap/client.ts'
 import type { BootstrapContext } from '../../../src/cluster/bootstrap/context.ts'
-import { makePlan } from '../../../src/cluster/bootstrap/read-folder.ts'
+import { makePlan, refuseServerStart } from '../../../src/cluster/bootstrap/read-folder.ts'
 import { carryOut } from '../../../src/cluster/bootstrap/server.ts'
 import type { Pool } from '../../../src/cluster/members/pool.ts'
 import type { Network } from '../../../src/cluster/network/network.ts'
@@ -100,8 +100,18 @@ describe('a look at the folder', () => {
   it('tells a server that is started as a client how to start it as a server', async (context) => {
     const here = await world(context)
     await writeData(here.raftFolder, newGroup('c', 'me'))
-    const start = bootstrapClient(here)
+    const start = refuseClientStart(here)
     await assert.rejects(start, /this peer is a server: .* Start it as a server: with --server/)
+  })
+
+  it('refuses a removed server and the data of another peer before gossip opens', async (context) => {
+    const here = await world(context)
+    await refuseServerStart(here, false)
+    await writeMembership(here.config.folder, { clusterId: 'c', state: 'removed' })
+    await assert.rejects(refuseServerStart(here, false), /was removed from cluster c/)
+    await refuseServerStart({ ...here, options: { ...here.options, bootstrap: ['x'] } }, false)
+    await writeData(here.raftFolder, newGroup('c', 'another'))
+    await assert.rejects(refuseServerStart(here, true), /is that of peer another/)
   })
 
   it('refuses the data of another peer', async (context) => {
