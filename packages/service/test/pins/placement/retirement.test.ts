@@ -269,7 +269,7 @@ describe('what a peer reports to replace', () => {
     const storing = {} as NonNullable<Member['storing']>
     const { start } = await setUpPeer(context, [down('old', 'b', { storing })])
     assert.equal(await start(true, [member('new', 'b', { storing })])(), '')
-    const accepted = (value: string) => limitStoringMetric({ ...measured('replaces', value), ttlMs: 1_000 })?.value
+    const accepted = (value: string) => limitStoringMetric(measured('replaces', value))?.value
     assert.deepEqual([accepted(''), accepted('old')], ['', undefined])
   })
 
