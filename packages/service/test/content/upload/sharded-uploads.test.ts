@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { defaultPinOptions, defaultAddOptions } from '@quorate/client/api'
+import { defaultAddOptions, defaultPinOptions } from '@quorate/client/api'
 import type { IpfsBlock } from '@quorate/ipfs'
 import { DAG_CBOR, DAG_PB, linksOf, parseCid, RAW } from '@quorate/ipfs/dag'
 import { CID } from 'multiformats/cid'
@@ -118,7 +118,7 @@ describe('a sharded upload', () => {
 
 it('gives stored content new shards, with requests that a client can send to a server', async (t) => {
   const server = await openServer(t)
-  const cid = await server.addSharded(fileOf(6), { replicationFactorMin: 2, replicationFactorMax: 2 })
+  const cid = await server.addSharded(file(6), { replicationFactorMin: 2, replicationFactorMax: 2 })
   const before = (await server.pins.get(cid))!
   const { mock } = t.mock.method(server.pins, 'pinMany')
   await server.uploads.addStored(before, { ...defaultPinOptions, defaultName: () => 'file' }, {})
