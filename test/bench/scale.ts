@@ -23,14 +23,14 @@ import { runFile } from '../tools/runner/run-file.ts'
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const FULL = { QUORATE_FULL_SIZE: '1' }
 const RUNS = {
-  'fifty-nodes': ['test/e2e/many-nodes.e2e.ts', { QUORATE_NODES: '50' }],
-  'ten-million-pins': ['test/e2e/many-pins.e2e.ts', { QUORATE_PINS: '10000000' }],
-  'killed-uploads': ['test/e2e/uploads.e2e.ts', { QUORATE_UPLOAD_MB: '5000' }],
+  'fifty-nodes': ['test/e2e/cluster/many-nodes.e2e.ts', { QUORATE_NODES: '50' }],
+  'ten-million-pins': ['test/e2e/cluster/many-pins.e2e.ts', { QUORATE_PINS: '10000000' }],
+  'killed-uploads': ['test/e2e/content/uploads.e2e.ts', { QUORATE_UPLOAD_MB: '5000' }],
   'hostile-readers': ['test/attacks/readers.e2e.ts', FULL],
   'event-readers': ['test/attacks/events.e2e.ts', FULL],
   'owner-load': ['test/e2e/owners/load.e2e.ts', FULL],
   'tree-garbage': ['test/e2e/owners/trees.e2e.ts', FULL],
-  'long-history': ['test/e2e/sync-history.e2e.ts', FULL]
+  'long-history': ['test/e2e/trees/sync-history.e2e.ts', FULL]
 } as const
 
 export const scaleNames = Object.keys(RUNS)

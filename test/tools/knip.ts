@@ -39,7 +39,7 @@ export default {
         'test/tools/screenshots.ts',
         'test/tools/runner/shared-process.ts',
         'test/attacks/support/forge-metric.ts',
-        'test/conformance/surface/record.ts',
+        'test/surface/record.ts',
         'test/containers/{keep,load-process}.ts',
         'test/e2e/folders/make.ts'
       ],

@@ -1,4 +1,4 @@
-/** Prune on a target with a quota. `test/e2e/backup.e2e.ts` has a real disk and a real bucket. */
+/** Prune on a target with a quota. `test/e2e/backup/backup.e2e.ts` has a real disk and a real bucket. */
 
 import assert from 'node:assert/strict'
 import { beforeEach, describe, it } from 'node:test'

@@ -1,4 +1,4 @@
-/** Which blocks a CAR file has. `test/e2e/car.e2e.ts` compares them with those of Kubo. */
+/** Which blocks a CAR file has. `test/e2e/kubo/car.e2e.ts` compares them with those of Kubo. */
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

@@ -1,4 +1,4 @@
-/** Content inside its own CID, which anybody can make. `test/e2e/gateway-strangers.e2e.ts` shows it to a real browser. */
+/** Content inside its own CID, which anybody can make. `test/e2e/web/gateway-strangers.e2e.ts` shows it to a real browser. */
 
 import assert from 'node:assert/strict'
 import { after, describe, it } from 'node:test'

@@ -1,4 +1,4 @@
-/** What a listener believes of a reverse proxy. `test/e2e/reverse-proxy.e2e.ts` runs a real one. */
+/** What a listener believes of a reverse proxy. `test/e2e/web/reverse-proxy.e2e.ts` runs a real one. */
 
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'

@@ -1,4 +1,4 @@
-/** Answers behind credentials. `test/e2e/gateway-strangers.e2e.ts` puts a real cache in front of them. */
+/** Answers behind credentials. `test/e2e/web/gateway-strangers.e2e.ts` puts a real cache in front of them. */
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'

@@ -1,4 +1,4 @@
-/** One local network: the three machines of the README, word for word. `../readme.scaled.e2e.ts` runs its other commands. */
+/** One local network: the three machines of the README, word for word. `../install/readme.scaled.e2e.ts` runs its other commands. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'

@@ -5,8 +5,8 @@ import { globSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { guides } from '../../conformance/promises-data.ts'
-import { shownBy } from '../../conformance/promises-tests.ts'
+import { guides } from '../../docs/promises-data.ts'
+import { shownBy } from '../../docs/promises-tests.ts'
 import { TIERS, type Tier } from '../../e2e/support/tier.ts'
 import { GROUPS, jobsOf, shareProcesses } from './plan.ts'
 
@@ -70,10 +70,10 @@ describe('CI', () => {
   })
 
   it('checks the interfaces and the data folders of earlier releases', () => {
-    assertRuns(['test/conformance/surface/surface.slow.test.ts', ...e2e('upgrade', 'rolling-upgrade.scaled')])
+    assertRuns(['test/surface/surface.slow.test.ts', ...e2e('upgrade/upgrade', 'upgrade/rolling-upgrade.scaled')])
   })
 
   it('runs a total loss, a voter that lost its data, a damaged log, a restart and the web page', () => {
-    assertRuns(e2e('total-loss', 'identity', 'damage', 'restart', 'ui'))
+    assertRuns(e2e('backup/total-loss', 'cluster/identity', 'faults/damage', 'cluster/restart', 'web/ui'))
   })
 })

@@ -1,4 +1,4 @@
-/** What a real server does not do on request. `test/e2e/backup.e2e.ts` runs the suite of all targets on a real one. */
+/** What a real server does not do on request. `test/e2e/backup/backup.e2e.ts` runs the suite of all targets on a real one. */
 
 import assert from 'node:assert/strict'
 import { createServer, type RequestListener } from 'node:http'

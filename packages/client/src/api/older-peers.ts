@@ -3,7 +3,7 @@
  * for everything that a program must act on, but older releases and IPFS Cluster report some things only as text. Each
  * function names the releases that need it, and can be removed when support for them ends.
  *
- * `test/conformance/one-of-each.test.ts` forbids such text matching in other files.
+ * `test/source/one-of-each.test.ts` forbids such text matching in other files.
  */
 
 import { type ErrorCode, type ErrorReason, errorCodes } from './error-codes.ts'

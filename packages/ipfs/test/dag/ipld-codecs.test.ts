@@ -1,4 +1,4 @@
-/** The codecs of documents, with random and hostile input. `test/e2e/kubo-dags.e2e.ts` compares them with Kubo. */
+/** The codecs of documents, with random and hostile input. `test/e2e/kubo/kubo-dags.e2e.ts` compares them with Kubo. */
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'

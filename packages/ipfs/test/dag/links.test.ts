@@ -1,4 +1,4 @@
-/** Links and paths in IPLD data. `test/e2e/kubo-links.e2e.ts` compares the links with those of Kubo. */
+/** Links and paths in IPLD data. `test/e2e/kubo/kubo-links.e2e.ts` compares the links with those of Kubo. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

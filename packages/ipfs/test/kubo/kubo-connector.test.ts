@@ -1,4 +1,4 @@
-/** Tests the Kubo connector with a fake daemon. `test/e2e/kubo.e2e.ts` runs the suite for all connectors on a real one. */
+/** Tests the Kubo connector with a fake daemon. `test/e2e/kubo/kubo.e2e.ts` runs the suite for all connectors on a real one. */
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'

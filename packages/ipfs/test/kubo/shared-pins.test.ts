@@ -1,4 +1,4 @@
-/** `test/e2e/kubo.e2e.ts` tests these calls with a real Kubo. */
+/** `test/e2e/kubo/kubo.e2e.ts` tests these calls with a real Kubo. */
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

@@ -294,7 +294,7 @@ const membership: readonly Rule[] = [
     [
       'driver/recovery.test.ts',
       'packages/service/test/cluster/bootstrap/recover.slow.test.ts',
-      'test/e2e/identity.e2e.ts'
+      'test/e2e/cluster/identity.e2e.ts'
     ],
     'the simulator does not recover a group by force'
   )

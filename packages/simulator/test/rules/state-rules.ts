@@ -60,7 +60,11 @@ const applying: readonly Rule[] = [
   rule(
     'A repeated command in a session is applied once, and returns its first result',
     ['sessions/session-table.ts SessionTable', 'packages/service/src/state/log/pin-batch.ts'],
-    ['sessions/session-table.test.ts', 'packages/service/test/state/sessions.test.ts', 'test/e2e/exactly-once.e2e.ts'],
+    [
+      'sessions/session-table.test.ts',
+      'packages/service/test/state/sessions.test.ts',
+      'test/e2e/cluster/exactly-once.e2e.ts'
+    ],
     ['session-ignored', 'session-not-in-snapshot']
   ),
   rule(

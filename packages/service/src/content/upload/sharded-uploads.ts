@@ -142,7 +142,11 @@ export class ShardedUploads {
   }
 
   /** Pins a sharded root again for the operators, as `add` does, but with blocks that are already stored. */
-  async addStored(root: Pin, { defaultName, ...asked }: UploadPinOptions, call: AbortOptions): Promise<Shortfall | undefined> {
+  async addStored(
+    root: Pin,
+    { defaultName, ...asked }: UploadPinOptions,
+    call: AbortOptions
+  ): Promise<Shortfall | undefined> {
     const options = { ...withCopiesOfRoot(asked, root), shardSizeBytes: root.shardSizeBytes }
     const named = { ...options, defaultName }
     return await this.#split(root.cid, options, () => withDefaultName(this.#parts.pins, root.cid, named, call), call)

@@ -1,4 +1,4 @@
-/** Reads pinning services that behave in different ways. `test/e2e/migrate-sources.e2e.ts` copies their pins into a cluster. */
+/** Reads pinning services that behave in different ways. `test/e2e/move-in/migrate-sources.e2e.ts` copies their pins into a cluster. */
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

@@ -1,0 +1,103 @@
+/** Opens the data folders of earlier releases, and refuses those of newer ones. */
+
+import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
+import { readFile, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { describe, it } from 'node:test'
+import { decodeCheckedJson, encodeCheckedJson } from '../../../packages/raft/src/storage/checked-json.ts'
+import { openPinsetState } from '../../../packages/service/src/state/pinset-state.ts'
+import { openLevelStore } from '../../../packages/service/src/state/store/level-store.ts'
+import { inlineCid, readContent, untilStatus, whileFrozen } from '../support/content.ts'
+import { type Daemon, run } from '../support/daemon.ts'
+import { contentOf, hashesOf, makeLeader, unpack } from '../support/released-folders.ts'
+import { checkTrees } from '../support/released-trees.ts'
+
+const command = (peer: Daemon, ...args: string[]) => run(peer.programs.service, ['--config', peer.folder, ...args])
+
+async function assertHolds(peer: Daemon, cids: readonly string[]): Promise<void> {
+  for (const [number, cid] of cids.entries()) {
+    assert.deepEqual(await readContent(peer, cid), contentOf(number))
+    const { name, metadata } = (await peer.client.allocation(cid)).pin
+    assert.deepEqual([name, { ...metadata }], [`file ${number}`, { number: `${number}` }])
+  }
+}
+
+describe('the folder of a release', () => {
+  for (const archive of [1, 2, 3, 4, 5, 6, 7].map((format) => `format-${format}-one-peer`)) {
+    it(`opens whole: ${archive}`, async (t) => {
+      const { peers, cids, ipfsId, trees } = await unpack(t, archive)
+      const peer = peers[0]!
+      const exported = await command(peer, 'state', 'export', ...(trees ? ['--without-owners'] : []))
+      for (const cid of cids) assert.ok(exported.stdout.includes(cid), exported.stderr)
+      await peer.start().ready()
+      for (const cid of cids) await untilStatus(peers, cid, 'pinned')
+      assert.equal((await peer.client.id()).ipfs.id, ipfsId)
+      assert.equal((await peer.ctl('ipfs', 'gc')).code, 0)
+      await assertHolds(peer, cids)
+      assert.equal(trees !== undefined, archive >= 'format-5')
+      if (trees !== undefined) await checkTrees(peer, trees)
+      assert.equal(await peer.stop(), 0)
+      for (const old of ['blocks', 'pins', 'incomplete']) assert.ok(!existsSync(join(peer.folder, 'ipfs', old)), old)
+      const marker = decodeCheckedJson(await readFile(join(peer.folder, 'ipfs/formats.json')))
+      // Only the checks of the trees write under leases.
+      assert.deepEqual(marker, { packs: 2, index: trees ? 3 : 2 })
+    })
+  }
+
+  it('opens on three killed peers of format 1, of which one lags and one applies the whole log again', async (t) => {
+    const { peers, cids } = await unpack(t, 'format-1-three-peers')
+    await rm(join(peers[1]!.folder, 'state'), { recursive: true })
+    await Promise.all(peers.map((peer) => peer.start().ready()))
+    for (const cid of cids) await untilStatus(peers, cid, 'pinned')
+    // Only a leader without a digest begins a new one.
+    await makeLeader(peers[0]!, peers)
+    await peers[0]!.client.pin(inlineCid(1))
+    await untilStatus(peers, inlineCid(1), 'pinned')
+    for (const peer of peers) {
+      const others = peers.filter((other) => other !== peer)
+      await whileFrozen(others, async () => {
+        for (const [number, cid] of cids.entries()) assert.deepEqual(await readContent(peer, cid), contentOf(number))
+      })
+    }
+    await Promise.all(peers.map((peer) => peer.stop('SIGKILL')))
+    const digests = new Set<number | undefined>()
+    for (const peer of peers) {
+      const state = await openPinsetState({ folder: join(peer.folder, 'state') })
+      digests.add(state.digest?.())
+      await state.close()
+    }
+    assert.deepEqual(
+      [...digests].map((digest) => typeof digest),
+      ['number']
+    )
+  })
+})
+
+describe('a folder of a newer release', () => {
+  const changes: Record<string, (folder: string) => Promise<void>> = {
+    'packs has format 3': (folder) => writeFile(join(folder, 'ipfs/formats.json'), encodeCheckedJson({ packs: 3 })),
+    'state has format 3': async (folder) => {
+      const store = await openLevelStore(join(folder, 'state/gen-1'))
+      await store.db.put('/m/books', Uint8Array.of(3, 1, 0, 0))
+      await store.close()
+    },
+    'it has version 2': async (folder) => {
+      const file = join(folder, 'raft/base.json')
+      await writeFile(file, encodeCheckedJson({ ...(decodeCheckedJson(await readFile(file)) as object), version: 2 }))
+    }
+  }
+  for (const [message, change] of Object.entries(changes)) {
+    it(`is refused before anything is changed: ${message}`, async (t) => {
+      const peer = (await unpack(t, 'format-1-one-peer')).peers[0]!
+      await change(peer.folder)
+      const before = await hashesOf(peer.folder)
+      for (const args of [['daemon'], ['state', 'cleanup', '--force']]) {
+        const { code, stdout, stderr } = await command(peer, ...args)
+        assert.equal(code, 1)
+        assert.match(stdout + stderr, new RegExp(`a newer release .*${message}`))
+      }
+      assert.deepEqual(await hashesOf(peer.folder), before)
+    })
+  }
+})
