@@ -4,6 +4,7 @@
  */
 
 import { Tasks } from '@quorate/base'
+import { CopiedIpfsKeyError } from '../cluster/bootstrap/copied-ipfs-key.ts'
 import { becomeReady } from './become-ready.ts'
 import type { Daemon } from './daemon.ts'
 import { joinMembers } from './join-members.ts'
@@ -65,6 +66,8 @@ async function leaveGossipAfter(daemon: Daemon, node: OpenNode, run: () => Promi
     node.joinFailed.throwIfAborted()
     return outcome
   } catch (error) {
+    // A refused clone returns under a new ID, and needs its name to be free.
+    if (error instanceof CopiedIpfsKeyError) await node.pool.leave({ permanent: true })
     node.joinFailed.throwIfAborted()
     throw error
   } finally {
