@@ -44,7 +44,7 @@ export function PinDetails({ cid }: { readonly cid: string }) {
   )
   useEffect(() => (isStored && entry === undefined ? followCopies(describe) : undefined), [isStored, entry])
   const content = entry && pin && { path, name: pin.name, entry }
-  const isOwnPin = pin !== undefined && !isInternal(pin, claims)
+  const isOwnPin = pin !== undefined && !isInternal(pin)
   const atGateway = gatewayLink('ipfs', cid)
 
   const retry = async (): Promise<void> => {

@@ -4,9 +4,7 @@ import { signal as signalOf } from '@preact/signals'
 import {
   defaultPinSearch,
   type GlobalPinInfo,
-  isMarkedByUser,
   type Pin,
-  type PinClaim,
   type PinInfoShort,
   PinNotFoundError,
   type PinPage,
@@ -17,8 +15,7 @@ import {
   routes,
   type SizeGap,
   shareOf,
-  type TrackerStatus,
-  treeMark
+  type TrackerStatus
 } from '@quorate/client'
 import { client } from './api.ts'
 
@@ -36,20 +33,8 @@ export const pinFilters: Readonly<
 }
 
 /** Whether a pin exists only to keep a tree, a share, or a piece of an upload. */
-export const isInternal = (pin: Pin, claims: readonly PinClaim[] = []): boolean =>
-  pin.type === 'shard-pin' ||
-  (resemblesTreePin(pin) && !isMarkedByUser(pin, claims)) ||
-  'car-part-of' in pin.metadata ||
-  shareOf(pin) !== undefined
-
-/**
- * Reads the claims of a pin that may be a user's, although it looks like a pin of the operators' tree. The trees of
- * owners are not checked, because they can fill the whole list.
- */
-async function claimsIfInDoubt(pin: Pin, signal: AbortSignal): Promise<readonly PinClaim[]> {
-  if (!resemblesTreePin(pin) || pin.metadata[treeMark]!.includes(':')) return []
-  return (await client.claims(pin.cid, { signal }).catch(() => undefined))?.claims ?? []
-}
+export const isInternal = (pin: Pin): boolean =>
+  pin.type === 'shard-pin' || resemblesTreePin(pin) || 'car-part-of' in pin.metadata || shareOf(pin) !== undefined
 
 const LARGEST_PINS = 100
 
@@ -89,10 +74,7 @@ export async function* readPins(
       : searchByDate({ ...query, after }, order, afterMs, signal))
     afterMs = pins.at(-1)?.timestampMs ?? 0
     // The filters for problems show internal pins too.
-    const claims = await Promise.all(pins.map((pin) => claimsIfInDoubt(pin, signal)))
-    const listed = pins.filter(
-      (pin, at) => statuses.length > 0 || isInternal(pin, claims[at]) === (filter === 'internal')
-    )
+    const listed = pins.filter((pin) => statuses.length > 0 || isInternal(pin) === (filter === 'internal'))
     const found = filter === 'failed' ? await withErrors(listed, signal) : listed
     // Skip an empty page if more pages follow.
     if (found.length > 0 || next === undefined) yield found
