@@ -92,8 +92,8 @@ export const BUGS: Readonly<Record<string, Bug>> = {
   'comparison-skips-removals': bug(
     'mirrors',
     'service/features/datacenters/mirrors/mirror.ts',
-    'if (!this.#isShare(their) && this.#steps(source, cid, their, our).length === 0) continue',
-    'if (their === undefined || (!this.#isShare(their) && this.#steps(source, cid, their, our).length === 0)) continue'
+    'if (!mustAsk && this.#steps(source, cid, their, our).length === 0) continue',
+    'if (their === undefined || (!mustAsk && this.#steps(source, cid, their, our).length === 0)) continue'
   ),
   /** Changes that arrive while the mirror commits earlier ones are forgotten. */
   'mirror-forgets-changes': race(

@@ -106,8 +106,8 @@ export async function openNode(daemon: Daemon): Promise<OpenNode> {
   const pool = await Pool.open({
     config,
     network,
-    // The cluster may refuse a change of role, so a member keeps its former role until `Pool.setRole` is called. Servers
-    // that expect each other are the exception, because they find each other by their role.
+    // The cluster may refuse a change of role, so a member keeps its former role until `Pool.setRole` is called.
+    // Servers that expect each other are the exception, because they find each other by their role.
     role: mode === 'expect' && role === 'server' ? role : (formerRole ?? role),
     ...names,
     version,
