@@ -3,7 +3,8 @@
 import { Session } from 'node:inspector/promises'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 
-const LARGE_HEAP_BYTES = 2 ** 30
+/** A larger heap slows down every collection in the next simulation. */
+const LARGE_HEAP_BYTES = 2 ** 28
 
 /** V8's caches keep ended simulations alive through ordinary collections, until the process runs out of memory. */
 export async function freeEndedSimulations(): Promise<void> {

@@ -4,9 +4,10 @@ import assert from 'node:assert/strict'
 import { mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { describe, it } from 'node:test'
+import { beforeEach, describe, it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Random } from '../../nemesis/random.ts'
+import { freeEndedSimulations } from '../../platform/memory.ts'
 import { loadRelease } from '../../platform/programs.ts'
 import { machineOf, simulate } from '../../platform/simulate.ts'
 import { inlineCid } from '../support/content.ts'
@@ -76,6 +77,8 @@ const cases: readonly Conditions[] = [
   { syncMs: 1000, roundTripMs: 3000, count: 3 },
   ...Array.from({ length: tier === 'release' ? 20 : 1 }, (_, at) => drawn(1 + at))
 ]
+
+beforeEach(freeEndedSimulations)
 
 describe('three servers', () => {
   for (const [seed, conditions] of cases.entries())
