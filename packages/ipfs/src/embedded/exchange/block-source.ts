@@ -115,7 +115,10 @@ export class BlockSource {
    * requested from this source again, because duplicates would make a slow link even slower.
    */
   readonly #inFlight = new Map<string, Ask>()
-  /** The round of the block that was requested last. */
+  /**
+   * The earliest round that is not finished, after which a new caller takes its turn. The requested blocks count too,
+   * because those that do not fit into an answer return to the queue.
+   */
   #round = 0
   /** The round of the newest block of each caller. */
   readonly #lastRounds = new WeakMap<object, number>()
@@ -197,6 +200,9 @@ export class BlockSource {
       this.#flushScheduled = false
       this.#dropUnwanted()
       const asks = [...this.#queue.values()].sort((a, b) => a.round - b.round)
+      this.#round = this.#inFlight
+        .values()
+        .reduce((least, ask) => (ask.isAwaited ? Math.min(least, ask.round) : least), asks[0]?.round ?? this.#round)
       while (asks.length > 0 && this.#calls < CONCURRENT_CALLS) void this.#request(asks.splice(0, this.#callCount))
     })
   }
@@ -211,7 +217,6 @@ export class BlockSource {
     const { rpc, requests, room, logger } = this.#shared.components
     const open = new Map(asks.map((ask) => [ask.key, ask]))
     for (const ask of asks) if (this.#queue.delete(ask.key)) this.#inFlight.set(ask.key, ask)
-    this.#round = asks.at(-1)!.round
     this.#calls++
     const [askedMs, bytesBefore] = [performance.now(), this.#receivedBytes]
     const terms = { limitBytes: this.#callBytes, withBelow: this.pending < FEW_BLOCKS }
