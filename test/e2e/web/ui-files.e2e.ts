@@ -253,9 +253,12 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         // Hold the upload before its second part.
         let asked = 0
         await page.route('**/sync/base?*', (route) => ++asked === 2 || route.continue())
+        // The page sizes its parts by their duration. Its clock stands still, so that a slow machine gets the same part.
+        await page.evaluate('performance.now = ((ms) => () => ms)(performance.now())')
         await user.upload('Upload files', local('Films/Wedding.mp4'))
         await until('the first part is stored', () => asked === 2)
         await see('41 % of 110 MB')
+        await page.evaluate('delete performance.now')
         assert.ok((await usedBytes()) > bytes + 45e6)
         await user.button('Cancel')
         await until('the part is released', async () => (await usedBytes()) === bytes)
