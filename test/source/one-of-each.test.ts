@@ -60,7 +60,6 @@ const EXCEPTIONS: Readonly<Record<string, readonly [count: number, why: string]>
   'level-writes.ts': [3, 'LevelDB reports the kind of damage only in words'],
   'thrown.ts': [3, 'rewords errors of libp2p'],
   'host.ts': [1, 'rewords errors of libp2p'],
-  'bitswap-streams.ts': [1, 'the timeout of Helia has no code'],
   'node-transport.ts': [1, 'rewords an error of OpenSSL'],
   'transport.ts': [1, 'rewords an error of fetch'],
   'parse.ts': [1, 'skips the default message of zod'],

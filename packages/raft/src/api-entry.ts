@@ -1,5 +1,5 @@
 /**
- * The entry `@quorate/raft/api`: all that a program needs to run a node, without internals and deprecated names.
+ * The entry `@quorate/raft/api`: all that a program needs to run a node, without internals.
  *
  * @packageDocumentation
  */

@@ -1,8 +1,7 @@
 /**
  * Raft consensus: a pure core, a driver that runs it, storage in segment files, and a transport over libp2p.
  *
- * This entry has everything that was ever released. New programs use `@quorate/raft/api`, which lacks the internals and
- * the deprecated names.
+ * This entry also exports the internals. `@quorate/raft/api` has only what a program needs to run a node.
  *
  * @packageDocumentation
  */
@@ -12,23 +11,6 @@ export { type DiskReserve, type DiskReserveInit, isDiskFull, openDiskReserve } f
 export * from './api-entry.ts'
 /** @internal The inputs, effects and entries of the core. */
 export * from './core/types.ts'
-export {
-  CLOCK_DRIFT,
-  type CoreOptions,
-  type CoreStatus,
-  createLibp2pTransport,
-  defaultCoreOptions,
-  type Libp2pTransport,
-  type Libp2pTransportInit,
-  type Life,
-  type LogBase,
-  MAX_LEASE_MS,
-  openRaft,
-  type Raft,
-  type RaftCore,
-  type RaftInit,
-  type RaftMetrics
-} from './deprecated.ts'
 /** @internal */
 export { type LogEnd, logEnd, replayLog } from './driver/recovery.ts'
 /** @internal */

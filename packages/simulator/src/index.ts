@@ -6,7 +6,6 @@
  */
 
 export { FlightRecordError } from '../../raft/src/driver/flight-record.ts'
-export { type ReplayOptions, replayFlightRecord } from './deprecated.ts'
 export type { NetworkStats } from './network.ts'
 export { MUTATIONS, type Mutation } from './raft/bugs/mutations.ts'
 export { DRIVER_BUGS, type DriverBug } from './raft/full/bugs.ts'
@@ -14,7 +13,7 @@ export type { DiskNemesisStats } from './raft/full/disk-nemesis.ts'
 export { DISK_FAULT_FAMILIES, type Disaster, type DiskFaultFamily, type FullProfile } from './raft/full/full-profile.ts'
 export { type FullSimulationInit, type FullSimulationReport, simulateFull } from './raft/full/simulate-full.ts'
 export type { NemesisStats } from './raft/nemesis.ts'
-export type { ReplayReport } from './raft/replay.ts'
+export { type ReplayOptions, type ReplayReport, replayFlightRecord } from './raft/replay.ts'
 export { type Shrunk, shrink, shrinkFull } from './raft/shrink.ts'
 export { simulate } from './raft/simulate.ts'
 export type { SimulationInit, SimulationReport, SimulationViolation } from './raft/simulation.ts'

@@ -7,7 +7,6 @@
  */
 
 export { asError, errorMessage } from '@quorate/base'
-export { bulkNoise, free, quietLengths } from './deprecated.ts'
 export * from './errors.ts'
 export type { Libp2pHost, WireLogger } from './host.ts'
 export { boundedYamux } from './library-patches/bounded-yamux.ts'

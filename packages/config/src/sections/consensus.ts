@@ -5,7 +5,7 @@
 
 import type { KeyFault, Values } from '../field.ts'
 import { duration, integer, peerIds, requiredPath, text } from '../field-types.ts'
-import { deprecatedRaftKeys } from './deprecated.ts'
+import { retiredRaftKeys } from './retired-keys.ts'
 
 /**
  * The keys have the same names as in hashicorp/raft, and {@link raftTiming} converts them to the options of
@@ -73,7 +73,7 @@ export const raftShape = {
     minMs: 5,
     inert: true
   }),
-  ...deprecatedRaftKeys
+  ...retiredRaftKeys
 } as const
 
 /** The values of `consensus.raft`. Durations are in milliseconds, and the folder is an absolute path. */

@@ -21,8 +21,8 @@ import {
   text,
   texts
 } from '../field-types.ts'
-import { orDuration } from './deprecated.ts'
 import { disksField, repeatedFolder } from './disks.ts'
+import { orDuration } from './retired-keys.ts'
 
 /** The keys that `embedded` and `ipfshttp` have in common. */
 const limits = {

@@ -5,7 +5,5 @@
  * @packageDocumentation
  */
 
-export { ignoreBitswapTimeout } from './bitswap-streams.ts'
-export { acceptIpfsForms } from './busboy.ts'
 export { countBytes, lastReceivedMs } from './counted-stream.ts'
 export { announceListenAddresses } from './listen-addresses.ts'

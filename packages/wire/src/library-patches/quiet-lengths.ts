@@ -40,9 +40,6 @@ function quiet(connection: object): void {
 
 /**
  * Wraps the Noise encrypter of libp2p, so that reading costs less.
- *
- * @example
- * createLibp2p({ connectionEncrypters: [quietLengths(noise())] })
  */
 export function quietLengths<Components>(
   make: (components: Components) => ConnectionEncrypter

@@ -4,23 +4,15 @@ import assert from 'node:assert/strict'
 import crypto from 'node:crypto'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { createServer } from 'node:http'
 import { findPackageJSON, syncBuiltinESMExports } from 'node:module'
-import { type AddressInfo, Socket } from 'node:net'
+import { Socket } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
 import { noise } from '@chainsafe/libp2p-noise'
-import { Busboy } from '@fastify/busboy'
-import { withBitswap } from '@helia/bitswap'
-import type { Libp2p, Stream, Transport } from '@libp2p/interface'
+import type { Transport } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { multiaddr } from '@multiformats/multiaddr'
 import { fastNoise } from '../../src/library-patches/fast-noise.ts'
-import {
-  acceptIpfsForms,
-  announceListenAddresses,
-  countBytes,
-  ignoreBitswapTimeout
-} from '../../src/library-patches/index.ts'
+import { announceListenAddresses, countBytes } from '../../src/library-patches/index.ts'
 import { widenWindow } from '../../src/library-patches/wide-window.ts'
 import { openHost, until } from '../support/host.ts'
 import { dialRaw } from '../support/raw-connection.ts'
@@ -31,11 +23,7 @@ describe('the patched libraries', () => {
   it('are installed in the versions that the manifest and the README name', () => {
     const read = (path: string | URL) => readFileSync(path, 'utf8')
     const manifest = JSON.parse(read(new URL('../../package.json', import.meta.url))) as { peerDependencies: object }
-    // The last version of a range is the tested one. The others are those of earlier releases.
-    const versions = Object.entries(manifest.peerDependencies).map(([name, range]) => [
-      name,
-      range.split(' || ').at(-1)
-    ])
+    const versions = Object.entries(manifest.peerDependencies)
     const readme = read(new URL('../../src/library-patches/README.md', import.meta.url))
     const named = [...readme.matchAll(/\| `([^`]+)` (\d[\d.]+) \|/g)].map(([, name, version]) => [name, version])
     assert.deepEqual(Object.fromEntries(named), Object.fromEntries(versions))
@@ -144,55 +132,4 @@ describe('announceListenAddresses', () => {
       (await openHost(context, { transports: [seemingPublic], services: { ...services } })).getMultiaddrs().length
     assert.deepEqual([await announced({}), await announced({ announceListenAddresses })], [0, 1])
   })
-})
-
-describe('ignoreBitswapTimeout', () => {
-  it('keeps an idle stream open', async (context) => {
-    const [dialer, listener] = [await openHost(context), await openHost(context)]
-    const streams: Stream[] = []
-    const handle: Libp2p['handle'] = (protocols, handler) =>
-      listener.handle(protocols, (stream, connection) => {
-        if (streams.push(stream) === 1) ignoreBitswapTimeout(stream)
-        return handler(stream, connection)
-      })
-    let start: ((node: object) => Promise<void>) | undefined
-    const node = {
-      status: 'starting',
-      libp2p: Object.create(listener, { handle: { value: handle } }) as Libp2p,
-      logger: listener.logger,
-      addMixin: (mixin: { start: typeof start }) => ({ start } = mixin),
-      hasBlockBroker: () => false,
-      addBlockBroker: (broker: { stop(): Promise<void> }) => context.after(() => broker.stop())
-    }
-    withBitswap(node as never, { messageReceiveTimeout: 50 })
-    await start!(node)
-    for (const _ of ['patched', 'unchanged']) await dialer.dialProtocol(listener.getMultiaddrs(), '/ipfs/bitswap/1.2.0')
-    await until('the later stream has timed out', () => streams[1]?.status === 'aborted')
-    assert.equal(streams[0]!.status, 'open')
-  })
-})
-
-describe('acceptIpfsForms', () => {
-  const headers = {
-    'another disposition than form-data': 'Content-Disposition: file; filename="a"',
-    'a line break in a header': 'Abspath: /new\nline\r\nContent-Disposition: form-data; name="file"; filename="a"'
-  }
-  for (const [what, header] of Object.entries(headers)) {
-    it(`finds the name of a part with ${what}`, async (context) => {
-      const server = createServer((request, response) => {
-        const parser = new Busboy({ headers: request.headers as { 'content-type': string } })
-        acceptIpfsForms(parser)
-        parser.on('file', (_field, content, name) => content.resume() && response.write(name))
-        request.pipe(parser).on('finish', () => response.end())
-      }).listen(0, '127.0.0.1')
-      context.after(() => server.close().closeAllConnections())
-      await once(server, 'listening')
-      const response = await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, {
-        method: 'POST',
-        headers: { 'content-type': 'multipart/form-data; boundary=b' },
-        body: `--b\r\n${header}\r\n\r\ncontent\r\n--b--\r\n`
-      })
-      assert.equal(await response.text(), 'a')
-    })
-  }
 })

@@ -116,10 +116,6 @@ export class FakeRaft implements Raft<OpResult> {
     return ''
   }
 
-  async leaseRead<T>(read: () => T | Promise<T>): Promise<T> {
-    return await read()
-  }
-
   metrics(): RaftMetrics {
     return { commitLatency: { bounds: [], counts: [], sum: 12, count: 3 } } as unknown as RaftMetrics
   }

@@ -455,11 +455,5 @@ export const metricTable: readonly MetricSpec[] = [
     'quorate_raft_tick_delay_seconds',
     'Delay of the Raft timer, which shows how long the event loop was blocked.',
     (raft) => raft.tickDelay
-  ),
-  // Dashboards and alerts that were written for earlier releases may still read this metric.
-  gauge(
-    'quorate_raft_lease_remaining_seconds',
-    'Deprecated. Always 0, because Quorate does not use leader leases.',
-    () => 0
   )
 ]

@@ -15,7 +15,6 @@ export const raftMetrics: RaftMetrics = {
   appliedIndex: 118,
   health: 'degraded',
   level: 2,
-  leaseRemainingMs: 0,
   elections: { started: 3, won: 2 },
   roleChanges: 5,
   sent: messages as RaftMetrics['sent'],

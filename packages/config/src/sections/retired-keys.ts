@@ -1,12 +1,11 @@
-/** Keys and values of earlier releases that configurations may still use. */
+/** Keys and values that have no effect, but that earlier releases wrote to `service.json` or accepted there. */
 
 import { z } from 'zod'
 import type { Field } from '../field.ts'
 import { duration } from '../field-types.ts'
 
-/** The deprecated keys of `consensus.raft`. */
-export const deprecatedRaftKeys = {
-  /** @deprecated Has no effect. */
+/** The retired keys of `consensus.raft`. */
+export const retiredRaftKeys = {
   leaseMs: duration('0s', 'Each read asks a majority.', { zero: true, inert: true })
 } as const
 
