@@ -15,7 +15,7 @@ import type { Trust } from '../cluster/access/trust.ts'
 import { namesOf } from '../cluster/consensus/member-names.ts'
 import type { Membership } from '../cluster/consensus/membership.ts'
 import type { RaftConsensus } from '../cluster/consensus/raft-consensus.ts'
-import { isInviteOnlyIn, requireStoringLevel } from '../cluster/members/admissions.ts'
+import { isInviteOnlyIn } from '../cluster/members/admissions.ts'
 import { type Admission, checkApplicant } from '../cluster/members/introductions.ts'
 import { tooOldMessage } from '../cluster/network/older-releases.ts'
 import { nameOfPeer } from '../cluster/peer-names.ts'
@@ -106,7 +106,6 @@ function answerJoins(components: AnswerClientsComponents, self: PeerIdString, { 
         `cluster.role of ${peer} is "storing", but it was not admitted as that. ${advice}`
       )
     }
-    requireStoringLevel(raft)
     const next = storingJoins.next({ ...record, storing: rights }, records.list())
     return { session: typeof next === 'number' ? next : await consensus.joinClient(next, { signal }) }
   })

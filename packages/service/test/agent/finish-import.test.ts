@@ -22,8 +22,8 @@ import { temporaryFolder, testCid, testPin } from '../state/fixtures.ts'
 const VERSION_0 = 'QmXXX5KBywVX5WFGCg2VwWHhScNqCVceYcLhSHByDnm5S6'
 const OLD = { timestampMs: 1_000_000 }
 
-async function open(t: TestContext, level = SUPPORTED_LEVEL) {
-  const server = await openAt(level, t)
+async function open(t: TestContext) {
+  const server = await openAt(SUPPORTED_LEVEL, t)
   return {
     ...server,
     /** Commits an import that was staged at `atMs`, by default after everything so far. Returns the logged counts. */
@@ -38,17 +38,16 @@ async function open(t: TestContext, level = SUPPORTED_LEVEL) {
 }
 
 describe('an import', () => {
-  for (const level of [7, SUPPORTED_LEVEL])
-    it(`keeps the versions of a name and followed content at level ${level}`, async (t) => {
-      const { publish, versions, follows, record, pins, importPins, pinned } = await open(t, level)
-      for (const cid of [a, b]) await publish(cid, 2)
-      record.root = c
-      await follows.add(PATH, defaultPinOptions)
-      await pins.pin(d, defaultPinOptions)
-      await importPins([])
-      assert.deepEqual(await pinned(), [a, b, c])
-      assert.deepEqual([(await versions.list('blog')).versions.length, follows.all().length], [2, 1])
-    })
+  it('keeps the versions of a name and followed content', async (t) => {
+    const { publish, versions, follows, record, pins, importPins, pinned } = await open(t)
+    for (const cid of [a, b]) await publish(cid, 2)
+    record.root = c
+    await follows.add(PATH, defaultPinOptions)
+    await pins.pin(d, defaultPinOptions)
+    await importPins([])
+    assert.deepEqual(await pinned(), [a, b, c])
+    assert.deepEqual([(await versions.list('blog')).versions.length, follows.all().length], [2, 1])
+  })
 
   it('keeps a pin to which a name of the operators points, by any path and CID version', async (t) => {
     const server = await open(t)

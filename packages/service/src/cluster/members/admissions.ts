@@ -4,10 +4,9 @@
  */
 
 import { type AbortOptions, errorMessage, type Logger, retry } from '@quorate/base'
-import { ApiError, BadRequestError, type PeerIdString } from '@quorate/client/api'
+import { BadRequestError, type PeerIdString } from '@quorate/client/api'
 import type { AdmissionRequest, Members } from '@quorate/ports'
 import type { Raft } from '@quorate/raft'
-import { FEATURE_LEVELS } from '../../state/feature-levels.ts'
 import { INVITE_ONLY_ID, type OpResult } from '../../state/log/ops.ts'
 import type { PeerRecords } from '../../state/pinset-state.ts'
 import type { RightsSource, Trust } from '../access/trust.ts'
@@ -43,22 +42,9 @@ export function rightsInState(
   }
 }
 
-/**
- * Checks that all servers support storing members.
- *
- * @throws {ApiError} `not-ready` if a server may not support them, because that server would give them full rights
- */
-export function requireStoringLevel(raft: Pick<Raft<OpResult>, 'status'>): void {
-  if (raft.status().level >= FEATURE_LEVELS.storingMembers) return
-  throw new ApiError(
-    'not-ready',
-    'the cluster cannot have members that only store yet: a server runs an older version, or is down'
-  )
-}
-
 export interface AdmissionsComponents {
   readonly id: PeerIdString
-  readonly raft: Pick<Raft<OpResult>, 'status' | 'readBarrier'>
+  readonly raft: Pick<Raft<OpResult>, 'readBarrier'>
   readonly consensus: Pick<RaftConsensus, 'commit' | 'peers' | 'withLeader'>
   readonly records: PeerRecords
   readonly members: Members
@@ -92,7 +78,6 @@ export class Admissions {
         `${nameOfPeer(peer)} is a server. To give it another role, remove it first: quorate-ctl peers rm`
       )
     }
-    requireStoringLevel(raft)
     const shared = storing === undefined ? undefined : sharedSecret()
     if (shared !== undefined) throw new BadRequestError(`a member that only stores gets cluster.secret, and ${shared}`)
     if (!trust.isInviteOnly()) await this.#requireMembers(options)
@@ -105,18 +90,14 @@ export class Admissions {
 
   /**
    * Records in the log that the cluster is invitation-only, as this server's configuration demands. It retries until
-   * all servers support that command.
+   * the command is committed.
    *
    * @returns a function that stops the retries
    */
   recordSetting(): () => void {
     const stopping = new AbortController()
     const { signal } = stopping
-    const record = async (): Promise<void> => {
-      requireStoringLevel(this.#parts.raft)
-      await this.#recordInviteOnly({ signal })
-    }
-    retry(record, { firstPauseMs: RECORD_PAUSE_MS, signal }).catch(() => undefined)
+    retry(() => this.#recordInviteOnly({ signal }), { firstPauseMs: RECORD_PAUSE_MS, signal }).catch(() => undefined)
     return () => stopping.abort()
   }
 

@@ -32,7 +32,7 @@ const REQUESTS = ''
 
 export interface ExpiryComponents {
   readonly raft: Raft<OpResult>
-  readonly consensus: Pick<RaftConsensus, 'supports' | 'logUnpinUnchanged'>
+  readonly consensus: Pick<RaftConsensus, 'logUnpinUnchanged'>
   readonly pinset: Pick<PinsetState, 'claims' | 'listClaims' | 'count'> & {
     readonly owners: Pick<PinsetState['owners'], 'having' | 'onPending'>
   }
@@ -74,11 +74,6 @@ export class Expiry extends LoopWorker {
   #earliestMs = 0
   /** The earliest expiry of each CID that has one before `#earliestMs`. The pin may have changed since. */
   readonly #remembered = new Map<CidString, number>()
-  /**
-   * Whether the cluster supported claims (feature level 8) at the last sweep of the pinset. When the cluster reaches
-   * that level, a sweep is forced, which gives each existing sharded root its claims on its shards.
-   */
-  #hadClaims = false
 
   /** @param intervalMs - the interval between sweeps (`state_sync_interval`) */
   constructor(components: ExpiryComponents, intervalMs: number) {
@@ -119,7 +114,6 @@ export class Expiry extends LoopWorker {
 
   #sweep(): void {
     if (this.tasks.signal.aborted || this.#isSweeping || this.#parts.raft.status().role !== 'leader') return
-    if (this.#hadClaims !== this.#parts.consensus.supports('claims')) this.#earliestMs = 0
     if (this.#parts.pausedFor?.() !== undefined) return
     const nowMs = this.#now()
     const readsAll = this.#earliestMs <= nowMs
@@ -167,14 +161,13 @@ export class Expiry extends LoopWorker {
   }
 
   async #unpinExpired(signal: AbortSignal): Promise<void> {
-    const { pinset, consensus, commonTime, shards } = this.#parts
+    const { pinset, commonTime, shards } = this.#parts
     this.activity.begin('pins checked', pinset.count())
     let unpinned = 0
     const sweptAtMs = await commonTime({ signal })
     // Reset the earliest expiry before the pinset is read, so that changes made during the sweep can lower it again.
     this.#earliestMs = Number.POSITIVE_INFINITY
     this.#remembered.clear()
-    this.#hadClaims = consensus.supports('claims')
     let needs: ShardNeeds | undefined
     for await (const listed of pinset.listClaims({ signal })) {
       this.activity.advance()
@@ -182,7 +175,7 @@ export class Expiry extends LoopWorker {
       // before any claim on a shard is removed, or a shard that such a root needs could be unpinned.
       if (isPart(listed.pin)) needs ??= await shards.settle({ signal })
       if ((await this.#ended(listed.claims, sweptAtMs, needs)).length === 0) continue
-      if (isPart(listed.pin)) needs = consensus.supports('claims') ? await shards.settle({ signal }) : needs
+      if (isPart(listed.pin)) needs = await shards.settle({ signal })
       unpinned += await this.#end(listed.pin.cid, sweptAtMs, needs)
     }
     unpinned += await this.#endRequests(sweptAtMs, signal)
@@ -218,17 +211,13 @@ export class Expiry extends LoopWorker {
   async #end(cid: CidString, nowMs: number, needs: ShardNeeds | undefined): Promise<number> {
     const { pinset, consensus, shards, logger } = this.#parts
     const call = { signal: this.tasks.signal, by: 'expiry' }
-    const hasClaims = consensus.supports('claims')
     // Read the claims again, because the CID may have been pinned again during the sweep.
     const claimed = await pinset.claims(cid)
     const ended = await this.#ended(claimed?.claims ?? [], nowMs, needs)
     if (claimed === undefined || ended.length === 0) return 0
-    // Below feature level 8, the cluster cannot remove single claims, only the whole pin. So wait until all claims on
-    // the pin are due for removal.
-    if (!hasClaims && ended.length < claimed.claims.length) return 0
     const former = claimed.pin.type === 'meta-pin' ? await shards.prepare(claimed.pin, call) : undefined
     let count = 0
-    for (const { claimant, reason, pin } of hasClaims ? ended : [{ ...ended[0]!, pin: claimed.pin }]) {
+    for (const { claimant, reason, pin } of ended) {
       if (await consensus.logUnpinUnchanged(pin, { ...call, claimant })) {
         count++
         logger.info({ cid, holder: claimant }, `unpinned ${reason}`)

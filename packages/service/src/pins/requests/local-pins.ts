@@ -32,7 +32,7 @@ import type {
   ReadConsistency,
   RemovalOptions
 } from '@quorate/ports'
-import { clusterClock, creatorsPin, refuseProtected, withShareEnded } from '@quorate/rules'
+import { clusterClock, creatorsPin, withShareEnded } from '@quorate/rules'
 import type { RaftConsensus, WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
 import { logReplace } from '../../cluster/consensus/replace-log.ts'
 import type { MayImport } from '../../state/import/imported-pins.ts'
@@ -43,7 +43,6 @@ import {
   claimOf,
   isSuperseded,
   OPERATORS,
-  onlyOwnersHave,
   rootClaimant,
   UPLOAD,
   unlessHidden,
@@ -76,15 +75,7 @@ export type AllocatePin = (request: AllocationRequest) => readonly PeerIdString[
 export interface LocalPinsComponents {
   readonly consensus: Pick<
     RaftConsensus,
-    | 'logPin'
-    | 'logNewPin'
-    | 'logPins'
-    | 'logUnpin'
-    | 'logProtection'
-    | 'readBarrier'
-    | 'supports'
-    | 'commit'
-    | 'removal'
+    'logPin' | 'logNewPin' | 'logPins' | 'logUnpin' | 'logProtection' | 'readBarrier' | 'commit' | 'removal'
   > &
     Partial<Pick<RaftConsensus, 'slackMs'>>
   readonly state: WhyComponents['state'] &
@@ -112,9 +103,8 @@ export const isExpired = (pin: Pin): boolean =>
 /**
  * Determines the claimant on whose behalf a request is made.
  *
- * Clients that run an earlier release send no claimant with a shard, so the claimant of a shard is derived from the
- * request's metadata. If the metadata names the shard's root, that root is the claimant. Otherwise the unfinished
- * upload is.
+ * The claimant of a shard is derived from the request's metadata. If the metadata names the shard's root, that root is
+ * the claimant. Otherwise the unfinished upload is.
  */
 function scopeOf(request: PinsetRequest | undefined, claimant: ClaimOptions['claimant'] = OPERATORS): ClaimScope {
   if (request?.part?.type !== 'shard-pin') return { claimant }
@@ -203,7 +193,7 @@ export class LocalPins implements Pins {
     if (old === undefined || staying !== undefined) {
       await consensus.logPin(pin, call).catch(unlessErased)
       this.#refuseErased(cid)
-    } else await this.#replace(old, pin, call)
+    } else await logReplace(consensus, old, pin, call)
     const warnings = [weakening(claimOf(existing, OPERATORS), pin), staying].filter(Boolean)
     if (warnings.length > 0) warn?.(warnings.join('. '), cid)
     const isShared = existing?.claims.some(({ claimant }) => claimant !== OPERATORS) === true
@@ -214,27 +204,13 @@ export class LocalPins implements Pins {
     const { state, consensus } = this.#parts
     this.#refuseErased(cid)
     const before = await state.withEntry(cid)
-    if ((before.pin ?? before.entry) !== undefined || !consensus.supports('claims')) return undefined
+    if ((before.pin ?? before.entry) !== undefined) return undefined
     const pin = this.#prepare({ cid, options }, undefined, undefined)
     await consensus.logNewPin(pin, call).catch(unlessErased)
     this.#refuseErased(cid)
     // This server has now applied all earlier commands, so it can tell whether one of them pinned the CID.
     const after = await state.get(cid)
     return after !== undefined && Buffer.compare(encodePin(after), encodePin(pin)) === 0 ? pin : undefined
-  }
-
-  async #replace(old: CidString, pin: Pin, call: WriteOptions & RemovalOptions): Promise<void> {
-    const { state, consensus } = this.#parts
-    if (consensus.supports('supersededClaims')) return await logReplace(consensus, old, pin, call)
-    // While any server runs an earlier release, a replacement is a pin followed by an unpin. Check first that the unpin
-    // is allowed, so that it is not rejected after the pin has been committed.
-    const claimed = await state.claims(old)
-    if (claimed === undefined) throw new PinNotFoundError()
-    if (withoutOwners(claimed) === undefined)
-      throw new InvalidPinError(`cannot replace ${old}: ${onlyOwnersHave(claimed)}`)
-    refuseProtected(claimed.pin)
-    await consensus.logPin(pin, call)
-    await this.unpin(old, ownCall(call))
   }
 
   async pinMany(
@@ -265,9 +241,7 @@ export class LocalPins implements Pins {
         const source = options.pinUpdate === undefined ? undefined : unlessHidden(pins.get(options.pinUpdate))
         const existing = pins.get(cid)
         const prepared =
-          claimant === OPERATORS || !consensus.supports('claims')
-            ? this.#prepare(request, existing, source)
-            : this.#claimOfOther(request, existing?.pin)
+          claimant === OPERATORS ? this.#prepare(request, existing, source) : this.#claimOfOther(request, existing?.pin)
         // A request that changes no option keeps the pin's timestamp, unless a staged import would then remove the pin.
         const pin = renews === true ? { ...prepared, timestampMs: clusterClock.now() } : prepared
         if (pin === claimOf(existing, OPERATORS)) return undefined
@@ -402,8 +376,7 @@ export class LocalPins implements Pins {
     const { state, consensus, shards } = this.#parts
     const own = ownCall(call)
     const existing = await state.claims(cid)
-    // If the request names a claimant, check here that this claimant has a claim. A cluster below feature level 8 does
-    // not support claims, so the unpin command would ignore the claimant and remove the whole pin.
+    // Check the claimant first, so that a request without a claim does not change the claims of roots on their shards.
     if (call.claimant !== undefined && existing !== undefined && claimOf(existing, call.claimant) === undefined)
       throw new PinNotFoundError()
     if (existing !== undefined && isPart(existing.pin)) {

@@ -4,8 +4,7 @@
  *
  * A root has a claim on each of its shards. An upload creates these claims itself. A root that comes from an import, a
  * backup or an earlier release lacks them, and is called *unsettled*. This file creates the missing claims from the
- * root's list of shards, and does so before any claim on a shard is removed. Below feature level 8 the cluster has no
- * claims, so the lists are read at each removal instead.
+ * root's list of shards, and does so before any claim on a shard is removed.
  */
 
 import { type AbortOptions, slicesOf } from '@quorate/base'
@@ -22,7 +21,7 @@ import { listShards, type ShardListComponents } from './shard-list.ts'
 
 export interface ShardClaimsComponents extends ShardListComponents {
   readonly state: Pick<PinsetState, 'withEntry' | 'get' | 'claims' | 'list'>
-  readonly consensus: Pick<RaftConsensus, 'supports' | 'logPins' | 'logUnpins'>
+  readonly consensus: Pick<RaftConsensus, 'logPins' | 'logUnpins'>
 }
 
 /** The shards that are needed by unsettled roots, whose claims may be incomplete. */
@@ -105,7 +104,6 @@ export class ShardClaims {
    */
   async settle(call: AbortOptions): Promise<ShardNeeds> {
     const { unsettled, needs } = await this.#readUnsettled(call)
-    if (!this.#parts.consensus.supports('claims')) return needs
     for (const { root, shards } of unsettled) await this.#claim(root, shards, undefined, call)
     // Remove the operators' claims only after every root has its own, because any of the roots may have relied on them.
     for (const { root, shards, settled } of needs.isInDoubt ? [] : unsettled) {
@@ -139,13 +137,11 @@ export class ShardClaims {
     if (shards === undefined) return
     // Create any missing claims again. An earlier removal of the same root may have removed claims that were made for
     // the current pin.
-    if (root !== undefined && consensus.supports('claims')) await this.#claim(root, shards, undefined, call)
+    if (root !== undefined) await this.#claim(root, shards, undefined, call)
     const kept = new Set(shards.map((shard) => shard.cid))
-    let ended = former.map((shard) => shard.cid).filter((shard) => !kept.has(shard))
+    const ended = former.map((shard) => shard.cid).filter((shard) => !kept.has(shard))
     if (ended.length === 0) return
-    const hasClaims = consensus.supports('claims')
-    const needs = await this.settle(call)
-    if (!hasClaims) ended = ended.filter((shard) => !needs.roots.has(shard))
+    await this.settle(call)
     await consensus.logUnpins(ended, { ...call, claimant: rootClaimant(cid), reference: root?.reference })
   }
 

@@ -4,20 +4,12 @@
  */
 
 import { type AbortOptions, errorMessage, slicesOf } from '@quorate/base'
-import {
-  ApiError,
-  type CidString,
-  type PeerIdString,
-  type Pin,
-  type TrashOutcome,
-  type TrashSelection
-} from '@quorate/client/api'
+import type { CidString, PeerIdString, Pin, TrashOutcome, TrashSelection } from '@quorate/client/api'
 import type { IpfsConnector } from '@quorate/ipfs'
 import type { Claimant, KeptLookUp, PageOptions, Pins, Trash, TrashEntry } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import { purgeEntries } from '../../cluster/consensus/purge.ts'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
-import { TRASH_IS_OFF } from '../../state/feature-levels.ts'
 import { batchLimits } from '../../state/log/ops.ts'
 import { claimOf, isOfTree, OPERATORS, rootClaimant, withoutOwners } from '../../state/pins/claims.ts'
 import { isTreeUpload, likelyLineageOf, lineageOf, userMetadata, withoutMarks } from '../../state/pins/marks.ts'
@@ -35,7 +27,7 @@ import { type FoundContent, type KeptContent, worstContent } from './kept-conten
 export interface LocalTrashComponents {
   readonly state: Pick<PinsetState, 'withEntry' | 'latestRoot' | 'treeOf' | 'trashPages' | 'get' | 'claims' | 'denials'>
   readonly shards: Pick<ShardClaims, 'finish'>
-  readonly consensus: Pick<RaftConsensus, 'supports' | 'logPins' | 'commit'>
+  readonly consensus: Pick<RaftConsensus, 'logPins' | 'commit'>
   readonly pins: Pick<Pins, 'refresh'>
   readonly allocate: AllocatePin
   readonly connector: Pick<IpfsConnector, 'getBlock'>
@@ -73,12 +65,12 @@ export class LocalTrash implements Trash {
   }
 
   async *list(selection: TrashSelection, call: PageOptions = {}): AsyncGenerator<readonly TrashEntry[]> {
-    await this.#begin('default', call)
+    await this.#parts.pins.refresh('default', call)
     for await (const page of this.#selected(selection, call)) yield await this.#visible(page)
   }
 
   async *restore(selection: TrashSelection, call: AbortOptions = {}): AsyncGenerator<readonly TrashOutcome[]> {
-    await this.#begin('linearizable', call)
+    await this.#parts.pins.refresh('linearizable', call)
     const find = this.#parts.content.finder(call)
     const unseen = new Set(selection.cids)
     for await (const page of this.#selected(selection, call)) {
@@ -96,7 +88,7 @@ export class LocalTrash implements Trash {
   }
 
   async *purge(selection: TrashSelection, call: AbortOptions = {}): AsyncGenerator<readonly TrashEntry[]> {
-    await this.#begin('linearizable', call)
+    await this.#parts.pins.refresh('linearizable', call)
     const isAll = selection.cids.length === 0 && selection.sinceMs === undefined && selection.by === undefined
     for await (const page of this.#selected(selection, call)) {
       const entries = await this.#visible(page)
@@ -136,16 +128,6 @@ export class LocalTrash implements Trash {
 
   async #partsOf({ pin, removedAtMs }: TrashEntry, call: AbortOptions): Promise<readonly Pin[]> {
     return (await listShards(pin, this.#parts, { ...call, removedAtMs })).shards
-  }
-
-  /**
-   * Brings the local state up to date, and checks that the cluster supports the trash.
-   *
-   * @throws {ApiError} `not-ready` while any server runs a release without the trash
-   */
-  async #begin(consistency: 'default' | 'linearizable', call: AbortOptions): Promise<void> {
-    await this.#parts.pins.refresh(consistency, call)
-    if (!this.#parts.consensus.supports('trash')) throw new ApiError('not-ready', TRASH_IS_OFF)
   }
 
   async *#selected(selection: TrashSelection, call: PageOptions): AsyncGenerator<readonly TrashEntry[]> {

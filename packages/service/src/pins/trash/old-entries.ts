@@ -7,7 +7,6 @@ import { type AbortOptions, errorMessage, type Logger, LoopWorker, pause, type W
 import type { TrashEntry } from '@quorate/ports'
 import { purgeEntries } from '../../cluster/consensus/purge.ts'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
-import { TRASH_IS_OFF } from '../../state/feature-levels.ts'
 import { successorOf } from '../../state/pins/claims.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 
@@ -22,7 +21,7 @@ const LONGEST_INTERVAL_MS = 24 * 3_600_000
 
 export interface OldEntriesComponents {
   readonly state: Pick<PinsetState, 'trashPages' | 'owners' | 'claims'>
-  readonly consensus: Pick<RaftConsensus, 'supports' | 'commit'>
+  readonly consensus: Pick<RaftConsensus, 'commit'>
   readonly isLeader: () => boolean
   /**
    * Returns the current time as agreed by the members. The leader's own clock is not used, because it could be days
@@ -48,15 +47,13 @@ export class OldEntries extends LoopWorker {
   }
 
   override status(): WorkerStatus {
-    const status = this.activity.status()
-    if (!this.#parts.consensus.supports('trash')) return { ...status, state: 'off', detail: TRASH_IS_OFF }
-    return this.#parts.isLeader() ? status : this.activity.standby()
+    return this.#parts.isLeader() ? this.activity.status() : this.activity.standby()
   }
 
   protected async run(signal: AbortSignal): Promise<void> {
-    const { isLeader, consensus, logger } = this.#parts
+    const { isLeader, logger } = this.#parts
     while (await pause(this.#intervalMs, signal, { ref: false })) {
-      if (performance.now() < this.#nextSweepMs || !isLeader() || !consensus.supports('trash')) continue
+      if (performance.now() < this.#nextSweepMs || !isLeader()) continue
       await this.#purgeOld({ signal }).catch((error: unknown) => {
         this.activity.fail(error)
         if (!signal.aborted)

@@ -142,9 +142,8 @@ function setUp({
           logUnpin: async (cid) => (await state.get(cid)) ?? Promise.reject(new PinNotFoundError()),
           logProtection: async () => undefined,
           readBarrier: async () => undefined,
-          supports: () => true,
           commit: () => assert.fail('not used'),
-          removal: () => undefined,
+          removal: () => assert.fail('not used'),
           ...consensus
         },
         state: { ...state, owners: {} as never },

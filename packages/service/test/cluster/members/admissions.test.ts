@@ -11,11 +11,11 @@ import { silent } from '../consensus/fakes.ts'
 import { staticMembers } from './static-members.ts'
 
 describe('the first member that only stores', () => {
-  function setUp({ level = 5, answer = async () => ({ knowsStoring: true }) as object, shared = '' } = {}) {
+  function setUp({ answer = async () => ({}) as object, shared = '' } = {}) {
     const committed: string[] = []
     const admissions = new Admissions({
       id: 'a',
-      raft: { status: () => ({ level }) },
+      raft: {},
       consensus: {
         withLeader: async () => undefined,
         peers: () => ['a', 'b'],
@@ -39,7 +39,6 @@ describe('the first member that only stores', () => {
 
   it('is refused while a member would not limit it, or the secret gives rights elsewhere', async () => {
     for (const [{ admit, committed }, message] of [
-      [setUp({ level: 4 }), /a server runs an older version/],
       [setUp({ answer: () => Promise.reject(new Error('down')) }), /b does not answer/],
       [setUp({ shared: 'dc2 has the same' }), /dc2 has the same/]
     ] as const) {

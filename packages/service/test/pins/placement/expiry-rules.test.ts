@@ -31,7 +31,6 @@ const defaults = () => ({
   needs: ['none'] as ('none' | 'needed' | 'doubt')[],
   nowMs: NOW_MS,
   role: 'leader',
-  hasClaims: true,
   pause: undefined as string | undefined,
   command: 'applied' as 'applied' | 'ignored' | 'failed',
   reads: 0,
@@ -50,7 +49,6 @@ async function start(t: TestContext, setting: Partial<World>) {
   const parts = {
     raft: { on, status: () => ({ role: world.role }) },
     consensus: {
-      supports: () => world.hasClaims,
       async logUnpinUnchanged(pin: Pin, { claimant }: Claim) {
         if (world.command === 'failed') throw new Error('no quorum')
         if (world.command === 'ignored') return false
@@ -111,14 +109,6 @@ describe('a sweep', () => {
     ],
     'keeps a claim that was renewed meanwhile': [{ listed: [claim('upload', DUE)], claims: [claim('upload')] }, ''],
     'skips a pin that was removed meanwhile': [{ listed: [claim('upload', DUE)] }, ''],
-    'keeps a pin with one live claim below level 8': [
-      { hasClaims: false, claims: [claim('operators', DUE), claim('upload')] },
-      ''
-    ],
-    'removes the whole pin at once below level 8': [
-      { hasClaims: false, claims: [claim('operators', DUE), claim('upload', DUE)] },
-      'operators'
-    ],
     'releases the shards of a root': [
       { claims: [claim('upload', { ...DUE, type: 'meta-pin' })] },
       'prepare,upload,finish'
@@ -167,11 +157,6 @@ describe('the leader', () => {
       events.emit('change', change)
       assert.deepEqual(await next(), ['', reads])
     })
-
-  it('reads the pinset once more when the cluster begins to support claims', async (t) => {
-    const { next } = await start(t, { hasClaims: false })
-    assert.deepEqual([(await next())[1], (await next({ hasClaims: true }))[1], (await next())[1]], [1, 2, 2])
-  })
 
   it('comes back for a shard whose root is missing', async (t) => {
     const { next } = await start(t, { claims: [shard('root:x')] })

@@ -32,7 +32,6 @@ class Leader {
         }
       } as unknown as ExpiryComponents['raft'],
       consensus: {
-        supports: () => true,
         logUnpinUnchanged: async ({ cid }: Pin) => {
           this.unpin(cid)
           return true

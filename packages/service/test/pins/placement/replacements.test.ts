@@ -18,8 +18,8 @@ import { HOUR_MS, openServer } from '../single-server.ts'
 const [A, B, C] = [1, 2, 3].map(testCid) as [string, string, string]
 
 /** A server whose trash keeps content for 72 hours. Only the CIDs in `complete` have their copies. */
-async function open(t: TestContext, level?: number) {
-  const server = await openServer(t, level)
+async function open(t: TestContext) {
+  const server = await openServer(t)
   const { state, consensus, shards, pins, changes, backups } = server
   const complete = new Set<string>()
   const waiting = async () => (await Array.fromAsync(pins.replacements())).flat().map(({ cid }) => cid)
@@ -171,24 +171,22 @@ describe('a replaced pin of the operators', () => {
     assert.deepEqual(await claimants(A), ['operators'])
   })
 
-  for (const level of [9, 10]) {
-    it(`changes nothing if it is protected or only an owner has it, at feature level ${level}`, async (t) => {
-      const server = await open(t, level)
-      const { pin, replace, pins, list, pinned, waiting } = server
-      const log = new OwnerLog(server)
-      await log.create('a', { quotaBytes: 0, maxPins: 0, maxCopies: 0 }, 1)
-      await log.claim('a', [{ pin: testPin(3), bytes: 1 }])
-      await pins.protect((await pin(A)).cid, true)
-      const before = await list()
-      await assert.rejects(replace(A, B), { code: 'pin-protected' })
-      await assert.rejects(replace(C, B), /only owners have it \(a\)/)
-      assert.deepEqual(await list(), before)
-      await pins.protect(A, false)
-      await replace(A, B)
-      assert.deepEqual(await waiting(), level === 9 ? [] : [A])
-      assert.equal((await pinned()).includes(A), level === 10)
-    })
-  }
+  it('changes nothing if it is protected or only an owner has it', async (t) => {
+    const server = await open(t)
+    const { pin, replace, pins, list, pinned, waiting } = server
+    const log = new OwnerLog(server)
+    await log.create('a', { quotaBytes: 0, maxPins: 0, maxCopies: 0 }, 1)
+    await log.claim('a', [{ pin: testPin(3), bytes: 1 }])
+    await pins.protect((await pin(A)).cid, true)
+    const before = await list()
+    await assert.rejects(replace(A, B), { code: 'pin-protected' })
+    await assert.rejects(replace(C, B), /only owners have it \(a\)/)
+    assert.deepEqual(await list(), before)
+    await pins.protect(A, false)
+    await replace(A, B)
+    assert.deepEqual(await waiting(), [A])
+    assert.ok((await pinned()).includes(A))
+  })
 })
 
 describe('a replaced pin of an owner', () => {

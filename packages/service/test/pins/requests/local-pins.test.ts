@@ -49,7 +49,7 @@ it('counts a pin as expired from its deadline on, unless it is protected', (t) =
 })
 
 it('acknowledges no write whose command has failed', async (t) => {
-  const { apply, pins, raft } = await openWrites(t, 9)
+  const { apply, pins, raft } = await openWrites(t)
   await apply(claim(B))
   t.mock.method(raft, 'propose', fail)
   for (const write of [
@@ -100,18 +100,6 @@ describe('a single pin', () => {
     assert.deepEqual([await stored(A, B), warn.mock.callCount()], [['operators', 'operators'], 1])
   })
 
-  it('replaces no missing pin, and names the caller in the trash, below feature level 10', async (t) => {
-    const { apply, pins, pinned, entry, consensus } = await openWrites(t, 9)
-    await assert.rejects(pins.pin(B, options(), { replaces: A }), { name: 'PinNotFoundError' })
-    assert.deepEqual(await pinned(), [])
-    await apply(claim(A))
-    t.mock.method(consensus, 'logPin', fail, { times: 1 })
-    await assert.rejects(pins.pin(B, options(), { replaces: A }), failure)
-    assert.deepEqual(await pinned(), [A])
-    await pins.pin(B, options(), { replaces: A, by: 'alice' })
-    assert.deepEqual([await pinned(), (await entry(A))?.by], [[B], 'alice'])
-  })
-
   it('that updates another takes its holders, unless it has its own or asks for others', async (t) => {
     const { apply, pins, raft, world } = await openWrites(t)
     const update = async (cid: string, changes = {}) =>
@@ -149,11 +137,9 @@ describe('a single pin', () => {
   })
 })
 
-it('pins new content only if it is neither pinned nor in the trash, and the cluster has claims', async (t) => {
-  const { apply, pins, world, consensus, pinned, state } = await openWrites(t, 7)
+it('pins new content only if it is neither pinned nor in the trash', async (t) => {
+  const { apply, pins, consensus, pinned, state } = await openWrites(t)
   await apply(claim(A), claim(B), unpin(B))
-  assert.equal(await pins.pinIfNew(C, options()), undefined)
-  world.level = 8
   assert.deepEqual(
     [await pins.pinIfNew(A, options()), await pins.pinIfNew(B, options()), await pinned()],
     [undefined, undefined, [A]]
@@ -260,8 +246,8 @@ describe('many pins', () => {
 })
 
 describe('an unpin', () => {
-  it('for a claimant without a claim removes nothing, although the command would ignore the claimant', async (t) => {
-    const { apply, pins, pinned } = await openWrites(t, 7)
+  it('for a claimant without a claim removes nothing', async (t) => {
+    const { apply, pins, pinned } = await openWrites(t)
     await apply(claim(A))
     await assert.rejects(pins.unpin(A, { claimant: 'upload' }), { name: 'PinNotFoundError' })
     assert.deepEqual(await pinned(), [A])

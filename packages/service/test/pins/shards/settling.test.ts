@@ -63,13 +63,12 @@ it('reads the list of a root again only while it is incomplete, or after a chang
   assert.deepEqual(await shards.settle({}), { roots: new Map(), isInDoubt: false })
 })
 
-it('finds the roots that were pinned before its start, and commits nothing below feature level 8', async (t) => {
-  const server = await openWrites(t, 7)
+it('finds the roots that were pinned before its start', async (t) => {
+  const server = await openWrites(t)
   await server.apply(claim(A, root(B)), claim(B, shard()))
   const shards = new ShardClaims({ ...server, connector: { getBlock: fail } })
   assert.deepEqual((await shards.settle({})).roots, new Map([[B, [A]]]))
-  await shards.finish(A, [], {})
-  assert.equal(server.log.length, 2)
+  assert.deepEqual(await server.stored(B), [ROOT])
 })
 
 it('settles a root again if it changes while its claims are committed, or if they fail', async (t) => {

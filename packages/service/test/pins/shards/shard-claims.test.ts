@@ -1,17 +1,24 @@
 /** Sharded content together with the trash, expiry, protection, backups and upgrades. */
 
 import assert from 'node:assert/strict'
-import { describe, it } from 'node:test'
+import { describe, it, type TestContext } from 'node:test'
 import { encode } from '@ipld/dag-cbor'
 import { defaultPinOptions, type Pin } from '@quorate/client/api'
 import { CID } from 'multiformats/cid'
 import { listShards } from '../../../src/pins/shards/shard-list.ts'
+import { encodeOperation } from '../../../src/state/log/ops.ts'
 import { encodePin } from '../../../src/state/pins/pin-codec.ts'
 import { testCid, testPin } from '../../state/fixtures.ts'
 import { fileOf, HOUR_MS, openServer, type SingleServer } from '../single-server.ts'
 
-const WITHOUT_CLAIMS = 7
-const WITH_CLAIMS = 8
+/** Returns a server with the same pins, committed by the command of releases without claims. */
+async function withoutClaims(t: TestContext, source: SingleServer, change = (pin: Pin) => pin): Promise<SingleServer> {
+  const server = await openServer(t)
+  for (const [cid, bytes] of source.blocks) server.blocks.set(cid, bytes)
+  const pins = (await source.list()).map((pin) => encodePin(change(pin)))
+  await server.raft.propose(encodeOperation({ kind: 'batch', pins, unpins: [] }))
+  return server
+}
 
 async function shardsOf({ state, blocks }: SingleServer, cid: string): Promise<string[]> {
   const connector = { getBlock: async (block: string) => blocks.get(block)! }
@@ -40,17 +47,14 @@ async function shareShards(server: SingleServer) {
   return { old, oldShards, grown, grownShards }
 }
 
-for (const [made, used] of [
-  [WITH_CLAIMS, WITH_CLAIMS],
-  [WITHOUT_CLAIMS, WITH_CLAIMS],
-  [WITHOUT_CLAIMS, WITHOUT_CLAIMS]
-] as const) {
-  describe(`shards that were pinned at feature level ${made}, at level ${used},`, () => {
+for (const hasClaims of [true, false]) {
+  const stored: typeof withoutClaims = hasClaims ? async (_t, source) => source : withoutClaims
+  describe(`shards that were pinned ${hasClaims ? 'with' : 'without'} claims`, () => {
     for (const removed of ['old', 'grown'] as const) {
       it(`stay for the other root when the ${removed} one is removed, and go with the last`, async (t) => {
-        const server = await openServer(t, made)
-        const shared = await shareShards(server)
-        server.world.level = used
+        const source = await openServer(t)
+        const shared = await shareShards(source)
+        const server = await stored(t, source)
         const kept = removed === 'old' ? 'grown' : 'old'
         await server.pins.unpin(shared[removed])
         await server.sweep(2 * HOUR_MS)
@@ -61,9 +65,9 @@ for (const [made, used] of [
     }
 
     it('name all their roots, and cannot be removed while one is pinned', async (t) => {
-      const server = await openServer(t, made)
-      const { old, grown, oldShards } = await shareShards(server)
-      server.world.level = used
+      const source = await openServer(t)
+      const { old, grown, oldShards } = await shareShards(source)
+      const server = await stored(t, source)
       const roots = (await server.claimants(oldShards[0]!)).filter((claimant) => claimant !== 'operators')
       assert.deepEqual(roots.sort(), [`root ${old}`, `root ${grown}`].sort())
       await server.pins.unpin(old)
@@ -71,15 +75,13 @@ for (const [made, used] of [
     })
 
     it('expire with their root, unless that is protected', async (t) => {
-      const server = await openServer(t, made)
+      const source = await openServer(t)
       const expireAtMs = Date.now() + HOUR_MS
-      const root = await server.addSharded(fileOf(10), { expireAtMs })
-      const shards = (await server.list()).filter(({ cid }) => cid !== root)
-      // As earlier releases pin them.
-      if (made === WITHOUT_CLAIMS)
-        await server.consensus.logPins(shards.map((pin) => encodePin({ ...pin, expireAtMs })))
-      await server.pins.protect(root, true)
-      server.world.level = used
+      const root = await source.addSharded(fileOf(10), { expireAtMs })
+      const shards = (await source.list()).filter(({ cid }) => cid !== root)
+      await source.pins.protect(root, true)
+      // Releases without claims gave each shard the expiry of its root.
+      const server = await stored(t, source, (pin) => ({ ...pin, expireAtMs }))
       await server.sweep(2 * HOUR_MS)
       await assertOnly(server, [root, ...shards.map(({ cid }) => cid)])
       await server.pins.protect(root, false)
@@ -88,9 +90,9 @@ for (const [made, used] of [
     })
 
     it('of a protected root stay when it is added again with an expiry', async (t) => {
-      const server = await openServer(t, made)
-      const root = await server.addSharded(fileOf(10), { protected: true })
-      server.world.level = used
+      const source = await openServer(t)
+      const root = await source.addSharded(fileOf(10), { protected: true })
+      const server = await stored(t, source)
       await server.addSharded(fileOf(10), { expireAtMs: Date.now() + HOUR_MS })
       await server.sweep(48 * HOUR_MS)
       assert.equal((await server.pinned()).length, 4)
@@ -98,9 +100,9 @@ for (const [made, used] of [
     })
 
     it('go an hour after their upload if their root is gone, because it is committed after them', async (t) => {
-      const server = await openServer(t, made)
-      const root = await server.addSharded(fileOf(10))
-      server.world.level = used
+      const source = await openServer(t)
+      const root = await source.addSharded(fileOf(10))
+      const server = await stored(t, source)
       // The server is killed before it removes the shards.
       await server.consensus.logUnpin(root)
       await server.sweep(0)
@@ -227,20 +229,18 @@ describe('the shards that IPFS Cluster has made', () => {
     testPin(3, { cid: list, type: 'clusterdag-pin', reference: root })
   ]
 
-  for (const level of [WITHOUT_CLAIMS, WITH_CLAIMS]) {
-    it(`stay while their root is pinned, also if its list cannot be read, at level ${level}`, async (t) => {
-      const server = await openServer(t, level)
-      await server.consensus.logPins(imported.map(encodePin))
-      await server.sweep(2 * HOUR_MS)
-      await assertOnly(server, [root, shard, list])
-      server.blocks.set(list, encode({ 0: CID.parse(shard) }))
-      await server.sweep(2 * HOUR_MS)
-      for (const part of [shard, list])
-        await assert.rejects(server.pins.unpin(part), { name: 'InvalidPinError', message: new RegExp(`${root} needs`) })
-      await server.pins.unpin(root)
-      await assertOnly(server, [])
-    })
-  }
+  it('stay while their root is pinned, also if its list cannot be read', async (t) => {
+    const server = await openServer(t)
+    await server.consensus.logPins(imported.map(encodePin))
+    await server.sweep(2 * HOUR_MS)
+    await assertOnly(server, [root, shard, list])
+    server.blocks.set(list, encode({ 0: CID.parse(shard) }))
+    await server.sweep(2 * HOUR_MS)
+    for (const part of [shard, list])
+      await assert.rejects(server.pins.unpin(part), { name: 'InvalidPinError', message: new RegExp(`${root} needs`) })
+    await server.pins.unpin(root)
+    await assertOnly(server, [])
+  })
 
   it('can be removed without a root', async (t) => {
     const server = await openServer(t)

@@ -29,8 +29,8 @@ const shard = (reference?: string) => ({ type: 'shard-pin', maxDepth: 1, referen
 const root = (reference: string) => ({ type: 'meta-pin', reference, ...copies(1) }) as const
 const cidsOf = (entries: readonly { readonly pin: Pin }[]) => new Set(entries.map(({ pin }) => pin.cid))
 
-async function open(t: TestContext, level?: number) {
-  const server = await openWrites(t, level)
+async function open(t: TestContext) {
+  const server = await openWrites(t)
   /** What the peers answer about a CID. By default, the content is present. */
   const found = new Map<string, FoundContent>()
   const allocate = t.mock.fn<LocalTrashComponents['allocate']>(({ userAllocations }) => userAllocations)
@@ -53,11 +53,9 @@ async function open(t: TestContext, level?: number) {
   }
 }
 
-it('needs feature level 6, and a quorum for everything but a list', async (t) => {
-  const { world, raft, remove, listed, restore, purge } = await open(t, 5)
+it('needs a quorum for everything but a list', async (t) => {
+  const { raft, remove, listed, restore, purge } = await open(t)
   await remove(A)
-  for (const call of [listed, restore, purge]) await assert.rejects(call(ALL), { code: 'not-ready' })
-  world.level = 6
   raft.onBarrier = fail
   for (const call of [restore, purge]) await assert.rejects(call(ALL), { name: 'ConsensusUnavailableError' })
   assert.deepEqual(await listed(ALL), new Set([A]))

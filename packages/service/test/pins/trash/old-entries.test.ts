@@ -13,14 +13,14 @@ const DUE_MS = REMOVAL.removedAtMs + 7 * 24 * HOUR_MS
 async function open(t: TestContext, ...operations: readonly Operation[]) {
   const server = await openWrites(t)
   await server.apply(...operations)
-  const world = { isLeader: true, hasTrash: true, commits: true, nowMs: DUE_MS }
+  const world = { isLeader: true, commits: true, nowMs: DUE_MS }
   const commit = async (operation: Operation) =>
     world.commits ? server.raft.propose(encodeOperation(operation)) : Promise.reject(new Error('no quorum'))
   const warn = t.mock.fn()
   const worker = new OldEntries(
     {
       state: server.state,
-      consensus: { supports: () => world.hasTrash, commit },
+      consensus: { commit },
       isLeader: () => world.isLeader,
       commonTime: async () => world.nowMs,
       logger: { ...silent, warn }
@@ -49,11 +49,10 @@ async function open(t: TestContext, ...operations: readonly Operation[]) {
   return { ...server, world, worker, sweepsAfter }
 }
 
-it('sweeps only on the leader of a cluster that has a trash, and tries again after a failure', async (t) => {
+it('sweeps only on the leader, and tries again after a failure', async (t) => {
   const { world, worker, sweepsAfter, entry } = await open(t, claim(A), unpin(A))
   for (const [lacking, sweeps, state] of [
     ['isLeader', false, 'standby'],
-    ['hasTrash', false, 'off'],
     ['commits', true, 'failing']
   ] as const) {
     world[lacking] = false
