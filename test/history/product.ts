@@ -83,7 +83,7 @@ export class Product {
 
   async #commit(change: Change) {
     const stored = { id: '', current: this.current } as never
-    using draft = await openDraft({ ...this.parts, keepMs: this.keepMs, savesResults: true }, stored, signal)
+    using draft = await openDraft({ ...this.parts, keepMs: this.keepMs }, stored, signal)
     const batch = { lost: [] }
     const isCommitted = await draft.apply(change, batch)
     if (isCommitted) {

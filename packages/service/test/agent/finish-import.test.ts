@@ -10,12 +10,11 @@ import { pendingImports } from '../../src/agent/server/pending-imports.ts'
 import type { Network } from '../../src/cluster/network/network.ts'
 import { OwnerLog } from '../../src/features/owners/owner-log.ts'
 import { LocalErasures } from '../../src/features/takedown/erase/local-erasures.ts'
-import { SUPPORTED_LEVEL } from '../../src/state/feature-levels.ts'
 import { isStaged, stagePins } from '../../src/state/import/imported-pins.ts'
 import { UPLOAD } from '../../src/state/pins/claims.ts'
 import { encodePin } from '../../src/state/pins/pin-codec.ts'
 import { silent } from '../cluster/consensus/fakes.ts'
-import { a, b, c, d, openAt, PATH } from '../features/names/with-series.ts'
+import { a, b, c, d, openWithSeries, PATH } from '../features/names/with-series.ts'
 import { fileOf, HOUR_MS } from '../pins/single-server.ts'
 import { temporaryFolder, testCid, testPin } from '../state/fixtures.ts'
 
@@ -23,7 +22,7 @@ const VERSION_0 = 'QmXXX5KBywVX5WFGCg2VwWHhScNqCVceYcLhSHByDnm5S6'
 const OLD = { timestampMs: 1_000_000 }
 
 async function open(t: TestContext) {
-  const server = await openAt(SUPPORTED_LEVEL, t)
+  const server = await openWithSeries(t)
   return {
     ...server,
     /** Commits an import that was staged at `atMs`, by default after everything so far. Returns the logged counts. */

@@ -9,13 +9,12 @@ import { emptySeries } from '../../src/features/names/versions/series-writer.ts'
 import { LocalOwners } from '../../src/features/owners/local-owners.ts'
 import { OwnerLog } from '../../src/features/owners/owner-log.ts'
 import { isBehind, Rooms } from '../../src/features/owners/room.ts'
-import { FEATURE_LEVELS } from '../../src/state/feature-levels.ts'
 import { claimantOf, type Series } from '../../src/state/names/series.ts'
 import { NO_ROOM_FOR_ERROR } from '../../src/state/owners/owner-bounds.ts'
 import type { NewClaim } from '../../src/state/owners/owner-ops.ts'
 import { encodeOwner } from '../../src/state/owners/stored-owner.ts'
 import { ownerClaimant, successorOf, supersededClaimant } from '../../src/state/pins/claims.ts'
-import { openAt } from '../features/names/with-series.ts'
+import { openWithSeries } from '../features/names/with-series.ts'
 import { testCid, testPin } from './fixtures.ts'
 import { DIRECT, NO_LIMITS, readContents } from './owner-fixtures.ts'
 
@@ -25,11 +24,13 @@ const range = (from: number, count: number): number[] => Array.from({ length: co
 const removal = { removedAtMs: 1, keptUntilMs: undefined, by: '' }
 
 /** A server with the owner `a`. */
-async function open(t: TestContext, quotaBytes: number, level: number = FEATURE_LEVELS.ownerRecords) {
-  const server = await openAt(level, t)
+async function open(t: TestContext, quotaBytes: number, isBounded = true) {
+  const server = await openWithSeries(t)
   const { state, consensus } = server
   const log = new OwnerLog(server)
-  await log.create('a', { ...NO_LIMITS, quotaBytes }, 1)
+  const limits = { ...NO_LIMITS, quotaBytes }
+  if (isBounded) await log.create('a', limits, 1)
+  else await consensus.commit({ kind: 'owner-create', owner: 'a', limits, createdMs: 1 }).then(() => log.sweep('a', []))
   const claim = async (pin: Pin, more: Partial<NewClaim> = {}) =>
     (await log.claim('a', [{ pin, ...more }]))[0]?.message ?? 'ok'
   return {
@@ -156,11 +157,10 @@ async function fill({ log }: Server, isUnlimited = false): Promise<Error[]> {
 }
 
 describe('the records of an owner', () => {
-  it('are counted when the level has risen, and can then be removed, replaced and restored', async (t) => {
-    const server = await open(t, MB, FEATURE_LEVELS.ownerRecords - 1)
-    const { log, world, owner, claim, end, state } = server
+  it('are counted if an earlier release has stored them, and can then be removed, replaced and restored', async (t) => {
+    const server = await open(t, MB, false)
+    const { log, owner, claim, end, state } = server
     assert.deepEqual([await fill(server), encodeOwner(owner())[0]], [[], 2])
-    world.level++
     await log.count('a')
     assert.ok(owner().storedBytes > 11 * MB)
     assert.match(await claim(testPin(1), { bytes: 1 }), /has 11.* MB of pin records, its limit for these is 10.* MB/)

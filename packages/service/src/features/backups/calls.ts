@@ -10,7 +10,6 @@ import { arrayOf, optional, pin, token } from '../../cluster/rpc/codings.ts'
 import { stream, unary } from '../../cluster/rpc/method.ts'
 import { coded, list, rows, value } from '../../cluster/rpc/relayed.ts'
 import { cid, count, MAX_CIDS, nothing, pinRecord } from '../../cluster/rpc/schemas.ts'
-import { OWNERS_ARE_OFF } from '../../state/feature-levels.ts'
 import { decodePin, encodePin } from '../../state/pins/pin-codec.ts'
 
 const savedServices = z.object({ services: z.array(z.unknown()), checks: z.array(z.unknown()) })
@@ -40,7 +39,7 @@ export const backupCalls = {
   claimed: list('Backup.claimed', 'read pins', [{ asked }], {}, { pin: optional(pin) }),
   restoreClaims: list('Backup.restoreClaims', 'restore pins', [{ claims }], {}, result),
   owners: rows('Backup.owners', 'read the owners', [], {}, z.string()),
-  restoreOwners: value('Backup.restoreOwners', 'restore the owners', owners, {}, notes, { ifOff: OWNERS_ARE_OFF }),
+  restoreOwners: value('Backup.restoreOwners', 'restore the owners', owners, {}, notes),
   tokens: list('Backup.tokens', 'read the tokens', [], {}, token),
   restoreToken: value('Backup.restoreToken', 'restore a token', [{ record: token }], {}, tokenOutcome),
   series: rows('Backup.series', 'read the versions and follows', [], {}, z.string()),
@@ -49,10 +48,7 @@ export const backupCalls = {
 
 /** The rest of `BackupState` (see `remote-state.ts`), and the two methods for a node's services. */
 export const backupMethods = {
-  /**
-   * Streams a header, then the pin records, then the claims of owners. A client of release 0.10.0 or older fails at the
-   * first claim.
-   */
+  /** Streams a header, then the pin records, then the claims of owners. */
   pinset: stream(
     'Backup.pinset',
     'member',

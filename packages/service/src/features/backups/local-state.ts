@@ -5,7 +5,7 @@
 
 import { createHash } from 'node:crypto'
 import { type AbortOptions, asError, orUndefined, threadTurns } from '@quorate/base'
-import { ApiError, type CidString, checkPin, InvalidPinError, isDenialsLine, type Pin } from '@quorate/client/api'
+import { type CidString, checkPin, InvalidPinError, isDenialsLine, type Pin } from '@quorate/client/api'
 import type { BackupState, PinsetRecords, SavedClaim, StoredToken } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
 import { inBatches } from '../../client-role/relay.ts'
@@ -173,8 +173,6 @@ export class LocalBackupState implements BackupState {
     checkPin(saved)
     checkFactors(saved.replicationFactorMin, saved.replicationFactorMax)
     if (isExpired(saved)) throw new InvalidPinError(`it has expired at ${new Date(saved.expireAtMs!).toISOString()}`)
-    if (saved.protected === true && !this.#parts.consensus.supports('protectedPins'))
-      throw new InvalidPinError('it is protected, which needs a newer release on every server')
     if (isEverywhere(saved) || saved.type === 'meta-pin') return { ...saved, allocations: [] }
     const allocations = this.#parts.allocate({
       pin: { ...saved, replicationFactorMin: 1 },
@@ -186,15 +184,8 @@ export class LocalBackupState implements BackupState {
   }
 
   async tokens({ signal }: Required<AbortOptions>): Promise<readonly StoredToken[]> {
-    const { pins, consensus, state } = this.#parts
+    const { pins, state } = this.#parts
     await pins.refresh('linearizable', { signal })
-    // Below this feature level, the cluster does not remember revocations. A token that is revoked after the backup
-    // would become valid again in a restore.
-    if (!consensus.supports('revokedTokens'))
-      throw new ApiError(
-        'bad-request',
-        'tokens cannot be backed up yet: upgrade all servers, and start those that are down'
-      )
     return [
       ...state
         .tokens()

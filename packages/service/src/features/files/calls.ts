@@ -9,7 +9,6 @@ import { after, index } from '../../cluster/rpc/codings.ts'
 import { stream, unary } from '../../cluster/rpc/method.ts'
 import { list, value } from '../../cluster/rpc/relayed.ts'
 import { cid, count, encoded, nothing, peerId } from '../../cluster/rpc/schemas.ts'
-import { LOCKS_ARE_OFF, RETENTION_IS_OFF, ROLLBACKS_ARE_OFF } from '../../state/feature-levels.ts'
 import { MAX_PURGED_BYTES } from '../../state/trees/stored-tree.ts'
 import { MAX_CHANGE_LENGTH, verdict } from './change.ts'
 import { LOCK_LIMITS } from './lock-table.ts'
@@ -87,8 +86,8 @@ export const treeReads = {
   read: value('Trees.read', 'read a tree', [{ tree }, { isLinearizable: z.boolean() }], { after }, { record, index }),
   list: list('Trees.list', 'list the trees', [], { after }, record),
   plan: value('Trees.plan', 'choose holders', [{ tree }], { after }, placement),
-  locks: value('Trees.locks', 'use the locks', [{ tree }, { request }], {}, { locks }, { ifOff: LOCKS_ARE_OFF }),
-  purged: value('Trees.purged', 'read a tree', [{ tree }], { after }, { purged }, { ifOff: ROLLBACKS_ARE_OFF })
+  locks: value('Trees.locks', 'use the locks', [{ tree }, { request }], {}, { locks }),
+  purged: value('Trees.purged', 'read a tree', [{ tree }], { after }, { purged })
 }
 
 const keepMs = count.max(1e13).optional()
@@ -97,9 +96,7 @@ const keepMs = count.max(1e13).optional()
 export const treeWrites = {
   claim: value('Trees.claim', 'keep an upload', [{ claim }], { after }, { placement, index }),
   release: value('Trees.release', 'release an upload', [{ tree }, { cid }], { after }, nothing),
-  keep: value('Trees.keep', 'set a retention period', [{ tree }, { keepMs }], { after }, nothing, {
-    ifOff: RETENTION_IS_OFF
-  })
+  keep: value('Trees.keep', 'set a retention period', [{ tree }, { keepMs }], { after }, nothing)
 }
 
 export const treeMethods = {

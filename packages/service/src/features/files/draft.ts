@@ -19,8 +19,6 @@ import { openEditor, readBlock } from './tree-reader.ts'
 export interface DraftComponents extends Pick<Peer, 'connector' | 'denyList'> {
   /** How long deleted and overwritten files are kept. */
   readonly keepMs: number
-  /** Whether the results of syncs are saved. A leader of an earlier release would not let them expire. */
-  readonly savesResults: boolean
 }
 
 export async function openDraft(
@@ -105,7 +103,7 @@ export async function openDraft(
     if (keepMs === 0 && !isRewrite && hasPast && replaced.length > 0)
       await dropResults(removed, replaced).catch(() => signal.throwIfAborted())
     if (keepMs === 0 || isRewrite) return [...gone, ...replaced]
-    const stored = parts.savesResults && synced && (await files.linkAt(synced))
+    const stored = synced && (await files.linkAt(synced))
     if (stored) await saveResult(removed, { ...stored, path: synced }, replaced[0]?.cid, await timesOf(batch))
     for (const entry of replaced)
       if (entry.cid !== EMPTY_FOLDER) gone.push(...(await saveVersion(removed, entry, await timesOf(batch))))

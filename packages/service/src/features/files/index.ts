@@ -89,11 +89,7 @@ function createQueue(peer: Peer, server: Server, holders: TreeHolders): TreeQueu
     }),
     draft(tree, signal) {
       const keepMs = tree.keepMs ?? config.cluster.keepRemovedMs
-      return openDraft(
-        { connector, denyList, keepMs, savesResults: server.consensus.supports('syncHistory') },
-        tree,
-        signal
-      )
+      return openDraft({ connector, denyList, keepMs }, tree, signal)
     },
     refuseDenied({ edits, isRewrite }) {
       if (isRewrite !== true) for (const cid of broughtBy(edits)) refuseDenied(denyList, cid)
@@ -101,7 +97,6 @@ function createQueue(peer: Peer, server: Server, holders: TreeHolders): TreeQueu
     lease: (version, to, call) => leaseVersion(peer, version, to, call),
     store: (blocks, to, call) => sendBlocks(peer, connector, ReadableStream.from([blocks]), to, call),
     async logPurged({ id: tree, revision }, entries, call) {
-      if (!server.consensus.supports('lastVersions')) return
       const purged = withPurged(await server.state.purgedFrom(tree), entries)
       await server.consensus.logTree({ kind: 'tree-purged', tree, revision, purged }, call)
     },

@@ -110,8 +110,7 @@ export class LocalTrees implements TreeLink {
   }
 
   async plan(tree: string): Promise<Placement> {
-    const { state, holders, consensus } = this.#parts
-    consensus.requireSupport('trees')
+    const { state, holders } = this.#parts
     const stored = treeIn(state.trees(), tree)
     const { holders: peers, minimum } = await holders.place(stored, holders.copiesOf(stored), {})
     return { holders: peers, minimum }
@@ -119,7 +118,6 @@ export class LocalTrees implements TreeLink {
 
   async claim({ tree, cid, bytes, durationMs, placed, part }: TemporaryClaim, call: AbortOptions): Promise<Placement> {
     const { state, holders, consensus } = this.#parts
-    consensus.requireSupport('trees')
     const stored = treeIn(state.trees(), tree)
     const copies = holders.copiesOf(stored)
     const { holders: peers, minimum } = await holders.place(stored, copies, { placed })
@@ -142,7 +140,7 @@ export class LocalTrees implements TreeLink {
       const mergedBytes = await uploadedBytes(state.owners, tree, part?.merged ?? [])
       if (mergedBytes === undefined) throw new ApiError('file-changed', `a part of ${cid} is no longer kept`)
       const replacedBytes = Math.min(part?.spareBytes ?? 0, state.owners.all.get(tree)?.quotaBytes ?? 0)
-      const spareBytes = consensus.supports('syncHistory') ? replacedBytes + mergedBytes : 0
+      const spareBytes = replacedBytes + mergedBytes
       const claim = { pin, bytes: bytes + mergedBytes, isUnpinned: true, spareBytes }
       const [refusal] = await new OwnerLog(this.#parts).claim(tree, [claim], call)
       if (refusal !== undefined) throw refusal
@@ -156,18 +154,15 @@ export class LocalTrees implements TreeLink {
   }
 
   async keep(tree: string, keepMs: number | undefined, call: AbortOptions): Promise<void> {
-    this.#parts.consensus.requireSupport('syncHistory')
     await this.#parts.consensus.logTree({ kind: 'tree-keep', tree, revision: 0, keepMs }, call)
   }
 
   async purged(tree: string): Promise<Uint8Array | undefined> {
-    this.#parts.consensus.requireSupport('lastVersions')
     return await this.#parts.state.purgedFrom(tree)
   }
 
   async locks(tree: string, request: LockRequest, call: AbortOptions): Promise<readonly FileLock[]> {
     const { id, rpc, consensus } = this.#parts
-    consensus.requireSupport('fileLocks')
     return await consensus.withLeader('use the locks of a tree', call, async (leader, signal) => {
       if (leader === id) return this.#locks.apply(tree, request, performance.now())
       return await this.#whileItLeads(leader, signal, async (either) => {
@@ -179,7 +174,6 @@ export class LocalTrees implements TreeLink {
   change(request: ChangeRequest, call: AbortOptions): Promise<Verdict> {
     const { id, consensus, queue } = this.#parts
     const { signal = new AbortController().signal } = call
-    consensus.requireSupport('trees')
     return this.#admission.run(request, async (inTurn) => {
       let { isRepeat } = request
       // The deadline of `withLeader` limits only the search for a leader. A leader that works on the change may take

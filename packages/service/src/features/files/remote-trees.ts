@@ -5,7 +5,6 @@
 import { errorCode, errorMessage } from '@quorate/base'
 import { relay } from '../../client-role/relay.ts'
 import { mayHaveArrived } from '../../client-role/server-link.ts'
-import { TREES_ARE_OFF } from '../../state/feature-levels.ts'
 import type { ServerCalls } from '../feature.ts'
 import { treeReads, treeWrites } from './calls.ts'
 import { unknownOutcome } from './change.ts'
@@ -14,10 +13,9 @@ import { Admission, sendChange, type TreeLink } from './link.ts'
 export function remoteTrees(client: ServerCalls): TreeLink {
   const { rpc, link, seen, writeTimeoutMs } = client
   const admission = new Admission()
-  const reading = { ifOff: TREES_ARE_OFF }
-  const writing = { ...reading, timeoutMs: writeTimeoutMs, findMs: 2 * writeTimeoutMs }
+  const writing = { timeoutMs: writeTimeoutMs, findMs: 2 * writeTimeoutMs }
   return {
-    ...relay(treeReads, client, reading),
+    ...relay(treeReads, client),
     ...relay(treeWrites, client, writing),
     change: (request, call) =>
       admission.run(request, async (inTurn) => {

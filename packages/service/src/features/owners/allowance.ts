@@ -1,7 +1,7 @@
 /**
  * The parts of a sync or publish, and a staged version, may exceed an owner's quota by the size of what they replace
- * (decision 0089). Before such content gets a lasting claim, a server checks that it fits. From feature level 15 on,
- * the state machine checks this too for every claim (`recheckedBytes` in `owner-writes.ts`).
+ * (decision 0089). Before such content gets a lasting claim, a server checks that it fits. The state machine checks
+ * this too for every claim of an owner that `isBounded` (`recheckedBytes` in `owner-writes.ts`).
  */
 
 import { formatBytes } from '@quorate/base/format-bytes'

@@ -5,7 +5,6 @@ import type { OwnedChange, OwnerClaims, PinsetChange } from '@quorate/ports'
 import type { ClientChecks } from '../../client-role/client-checks.ts'
 import type { RpcResponse } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
-import { OWNERS_ARE_OFF } from '../../state/feature-levels.ts'
 import { decodePin, encodePin } from '../../state/pins/pin-codec.ts'
 import type { ServerCalls } from '../feature.ts'
 import { Arrivals } from './arrivals.ts'
@@ -69,7 +68,7 @@ export function remoteChanges({ link, seen }: ServerCalls): OwnerClaims['changes
       return { owner, after }
     }
     try {
-      const policy = { ifOff: OWNERS_ARE_OFF, timeoutMs: 3 * HEARTBEAT_MS }
+      const policy = { timeoutMs: 3 * HEARTBEAT_MS }
       const rows = link.stream('follow the pins', methods.changes, request, { signal }, policy)
       for await (const { index, change } of rows) {
         if (change !== undefined) group.push({ index, change: decodeChange(change) })

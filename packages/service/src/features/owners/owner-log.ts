@@ -30,6 +30,10 @@ import type { Server } from './needs.ts'
  */
 const SWEPT_AT_ONCE = 1024
 
+/** Adds `sharedBytes` to a claim that replaces a pin, which keeps the old pin as a superseded claim. */
+const superseding = ({ sharedBytes = 0, ...claim }: NewClaim): NewClaim =>
+  claim.replaces === undefined ? claim : { ...claim, sharedBytes }
+
 export interface OwnerLogComponents extends Pick<Server, 'consensus' | 'state'> {
   /**
    * How long the removal of an owner waits for the members to delete the owner's content.
@@ -41,7 +45,7 @@ export interface OwnerLogComponents extends Pick<Server, 'consensus' | 'state'> 
 
 /**
  * Each writing method resolves once the change can be read on this peer. It can throw an `ApiError` with the code
- * `not-ready` if the feature level is below 9, or `owner-not-found`.
+ * `owner-not-found`.
  */
 export class OwnerLog {
   readonly #parts: OwnerLogComponents
@@ -58,7 +62,7 @@ export class OwnerLog {
   async create(owner: string, limits: OwnerLimits, createdMs: number, call: WriteOptions = {}): Promise<void> {
     await this.#commit({ kind: 'owner-create', owner, limits, createdMs }, call)
     // Start counting the owner's leftovers. If this fails, the leader's sweeper does it a moment later.
-    if (this.canSweep()) await this.sweep(owner, [], call.signal && { signal: call.signal }).catch(() => undefined)
+    await this.sweep(owner, [], call.signal && { signal: call.signal }).catch(() => undefined)
     await this.count(owner, call).catch(() => undefined)
   }
 
@@ -68,13 +72,12 @@ export class OwnerLog {
   }
 
   /**
-   * Starts to limit the records of an owner, if it has a quota and all servers support the limit. The leader's sweeper
-   * calls this for every owner, so a failure only delays the limit.
+   * Starts to limit the records of an owner, if it has a quota. The leader's sweeper calls this for every owner, so a
+   * failure only delays the limit.
    */
   async count(owner: string, { signal }: AbortOptions = {}): Promise<void> {
-    const { consensus, state } = this.#parts
-    const stored = state.owners.all.get(owner)
-    if (stored?.quotaBytes && !stored.isBounded && consensus.supports('ownerRecords'))
+    const stored = this.#parts.state.owners.all.get(owner)
+    if (stored?.quotaBytes && !stored.isBounded)
       await this.#commit({ kind: 'owner-count', owner }, { ...(signal && { signal }) })
   }
 
@@ -154,11 +157,6 @@ export class OwnerLog {
     }
   }
 
-  /** Whether all servers support leftovers. They were introduced at the same feature level as superseded claims. */
-  canSweep(): boolean {
-    return this.#parts.consensus.supports('supersededClaims')
-  }
-
   /**
    * Records which leftovers the members have deleted. The first call for an owner also starts the counting of its
    * leftovers, so a call with an empty list is useful too.
@@ -183,7 +181,7 @@ export class OwnerLog {
     for (const { pin } of claims) checkPin(pin)
     const removal = this.#parts.consensus.removal({ by: call.by ?? 'replacement' })
     const result = await this.#commit(
-      { kind: 'owner-claim', owner, claims: claims.map((claim) => this.#superseding(claim)), isUnlimited, removal },
+      { kind: 'owner-claim', owner, claims: claims.map(superseding), isUnlimited, removal },
       call
     )
     if (!result.ok || result.kind !== 'claims')
@@ -201,7 +199,7 @@ export class OwnerLog {
    */
   async settle(owner: string, pin: Pin, result: Measurement, call: AbortOptions = {}): Promise<void> {
     const replaces = (await this.#parts.state.owners.content(owner, pin.cid))?.request?.replaces
-    const claim = this.#superseding({ pin, replaces, ...('bytes' in result && result) })
+    const claim = superseding({ pin, replaces, ...('bytes' in result && result) })
     const error = 'error' in result ? result.error.slice(0, MAX_ERROR_LENGTH).toWellFormed() : ''
     const removal = this.#parts.consensus.removal({ by: 'replacement' })
     const { result: outcome } = await this.#parts.consensus.commit(
@@ -219,18 +217,7 @@ export class OwnerLog {
     await purgeEntries(this.#parts.consensus, removed, call, owner)
   }
 
-  /**
-   * Adds `sharedBytes` to a claim that replaces a pin, which keeps the old pin as a superseded claim. This is done only
-   * if all servers support superseded claims.
-   */
-  #superseding({ sharedBytes = 0, ...claim }: NewClaim): NewClaim {
-    return claim.replaces !== undefined && this.#parts.consensus.supports('supersededClaims')
-      ? { ...claim, sharedBytes }
-      : claim
-  }
-
   async #commit(operation: Operation, call: WriteOptions): Promise<OpResult> {
-    this.#parts.consensus.requireSupport('owners')
     const { result } = await this.#parts.consensus.commit(operation, call)
     if (result.ok || result.code === 'RESULT_GONE') return result
     throw errorOfOwner(result) ?? new ApiError('bad-request', result.message)

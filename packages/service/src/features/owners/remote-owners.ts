@@ -3,17 +3,14 @@
 import type { OwnerClaims, OwnersApi } from '@quorate/ports'
 import { inBatches, relay } from '../../client-role/relay.ts'
 import { MAX_PINS_AT_ONCE } from '../../cluster/rpc/schemas.ts'
-import { OWNERS_ARE_OFF } from '../../state/feature-levels.ts'
 import type { ServerCalls } from '../feature.ts'
 import { claimCalls, ownerCalls } from './calls.ts'
 import { remoteChanges } from './followed-changes.ts'
 
-const POLICY = { ifOff: OWNERS_ARE_OFF }
-
-export const remoteOwners = (client: ServerCalls): OwnersApi => relay(ownerCalls, client, POLICY)
+export const remoteOwners = (client: ServerCalls): OwnersApi => relay(ownerCalls, client)
 
 export function remoteOwnerClaims(client: ServerCalls): OwnerClaims {
-  const claims = relay(claimCalls, client, POLICY)
+  const claims = relay(claimCalls, client)
   return {
     ...claims,
     claim: (owner, all, call) => inBatches(all, MAX_PINS_AT_ONCE, (some) => claims.claim(owner, some, call)),

@@ -44,7 +44,7 @@ const MAX_QUEUED_BLOCKS = 20 * MAX_DISCARDED_BLOCKS
 const SPARED_VERSIONS = 100
 
 export interface SweeperComponents extends Pick<ServerParts, 'state' | 'isLeader'> {
-  readonly log: Pick<OwnerLog, 'canSweep' | 'sweep' | 'count'>
+  readonly log: Pick<OwnerLog, 'sweep' | 'count'>
   readonly pins: Pick<ServerParts['pins'], 'follow'>
   readonly members: Pick<Members, 'list'>
   readonly discardAt: DiscardAt
@@ -117,7 +117,7 @@ export class Sweeper extends LoopWorker {
 
   async #round(call: Required<AbortOptions>): Promise<void> {
     const { state, log, members, isLeader, strays } = this.#parts
-    const owners = isLeader() && log.canSweep() ? [...state.owners.all.values()] : []
+    const owners = isLeader() ? [...state.owners.all.values()] : []
     for (const { name } of owners.filter(({ isCounted }) => !isCounted)) await log.sweep(name, [], call)
     for (const { name, quotaBytes, isBounded } of owners) if (quotaBytes > 0 && !isBounded) await log.count(name, call)
     const alive = members.list().flatMap(({ id, status }) => (status === 'alive' ? id : []))

@@ -9,7 +9,6 @@
 import type { Denials, ErasureLog, ReadBlocks, ServerSearch, TakedownApi, TreesApi } from '@quorate/ports'
 import { answer, relay } from '../../client-role/relay.ts'
 import { SLOW } from '../../cluster/rpc/codings.ts'
-import { DENIALS_ARE_OFF } from '../../state/feature-levels.ts'
 import type { Feature, FeatureParts } from '../feature.ts'
 import { denialCalls, erasureCalls, erasureMethods, searchCalls, searchMethods } from './calls.ts'
 import { keepDenials } from './deny/denials-on-disk.ts'
@@ -57,7 +56,7 @@ export const takedown = {
   },
   onClient(peer, client) {
     const receiver = new DenialReceiver()
-    const erasures = relay(erasureCalls, client, { ...SLOW, ifOff: DENIALS_ARE_OFF })
+    const erasures = relay(erasureCalls, client, SLOW)
     return {
       ...onEveryPeer(peer, remoteDenials(client, receiver), erasures, remoteSearch(client)),
       receiver,

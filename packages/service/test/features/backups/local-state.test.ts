@@ -4,7 +4,6 @@ import type { Pin } from '@quorate/client/api'
 import type { Claimant, StoredToken } from '@quorate/ports'
 import { lineOf, readLine } from '../../../src/features/backups/saved-pins.ts'
 import { OwnerLog } from '../../../src/features/owners/owner-log.ts'
-import { FEATURE_LEVELS } from '../../../src/state/feature-levels.ts'
 import { LINEAGE, MIRRORED_FROM, SHARD_OF, TREE_RETENTION } from '../../../src/state/pins/marks.ts'
 import { decodePin, encodePin } from '../../../src/state/pins/pin-codec.ts'
 import { EMPTY_ROOT } from '../../../src/state/trees/stored-tree.ts'
@@ -17,8 +16,8 @@ const EXPIRED = { expireAtMs: 1000 }
 const COPY = { metadata: { [MIRRORED_FROM]: 'dc' } }
 const copies = (min: number, max: number) => ({ replicationFactorMin: min, replicationFactorMax: max })
 
-async function open(t: TestContext, level?: number) {
-  const server = await openServer(t, level)
+async function open(t: TestContext) {
+  const server = await openServer(t)
   const call = { signal: t.signal }
   return {
     ...server,
@@ -70,15 +69,14 @@ it('replaces an expired claim, and adds saved metadata to a direct pin only for 
   )
 })
 
-it('refuses invalid and expired pins one by one, and protected pins until all servers know them', async (t) => {
-  const { restore, pinned, world } = await open(t, FEATURE_LEVELS.protectedPins - 1)
-  const refused = [{ name: 'x'.repeat(100_000) }, copies(3, 2), EXPIRED, { protected: true } as const]
+it('refuses invalid and expired pins one by one', async (t) => {
+  const { restore, pinned } = await open(t)
+  const refused = [{ name: 'x'.repeat(100_000) }, copies(3, 2), EXPIRED]
   const outcomes = await restore(...refused.map((more, at) => testPin(at, more)), testPin(9))
   assert.deepEqual(
     [outcomes.map((one) => one instanceof Error), await pinned()],
-    [[true, true, true, true, false], [testCid(9)]]
+    [[true, true, true, false], [testCid(9)]]
   )
-  world.level++
   assert.deepEqual(await restore(testPin(1, { protected: true })), [true])
 })
 
@@ -230,13 +228,11 @@ it('changes the version of the pinset only with its content, and yields no empty
   assert.equal(versions.size, 4)
 })
 
-it('saves access tokens but no upload URLs, and none while revocations are not remembered', async (t) => {
-  const { backups, call, state, world } = await open(t, FEATURE_LEVELS.revokedTokens)
+it('saves access tokens but no upload URLs', async (t) => {
+  const { backups, call, state } = await open(t)
   const tokens = [{ id: 'token' }, { id: 'url', upload: { maxBytes: 1 } }] as StoredToken[]
   t.mock.method(state, 'tokens', () => new Map(tokens.map((token) => [token.id, token])))
   assert.deepEqual(await backups.tokens(call), [tokens[0]])
-  world.level--
-  await assert.rejects(backups.tokens(call), { code: 'bad-request' })
 })
 
 it('reads nothing before it has caught up with the leader', async (t) => {

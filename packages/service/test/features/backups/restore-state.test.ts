@@ -5,9 +5,9 @@ import { describe, it, type TestContext } from 'node:test'
 import { defaultPinOptions } from '@quorate/client/api'
 import * as fc from 'fast-check'
 import { fileOf, HOUR_MS } from '../../pins/single-server.ts'
-import { a, b, c, d, openAt, PATH } from '../names/with-series.ts'
+import { a, b, c, d, openWithSeries, PATH } from '../names/with-series.ts'
 
-type Server = Awaited<ReturnType<typeof openAt>>
+type Server = Awaited<ReturnType<typeof openWithSeries>>
 
 /** Makes a backup. The result restores it, as `restoreBackup` does. */
 async function backUp(from: Server, { signal }: TestContext) {
@@ -25,8 +25,8 @@ async function backUp(from: Server, { signal }: TestContext) {
   }
 }
 
-async function openEmpty(level: number, t: TestContext): Promise<Server> {
-  const server = await openAt(level, t)
+async function openEmpty(t: TestContext): Promise<Server> {
+  const server = await openWithSeries(t)
   await server.names.remove('blog')
   return server
 }
@@ -34,40 +34,39 @@ async function openEmpty(level: number, t: TestContext): Promise<Server> {
 const listed = async ({ versions }: Server) =>
   (await versions.list('blog')).versions.map(({ number, cid }) => [number, cid])
 
-for (const level of [7, 8])
-  describe(`a restore at level ${level}`, () => {
-    it('brings back the versions, which leave one after another unless the operators have pinned them', async (t) => {
-      const [old, fresh] = [await openAt(level, t), await openEmpty(level, t)]
-      await old.pins.pin(b, { ...defaultPinOptions, name: 'mine' })
-      for (const cid of [a, b, c]) await old.publish(cid, 3)
-      await old.versions.switchTo('blog', { cid: b, keep: 0, isRollback: true })
-      const restore = await backUp(old, t)
-      assert.deepEqual([await restore(fresh), await restore(fresh)], [[], []])
-      assert.deepEqual(await fresh.versions.list('blog'), await old.versions.list('blog'))
-      for (const cid of [a, b, c]) assert.deepEqual(await fresh.claimants(cid), await old.claimants(cid))
-      await fresh.publish(d, 1)
-      assert.deepEqual([await listed(fresh), await fresh.pinned()], [[[4, d]], [b, d]])
-    })
-
-    it('follows a path again, with its options, and never back to an older record', async (t) => {
-      const [old, fresh] = [await openAt(level, t), await openEmpty(level, t)]
-      old.record.sequence = 5n
-      await old.follows.add(PATH, { ...defaultPinOptions, name: 'theirs' })
-      assert.deepEqual(await (await backUp(old, t))(fresh), [])
-      assert.deepEqual(await fresh.follows.list(), await old.follows.list())
-      await assert.rejects(fresh.moveTo(b, 4n), /5 was seen before/)
-      await fresh.moveTo(b, 6n)
-      await fresh.follows.promote(PATH, b, {})
-      assert.deepEqual(
-        (await fresh.list()).map(({ cid, name }) => [cid, name]),
-        [[b, 'theirs']]
-      )
-    })
+describe('a restore into an empty cluster', () => {
+  it('brings back the versions, which leave one after another unless the operators have pinned them', async (t) => {
+    const [old, fresh] = [await openWithSeries(t), await openEmpty(t)]
+    await old.pins.pin(b, { ...defaultPinOptions, name: 'mine' })
+    for (const cid of [a, b, c]) await old.publish(cid, 3)
+    await old.versions.switchTo('blog', { cid: b, keep: 0, isRollback: true })
+    const restore = await backUp(old, t)
+    assert.deepEqual([await restore(fresh), await restore(fresh)], [[], []])
+    assert.deepEqual(await fresh.versions.list('blog'), await old.versions.list('blog'))
+    for (const cid of [a, b, c]) assert.deepEqual(await fresh.claimants(cid), await old.claimants(cid))
+    await fresh.publish(d, 1)
+    assert.deepEqual([await listed(fresh), await fresh.pinned()], [[[4, d]], [b, d]])
   })
+
+  it('follows a path again, with its options, and never back to an older record', async (t) => {
+    const [old, fresh] = [await openWithSeries(t), await openEmpty(t)]
+    old.record.sequence = 5n
+    await old.follows.add(PATH, { ...defaultPinOptions, name: 'theirs' })
+    assert.deepEqual(await (await backUp(old, t))(fresh), [])
+    assert.deepEqual(await fresh.follows.list(), await old.follows.list())
+    await assert.rejects(fresh.moveTo(b, 4n), /5 was seen before/)
+    await fresh.moveTo(b, 6n)
+    await fresh.follows.promote(PATH, b, {})
+    assert.deepEqual(
+      (await fresh.list()).map(({ cid, name }) => [cid, name]),
+      [[b, 'theirs']]
+    )
+  })
+})
 
 describe('a restore into a running cluster', () => {
   it('adds removed versions behind newer ones, and names those without room', async (t) => {
-    const server = await openAt(8, t)
+    const server = await openWithSeries(t)
     for (const cid of [a, b, c]) await server.publish(cid, 3)
     const restore = await backUp(server, t)
     for (const cid of [a, b, c]) await server.pins.unpin(cid)
@@ -83,7 +82,7 @@ describe('a restore into a running cluster', () => {
   })
 
   it('lists only the chosen pins, and leaves an ended follow alone', async (t) => {
-    const server = await openAt(8, t)
+    const server = await openWithSeries(t)
     for (const cid of [b, c]) await server.publish(cid, 2)
     await server.follows.add(PATH, defaultPinOptions)
     const restore = await backUp(server, t)
@@ -94,7 +93,7 @@ describe('a restore into a running cluster', () => {
   })
 
   it('keeps a sharded version whole', async (t) => {
-    const [old, fresh] = [await openAt(8, t), await openEmpty(8, t)]
+    const [old, fresh] = [await openWithSeries(t), await openEmpty(t)]
     const root = await old.addSharded(fileOf(9))
     await old.publish(root)
     for (const [cid, bytes] of old.blocks) fresh.blocks.set(cid, bytes)
@@ -104,7 +103,7 @@ describe('a restore into a running cluster', () => {
   })
 
   it('widens a direct pin, also one that a version covers, and keeps its name', async (t) => {
-    const server = await openAt(8, t)
+    const server = await openWithSeries(t)
     for (const cid of [a, b]) await server.pins.pin(cid, defaultPinOptions)
     const restore = await backUp(server, t)
     const direct = { ...defaultPinOptions, name: 'mine', mode: 'direct', expireAtMs: Date.now() + HOUR_MS } as const
@@ -123,7 +122,7 @@ describe('a restore into a running cluster', () => {
   })
 
   it('gives a direct pin of a sharded root its shards', async (t) => {
-    const [old, fresh] = [await openAt(8, t), await openEmpty(8, t)]
+    const [old, fresh] = [await openWithSeries(t), await openEmpty(t)]
     const root = await old.addSharded(fileOf(9))
     for (const [cid, bytes] of old.blocks) fresh.blocks.set(cid, bytes)
     for (const cid of await old.pinned()) await fresh.pins.pin(cid, { ...defaultPinOptions, mode: 'direct' })
@@ -136,7 +135,7 @@ describe('a restore into a running cluster', () => {
   })
 
   it('refuses JSON that is no series, and changes nothing', async (t) => {
-    const server = await openAt(8, t)
+    const server = await openWithSeries(t)
     await server.follows.add(PATH, defaultPinOptions)
     const [json] = await Array.fromAsync(server.backups.series({ signal: t.signal }))
     const saved = JSON.parse(json!)

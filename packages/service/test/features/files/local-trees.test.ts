@@ -9,7 +9,6 @@ import { clusterClock } from '@quorate/rules'
 import { type TemporaryClaim, treeMethods } from '../../../src/features/files/calls.ts'
 import { LocalTrees } from '../../../src/features/files/local-trees.ts'
 import { OwnerLog } from '../../../src/features/owners/index.ts'
-import { FEATURE_LEVELS } from '../../../src/state/feature-levels.ts'
 import { EMPTY_ROOT } from '../../../src/state/trees/stored-tree.ts'
 import { HOUR_MS, openServer, PEERS } from '../../pins/single-server.ts'
 import { testCid } from '../../state/fixtures.ts'
@@ -51,23 +50,6 @@ async function open(t: TestContext) {
     trees.claim({ tree: '', cid: A, bytes: 0, durationMs: HOUR_MS, placed: [], ...more }, {})
   return { ...server, trees, copies, attempts, outcomes, applied, handlers, claim }
 }
-
-it('refuses what the feature level does not have yet', async (t) => {
-  const { world, trees, claim } = await open(t)
-  const calls = [
-    [FEATURE_LEVELS.trees, () => trees.plan('')],
-    [FEATURE_LEVELS.trees, claim],
-    [FEATURE_LEVELS.trees, async () => trees.change(REQUEST, {})],
-    [FEATURE_LEVELS.lastVersions, () => trees.purged('')],
-    [FEATURE_LEVELS.syncHistory, () => trees.keep('', 5, {})]
-  ] as const
-  for (const [level, call] of calls) {
-    world.level = level - 1
-    await assert.rejects(call(), { code: 'not-ready' })
-    world.level = level
-    await call()
-  }
-})
 
 it('stores a retention period, and lists no tree without a version', async (t) => {
   const { trees, copies } = await open(t)
@@ -123,12 +105,9 @@ describe('a temporary claim', () => {
   }
 
   it('may exceed a quota by the bytes that it replaces, and at most doubles it', async (t) => {
-    const { claim, world } = await withOwner(t)
+    const { claim } = await withOwner(t)
     await assert.rejects(claim(A, 131, 30), { code: 'over-quota' })
     await assert.rejects(claim(A, 201, 1000), { code: 'over-quota' })
-    world.level = FEATURE_LEVELS.syncHistory - 1
-    await assert.rejects(claim(A, 130, 30), { code: 'over-quota' })
-    world.level++
     await claim(A, 130, 30)
   })
 

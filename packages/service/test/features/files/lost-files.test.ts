@@ -71,10 +71,7 @@ class Holder {
       findLost: (...call) => new TreeHolders(this.parts as never).findLost(...call)
     },
     draft: (...draft) =>
-      openDraft(
-        { connector: this.connector, denyList: { get: () => DenyList.empty }, keepMs: 8e12, savesResults: false },
-        ...draft
-      ),
+      openDraft({ connector: this.connector, denyList: { get: () => DenyList.empty }, keepMs: 8e12 }, ...draft),
     refuseDenied: () => undefined,
     logPurged: async () => undefined,
     lease: async () => undefined,

@@ -123,11 +123,7 @@ class Cluster {
         measure: (cid) => this.#step('measure').then(async () => (await this.names(cid)).length)
       },
       draft: (tree, signal) =>
-        openDraft(
-          { connector, denyList: { get: () => DenyList.empty }, keepMs: this.keepMs, savesResults: false },
-          tree,
-          signal
-        ),
+        openDraft({ connector, denyList: { get: () => DenyList.empty }, keepMs: this.keepMs }, tree, signal),
       refuseDenied: ({ edits = [] }) => {
         if (edits.some(({ path }) => this.denied.has(path))) throw new ApiError('content-denied', 'it is denied')
       },

@@ -39,7 +39,7 @@ async function setUp(t: TestContext) {
   const nothing = async () => undefined
   const names = new LocalNames({
     state,
-    consensus: { commit, supports: () => true, requireSupport: () => undefined },
+    consensus: { commit },
     routing,
     catchUp: nothing,
     refresh: nothing,

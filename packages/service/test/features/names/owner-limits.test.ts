@@ -5,19 +5,8 @@ import { refusalOfFollow } from '../../../src/features/names/follow/local-follow
 import { checkCheapKey } from '../../../src/features/names/own/key-files.ts'
 import { emptySeries } from '../../../src/features/names/versions/series-writer.ts'
 import { nextName, type StoredName } from '../../../src/state/names/stored-name.ts'
-import { openAt } from './with-series.ts'
 
 const range = <T>(length: number, make: (at: number) => T): T[] => Array.from({ length }, (_, at) => make(at))
-
-it('proposes no name of an owner while a server does not know owners', async (t) => {
-  const { names } = await openAt(8, t)
-  const key = privateKeyToProtobuf(await generateKeyPair('Ed25519'))
-  const notReady = { code: 'not-ready', message: /upgrade all servers/ }
-  await assert.rejects(names.create('shop/www'), notReady)
-  await assert.rejects(names.rename('blog', 'shop/www'), notReady)
-  await assert.rejects(names.importKey('shop/www', key), notReady)
-  await assert.rejects(names.restore({ label: 'shop/www', key, sequence: 0n }), notReady)
-})
 
 it('limits the names of each owner, and keeps room for the operators', () => {
   const named = (label: string) => ({ id: label, label }) as StoredName

@@ -2,12 +2,11 @@ import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import { defaultPinOptions, type Pin, versionLimits } from '@quorate/client/api'
 import { OwnerLog } from '../../../src/features/owners/owner-log.ts'
-import { SUPPORTED_LEVEL } from '../../../src/state/feature-levels.ts'
 import type { Series } from '../../../src/state/names/series.ts'
 import { MANAGED_BY } from '../../../src/state/pins/marks.ts'
 import { testPin } from '../../state/fixtures.ts'
 import { NO_LIMITS } from '../../state/owner-fixtures.ts'
-import { a, b, c, d, openAt, PATH } from './with-series.ts'
+import { a, b, c, d, openWithSeries, PATH } from './with-series.ts'
 
 const DIRECT = { mode: 'direct', maxDepth: 0 } as const
 const VERSION = { metadata: { [MANAGED_BY]: 'publish' } }
@@ -20,7 +19,7 @@ const followOf = (options = '', path = PATH) => ({
 })
 
 async function open(t: TestContext) {
-  const server = await openAt(SUPPORTED_LEVEL, t)
+  const server = await openWithSeries(t)
   const { backups, consensus, state } = server
   const call = { signal: t.signal }
   const [id] = [...state.names().keys()] as [string]

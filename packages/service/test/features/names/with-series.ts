@@ -16,8 +16,8 @@ export const [a, b, c, d] = [1, 2, 3, 4].map((byte) =>
 ) as [string, string, string, string]
 export const PATH = '/ipns/example.org'
 
-export async function openAt(level: number, t: TestContext) {
-  const server = await openServer(t, level)
+export async function openWithSeries(t: TestContext) {
+  const server = await openServer(t)
   const { state, pins, consensus, shards } = server
   const nothing = async (): Promise<void> => {}
   const names = new LocalNames({

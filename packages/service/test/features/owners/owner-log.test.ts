@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { OwnerLog } from '../../../src/features/owners/owner-log.ts'
-import { FEATURE_LEVELS, SUPPORTED_LEVEL } from '../../../src/state/feature-levels.ts'
 import { MAX_ERROR_LENGTH, type NewClaim } from '../../../src/state/owners/owner-ops.ts'
 import { ownerClaimant } from '../../../src/state/pins/claims.ts'
 import { EMPTY_ROOT } from '../../../src/state/trees/stored-tree.ts'
@@ -10,13 +9,13 @@ import { HOUR_MS } from '../../pins/single-server.ts'
 import { testCid, testPin } from '../../state/fixtures.ts'
 import { NO_LIMITS } from '../../state/owner-fixtures.ts'
 import { treeVersion } from '../../state/pins/write-fixtures.ts'
-import { openAt } from '../names/with-series.ts'
+import { openWithSeries } from '../names/with-series.ts'
 
 type Server = Awaited<ReturnType<typeof open>>
 
 /** A server with the owner `ann`. */
-async function open(t: TestContext, level: number = SUPPORTED_LEVEL) {
-  const server = await openAt(level, t)
+async function open(t: TestContext) {
+  const server = await openWithSeries(t)
   const { consensus, state } = server
   const owners = new OwnerLog(server)
   await owners.create('ann', NO_LIMITS, 1)
@@ -113,7 +112,7 @@ it('keeps the leftovers of an owner that cannot be removed, and otherwise waits 
 })
 
 it('turns refusals into errors, each in the place of its claim', async (t) => {
-  const { owners, claim, state, world } = await open(t)
+  const { owners, claim, state } = await open(t)
   await assert.rejects(owners.create('ann', NO_LIMITS, 1), { code: 'owner-exists' })
   for (const call of [() => owners.set('bea', {}), () => owners.remove('bea'), () => owners.sweep('bea', [])])
     await assert.rejects(call, { code: 'owner-not-found' })
@@ -124,8 +123,6 @@ it('turns refusals into errors, each in the place of its claim', async (t) => {
   assert.deepEqual(codes, [undefined, 'over-quota', undefined])
   await owners.claim('ann', claims, { isUnlimited: true })
   assert.equal(state.owners.all.get('ann')?.bytes, 16)
-  world.level = FEATURE_LEVELS.owners - 1
-  await assert.rejects(owners.set('ann', {}), { code: 'not-ready' })
 })
 
 it('accepts a lost result, except for claims', async (t) => {
@@ -138,18 +135,14 @@ it('accepts a lost result, except for claims', async (t) => {
   await assert.rejects(claim(1), { name: 'ConsensusUnavailableError' })
 })
 
-for (const level of [FEATURE_LEVELS.owners, FEATURE_LEVELS.supersededClaims])
-  it(`counts leftovers and keeps a replaced pin only if all servers can, at level ${level}`, async (t) => {
-    const { owners, claim, state } = await open(t, level)
-    await claim(1)
-    await claim(2, { replaces: testCid(1), bytes: undefined })
-    await owners.settle('ann', testPin(2), { bytes: 10, sharedBytes: 4 })
-    const expected =
-      level === FEATURE_LEVELS.owners
-        ? { isCounted: 0, superseded: 0, bytes: 20 }
-        : { isCounted: 1, superseded: 1, bytes: 16 }
-    assert.partialDeepStrictEqual(state.owners.all.get('ann'), { pins: 1, pending: 0, ...expected })
-  })
+it('counts leftovers and keeps a replaced pin', async (t) => {
+  const { owners, claim, state } = await open(t)
+  await claim(1)
+  await claim(2, { replaces: testCid(1), bytes: undefined })
+  await owners.settle('ann', testPin(2), { bytes: 10, sharedBytes: 4 })
+  const expected = { isCounted: 1, superseded: 1, bytes: 16 }
+  assert.partialDeepStrictEqual(state.owners.all.get('ann'), { pins: 1, pending: 0, ...expected })
+})
 
 it('shortens the error of a pin, ignores a pin that is not pending, and reports one that must wait', async (t) => {
   const { owners, claim, state, consensus } = await open(t)

@@ -29,7 +29,7 @@ it("deletes the old roots of an owner's tree except for the newest hundred, and 
     },
     strays: new Strays(() => undefined),
     isLeader: () => true,
-    log: { canSweep: () => true },
+    log: {},
     members: { list: () => [{ id: 'a', status: 'alive' }] },
     pins: {
       follow(listener: (change: object) => void) {
@@ -79,7 +79,6 @@ function start(t: TestContext, contents: OwnedContent[], limits: Partial<StoredO
   const world = {
     contents,
     isLeader: true,
-    canSweep: true,
     trash: [] as Pin[],
     trees: new Set(['ann']),
     members: [{ id: 'a', status: 'alive' }] as { id: string; status: string; storing?: object }[],
@@ -114,7 +113,6 @@ function start(t: TestContext, contents: OwnedContent[], limits: Partial<StoredO
       }
     },
     log: {
-      canSweep: () => world.canSweep,
       count: async (name: string) => void counted.add(name),
       async sweep(owner: string, swept: SweptLeftover[]) {
         sweeps.push(`${owner} ${swept.map(({ cid, remains }) => (remains ? `${cid} remains` : cid))}`.trim())
@@ -208,21 +206,20 @@ it('acts between two retries only on abandoned leftovers and on an excess', asyn
   assert.deepEqual(await deleted(), [[0]])
 })
 
-for (const lacking of ['isLeader', 'canSweep'] as const)
-  it(`deletes only refused blocks and strays while ${lacking} is false`, async (t) => {
-    const { world, sweeper, strays, sweeps, rounds, deleted } = start(t, [left(1, 5)], { isCounted: 0 })
-    world[lacking] = false
-    world.trash = [testPin(0, { cid: '2' }), testPin(0, { cid: '3', type: 'meta-pin' })]
-    for (let count = 0; count < UNRECORDED_VERSIONS; count++)
-      world.onChange({ type: 'unpin', pin: testPin(0, { metadata: { [LINEAGE]: `files:${'a'.repeat(24)}` } }) })
-    const discarding = sweeper.discard([Uint8Array.of(1)])
-    assert.deepEqual(await rounds(), [{ peer: 'a', roots: [], spared: [2, 1], blockCount: 1 }])
-    strays.add('ann', ['4'], 1)
-    assert.deepEqual([await discarding, await deleted(6), sweeps], [true, [[4]], []])
-    world[lacking] = true
-    await rounds()
-    assert.deepEqual(sweeps, ['ann', 'ann 1'])
-  })
+it('deletes only refused blocks and strays while it does not lead', async (t) => {
+  const { world, sweeper, strays, sweeps, rounds, deleted } = start(t, [left(1, 5)], { isCounted: 0 })
+  world.isLeader = false
+  world.trash = [testPin(0, { cid: '2' }), testPin(0, { cid: '3', type: 'meta-pin' })]
+  for (let count = 0; count < UNRECORDED_VERSIONS; count++)
+    world.onChange({ type: 'unpin', pin: testPin(0, { metadata: { [LINEAGE]: `files:${'a'.repeat(24)}` } }) })
+  const discarding = sweeper.discard([Uint8Array.of(1)])
+  assert.deepEqual(await rounds(), [{ peer: 'a', roots: [], spared: [2, 1], blockCount: 1 }])
+  strays.add('ann', ['4'], 1)
+  assert.deepEqual([await discarding, await deleted(6), sweeps], [true, [[4]], []])
+  world.isLeader = true
+  await rounds()
+  assert.deepEqual(sweeps, ['ann', 'ann 1'])
+})
 
 it('keeps a leftover that one member still has, and retries with growing pauses or when the members change', async (t) => {
   const { world, sweeps, rounds, deleted } = start(t, [left(1, 9), left(2, 5)])

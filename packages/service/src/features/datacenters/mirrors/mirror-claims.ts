@@ -4,9 +4,8 @@
  */
 
 import { errorCode } from '@quorate/base'
-import type { Pin } from '@quorate/client/api'
 import { logReplace } from '../../../cluster/consensus/replace-log.ts'
-import { type ClaimedPin, claimOf, mirrorClaimant } from '../../../state/pins/claims.ts'
+import { claimOf, mirrorClaimant } from '../../../state/pins/claims.ts'
 import type { Server } from '../needs.ts'
 import type { MirrorComponents } from './mirror.ts'
 
@@ -15,30 +14,21 @@ export function claimsOfMirror(
   { pins, state, consensus }: Pick<Server, 'pins' | 'state' | 'consensus'>
 ): Pick<MirrorComponents, 'ours' | 'unpinUnchanged'> {
   const claimant = mirrorClaimant(from)
-  // Below feature level 8 there are no separate claims, and a copy would replace another claimant's pin. The mirror
-  // must then see that pin, so that it can leave it alone.
-  const own = (claimed: ClaimedPin | undefined): Pin | undefined =>
-    consensus.supports('claims') ? claimOf(claimed, claimant) : claimed?.pin
   return {
     ours: {
-      get: async (cid) => own(await state.claims(cid)),
+      get: async (cid) => claimOf(await state.claims(cid), claimant),
       async *list(options) {
         for await (const claimed of state.listClaims(options)) {
-          const pin = own(claimed)
+          const pin = claimOf(claimed, claimant)
           if (pin !== undefined) yield pin
         }
       },
       pinMany: (requests, call) => pins.pinMany(requests, { ...call, claimant }),
-      follow: (listener, after) =>
-        pins.follow((change, index) => {
-          const replacesNothing = change.type === 'pin' && consensus.supports('claims')
-          listener(replacesNothing ? { type: 'pin', pin: change.pin } : change, index)
-        }, after)
+      follow: (listener, after) => pins.follow(listener, after)
     },
     async unpinUnchanged(pin, options, successor) {
       const call = { ...options, claimant, by: 'mirror' }
-      if (successor === undefined || pin.type !== 'pin' || !consensus.supports('supersededClaims'))
-        return await consensus.logUnpinUnchanged(pin, call)
+      if (successor === undefined || pin.type !== 'pin') return await consensus.logUnpinUnchanged(pin, call)
       return await logReplace(consensus, pin.cid, successor, call).then(
         () => true,
         (error: unknown) =>

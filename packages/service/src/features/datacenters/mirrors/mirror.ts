@@ -16,7 +16,6 @@ import {
   type Logger,
   pause,
   pauseOrThrow,
-  retry,
   slicesOf,
   Wakeup
 } from '@quorate/base'
@@ -36,7 +35,6 @@ import type { MirrorRule } from '@quorate/config'
 import type { Pins, PinsetChange } from '@quorate/ports'
 import { clusterClock, isEndedShare, withShareEnded } from '@quorate/rules'
 import { compareCids } from '../../../state/pins/cid-order.ts'
-import { MIRRORED_FROM } from '../../../state/pins/marks.ts'
 import { type MirrorPosition, orphanAlert } from './mirrors-metric.ts'
 import { copyOf, isSelected, type MirrorSource, planSteps } from './plan.ts'
 import { Source } from './source.ts'
@@ -168,13 +166,7 @@ export class Mirror {
   /** Runs the mirror until the signal aborts. It retries after failures, and never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     const { logger, ours } = this.#parts
-    const unfollow = [
-      ours.follow((change, index) => this.#onOwnChange(change, index, signal), this.#ownIndex),
-      ours.follow((change) => {
-        if (change.type === 'pin' && change.pin.metadata[MIRRORED_FROM] === this.#from)
-          this.#giveBack(change.before, signal)
-      })
-    ]
+    const unfollow = ours.follow((change, index) => this.#onOwnChange(change, index, signal), this.#ownIndex)
     void this.#probe(signal)
     const counting = this.#source.keepCounting(() => this.#state !== 'comparing', signal)
     let pauseMs = 0
@@ -194,7 +186,7 @@ export class Mirror {
       pauseMs = wasLong ? PAUSE_FIRST_MS : Math.min(2 * pauseMs + PAUSE_FIRST_MS, PAUSE_LONGEST_MS)
       await pause(pauseMs, signal)
     }
-    for (const stop of unfollow) stop()
+    unfollow()
     await counting
   }
 
@@ -204,24 +196,6 @@ export class Mirror {
     if (this.#asking.size === 0) this.#ownIndex = isRestored ? index : index - 1
     if (isRestored) this.#mustCompare = true
     else if (change.type === 'unpin' && !this.#removing.has(change.cid)) void this.#ask(change.cid, signal)
-  }
-
-  /**
-   * Restores a pin of this datacenter that a copy has overwritten. That can happen if the CID was pinned here while the
-   * copy was being committed, for example because somebody pinned it in all datacenters at once. The local pin must not
-   * depend on the source. This only happens below feature level 8, where a copy replaces the pin.
-   *
-   * @param pin - the pin that the copy replaced
-   */
-  #giveBack(pin: Pin | undefined, signal: AbortSignal): void {
-    if (pin === undefined || pin.metadata[MIRRORED_FROM] !== undefined) return
-    const { ours, logger } = this.#parts
-    const request = { cid: pin.cid, options: { ...pin, pinUpdate: undefined } }
-    const attempt = async (): Promise<void> => {
-      const [refusal] = await ours.pinMany([request], { signal })
-      if (refusal !== undefined) logger.error({ cid: pin.cid, reason: errorMessage(refusal) }, 'a pin became a copy')
-    }
-    retry(attempt, { firstPauseMs: PAUSE_FIRST_MS, signal }).catch(() => undefined)
   }
 
   async #mirror(signal: AbortSignal): Promise<void> {

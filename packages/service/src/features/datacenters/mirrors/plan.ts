@@ -97,7 +97,7 @@ export function followsSource({ claimant, pin }: Claim, allRules: readonly Mirro
  * Returns the steps that bring one CID up to date, in the order in which they must be applied.
  *
  * @param wanted - the options of the copy, from {@link copyOf}. Undefined if there should be no copy
- * @param held - the mirror's claim in this datacenter. Below feature level 8, which has no claims, it is the pin
+ * @param held - the mirror's claim in this datacenter
  */
 export function planSteps(
   cid: CidString,

@@ -139,12 +139,9 @@ export class DavRequest {
     return this.files.locks(request, { signal: this.signal })
   }
 
-  /** Returns the locks at, above and below the paths. There are none while a server is too old to keep any. */
-  async locksNear(paths: readonly string[]): Promise<readonly FileLock[]> {
-    return await this.locks({ op: 'list', paths: paths.map(encodePath) }).catch((error: unknown) => {
-      if (error instanceof ApiError && error.reason === 'feature-off') return []
-      throw error
-    })
+  /** Returns the locks at, above and below the paths. */
+  locksNear(paths: readonly string[]): Promise<readonly FileLock[]> {
+    return this.locks({ op: 'list', paths: paths.map(encodePath) })
   }
 
   /** Whether the header `If-None-Match` matches an entry. */

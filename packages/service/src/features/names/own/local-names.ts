@@ -7,7 +7,7 @@
  */
 
 import { privateKeyFromProtobuf, publicKeyToProtobuf } from '@libp2p/crypto/keys'
-import { type AbortOptions, pauseOrThrow } from '@quorate/base'
+import type { AbortOptions } from '@quorate/base'
 import { ApiError, type ErrorCode, type PeerIdString } from '@quorate/client/api'
 import type {
   Announcement,
@@ -21,7 +21,6 @@ import type {
 } from '@quorate/ports'
 import { checkLabel, clusterClock, ownerIn, signMessage } from '@quorate/rules'
 import type { RaftConsensus } from '../../../cluster/consensus/raft-consensus.ts'
-import { FeatureOffError } from '../../../state/feature-levels.ts'
 import type { OpErrorCode } from '../../../state/log/ops.ts'
 import type { NameOperation, StoredName } from '../../../state/names/stored-name.ts'
 import type { PinsetState } from '../../../state/pinset-state.ts'
@@ -36,12 +35,6 @@ import { higherOf, signed, valueIn, withValue } from './signing.ts'
  * succeeds.
  */
 const MAX_ATTEMPTS = 64
-/**
- * How long a change waits for the feature level that supports names. A new cluster raises its level shortly after it
- * becomes ready.
- */
-const LEVEL_WAIT_MS = 3_000
-const LEVEL_PAUSE_MS = 100
 
 const ERROR_CODES: Partial<Record<OpErrorCode, ErrorCode>> = {
   NAME_EXISTS: 'name-exists',
@@ -52,7 +45,7 @@ const ERROR_CODES: Partial<Record<OpErrorCode, ErrorCode>> = {
 
 export interface LocalNamesComponents {
   readonly state: Pick<PinsetState, 'names' | 'series'>
-  readonly consensus: Pick<RaftConsensus, 'commit' | 'supports' | 'requireSupport'>
+  readonly consensus: Pick<RaftConsensus, 'commit'>
   /**
    * Resolves once this server has applied everything that is committed. Like a write, it waits until there is a leader.
    */
@@ -92,7 +85,7 @@ export class LocalNames implements OwnNames {
   async create(label: string, options: CreateNameOptions = {}): Promise<OwnName> {
     checkLabel(label)
     const key = await generateKey(options)
-    await this.#beforeChange(options)
+    await this.#parts.catchUp(options)
     return await this.#add(newName(label, key), options)
   }
 
@@ -106,7 +99,7 @@ export class LocalNames implements OwnNames {
    * the command is committed.
    */
   async prepare(which: string, value: string, options: PublishOptions = {}): Promise<NameOperation> {
-    await this.#beforeChange(options)
+    await this.#parts.catchUp(options)
     return { kind: 'name-update', name: await this.#withValue(this.#find(which), value, options) }
   }
 
@@ -124,7 +117,7 @@ export class LocalNames implements OwnNames {
   }
 
   async remove(which: string, options: AbortOptions = {}): Promise<OwnName> {
-    await this.#beforeChange(options)
+    await this.#parts.catchUp(options)
     const name = this.#find(which)
     await this.#commit({ kind: 'name-remove', id: name.id }, options)
     await this.onRemoved(ownedId(name), options)
@@ -134,7 +127,7 @@ export class LocalNames implements OwnNames {
   async importKey(label: string, file: Uint8Array, options: AbortOptions = {}): Promise<OwnName> {
     checkLabel(label)
     const key = await readKeyFile(file)
-    await this.#beforeChange(options)
+    await this.#parts.catchUp(options)
     const present = this.#parts.state.names().get(key.id)
     if (present?.label === label) return describeName(present)
     const found = await networkRecord(this.#parts.routing, key.id, options.signal)
@@ -179,7 +172,7 @@ export class LocalNames implements OwnNames {
     if (sequence !== BigInt.asUintN(64, sequence))
       throw new ApiError('bad-request', `the name "${label}" has the invalid sequence number ${sequence}`)
     const key = await readKeyFile(saved.key)
-    await this.#beforeChange(options)
+    await this.#parts.catchUp(options)
     if (this.#parts.state.names().has(key.id)) return 'present'
     const found = await networkRecord(this.#parts.routing, key.id, options.signal)
     const highestSequence = higherOf(sequence, found?.sequence ?? 0n)
@@ -226,15 +219,6 @@ export class LocalNames implements OwnNames {
     )
   }
 
-  async #beforeChange({ signal }: AbortOptions): Promise<void> {
-    await this.#parts.catchUp({ ...(signal && { signal }) })
-    for (let waitedMs = 0; !this.#parts.consensus.supports('names'); waitedMs += LEVEL_PAUSE_MS) {
-      if (waitedMs >= LEVEL_WAIT_MS)
-        throw new FeatureOffError('names cannot be used yet: upgrade all servers, and start those that are down')
-      await pauseOrThrow(LEVEL_PAUSE_MS, signal)
-    }
-  }
-
   async #add(name: StoredName, options: AbortOptions): Promise<OwnName> {
     await this.#commit({ kind: 'name-create', name }, options)
     return describeName(this.#find(name.id))
@@ -245,7 +229,7 @@ export class LocalNames implements OwnNames {
     options: AbortOptions,
     change: (name: StoredName) => Promise<StoredName>
   ): Promise<OwnName> {
-    await this.#beforeChange(options)
+    await this.#parts.catchUp(options)
     const found = this.#find(which)
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const name = await change(this.#find(ownedId(found)))
@@ -265,9 +249,6 @@ export class LocalNames implements OwnNames {
    *   more
    */
   async #commit(operation: NameOperation, { signal }: AbortOptions): Promise<number | undefined> {
-    // Require that all servers support owners, because an older server would not check that the owner exists.
-    if ('name' in operation && ownerIn(operation.name.label) !== undefined)
-      this.#parts.consensus.requireSupport('owners')
     const { index, result } = await this.#parts.consensus.commit(operation, { ...(signal && { signal }) })
     if (result.ok) return index
     if (result.code === 'NAME_CHANGED' || result.code === 'RESULT_GONE') return undefined

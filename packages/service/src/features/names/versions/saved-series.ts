@@ -96,8 +96,7 @@ export async function restoreSeries(
     const claimed = await heldWith(parts, saved, cid)
     const restored = pinned.includes(cid) ? undefined : await restoredClaim(parts, saved, cid)
     if (claimOf(claimed, claimantOf(saved)) === undefined) left.push(...(claimed === undefined ? [] : [cid]))
-    // At a feature level without claims, the ordinary pin and the series' pin are one and the same, so it must stay.
-    else if (restored !== undefined && consensus.supports('claims'))
+    else if (restored !== undefined)
       await consensus.logUnpinUnchanged(restored, { ...call, claimant: plainClaimantOf(saved) })
   }
   if (left.length === 0) return []

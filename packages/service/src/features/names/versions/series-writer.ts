@@ -141,8 +141,7 @@ export class SeriesWriter {
   }
 
   /**
-   * Builds the claim that a series makes on a CID. Below feature level 8 there are no separate claims, so an existing
-   * pin is used instead and must be sufficient.
+   * Builds the claim that a series makes on a CID.
    *
    * @throws {InvalidPinError}
    */
@@ -152,9 +151,7 @@ export class SeriesWriter {
   }
 
   async #planned(cid: CidString, options: PinOptions): Promise<Pin> {
-    const existing = await this.state.get(cid)
-    if (existing !== undefined && !this.#parts.consensus.supports('claims')) checkLasting(existing, options)
-    return await this.#parts.pins.plan(withCopiesOfRoot(options, existing))
+    return await this.#parts.pins.plan(withCopiesOfRoot(options, await this.state.get(cid)))
   }
 
   #owners(): OwnerPins {

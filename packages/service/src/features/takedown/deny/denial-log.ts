@@ -19,7 +19,6 @@ export async function commitDenial(
   operation: DenialOperation | EraseOperation,
   call: WriteOptions = {}
 ): Promise<void> {
-  consensus.requireSupport('denials')
   const { result } = await consensus.commit(operation, call)
   if (result.ok || result.code === 'RESULT_GONE') return
   if (result.code === 'PIN_PROTECTED') throw new ApiError('pin-protected', result.message)

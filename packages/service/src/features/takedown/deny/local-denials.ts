@@ -65,7 +65,6 @@ export class LocalDenials implements Denials {
   }
 
   async remove(cid: CidString, call: WriteOptions = {}): Promise<Denial> {
-    this.#parts.consensus.requireSupport('denials')
     await this.#parts.pins.refresh('default', call.signal && { signal: call.signal })
     const before = this.#get(cid)
     // A client's request is committed even if the denial is gone. It may be a retry of a removal that another server

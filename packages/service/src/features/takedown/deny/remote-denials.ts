@@ -4,13 +4,12 @@ import { checkDenial } from '@quorate/client/api'
 import type { Denials } from '@quorate/ports'
 import { awaitArrival } from '../../../client-role/arrival.ts'
 import { relay } from '../../../client-role/relay.ts'
-import { DENIALS_ARE_OFF } from '../../../state/feature-levels.ts'
 import type { ServerCalls } from '../../feature.ts'
 import { denialCalls } from '../calls.ts'
 import type { DenialReceiver } from './followed-denials.ts'
 
 export function remoteDenials(client: ServerCalls, received: DenialReceiver): Denials {
-  const denials = relay(denialCalls, client, { ifOff: DENIALS_ARE_OFF })
+  const denials = relay(denialCalls, client)
   return {
     isKnown: () => received.isKnown(),
     blocks: () => received.blocks(),

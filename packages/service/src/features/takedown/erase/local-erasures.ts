@@ -94,9 +94,8 @@ export class LocalErasures implements ErasureLog {
    * @throws {ApiError} `pin-protected`
    */
   async #endingsOf(found: readonly CidString[], uploaded: readonly CidString[], call: AbortOptions): Promise<Removals> {
-    const { consensus, state, pins } = this.#parts
+    const { state, pins } = this.#parts
     await pins.refresh('linearizable', call)
-    consensus.requireSupport('denials')
     const roots = new Set(found)
     const { endings, shared } = await this.#withSharded(roots, uploaded, call)
     for (const cid of roots) {

@@ -3,10 +3,9 @@
  * Unlike other variants, they cannot be computed from the content, so each member looks for them (decision 0088).
  */
 
-import { errorCode, errorMessage, fallbackOn, Semaphore } from '@quorate/base'
+import { errorCode, errorMessage, Semaphore } from '@quorate/base'
 import type { CidString, Variants } from '@quorate/client/api'
 import { localBlock } from '@quorate/ipfs/dag'
-import { FeatureOffError } from '../../../state/feature-levels.ts'
 import type { PeerParts } from '../../feature.ts'
 import { searchMethods } from '../calls.ts'
 import { inPages } from './local-search.ts'
@@ -31,7 +30,7 @@ export function connectForms(
 
   async function search(formsOf: readonly CidString[], signal: AbortSignal): Promise<CidString[]> {
     const call = { signal }
-    const trees = await api.trees.list(call).catch(fallbackOn(FeatureOffError, []))
+    const trees = await api.trees.list(call)
     if (trees.length === 0) return []
     const target = { formsOf }
     await using walk =

@@ -10,7 +10,6 @@ import { type BlockSearch, EMPTY_FOLDER, type IpfsConnector, TreeEditError } fro
 import { blockKey, builtInBytes, parseCid } from '@quorate/ipfs/dag'
 import { editInThread, type FolderLink, folderLinks, type ThreadEditor } from '@quorate/ipfs/edit'
 import type { TreesApi } from '@quorate/ports'
-import { FeatureOffError } from '../../../state/feature-levels.ts'
 import { forkRemoved, removedRootOf } from '../../files/index.ts'
 
 /**
@@ -142,7 +141,7 @@ export async function* entriesContaining(init: TreeSearchInit): AsyncGenerator<T
     }
   }
 
-  const all = await trees.list({ signal }).catch(fallbackOn(FeatureOffError, []))
+  const all = await trees.list({ signal })
   for (const { tree, root, outerRoot } of all) {
     let cost = 0
     for await (const entry of inTree(tree, root, outerRoot)) {

@@ -476,30 +476,6 @@ describe('a running mirror', () => {
     await until(() => !ours.pins.has(testCid(2)))
   })
 
-  it('keeps the pin that somebody has made here while the copy was on its way', async (t) => {
-    const [theirs, ours] = [new Datacenter(), new Datacenter()]
-    const own = testPin(1, { name: 'own' })
-    const pinMeanwhile = (): void => {
-      ours.beforeWrite = () => undefined
-      ours.set(own)
-    }
-    start(t, theirs, ours)
-    ours.beforeWrite = pinMeanwhile
-    theirs.set(testPin(1))
-    await until(() => ours.index === 3)
-    assert.deepEqual([ours.pins.get(own.cid)?.name, copies(ours)], ['own', []])
-
-    theirs.set(testPin(2))
-    await until(() => copies(ours).length === 1)
-    ours.beforeWrite = () => {
-      ours.beforeWrite = () => undefined
-      ours.set(testPin(2, { name: 'own' }))
-    }
-    theirs.delete(testCid(2))
-    await until(() => ours.index === 5)
-    assert.deepEqual([ours.pins.get(testCid(2))?.name, copies(ours)], ['own', []])
-  })
-
   it('learns from the previous leader which removals here it has not seen', async (t) => {
     const [theirs, ours] = [new Datacenter(), new Datacenter()]
     theirs.set(testPin(1))
