@@ -76,6 +76,12 @@ export interface RaftInit {
    * out an upgrade, and set `featureLevel` of the transport to the same. @default the version's own
    */
   readonly supportedLevel?: number
+  /**
+   * The feature level that a leader appends before any command, without waiting for absent members. At most
+   * `supportedLevel`. If it is above 1, a new group begins at the highest level that all its connected members know.
+   * Refuse nodes below the group's level with `refuse` of the transport. @default 1
+   */
+  readonly minLevel?: number
 }
 
 /** The adapters of a node. `close` of the node also closes storage and transport. */

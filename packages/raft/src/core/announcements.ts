@@ -21,6 +21,14 @@ export function checkSupportedLevel(supported: number): void {
   throw new RangeError(`supportedLevel is ${supported}, but must be a whole number from ${FIRST_LEVEL} to ${MAX_LEVEL}`)
 }
 
+/** @throws {RangeError} when `min` is not one of the levels up to `supported` */
+export function checkMinLevel(min: number, supported: number): void {
+  if (Number.isInteger(min) && min >= FIRST_LEVEL && min <= supported) return
+  throw new RangeError(
+    `minLevel is ${min}, but must be a whole number from ${FIRST_LEVEL} to the supported level ${supported}`
+  )
+}
+
 export function encodeLevel(level: number): Uint8Array {
   return Uint8Array.of(level, level >>> 8)
 }

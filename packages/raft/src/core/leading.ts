@@ -4,7 +4,7 @@
  */
 
 import { bestSuccessor, betterLeader, noteHandOver, notePeerHealth } from './fitness.ts'
-import { settleLevel } from './levels.ts'
+import { reachMinLevel, settleLevel } from './levels.ts'
 import { forgetRemovedPeers, leaveIfRemoved, settleMembership, trackPeers } from './membership.ts'
 import type { AppendEntriesResponse } from './messages.ts'
 import { noteLeader, silenceMs, timeoutMs } from './pace.ts'
@@ -51,6 +51,7 @@ export function becomeLeader(s: CoreState): void {
   s.leading = leading
   trackPeers(s, leading, leading.noopIndex)
   appendOwn(s, EntryKind.noop, new Uint8Array(0))
+  reachMinLevel(s, leading)
   adoptFollowerReads(s, leading)
 }
 

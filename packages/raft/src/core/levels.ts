@@ -6,11 +6,15 @@
  * learners included, has announced a higher one in the hello of its current connection. A member that is not connected prevents this. The level never
  * falls, and a node that does not know the group's level cannot take part (`announcements.ts`).
  *
- * `raft.ts` calls this when streams come and go, `leading.ts` at the end of a step.
+ * The exception is `minLevel`. The application refuses nodes that do not know that level, so a leader need not wait to hear from them.
+ *
+ * `raft.ts` calls this when streams come and go, `leading.ts` at the start of a term and at the end of a step.
  */
 
 import { encodeLevel } from './announcements.ts'
+import type { Log } from './log.ts'
 import { isJoint, MAX_MEMBERS } from './members.ts'
+import { quorumReached } from './quorum.ts'
 import { hasCommittedInTerm } from './reads.ts'
 import { appendOwn } from './replication.ts'
 import type { CoreState, Leading } from './state.ts'
@@ -29,6 +33,29 @@ export function peerSaysLevel(s: CoreState, peer: NodeId, level: number | undefi
 /** A peer disconnected. It may come back with another version. */
 export function peerLeft(s: CoreState, peer: NodeId): void {
   s.peerLevels.delete(peer)
+}
+
+/**
+ * Brings the log of a new leader up to `minLevel`, before it accepts any command. A new group has no older members to protect, so it begins at the
+ * highest level that all connected members know. A quorum must have announced that level, or nothing could be committed.
+ */
+export function reachMinLevel(s: CoreState, leading: Leading): void {
+  if (s.log.levels.last.value >= s.minLevel) return
+  let level = s.minLevel
+  if (isUnused(s.log)) {
+    const connected = [...leading.peers.keys()].flatMap((id) => s.peerLevels.get(id) ?? [])
+    const ofQuorum = quorumReached(s.log.config.config, (id) =>
+      id === s.id ? s.supportedLevel : (s.peerLevels.get(id) ?? 0)
+    )
+    level = Math.max(level, Math.min(s.supportedLevel, ofQuorum, ...connected))
+  }
+  appendOwn(s, EntryKind.level, encodeLevel(level))
+}
+
+/** Whether the group has done nothing but elect leaders. A compacted or recovered log begins after index 0. */
+function isUnused(log: Log): boolean {
+  for (let index = 1; index <= log.lastIndex; index++) if (log.entry(index)?.kind !== EntryKind.noop) return false
+  return true
 }
 
 /** Raises the feature level to the highest one that all members know, unless the last raise or a change of members is not committed yet. */

@@ -22,7 +22,7 @@
  * Called by `../driver` and by `packages/simulator`. Calls nothing outside this folder.
  */
 
-import { checkSupportedLevel, logFault, SUPPORTED_LEVEL } from './announcements.ts'
+import { checkMinLevel, checkSupportedLevel, FIRST_LEVEL, logFault, SUPPORTED_LEVEL } from './announcements.ts'
 import { checkState } from './check-state.ts'
 import { captureState, restoreState, type StateCheckpoint } from './checkpoint.ts'
 import { forgetOwnDigests, onDigestReport, onDigestVerdict, onOwnDigest, tickDigests } from './digests.ts'
@@ -81,13 +81,14 @@ import type {
 /**
  * Creates a node from the content of its disk. It is a follower, and does nothing before its first `tick`.
  *
- * @throws {RangeError} when an option, or the supported level, is out of its range
+ * @throws {RangeError} when an option, or a feature level, is out of its range
  * @throws {BrokenInvariant} when the stored log, state and hard state do not fit together
  */
 export function createRaftCore(init: CoreInit): RaftCore {
-  const { supportedLevel = SUPPORTED_LEVEL } = init
+  const { supportedLevel = SUPPORTED_LEVEL, minLevel = FIRST_LEVEL } = init
   checkCoreOptions(init.options)
   checkSupportedLevel(supportedLevel)
+  checkMinLevel(minLevel, supportedLevel)
   // A joining node knows no configuration until it reads the entry that added it. Its log begins at 0.
   const joiner = init.base.index === 0 && sameConfig(init.base.config, EMPTY_CONFIG)
   const fault = joiner ? undefined : configFault(init.base.config)

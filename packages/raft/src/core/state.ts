@@ -5,7 +5,7 @@
  * durable, and all messages that must wait for it, in one `persist` effect.
  */
 
-import { SUPPORTED_LEVEL } from './announcements.ts'
+import { FIRST_LEVEL, SUPPORTED_LEVEL } from './announcements.ts'
 import { campaignDelayMs, jitterShare } from './campaign-delay.ts'
 import { noDigests } from './digest-marks.ts'
 import { invariant } from './invariants.ts'
@@ -161,6 +161,8 @@ export class CoreState {
   healthSinceMs = Number.NEGATIVE_INFINITY
   /** The highest feature level that this version knows. */
   readonly supportedLevel: number
+  /** The feature level that every member knows, connected or not. `minLevel <= supportedLevel`. */
+  readonly minLevel: number
   /** The highest feature level that each connected peer knows. */
   readonly peerLevels = new Map<NodeId, number>()
   /** The snapshot being installed. Meanwhile the log accepts no entries, because the snapshot will replace it. */
@@ -183,6 +185,7 @@ export class CoreState {
     this.prng = new Prng(init.seed)
     this.followerReads = { waiting: [], sentAtMs: 0, lastId: (init.seed >>> 1) * QUESTIONS_PER_START }
     this.supportedLevel = init.supportedLevel ?? SUPPORTED_LEVEL
+    this.minLevel = init.minLevel ?? FIRST_LEVEL
     this.log = log
     this.term = init.hardState.term
     this.votedFor = init.hardState.votedFor

@@ -242,6 +242,8 @@ export interface CoreInit {
   readonly appliedIndex: Index
   /** The highest feature level that this version knows, from 1 to 255. @default SUPPORTED_LEVEL of `announcements.ts` */
   readonly supportedLevel?: number
+  /** The feature level that a leader appends before any command, without waiting for absent members. At most `supportedLevel`. @default 1 */
+  readonly minLevel?: number
 }
 
 /** A leader's view of one peer. */

@@ -103,7 +103,8 @@ export function makeParts<Result>(
     checksum,
     // A new seed at every start. The core uses it to recognize late answers to its previous start.
     seed: init.seed ?? randomInt(2 ** 32),
-    ...(init.supportedLevel === undefined ? {} : { supportedLevel: init.supportedLevel })
+    ...(init.supportedLevel === undefined ? {} : { supportedLevel: init.supportedLevel }),
+    ...(init.minLevel === undefined ? {} : { minLevel: init.minLevel })
   })
   const emitter = new Emitter(logger)
   const meter = new Meter(clock.now(), core.status(clock.now()).lastIndex)

@@ -33,6 +33,9 @@ export class Group implements AsyncDisposable {
     this.#options = { ...quickOptions, ...options }
   }
 
+  /** For the nodes that start from now on. */
+  minLevel = 1
+
   /** Starts the nodes of a new group. */
   static async start(ids: readonly NodeId[], options: Partial<CoreOptions> = {}): Promise<Group> {
     const group = new Group(options)
@@ -50,6 +53,7 @@ export class Group implements AsyncDisposable {
       id,
       options: { ...this.#options, ...own },
       ...(supportedLevel === undefined ? {} : { supportedLevel }),
+      minLevel: this.minLevel,
       ...(voters === undefined ? {} : { bootstrap: { voters, outgoing: [], learners: [] } })
     }
     const raft = await openRaft(

@@ -41,6 +41,7 @@ const NODE: Fields = {
     'healthSinceMs',
     'installing',
     'lastTickMs',
+    'minLevel',
     'nowMs',
     'options',
     'out',
