@@ -78,21 +78,22 @@ const raftPeer = {
   outgoing: s.strings(s.peerId),
   /** The replication state of each follower. Empty unless this peer is the leader. */
   followers: s.list(followerCodec),
-  /** Additional information as lines of text, such as `level: 2`. */
+  /** Additional information as lines of text, such as `health: degraded`. */
   notes: s.strings(),
-  /**
-   * The peer's system time, in milliseconds since the Unix epoch. Undefined if the peer did not respond or runs an
-   * older release.
-   */
+  /** The committed feature level of the cluster. Undefined if the peer did not respond, or runs 0.26.0. */
+  level: s.optional(s.orUndefined(s.integer)),
+  /** The highest feature level that the peer's release supports. Undefined if `level` is. */
+  supportedLevel: s.optional(s.orUndefined(s.integer)),
+  /** The peer's system time, in milliseconds since the Unix epoch. Undefined if the peer did not respond. */
   clockMs: s.optional(s.orUndefined(s.integer)),
   /**
    * For how much running time the removal of content still waits, because the peer's clock has jumped and no other
-   * server confirms it. 0 if it does not wait. Undefined if the peer did not respond or runs an older release.
+   * server confirms it. 0 if it does not wait. Undefined if the peer did not respond.
    */
   removalWaitMs: s.optional(s.orUndefined(s.integer)),
   /** During that wait, the time that it would be without the jump. Undefined if the peer has no record of that time. */
   trustedClockMs: s.optional(s.orUndefined(s.integer)),
-  /** The peer's commit statistics. Undefined if the peer did not respond or runs an older release. */
+  /** The peer's commit statistics. Undefined if the peer did not respond. */
   commits: s.optional(s.orUndefined(commitsCodec))
 }
 /** The Raft state of one peer, as the peer reports it. */
@@ -103,3 +104,16 @@ const raftLeader = { leader: s.peerId }
 /** The leader after a transfer of leadership. */
 export interface RaftLeader extends s.Shape<typeof raftLeader> {}
 export const raftLeaderCodec: Codec<RaftLeader> = s.object('transfer', raftLeader)
+
+/**
+ * Returns a phrase with the remedy for each server that is missing or too old for `level`.
+ *
+ * @param servers - the status of all servers, including learners
+ */
+export function levelObstacles(servers: readonly RaftPeer[], level: number): string[] {
+  return servers.flatMap(({ id, peername, error, supportedLevel = 0 }) => {
+    const name = peername || id
+    if (error !== '') return `${name} does not answer, so start it or remove it`
+    return supportedLevel < level ? `${name} runs an older release, so upgrade it` : []
+  })
+}

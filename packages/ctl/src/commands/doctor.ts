@@ -5,7 +5,6 @@
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import { TransportError } from '@quorate/client'
-import { olderPeers } from '@quorate/client/api'
 import type { Command } from '../command.ts'
 import { hostsOf } from '../context.ts'
 import { openApis } from '../doctor/access.ts'
@@ -21,6 +20,7 @@ import {
 } from '../doctor/content.ts'
 import { denylists } from '../doctor/denylists.ts'
 import { type Facts, gather, nameOf } from '../doctor/facts.ts'
+import { featureLevel } from '../doctor/feature-level.ts'
 import { type Finding, fine, listNames, note, problem, unknown } from '../doctor/finding.ts'
 import { closedApis, slowMachines } from '../doctor/machines.ts'
 import { clusterPorts, ipfsPorts, members, unreachablePeers, wideAreaPorts } from '../doctor/network.ts'
@@ -47,7 +47,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
   const noPeers = noCluster ?? failures.peers
   const silent = peers.filter(({ error }) => error !== '').map(({ id }) => nameOf(facts, id))
   const unknownClocks = facts.raft
-    .filter(({ peer }) => peer.error !== '' || olderPeers.clockOf(peer) === undefined)
+    .filter(({ peer }) => peer.error !== '' || peer.clockMs === undefined)
     .map(({ peer }) => nameOf(facts, peer.id))
   const unasked = (facts.checks ?? []).filter(({ id, state }) => id !== undefined && state === 'silent')
   const unmeasured = peers
@@ -87,6 +87,7 @@ export function diagnose(facts: Facts): readonly Finding[] {
       silent
     ),
     ...judge('versions', versions, `all peers have version ${version}`, noPeers, silent),
+    ...featureLevel(facts),
     ...judge('clocks', clocks, soundClocks(facts), noCluster ?? failures.raft, unknownClocks),
     ...judge('quorum', quorum, soundQuorum(facts), undefined),
     ...judge(

@@ -66,5 +66,11 @@ export const OFF_MESSAGES = {
   fileLocks: LOCKS_ARE_OFF
 } as const
 
+/**
+ * The lowest feature level of a running cluster. A leader commits it before any command, and servers that do not
+ * support it are refused. So nothing up to this level needs a check.
+ */
+export const MIN_LEVEL = 15
+
 /** The highest feature level that this release supports. */
 export const SUPPORTED_LEVEL = 15

@@ -21,7 +21,7 @@ import type { JoinedServer } from '../../cluster/bootstrap/server.ts'
 import { Grants } from '../../cluster/consensus/grants.ts'
 import type { Network } from '../../cluster/network/network.ts'
 import { nameIn, seedOf } from '../../node/data-folder/group-file.ts'
-import { SUPPORTED_LEVEL } from '../../state/feature-levels.ts'
+import { MIN_LEVEL, SUPPORTED_LEVEL } from '../../state/feature-levels.ts'
 import type { OpResult } from '../../state/log/ops.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import { openFlightRecords } from '../flight-records.ts'
@@ -87,6 +87,7 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
   const starting = AbortSignal.any([init.signal, refused.signal])
   let listener: (() => void) | undefined
   let isOlderCopy = false
+  let neededLevel = (): number => MIN_LEVEL
   const transport = createLibp2pTransport({
     libp2p: network.libp2p,
     nodeId: nameIn(group, network.id),
@@ -97,7 +98,7 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
     seen: seenFile.seen,
     ...(joined === undefined ? {} : { proof: joined.proof }),
     readProof: (peer, proof) => grants.read(peer, proof),
-    refuse: (peer, featureLevel) => network.olderReleases.refusalOf(peer, featureLevel),
+    refuse: (peer, supported) => network.olderReleases.refusalOf(peer, { supported, needed: neededLevel() }),
     onRefused: (peer, reason) => logger.warn({ peer, reason }, 'a peer refuses our messages'),
     onOlderCopy: (_peer, reason) => {
       isOlderCopy = true
@@ -123,6 +124,7 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
       // for them.
       signal: starting,
       supportedLevel: SUPPORTED_LEVEL,
+      minLevel: MIN_LEVEL,
       knownPeers: [...init.knownPeers, ...init.peerstorePeers],
       ...(joined === undefined ? {} : { joined: { index: joined.index, members: joined.peers } }),
       options: { ...raftTiming(config.consensus.raft), leaderSilenceMs: LEADER_SILENCE_MS },
@@ -130,6 +132,7 @@ export async function openRaftNode(init: RaftNodeInit, state: PinsetState): Prom
       ...(init.bootstrap === undefined ? {} : { bootstrap: init.bootstrap })
     }
   )
+  neededLevel = () => Math.max(MIN_LEVEL, raft.status().level)
   parts.defer(() => raft.close({ handOverMs: HAND_OVER_MS }))
   raft.on('alarm', ({ code, detail, peer }) => {
     // A peer that has lost part of its log is refused from now on. It then finds out why

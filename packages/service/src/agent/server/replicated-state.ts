@@ -16,7 +16,6 @@ import { createFences } from '../../cluster/consensus/fences.ts'
 import { FoundingIdRecorder } from '../../cluster/consensus/founding-id.ts'
 import { Leadership } from '../../cluster/consensus/leadership.ts'
 import { Membership } from '../../cluster/consensus/membership.ts'
-import { relieveOlderLeader } from '../../cluster/consensus/older-leader.ts'
 import { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { Admissions, rightsInState } from '../../cluster/members/admissions.ts'
 import { answerNonMembers } from '../../cluster/members/introductions.ts'
@@ -250,14 +249,6 @@ function startMembers(
   const servers = new Leadership(
     { raft, rpc, consensus, peernameOf, admit: (...call) => admissions.admit(...call) },
     id
-  )
-  parts.defer(
-    relieveOlderLeader({
-      status: () => raft.status(),
-      members: () => init.agent.members(),
-      askToHandOver: (leader, signal) => rpc.call(leader, rpcMethods.consensus.transfer, { to: id }, { signal }),
-      logger: logger('cluster')
-    })
   )
   return { members, servers }
 }

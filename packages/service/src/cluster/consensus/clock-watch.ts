@@ -1,7 +1,7 @@
 /**
  * Samples the clocks of the servers, from which `cluster-clock.ts` of `@quorate/ports` computes the cluster's time.
- * Each server reports its clock in its consensus status, and so do servers of earlier releases. A server asks each of
- * the other servers. A client asks one server for the status of all servers.
+ * Each server reports its clock in its consensus status. A server asks each of the other servers.
+ * A client asks one server for the status of all servers.
  */
 
 import { type AbortOptions, errorCode, Tasks, untilBeat, Wakeup } from '@quorate/base'
@@ -20,7 +20,7 @@ const CLIENT_INTERVAL_MS = 5 * 60_000
 const CHECK_MS = 2_000
 const CHECK_WHILE_MISSING_MS = 250
 
-type Status = Pick<RaftPeer, 'id' | 'error' | 'clockMs' | 'notes' | 'removalWaitMs' | 'trustedClockMs'>
+type Status = Pick<RaftPeer, 'id' | 'error' | 'clockMs' | 'removalWaitMs' | 'trustedClockMs'>
 
 export interface ClockWatchComponents {
   readonly clock: ClusterClock

@@ -9,7 +9,6 @@ import { randomBytes } from 'node:crypto'
 import { type AbortOptions, errorMessage, Lock, type Logger, pause, Tasks } from '@quorate/base'
 import { ApiError, type Founding } from '@quorate/client/api'
 import type { Raft } from '@quorate/raft'
-import { FEATURE_LEVELS } from '../../state/feature-levels.ts'
 import { encodeOperation, type OpResult } from '../../state/log/ops.ts'
 import type { PeerRecords } from '../../state/pinset-state.ts'
 
@@ -19,11 +18,6 @@ import type { PeerRecords } from '../../state/pinset-state.ts'
  */
 const RECORD_ID = 'founding'
 const CHECK_INTERVAL_MS = 250
-/**
- * How long to wait for the founding ID. After that, the leader is assumed to run an older release, which never commits
- * one.
- */
-const AWAIT_MS = 5_000
 
 /** Reads the founding ID from the peer records. @returns undefined if the state has no founding ID */
 export function foundingIn(records: Pick<PeerRecords, 'get'>): Founding | undefined {
@@ -53,7 +47,6 @@ export class FoundingIdRecorder {
   readonly #startedAtMs = Date.now()
   readonly #committing = new Lock()
   readonly #tasks = new Tasks()
-  #awaitedSinceMs: number | undefined
 
   /** @param isFounder - true if this process has bootstrapped the cluster by creating its log */
   constructor(components: FoundingIdRecorderComponents, isFounder: boolean) {
@@ -95,29 +88,13 @@ export class FoundingIdRecorder {
   /**
    * Returns the founding ID, after confirming with the leader that the local state is up to date.
    *
-   * @returns undefined if the cluster cannot get a founding ID until all its servers are upgraded
-   * @throws {ApiError} `not-ready` if the ID is about to be committed. Returning undefined would make a mirror conclude
-   *   that this cluster was rebuilt or runs an older release
+   * @throws {ApiError} `not-ready` if the ID is about to be committed
    */
-  async confirmed(options: AbortOptions = {}): Promise<Founding | undefined> {
+  async confirmed(options: AbortOptions = {}): Promise<Founding> {
     await this.#parts.consensus.readBarrier(options)
     const founding = this.known()
-    if (founding !== undefined || !this.#isDue()) return founding
-    this.#awaitedSinceMs ??= performance.now()
-    if (performance.now() - this.#awaitedSinceMs > AWAIT_MS) return undefined
+    if (founding !== undefined) return founding
     throw new ApiError('not-ready', 'the cluster has not committed its founding ID yet')
-  }
-
-  /**
-   * Whether the founding ID may be committed. An existing cluster waits for the feature level, because a server of an
-   * older release would report the ID as missing. A newly bootstrapped cluster must not wait, because the level rises
-   * only when every configured peer is running. Committing early is safe, because every release can apply the command.
-   */
-  #isDue(): boolean {
-    const { level, peers } = this.#parts.raft.status()
-    const needed = FEATURE_LEVELS.foundingId
-    if (level >= needed) return true
-    return this.#isFounder && peers.every(({ supportedLevel = needed }) => supportedLevel >= needed)
   }
 
   /**
@@ -126,7 +103,7 @@ export class FoundingIdRecorder {
    */
   #commit(signal: AbortSignal): Promise<void> {
     const { raft } = this.#parts
-    const mustCommit = (): boolean => this.known() === undefined && raft.status().role === 'leader' && this.#isDue()
+    const mustCommit = (): boolean => this.known() === undefined && raft.status().role === 'leader'
     return this.#committing.run(async () => {
       if (!mustCommit()) return
       const { term } = raft.status()

@@ -9,6 +9,7 @@
 import { type AbortOptions, errorMessage, pauseOrThrow } from '@quorate/base'
 import {
   ApiError,
+  levelObstacles,
   type PeerIdString,
   type RaftFollower,
   type RaftPeer,
@@ -18,6 +19,7 @@ import {
 import type { AdmissionRequest, OwnRaftState, Servers } from '@quorate/ports'
 import { type ClusterConfig, type CoreStatus, type NodeId, NotLeaderError, peerOf, type Raft } from '@quorate/raft'
 import { clusterClock } from '@quorate/rules'
+import { FeatureOffError } from '../../state/feature-levels.ts'
 import type { OpResult } from '../../state/log/ops.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import { rpcMethods } from '../rpc/methods.ts'
@@ -107,6 +109,20 @@ export class Leadership implements Servers {
    */
   async *status(options: AbortOptions = {}): AsyncIterable<RaftPeer> {
     yield* await Promise.all(this.#parts.consensus.peers().map((peer) => this.#statusOf(peer, options)))
+  }
+
+  /**
+   * Must be called before a command that needs a level above `MIN_LEVEL` is proposed.
+   *
+   * @param what - says what is not possible, such as `files cannot be locked`
+   * @throws {FeatureOffError} if the cluster is below `level`. The message names the servers that are missing or old
+   */
+  async requireLevel(level: number, what: string, options: AbortOptions = {}): Promise<void> {
+    if (this.#parts.raft.status().level >= level) return
+    const servers = await Array.fromAsync(this.status(options))
+    if (servers.some((server) => (server.level ?? 0) >= level)) return
+    const why = levelObstacles(servers, level).join('; ') || 'the leader is about to raise it'
+    throw new FeatureOffError(`${what} until the cluster has feature level ${level}: ${why}`)
   }
 
   /**
@@ -305,6 +321,8 @@ function describePeer(status: CoreStatus, id: PeerIdString, peername: string): R
       })
     ),
     notes: notesOf(status),
+    level: status.level,
+    supportedLevel: status.supportedLevel,
     clockMs: Date.now(),
     ...clusterClock.doubt()
   }
@@ -317,7 +335,5 @@ function notesOf({ level, supportedLevel, health, priority }: CoreStatus): strin
   const notes = [`feature level: ${level}${supportedLevel === level ? '' : `; its version knows ${supportedLevel}`}`]
   if (health !== 'good') notes.push(`health: ${health}`)
   if (priority !== 0) notes.push(`priority: ${priority}`)
-  // Releases up to 0.13.0 read the clock from this note, so its wording must stay.
-  notes.push(`clock: ${new Date().toISOString()}`)
   return notes
 }

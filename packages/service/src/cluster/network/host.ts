@@ -39,6 +39,7 @@ import type { LevelDatastore } from 'datastore-level'
 import { createLibp2p } from 'libp2p'
 import { autoJoinName } from './auto-join-name.ts'
 import { ConnectionLimits } from './connection-limits.ts'
+import { agentOf } from './older-releases.ts'
 
 /** The protocol ID of the cluster network's DHT, which is separate from the IPFS DHT. */
 const DHT_PROTOCOL = '/quorate/kad/1'
@@ -55,8 +56,8 @@ export type ClusterHost = Libp2p<{ identify: unknown; ping: Ping; dht?: KadDHT }
 
 export interface ClusterHostInit {
   readonly privateKey: PrivateKey
-  /** The name of the program in the identify protocol. @default libp2p's own */
-  readonly userAgent?: string | undefined
+  /** The release, which the host names in the identify protocol. */
+  readonly version?: string | undefined
   /** The 32-byte key of the private network. If it is undefined, the network is not private. */
   readonly secret: Uint8Array | undefined
   /** An earlier 32-byte key. Connections that use this key are also accepted. */
@@ -146,7 +147,7 @@ export async function openClusterHost(init: ClusterHostInit): Promise<OpenedClus
   try {
     const libp2p = await createLibp2p({
       privateKey: init.privateKey,
-      ...(init.userAgent === undefined ? {} : { nodeInfo: { userAgent: init.userAgent } }),
+      nodeInfo: { userAgent: agentOf(init.version ?? 'unknown') },
       ...(datastore === undefined ? {} : { datastore }),
       addresses: {
         listen: init.listenMultiaddrs.filter(isTcp),

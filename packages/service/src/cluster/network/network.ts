@@ -16,14 +16,13 @@ import { connectedPeers } from '@quorate/wire/hosts'
 import { openRenewable } from '../../state/store/renewable-store.ts'
 import { Invitations } from '../access/invitations.ts'
 import { Trust } from '../access/trust.ts'
-import { rpcMethods } from '../rpc/methods.ts'
 import { PeerRpc, type PeerRpcInit, RPC_PROTOCOL } from '../rpc/peer-rpc.ts'
 import { AddressBook } from './address-book.ts'
 import { openAddressStore } from './address-store.ts'
 import { BandwidthMeter } from './bandwidth.ts'
 import { type ClusterHost, type OpenedClusterHost, openClusterHost } from './host.ts'
 import { checkMulticastRoute } from './multicast-route.ts'
-import { agentOf, OlderReleases } from './older-releases.ts'
+import { OlderReleases } from './older-releases.ts'
 import { createReporter } from './reporter.ts'
 import { newSession, Sessions } from './sessions.ts'
 import { StaleConnections } from './stale-connections.ts'
@@ -123,7 +122,7 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
     answerInvited: () => invitations.answerer(),
     metrics: bandwidth.metrics,
     privateKey,
-    userAgent: init.version && agentOf(init.version),
+    version: init.version,
     secret: cluster.secret,
     previousSecret: cluster.previousSecret,
     listenMultiaddrs: cluster.listenMultiaddress,
@@ -183,7 +182,6 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
   const reportRelease = createReporter(logger('cluster'))
   const olderReleases = new OlderReleases({
     libp2p,
-    askVersion: async (peer, signal) => (await rpc.call(peer, rpcMethods.peer.info, null, { signal })).version,
     protocols: [RPC_PROTOCOL, RAFT_PROTOCOL],
     report: (peer, message) => reportRelease('release', `/p2p/${peer}`, message)
   })
@@ -197,7 +195,6 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
   })
   const staleConnections = new StaleConnections(libp2p)
   const stop = async (): Promise<void> => {
-    await olderReleases.stop()
     await trust.stop()
     await closingDht
     clearTimeout(disconnecting)
@@ -210,7 +207,6 @@ export async function openNetwork(init: NetworkInit): Promise<Network> {
   try {
     await sessions.start()
     await rpc.start()
-    olderReleases.start()
   } catch (error) {
     await stop()
     throw error

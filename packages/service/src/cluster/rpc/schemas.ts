@@ -187,6 +187,8 @@ export const raftPeer = z
       )
       .max(1024),
     notes: z.array(z.string().max(1024)).max(64),
+    level: count.optional(),
+    supportedLevel: count.optional(),
     clockMs: z.number().int().optional(),
     removalWaitMs: count.optional(),
     trustedClockMs: z.number().int().optional(),

@@ -7,7 +7,7 @@ import { decodeOperation } from '../../../src/state/log/read-op.ts'
 import { silent, until } from './fakes.ts'
 
 function server(t: TestContext, isFounder: boolean, given: object = {}) {
-  const status = { role: 'leader', term: 1, level: 9, peers: [] as object[], ...given }
+  const status = { role: 'leader', term: 1, ...given }
   const records = new Map<string, PeerRecord>()
   const seen = { checks: 0, proposals: 0, noted: undefined as Founding | undefined, onBarrier: (): unknown => 0 }
   const raft = {
@@ -32,25 +32,23 @@ function server(t: TestContext, isFounder: boolean, given: object = {}) {
 }
 
 describe('the founding ID', () => {
-  it('is committed in an existing cluster once all servers know it', async (t) => {
-    const { recorder, status, seen } = server(t, false)
-    await until(() => seen.checks > 2)
-    assert.equal(await recorder.confirmed(), undefined)
-    status.level = 10
+  it('is committed in an existing cluster by its next leader, and is never reported as missing', async (t) => {
+    const { recorder, status, seen } = server(t, false, { role: 'follower' })
+    await until(() => seen.checks > 1)
     await assert.rejects(recorder.confirmed(), { code: 'not-ready' })
+    status.role = 'leader'
     await until(() => seen.noted !== undefined)
     assert.deepEqual(await recorder.confirmed(), { id: seen.noted!.id })
   })
 
-  it('is committed at once in a new cluster, unless a server is known to run an older release', async (t) => {
-    const mixed = server(t, true, { level: 1, peers: [{ supportedLevel: 9 }] })
-    const incomplete = server(t, true, { level: 1, peers: [{ supportedLevel: 10 }, { supportedLevel: undefined }] })
-    await until(() => incomplete.seen.noted?.foundedAtMs !== undefined && mixed.seen.checks > 4)
-    assert.equal(mixed.seen.proposals, 0)
+  it('has the time of the founding in a new cluster', async (t) => {
+    const { seen } = server(t, true)
+    await until(() => seen.noted !== undefined)
+    assert.ok(Math.abs(seen.noted!.foundedAtMs! - Date.now()) < 60_000)
   })
 
   it('is not replaced by a new leader that has not applied it yet', async (t) => {
-    const { records, seen } = server(t, false, { level: 10 })
+    const { records, seen } = server(t, false)
     seen.onBarrier = () => records.set('founding', { peerId: 'founding', peername: 'first', addresses: [] })
     await until(() => seen.noted !== undefined)
     assert.deepEqual([seen.noted, seen.proposals], [{ id: 'first' }, 0])

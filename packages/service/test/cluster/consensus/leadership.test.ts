@@ -222,8 +222,7 @@ describe('the consensus status', () => {
         ...a,
         voters: 0,
         baseIndex: 0,
-        clockMs: 0,
-        notes: a?.notes.map((note) => note.replace(/^clock: 20.*Z$/, 'clock'))
+        clockMs: 0
       },
       {
         id: 'a',
@@ -245,7 +244,9 @@ describe('the consensus status', () => {
           { id: 'b', state: 'replicate', matchIndex: 7, nextIndex: 10, inflightMessages: 1, lastContactMs: 12 },
           { id: 'd', state: 'replicate', matchIndex: 7, nextIndex: 10, inflightMessages: 1, lastContactMs: undefined }
         ],
-        notes: ['feature level: 1; its version knows 2', 'clock'],
+        notes: ['feature level: 1; its version knows 2'],
+        level: 1,
+        supportedLevel: 2,
         clockMs: 0,
         removalWaitMs: 0,
         commits: { count: 3, totalMs: 12 }
@@ -280,4 +281,19 @@ describe('the consensus status', () => {
     itself.raft.config = { ...back, learners: [] }
     assert.equal((await suffrages(itself))[1], 'b ')
   })
+})
+
+it('refuses a feature above the level of the cluster, and names the servers that are missing or old', async () => {
+  const { rpc, leadership } = setUp('a')
+  await leadership.requireLevel(1, 'nothing is possible')
+  const statuses: Record<string, object> = { b: { level: 1, supportedLevel: 1 }, d: { level: 1, supportedLevel: 2 } }
+  rpc.onCall = async (peer) => ({ peername: peer, error: '', ...(statuses[peer] ?? assert.fail('no answer')) })
+  await assert.rejects(leadership.requireLevel(2, 'notes cannot be written'), {
+    reason: 'feature-off',
+    message:
+      'notes cannot be written until the cluster has feature level 2: b runs an older release, so upgrade it; c-name does not answer, so start it or remove it'
+  })
+  // This server has not learned of the new level yet.
+  statuses.b = { level: 2, supportedLevel: 2 }
+  await leadership.requireLevel(2, 'notes cannot be written')
 })

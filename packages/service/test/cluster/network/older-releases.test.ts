@@ -1,36 +1,43 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { setImmediate as turn } from 'node:timers/promises'
 import { isTooOld, OlderReleases } from '../../../src/cluster/network/older-releases.ts'
 
+function watched() {
+  const aborted: string[] = []
+  const reported: string[] = []
+  const streams = ['raft', 'ping'].map((protocol) => ({ protocol, abort: () => aborted.push(protocol) }))
+  const libp2p = Object.assign(new EventTarget(), { getConnections: () => [{ streams }] })
+  const report = (_peer: string, message: string) => reported.push(message)
+  const releases = new OlderReleases({ libp2p: libp2p as never, protocols: ['raft'], report })
+  const emit = (type: string, detail: unknown) => libp2p.dispatchEvent(new CustomEvent(type, { detail }))
+  const identify = (agentVersion: string) => emit('peer:identify', { peerId: 'a', agentVersion })
+  return { releases, aborted, reported, emit, identify }
+}
+
 it('compares versions by their numbers, and accepts a text that is no version', () => {
-  for (const version of ['0.1.0', '0.9.9', '0.16.0', '0.16.0-rc1']) assert.ok(isTooOld(version), version)
-  for (const version of ['0.16.1', '0.16.10', '0.100.0', '1.0.0', '', 'main', undefined])
+  for (const version of ['0.1.0', '0.9.9', '0.25.0', '0.25.9-rc1']) assert.ok(isTooOld(version), version)
+  for (const version of ['0.26.0', '0.26.10', '0.100.0', '1.0.0', '', 'main', undefined])
     assert.ok(!isTooOld(version), version)
 })
 
-it('refuses a peer from its answer until it has left or names a newer release, and asks no current peer', async (t) => {
-  const aborted: string[] = []
-  const streams = ['raft', 'ping'].map((protocol) => ({ protocol, abort: () => aborted.push(protocol) }))
-  const libp2p = Object.assign(new EventTarget(), { getPeers: () => [], getConnections: () => [{ streams }] })
-  const askVersion = t.mock.fn(async () => '0.12.2')
-  const releases = new OlderReleases({ libp2p: libp2p as never, askVersion, protocols: ['raft'], report() {} })
-  releases.start()
-  t.after(() => releases.stop())
-  const emit = (type: string, detail: unknown) => libp2p.dispatchEvent(new CustomEvent(type, { detail })) && turn()
-  const identify = (agentVersion: string) => emit('peer:identify', { peerId: 'a', agentVersion })
-
-  await emit('peer:connect', 'a')
-  assert.equal(releases.refusalOf('a'), undefined)
-  assert.match(releases.refusalOf('a', 10)!, /runs an older release/)
-  await identify('js-libp2p/3')
-  assert.match(releases.refusalOf('a')!, /runs release 0\.12\.2/)
+it('refuses a peer before 0.26.0 with the remedy, until it has left or names a newer release', () => {
+  const { releases, aborted, reported, emit, identify } = watched()
+  identify('quorate/0.25.0')
+  assert.match(reported[0]!, /runs release 0\.25\.0, .* only with 0\.26\.0 and later\. Upgrade it too/)
+  assert.equal(releases.refusalOf('a'), reported[0])
   assert.deepEqual(aborted, ['raft'])
-  await identify('quorate/0.22.0')
+  identify('quorate/0.26.0')
   assert.equal(releases.refusalOf('a'), undefined)
-  assert.equal(askVersion.mock.callCount(), 1)
-  await identify('js-libp2p/3')
-  assert.notEqual(releases.refusalOf('a'), undefined)
-  await emit('peer:disconnect', 'a')
+  identify('js-libp2p/3')
+  assert.match(releases.refusalOf('a')!, /runs an older release, .* only with 0\.26\.0/)
+  emit('peer:disconnect', 'a')
   assert.equal(releases.refusalOf('a'), undefined)
+})
+
+it("refuses a server below the cluster's feature level, whatever its release", () => {
+  const { releases, identify } = watched()
+  assert.match(releases.refusalOf('a', { supported: 13, needed: 15 })!, /level 13, .* needs level 15\. Upgrade it/)
+  identify('quorate/0.26.0')
+  assert.equal(releases.refusalOf('a', { supported: 15, needed: 15 }), undefined)
+  assert.match(releases.refusalOf('a', { supported: 15, needed: 16 })!, /level 15, .* needs level 16/)
 })
