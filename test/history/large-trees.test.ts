@@ -6,7 +6,13 @@ import type { TreeEdit } from '@quorate/ipfs'
 import { awkwardDag } from '../../packages/ipfs/test/awkward-dags.ts'
 import { pack } from '../../packages/service/src/features/files/folders.ts'
 import { historyLimits } from '../../packages/service/src/features/files/history-limits.ts'
-import { decodePurgedFiles, keys, marksOf, withPurged } from '../../packages/service/src/features/files/purged-files.ts'
+import {
+  decodePurgedFiles,
+  keys,
+  marksOf,
+  versionMarks,
+  withPurged
+} from '../../packages/service/src/features/files/purged-files.ts'
 import { placeOf } from '../../packages/service/src/features/files/removed-files.ts'
 import { MAX_PURGED_BYTES } from '../../packages/service/src/state/trees/stored-tree.ts'
 import { Product } from './product.ts'
@@ -136,10 +142,14 @@ it('only asks about what releases up to 0.21.1 have recorded', async (t) => {
     [118212329800795, 1234, Date.now() + 1]
   ] as const
   product.purged = withPurged(undefined, entries)
-  // Such a release also sends its purges without entries.
   await edit({ op: 'rm', path: '/gone' })
   const [row] = await Array.fromAsync(product.files.removed('/gone'))
-  await product.send({ removed: [{ op: 'rm', path: placeOf(row!), force: true }] })
+  // That release has also recorded each purged version as unsure.
+  const purged = [
+    [keys.version(row!), versionMarks.unsure, row!.removedAtMs],
+    [keys.removal('/gone'), marksOf(pack(row!.cid)).unsure, row!.removedAtMs]
+  ] as const
+  await product.send({ removed: [{ op: 'rm', path: placeOf(row!), force: true }], purged })
   assert.deepEqual(await rollBack(), { leftOut: [], doubtful: ['/gone', '/mail', '/photos/a'], isUnrecorded: false })
 })
 

@@ -33,8 +33,8 @@ export interface TreeState extends TreeVersion, TreeCopies {
   readonly holders: readonly PeerIdString[]
   /** The size of the distinct blocks, including those of removed files. Undefined if no holder has measured it yet. */
   readonly bytes: number | undefined
-  /** The retention period. Undefined if the server that was asked runs an earlier release. */
-  readonly keepMs?: number | undefined
+  /** The retention period. */
+  readonly keepMs: number
 }
 
 /** A file or folder that was deleted or overwritten, and that the tree still keeps. */
@@ -179,7 +179,7 @@ export interface FilesApi {
   /** Reads or changes the locks that the leader keeps for WebDAV. No other operation obeys them. */
   locks(request: LockRequest, call?: AbortOptions): Promise<readonly FileLock[]>
   /** Returns `TreeState.keepMs`, without a read barrier. */
-  keepMs(call?: AbortOptions): Promise<number | undefined>
+  keepMs(call?: AbortOptions): Promise<number>
   /** Finds the last sync up to a time whose destination contains `path`. */
   syncedAt(path: string, atMs: number, call?: AbortOptions): Promise<SyncedVersion>
   /** Lists the removed files at or below `path`. */

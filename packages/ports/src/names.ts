@@ -145,8 +145,7 @@ export interface SavedName {
  * Manages the IPNS names whose private keys the cluster stores. The parameter `which` is a label, or an IPNS name in
  * any of its encodings. A call that changes a name returns only once lookups on this peer reflect the change.
  *
- * Calls reject with the `ApiError` `name-not-found`, `name-exists`, `name-changed` or `bad-request`. They reject with
- * `not-ready` while some server runs a release that is too old.
+ * Calls reject with the `ApiError` `name-not-found`, `name-exists`, `name-changed` or `bad-request`.
  */
 export interface OwnNames {
   /** Lists the names, sorted by label. Without a quorum, it returns one server's possibly stale list. */

@@ -18,7 +18,7 @@ import type { TrashEntry } from './trash.ts'
 
 /**
  * Creates, changes and removes owners. Calls reject with the `ApiError` `owner-not-found`, `owner-exists` or
- * `owner-in-use`. They reject with `not-ready` while some server runs a release that is too old.
+ * `owner-in-use`.
  */
 export interface OwnersApi {
   /** Yields the owners in batches, sorted by name. */

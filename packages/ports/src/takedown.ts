@@ -43,11 +43,7 @@ export interface Denials {
   watch(listener: () => void): () => void
   /** Yields the denials in batches, oldest first. */
   list(call?: AbortOptions): AsyncIterable<readonly Denial[]>
-  /**
-   * Denies a block. If it is already denied, the reason is replaced, and an erased block stays erased.
-   *
-   * @throws {ApiError} `not-ready` while some server runs a release that is too old
-   */
+  /** Denies a block. If it is already denied, the reason is replaced, and an erased block stays erased. */
   add(request: DenialRequest, call?: AbortOptions): Promise<Denial>
   /**
    * Removes a denial.

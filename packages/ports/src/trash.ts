@@ -32,8 +32,8 @@ export interface Retention {
  *
  * With the `lineage` of a tree of files (`service/src/state/pins/marks.ts`), `latest` is the pin of that tree's current
  * root. `versionAtMs` is then the time at which the version with the given CID was made, or 0 if the CID is neither a
- * current nor a staged root of that tree. Servers up to release 0.16.1 do not report that time. `latest` is absent
- * if the CID's pin has the mark of a tree because a user has set it.
+ * current nor a staged root of that tree. `latest` is absent if the CID's pin has the mark of a tree because a user
+ * has set it.
  */
 export type KeptLookUp = (
   cid: CidString,
@@ -45,10 +45,7 @@ export type KeptLookUp = (
   readonly versionAtMs?: number | undefined
 }>
 
-/**
- * Lists, restores and purges removed pins. Every method yields its results in batches, and throws the {@link ApiError}
- * `not-ready` while some server runs a release that has no trash.
- */
+/** Lists, restores and purges removed pins. Every method yields its results in batches. */
 export interface TrashApi {
   /**
    * Lists the selected entries. They are ordered by the bytes of their CIDs, unless the selection names specific CIDs.

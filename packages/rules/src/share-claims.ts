@@ -37,7 +37,7 @@ export async function creatorsPin(
   return undefined
 }
 
-/** An ID without the hash of a key comes from a client up to release 0.24.0. `foreign-shares.ts` guards its mark. */
+/** The IDs of shares from releases up to 0.24.0 lack the hash of a key. `foreign-shares.ts` guards their mark. */
 function isOfCreator({ cid, metadata }: Pin): boolean {
   const expected = keyHashOfShare(cid)
   if (expected === undefined) return metadata[shareMarks.path] !== undefined

@@ -25,11 +25,7 @@ export async function updatingPin<T>(
       (error: unknown) => (errorCode(error) === 'pin-not-found' ? undefined : Promise.reject(error))
     )
   const listed = await find()
-  const holders = await pins.claims(old, call).then(
-    ({ claims }) => claims.map(({ holder }) => holder),
-    // A client cannot read claims from a server of an earlier release.
-    (error: unknown): Promise<string[]> | string[] => (listed === undefined ? Promise.reject(error) : [])
-  )
+  const holders = (await pins.claims(old, call)).claims.map(({ holder }) => holder)
   // A pin that the operators have replaced is still listed if an owner or a tree has the same content.
   const isOnlyKept =
     listed === undefined

@@ -3,33 +3,29 @@
  * replaces a token or service that the cluster already has.
  */
 
-import { each, errorCode, errorMessage } from '@quorate/base'
+import { each, errorMessage } from '@quorate/base'
 import { accessTokenCodec, BadRequestError, encodeJson } from '@quorate/client/api'
 import type { BackupState, Member, StoredToken } from '@quorate/ports'
-import { clusterClock, isLimited } from '@quorate/rules'
+import { clusterClock } from '@quorate/rules'
 import * as z from 'zod'
 import { decodeTokenRecord, encodeTokenRecord, tokenLimits } from '../../state/access/access-token.ts'
 import { backupMethods } from './calls.ts'
 import type { Peer } from './needs.ts'
 
-const VERSION = 1
-/**
- * The format version that is written if any token is limited to an owner or to names. Releases up to 0.10.0 would
- * ignore these limits, so they must refuse the file, which they do for this version.
- */
-const WITH_LIMITS = 2
+/** The versions of the formats. In version 1 of the tokens, none is limited to an owner or to names. */
+const VERSIONS = { services: 1, tokens: 2 } as const
 const TOKENS_AT_ONCE = 16
 const MAX_LISTED_TOKENS = 1000
 
 const savedTokens = z.object({
-  version: z.literal([VERSION, WITH_LIMITS]),
+  version: z.literal([1, VERSIONS.tokens]),
   tokens: z
     .array(z.looseObject({ sha256: z.string().regex(/^[0-9a-f]{64}$/) }))
     .max(tokenLimits.plain + tokenLimits.limited)
 })
 
 const savedNodes = z.object({
-  version: z.literal(VERSION),
+  version: z.literal(VERSIONS.services),
   nodes: z.array(
     backupMethods.restoreServices.request.extend({
       id: z.string(),
@@ -59,7 +55,7 @@ export class Extras {
         ...JSON.parse(encodeJson(accessTokenCodec.encode(token))),
         sha256: Buffer.from(token.hash).toString('hex')
       }))
-    return { version: tokens.some(isLimited) ? WITH_LIMITS : VERSION, tokens }
+    return { version: VERSIONS.tokens, tokens }
   }
 
   async restoreTokens(value: unknown, signal: AbortSignal): Promise<readonly string[]> {
@@ -96,11 +92,11 @@ export class Extras {
           return saved.services.length + saved.checks.length === 0 ? [] : [{ id, name, ...saved }]
         } catch (error) {
           signal.throwIfAborted()
-          return [{ id, name, services: [], checks: [], error: reasonOf(error) }]
+          return [{ id, name, services: [], checks: [], error: errorMessage(error) }]
         }
       })
     )
-    return { version: VERSION, nodes: nodes.flat() }
+    return { version: VERSIONS.services, nodes: nodes.flat() }
   }
 
   /**
@@ -123,7 +119,7 @@ export class Extras {
         notes.push(...reasons.map((reason) => `a definition of ${label} is left out: ${reason}`))
       } catch (failure) {
         signal.throwIfAborted()
-        notes.push(`the services of ${label} are left out: ${reasonOf(failure)}`)
+        notes.push(`the services of ${label} are left out: ${errorMessage(failure)}`)
       }
     }
     return notes
@@ -142,11 +138,6 @@ export class Extras {
     return this.#peer.members.list().filter(({ storing }) => storing === undefined)
   }
 }
-
-const reasonOf = (error: unknown): string =>
-  errorCode(error) === 'forbidden'
-    ? 'it refuses the call. If it runs a release without backups, upgrade it'
-    : errorMessage(error)
 
 /** Converts a saved token to a record. Encoding and decoding the record validates it. */
 const tokenOf = (json: { readonly sha256: string }): StoredToken =>

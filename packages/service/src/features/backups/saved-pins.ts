@@ -1,7 +1,6 @@
 /**
- * Converts pins to and from the JSON lines of a backup. The line for an owner's pin has the extra fields `owner` and
- * `bytes`, and is restored as a claim of that owner. It also has a distinct `type`, because releases up to 0.10.0
- * ignore unknown fields and would give the pin to the operators.
+ * Converts pins to and from the JSON lines of a backup. The line for an owner's pin has a distinct `type` and the extra
+ * fields `owner` and `bytes`, and is restored as a claim of that owner.
  */
 
 import {
@@ -36,8 +35,8 @@ const withKeys = <T>(metadata: Readonly<Record<string, T>>, rename: (key: string
   )
 
 /**
- * Prepares a pin that is no tree for a backup. Every release restores a line with the mark of a tree as a tree, so a
- * user's key of that name gets a prefix, which `readLine` removes.
+ * Prepares a pin that is no tree for a backup. A line with the mark of a tree is restored as a tree, so a user's
+ * key of that name gets a prefix, which `readLine` removes.
  */
 export const escaped = (pin: Pin): Pin =>
   isTreeUpload(pin) ? withoutLineage(pin) : { ...pin, metadata: withKeys(pin.metadata, (key) => ESCAPE + key) }

@@ -24,7 +24,7 @@ const record = z.object({
   revision: count,
   bytes: count,
   ...factors,
-  keepMs: count.optional()
+  keepMs: count
 })
 const placement = z.object({ holders: peers, minimum: count })
 /** Describes a part of a sync or publish. See `TreeUploadOptions` and `TreeUpload.keep`. */
@@ -54,12 +54,10 @@ const leftOut = z.object({
   outer: cid.optional(),
   timestampMs: count,
   purged,
-  decides: z.boolean().optional()
+  // For 0.26.0: without this flag, it refuses to report doubtful files.
+  decides: z.literal(true).optional()
 })
-/**
- * An older version of a tree, and the list of the tree's purged files. Releases up to 0.21.1 do not send `decides`,
- * and would leave out every doubtful file. Their answer has no `isUnrecorded`.
- */
+/** An older version of a tree, and the list of the tree's purged files. */
 export type LeftOutRequest = z.infer<typeof leftOut>
 
 /** A path has up to 4,096 bytes, each of which may be percent-encoded. */
@@ -105,7 +103,7 @@ export const treeMethods = {
   lacking: unary('Trees.lacking', 'member', { blocks }, { blocks }),
   /** Every peer answers these two in `rollback.ts`. */
   versions: stream('Trees.versions', 'member', nothing, { lineage: z.string().max(64), cid, timestampMs: count }),
-  leftOut: unary('Trees.leftOut', 'member', leftOut, { files: z.string(), isUnrecorded: z.boolean().optional() }),
+  leftOut: unary('Trees.leftOut', 'member', leftOut, { files: z.string(), isUnrecorded: z.boolean() }),
   /**
    * The last row has the verdict. The rows before it are heartbeats, because a change may wait for a new holder for a
    * long time. A server that is not the leader refuses a request that `isForwarded`, and forwards any other.

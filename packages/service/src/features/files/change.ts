@@ -22,23 +22,17 @@ export const MAX_CHANGE_LENGTH = 1_000_000
 export const SMALL_WRITE_BYTES = 64 * 1024
 
 export interface Change {
-  /**
-   * A write with its content (`small-writes.ts`), which is applied before `edits`. It travels as the first edit, so
-   * that a leader up to release 0.20.0 refuses the change with `bad-request`. It would ignore a field of its own.
-   */
+  /** A write with its content (`small-writes.ts`), which is applied before `edits`. */
   readonly small?: (WriteOptions & { readonly base64: string }) | undefined
   /**
    * For a rollback, the roots to which the edits are applied. The change is refused unless the tree still has the root
-   * `replaces`. Requires feature level 12, because an older leader would ignore this field.
+   * `replaces`.
    */
   readonly from?: (TreeRoots & { readonly replaces: CidString }) | undefined
   readonly edits?: readonly TreeEdit[] | undefined
   /** Edits of the folder of removed files (`removed-files.ts`). They are applied before `edits`. */
   readonly removed?: readonly TreeEdit[] | undefined
-  /**
-   * What a purge adds to the list of purged files. Releases up to 0.21.1 neither send nor read it: their leader writes
-   * entries that only raise doubts, and so does a newer leader for their purges.
-   */
+  /** What a purge adds to the list of purged files. */
   readonly purged?: readonly PurgedEntry[] | undefined
   /** New replication factors. 0 selects the default. */
   readonly copies?: TreeCopies | undefined
@@ -129,8 +123,8 @@ const change = z.object({
 })
 
 /** @throws {ApiError} `too-large` */
-export function encodeChange({ small, ...rest }: Change): string {
-  const text = JSON.stringify(small ? { ...rest, edits: [{ ...small, op: 'small' }, ...(rest.edits ?? [])] } : rest)
+export function encodeChange(change: Change): string {
+  const text = JSON.stringify(change)
   if (text.length <= MAX_CHANGE_LENGTH) return text
   const message = `the edits of one request take ${text.length} bytes, and the limit is ${MAX_CHANGE_LENGTH}`
   throw new ApiError('too-large', message)
@@ -140,6 +134,7 @@ export function encodeChange({ small, ...rest }: Change): string {
 export function decodeChange(text: string): Change {
   try {
     const sent = JSON.parse(text)
+    // For 0.26.0: it sends `small` as the first edit.
     if (sent?.edits?.[0]?.op === 'small') sent.small = sent.edits.shift()
     return change.parse(sent)
   } catch (cause) {

@@ -8,11 +8,10 @@ import { clusterClock } from '@quorate/rules'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import type { StoredTree } from '../../state/trees/stored-tree.ts'
 import type { Change } from './change.ts'
-import { pack } from './folders.ts'
 import type { Peer } from './needs.ts'
-import { keys, marksOf, type PurgedEntry, versionMarks } from './purged-files.ts'
+import type { PurgedEntry } from './purged-files.ts'
 import type { BatchMemory, Built, Draft } from './queue.ts'
-import { forkRemoved, isOfResults, parsePlace, removedRootOf } from './removed-files.ts'
+import { forkRemoved, isOfResults, removedRootOf } from './removed-files.ts'
 import { dropResults, pruneAfter, renewResults, type SaveTimes, saveResult, saveVersion } from './save-versions.ts'
 import { openEditor, readBlock } from './tree-reader.ts'
 
@@ -155,7 +154,7 @@ export async function openDraft(
         roots = { files: await rootOf(files), removed: isUntouched ? EMPTY_FOLDER : await rootOf(removed) }
         const bytes = gone.reduce((sum, { dagBytes }) => sum + dagBytes, 0)
         freedBytes = Math.min(freedBytes + Math.min(bytes, change.maxFreedBytes ?? bytes), Number.MAX_SAFE_INTEGER)
-        if (isPurge(change)) for (const entry of change.purged ?? gone.flatMap(unsureEntries)) purged.push(entry)
+        for (const entry of change.purged ?? []) purged.push(entry)
       } catch (error) {
         // Each editor undoes its own list of edits, but the other editor may have applied a list already.
         reopen(roots ?? before)
@@ -185,19 +184,6 @@ export async function openDraft(
     }
   }
   return draft
-}
-
-const isPurge = ({ edits = [], removed = [], isRewrite }: Change): boolean =>
-  isRewrite !== true && edits.length === 0 && removed.length > 0
-
-/** Returns the entries for a place that a peer of an earlier release has purged. */
-function unsureEntries({ path, cid }: RemovedEntry): PurgedEntry[] {
-  const place = parsePlace(path)
-  if (!Number.isSafeInteger(place.removedAtMs)) return []
-  return [
-    [keys.version(place), versionMarks.unsure, place.removedAtMs],
-    [keys.removal(place.inner), marksOf(pack(cid)).unsure, place.removedAtMs]
-  ]
 }
 
 /**

@@ -18,11 +18,7 @@ export interface TreeLink {
   keep(tree: string, keepMs: number | undefined, call: AbortOptions): Promise<void>
   /** Ends a temporary claim, if it exists. */
   release(tree: string, cid: CidString, call: AbortOptions): Promise<void>
-  /**
-   * Returns the list of the tree's purged files (`purged-files.ts`), if it has one.
-   *
-   * @throws {ApiError} `not-ready` unless all servers keep such lists
-   */
+  /** Returns the list of the tree's purged files (`purged-files.ts`), if it has one. */
   purged(tree: string, call: AbortOptions): Promise<Uint8Array | undefined>
   /** Takes a request for locks to the leader. */
   locks(tree: string, request: LockRequest, call: AbortOptions): Promise<readonly FileLock[]>

@@ -39,12 +39,12 @@ export const keys = {
   unlisted: hashOf('unlisted')
 }
 
-/** Releases up to 0.21.1 write `unsure`, also if they have purged only one file of the version. */
+/** Only releases up to 0.21.1 wrote `unsure`, also if they had purged only one file of the version. */
 export const versionMarks = { unsure: 0, version: 1, result: 2 } as const
 
 /** The marks that stand for one content. Each is another part of its hash. */
 export interface Marks {
-  /** It is unknown whether the tree still had the content. Releases up to 0.21.1 write only this mark. */
+  /** It is unknown whether the tree still had the content. Releases up to 0.21.1 wrote only this mark. */
   readonly unsure: number
   /** The tree had the content nowhere else. */
   readonly last: number

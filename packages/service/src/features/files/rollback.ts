@@ -4,7 +4,7 @@
  * not asked for theirs, because they could name any content.
  */
 
-import { type AbortOptions, errorCode, errorMessage } from '@quorate/base'
+import { type AbortOptions, errorMessage } from '@quorate/base'
 import { ApiError, BadRequestError, type CidString, type LostTree, type TreeRollback } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 import type { RollbackOptions } from '@quorate/ports'
@@ -80,8 +80,6 @@ export class Rollbacks {
     rpc.handleStream(treeMethods.versions, (_, { signal }) => tracker.versions.complete({ signal }))
     rpc.handle(treeMethods.leftOut, async (request, { signal }) => {
       const { files, isUnrecorded } = await leftOutHere(this.#parts, request, signal)
-      if (request.decides !== true && (isUnrecorded || files.some(({ reason }) => reason === 'doubtful')))
-        throw new BadRequestError('it is unknown whether some files were purged. Roll back at a peer that is upgraded')
       return { files: JSON.stringify(files), isUnrecorded }
     })
   }
@@ -190,14 +188,10 @@ export class Rollbacks {
     signal: AbortSignal
   ): ReturnType<typeof leftOutHere> {
     const { id, rpc } = this.#parts
-    const request = { root, outer, timestampMs, purged, decides: true }
+    const request = { root, outer, timestampMs, purged, decides: true } as const
     if (peer === id) return await leftOutHere(this.#parts, request, signal)
     const { files, isUnrecorded } = await rpc.call(peer, treeMethods.leftOut, request, { signal, timeoutMs: SEARCH_MS })
-    if (isUnrecorded === undefined && purged !== undefined)
-      throw new BadRequestError(
-        `${nameOfPeer(peer)} has the version ${root}, but its release may take other files for purged ones. Upgrade it first`
-      )
-    return { files: JSON.parse(files), isUnrecorded: isUnrecorded ?? false }
+    return { files: JSON.parse(files), isUnrecorded }
   }
 
   /**
@@ -213,8 +207,7 @@ export class Rollbacks {
           ? tracker.versions.complete({ signal })
           : rpc.stream(peer, treeMethods.versions, null, { signal, timeoutMs: LIST_MS })
       return await Array.fromAsync(versions, (version) => ({ ...version, peer })).catch((cause: unknown) => {
-        // Release 0.16.1 keeps no versions, and refuses the call.
-        if (!needsAll || errorCode(cause) === 'forbidden') return []
+        if (!needsAll) return []
         const message = `nothing was removed, because ${nameOfPeer(peer)} may have an older version of the tree`
         throw new ApiError('not-ready', `${message}, and does not answer: ${errorMessage(cause)}`, { cause })
       })

@@ -85,7 +85,7 @@ export function syncRoutes(
     const tree = await treeIdOf(call)
     return {
       ...(tree !== undefined && { tree }),
-      ...(keepMs !== undefined && { keepMs }),
+      keepMs,
       ...(link && { cid: link.cid }),
       parts: upload === undefined ? [] : await keptOf(upload, parts),
       ...(owner?.quotaBytes ? { roomBytes: Math.max(0, owner.quotaBytes - owner.bytes) } : {})

@@ -1,7 +1,7 @@
 /** Implements the operations on one tree, in the same way on servers and clients. `link.ts` hides the difference. */
 
 import { randomUUID } from 'node:crypto'
-import { type AbortOptions, Deadline, errorCode, errorMessage, FairSlots } from '@quorate/base'
+import { type AbortOptions, Deadline, errorCode, errorMessage, FairSlots, fallbackOn } from '@quorate/base'
 import { listShares } from '@quorate/client'
 import {
   type AddedOutput,
@@ -31,7 +31,7 @@ import { holderIds, holdersOf } from '../../pins/holders.ts'
 import { refuseDenied } from '../../pins/requests/refuse-denied.ts'
 import { resolvePath } from '../../pins/requests/resolve-path.ts'
 import type { TreeRoots } from '../../state/trees/stored-tree.ts'
-import { broughtBy, type Change, type Changed, type ChangeRequest, encodeChange, resultOf } from './change.ts'
+import { broughtBy, type Change, type Changed, encodeChange, resultOf } from './change.ts'
 import { MissingCopiesError } from './copies.ts'
 import { Folders } from './folders.ts'
 import { History } from './history.ts'
@@ -69,8 +69,6 @@ export interface TreeFilesComponents extends Peer {
   readonly link: TreeLink
 }
 
-/** What lets the leader recognize a change that it has already applied. */
-type ChangeId = Pick<ChangeRequest, 'id' | 'since' | 'isRepeat'>
 type AddCall = NonNullable<Parameters<FilesApi['add']>[3]>
 type AddOutput = ReturnType<FilesApi['add']> extends AsyncIterable<infer Output> ? Output : never
 
@@ -92,15 +90,12 @@ export class TreeFiles implements FilesApi {
   }
 
   /** Takes a change to the leader, and returns its result. */
-  async send(change: Change, call: AbortOptions, id?: ChangeId): Promise<Changed> {
-    const request = { ...(id ?? (await this.#newId(call))), tree: this.#tree, change: encodeChange(change) }
-    return resultOf(await this.#parts.link.change(request, call))
-  }
-
-  async #newId(call: AbortOptions): Promise<ChangeId> {
+  async send(change: Change, call: AbortOptions): Promise<Changed> {
+    const { link } = this.#parts
     this.#parts.refuseIfReadOnly()
-    const { revision: since } = await this.#parts.link.read(this.#tree, false, call)
-    return { id: randomUUID(), since, isRepeat: false }
+    const { revision: since } = await link.read(this.#tree, false, call)
+    const request = { id: randomUUID(), since, isRepeat: false, tree: this.#tree, change: encodeChange(change) }
+    return resultOf(await link.change(request, call))
   }
 
   async version(call: AbortOptions = {}): Promise<TreeVersion> {
@@ -153,12 +148,12 @@ export class TreeFiles implements FilesApi {
   }
 
   /** @param owned - counts the blocks that are passed to the upload's `put` */
-  async #upload(owned: OwnedContent | undefined, call: TreeUploadOptions, id?: ChangeId): Promise<Upload> {
+  async #upload(owned: OwnedContent | undefined, call: TreeUploadOptions): Promise<Upload> {
     const { replacedBytes = 0, isPart = false, name } = call
     const [tree, signal] = [this.#tree, signalOf(call)]
     this.#parts.refuseIfReadOnly()
     const placement = await this.#parts.link.plan(tree, { signal })
-    const send = (change: Change): Promise<Changed> => this.send(change, { signal }, id)
+    const send = (change: Change): Promise<Changed> => this.send(change, { signal })
     // A small upload may overwrite as much as it adds, so only the switch can tell whether it fits the quota.
     const treeBytes = owned === undefined ? 0 : (await this.#parts.link.read(tree, false, { signal })).bytes
     const spareBytes = name === undefined ? Math.min(treeBytes, replacedBytes) : replacedBytes
@@ -191,22 +186,14 @@ export class TreeFiles implements FilesApi {
     { after = [], ...call }: NonNullable<Parameters<FilesApi['write']>[2]> = {}
   ): Promise<TreeVersion> {
     await using peeked = await peekWrite(content)
-    let repeated: ChangeId | undefined
     if (peeked.bytes !== undefined && (await this.#mayLeaderImport(call))) {
-      const id = await this.#newId(call)
       const small = { ...options, base64: peeked.bytes.toString('base64') }
-      try {
-        const changed = await this.send({ small, edits: after }, call, id)
-        // A write without an effect has stored nothing. It goes on, because writing a file again repairs its copies.
-        if (changed.isCommitted) return versionOf(changed)
-      } catch (error) {
-        // The leader is too old. The ID stays, in case a newer leader before it has applied the write.
-        if (errorCode(error) === 'bad-request') repeated = { ...id, isRepeat: true }
-        // Without its content, the change may still fit into a full queue.
-        else if (errorCode(error) !== 'rate-limited') throw error
-      }
+      // Without its content, the change may still fit into a full queue.
+      const changed = await this.send({ small, edits: after }, call).catch(fallbackOn('rate-limited'))
+      // A write without an effect has stored nothing. It goes on, because writing a file again repairs its copies.
+      if (changed?.isCommitted) return versionOf(changed)
     }
-    using upload = await this.#upload(this.#owned, call, repeated)
+    using upload = await this.#upload(this.#owned, call)
     const format = await this.#formatOf(options, call)
     const blocks = new BlockQueue()
     const putting = upload.put(blocks)
@@ -379,7 +366,7 @@ export class TreeFiles implements FilesApi {
     return this.#parts.link.locks(this.#tree, request, call)
   }
 
-  async keepMs(call: AbortOptions = {}): Promise<number | undefined> {
+  async keepMs(call: AbortOptions = {}): Promise<number> {
     return (await this.#parts.link.read(this.#tree, false, call)).keepMs
   }
 

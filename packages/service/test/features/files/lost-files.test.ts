@@ -261,13 +261,10 @@ it('offers no version for a rollback whose damaged files cannot all be listed', 
 
 it('gives up no file while a peer that is up has not said which older version it has', async (context) => {
   const members = { list: () => [{ id: 'other', status: 'alive' }] }
-  const refuse = (code: string) => {
-    const rpc = { stream: () => ReadableStream.from([Promise.reject(Object.assign(new Error('failed'), { code }))]) }
-    const rollbacks = new Rollbacks({ ...holderFor(context).fileParts, members, rpc } as never)
-    return rollbacks.refuseToGiveUp({ tree: '', root: EMPTY_FOLDER }, [], signal)
-  }
-  await assert.rejects(refuse('timeout'), /other may have an older version/)
-  await refuse('forbidden')
+  const rpc = { stream: () => ReadableStream.from([Promise.reject(new Error('failed'))]) }
+  const rollbacks = new Rollbacks({ ...holderFor(context).fileParts, members, rpc } as never)
+  const refusing = rollbacks.refuseToGiveUp({ tree: '', root: EMPTY_FOLDER }, [], signal)
+  await assert.rejects(refusing, /other may have an older version/)
 })
 
 it('removes lost files and lost removed files only on request, and keeps all others', async (context) => {

@@ -9,7 +9,13 @@ import { EMPTY_FOLDER, type IpfsConnector, type TreeEdit } from '@quorate/ipfs'
 import { DenyList, parseCid } from '@quorate/ipfs/dag'
 import { OutcomeUnknownError } from '@quorate/raft'
 import { CID } from 'multiformats/cid'
-import { type Change, type ChangeRequest, encodeChange, resultOf } from '../../../src/features/files/change.ts'
+import {
+  type Change,
+  type ChangeRequest,
+  decodeChange,
+  encodeChange,
+  resultOf
+} from '../../../src/features/files/change.ts'
 import { MissingCopiesError } from '../../../src/features/files/copies.ts'
 import { openDraft } from '../../../src/features/files/draft.ts'
 import { Admission } from '../../../src/features/files/link.ts'
@@ -226,6 +232,12 @@ describe('the queue of a tree', () => {
     using editor = openEditor(cluster.connector, cluster.tree.current!.root, never)
     assert.equal(String(Buffer.from(cluster.blocks.get((await editor.linkAt('/v1/a'))!.cid)!)), 'hello')
     assert.ok(!Buffer.concat([...cluster.blocks.values()]).includes('refused'))
+  })
+
+  // For 0.26.0: delete this test with the step in `decodeChange`.
+  it('accepts a small write that is sent as the first edit', () => {
+    const small = { path: '/a', create: true, base64: btoa('hello') }
+    assert.deepEqual(decodeChange(JSON.stringify({ edits: [{ ...small, op: 'small' }] })), { small, edits: [] })
   })
 
   it('gives new files among other changes the same results in one batch as one by one', async (context) => {

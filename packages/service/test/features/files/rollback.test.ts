@@ -37,7 +37,7 @@ function open(more: Record<string, Peer> = {}) {
     pins: { [CURRENT]: { allocations: ['b'] } } as Record<string, object>,
     purged: undefined as Uint8Array | undefined,
     leftOut: [] as LeftOut[],
-    isUnrecorded: false as boolean | undefined,
+    isUnrecorded: false,
     searchers: [] as string[],
     sent: [] as Change[],
     failingStep: 0
@@ -155,8 +155,7 @@ describe('a rollback', () => {
     'to another version than the newest': [{}, { to: OLDEST }, 'file-changed'],
     'that would leave out everything': [{ leftOut: [file('/', 'purged')] }, {}],
     'with an undecided file': [{ leftOut: [file('/a', 'doubtful')] }, { to: OLDER }],
-    'with undecided purges that were not recorded': [{ isUnrecorded: true }, { to: OLDER }],
-    'if an earlier release would judge the purges': [{ isUnrecorded: undefined, purged: new Uint8Array(6) }, {}]
+    'with undecided purges that were not recorded': [{ isUnrecorded: true }, { to: OLDER }]
   }
   for (const [name, [changes, options, code = 'bad-request']] of Object.entries(refusals))
     it(`is refused ${name}`, async () => {
@@ -196,8 +195,7 @@ describe('a rollback', () => {
     ]
     for (const [peers, leftOut, outer] of cases) {
       const { world, rollBack } = open(peers)
-      // An earlier release may judge a tree without purges.
-      Object.assign(world, { leftOut, isUnrecorded: undefined })
+      Object.assign(world, { leftOut })
       const { root, revision, isDone } = await rollBack()
       assert.deepEqual([root, revision, isDone], ['new', 8, true])
       const from = { root: OLDER, outer, replaces: CURRENT }
@@ -235,18 +233,15 @@ describe('a rollback', () => {
   })
 })
 
-it('reports doubts only to a peer whose release lets the admin decide', async () => {
+it('tells another peer what a rollback must leave out, and whether purges are unrecorded', async () => {
   const { folders, rollbacks, handlers } = open()
   rollbacks.answer()
-  const ask = (purged: Uint8Array | undefined, decides?: boolean) =>
-    handlers.get(treeMethods.leftOut)!({ root: OLDER, timestampMs: 5, purged, decides }, { signal })
+  const ask = (purged: Uint8Array | undefined) =>
+    handlers.get(treeMethods.leftOut)!({ root: OLDER, timestampMs: 5, purged }, { signal })
   const doubtful = withPurged(undefined, [[keys.removal('/moved'), marksOf(pack(cidOf('old'))).last, 9]])
   const unrecorded = withPurged(undefined, [[keys.unlisted, 0, 9]])
   folders.lose('same')
-  for (const purged of [doubtful, unrecorded]) {
-    await assert.rejects(ask(purged), { code: 'bad-request' })
-    assert.equal((await ask(purged, true)).isUnrecorded, purged === unrecorded)
-  }
+  for (const purged of [doubtful, unrecorded]) assert.equal((await ask(purged)).isUnrecorded, purged === unrecorded)
   assert.deepEqual(await ask(undefined), {
     files: JSON.stringify([{ path: '/same', isRemoved: false, reason: 'damaged' }]),
     isUnrecorded: false

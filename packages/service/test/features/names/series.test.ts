@@ -11,12 +11,13 @@ import { until } from '../../cluster/consensus/fakes.ts'
 import { fileOf, HOUR_MS, openState } from '../../pins/single-server.ts'
 import { a, b, c, d, openWithSeries, PATH } from './with-series.ts'
 
-/** Returns a command as a release without claims wrote it. The scope follows the first byte. */
+/** Returns a command as a release without claims wrote it. The scope follows the version and the stamp. */
 function unscoped({ index, payload }: Command): Command {
+  const { scope, stamp } = decodeOperation(payload)
   const unpin = { kind: 'unpin', cid: a } as const
-  const { scope } = decodeOperation(payload)
-  const scopeBytes = encodeOperation({ ...unpin, scope }).length - encodeOperation(unpin).length
-  return { index, payload: Uint8Array.of(payload[0]!, ...payload.subarray(1 + scopeBytes)) }
+  const bodyBytes = encodeOperation(unpin).length - 1
+  const [start, end] = [unpin, { ...unpin, scope }].map((one) => encodeOperation(one, stamp).length - bodyBytes)
+  return { index, payload: Uint8Array.of(...payload.subarray(0, start), ...payload.subarray(end)) }
 }
 
 describe('the versions of a name', () => {

@@ -17,14 +17,14 @@ it('does not ask a member that only stores, and names each peer that has not sea
     member('broken'),
     member('down', { status: 'failed' }),
     member('empty', { holdsPins: false }),
-    member('old'),
+    member('starting'),
     member('self'),
     member('storing', { storing: 'counted' })
   ]
   const asked: string[] = []
   async function* stream(peer: string) {
     asked.push(peer)
-    if (peer === 'old') throw Object.assign(new Error('refused'), { code: 'forbidden' })
+    if (peer === 'starting') throw Object.assign(new Error('refused'), { code: 'forbidden' })
     yield { found: [], searched: 1, total: 5 }
     throw new Error('the connection was lost')
   }
@@ -32,14 +32,14 @@ it('does not ask a member that only stores, and names each peer that has not sea
   const search = new ClusterSearch(parts as unknown as ClusterSearchComponents)
   const here = () => ReadableStream.from([{ found: [], searched: 2, total: 2 }])
   const { unasked, ...last } = (await Array.fromAsync(search.everywhere(BLOCK, here))).at(-1)!
-  assert.deepEqual(asked, ['broken', 'old'])
+  assert.deepEqual(asked, ['broken', 'starting'])
   assert.deepEqual(last, { found: [], searched: 3, total: 7, done: true })
   assert.deepEqual(
     unasked.map(({ peer, why }) => `${peer}: ${why}`),
     [
       'broken: the connection was lost',
       'down: it is down',
-      'old: it is starting',
+      'starting: it is starting',
       'storing: it only stores, and its answer cannot be checked'
     ]
   )

@@ -245,8 +245,7 @@ async function backUp(target: Target): Promise<RunOutcome['failure']> {
     const lacking = backup.missingCount === 1 ? '1 pin' : `${backup.missingCount} pins`
     return { kind: 'content', message: `the cluster lacks content of ${lacking}, such as ${missing[0]?.cid}` }
   }
-  // Pruning is skipped, because the retention rules could keep a damaged backup and remove an intact one. The failure
-  // has the kind `prune`, for which older peers raise an alert too.
+  // Pruning is skipped, because the retention rules could keep a damaged backup and remove an intact one.
   const message = blocker ?? unrecorded
   if (message !== undefined) return { kind: 'prune', message }
   await prune(target)

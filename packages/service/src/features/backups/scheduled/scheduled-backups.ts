@@ -3,10 +3,10 @@
  * servers without that section still relay the records of the others. Created by `on-server.ts`.
  *
  * The servers that have the section decide whose turn it is through the metrics that the leader stores. The leader
- * itself needs neither the section nor a release with scheduled backups. A server first claims the turn by publishing
- * that it is running, and then reads the leader's metrics. It begins only if they contain its own claim and no other.
- * If two servers claim at the same time, at least one sees the other. A claim expires with its metric, so a failed
- * server blocks the others only for the metric's time to live.
+ * itself does not need the section. A server first claims the turn by publishing that it is running, and then reads
+ * the leader's metrics. It begins only if they contain its own claim and no other. If two servers claim at the same
+ * time, at least one sees the other. A claim expires with its metric, so a failed server blocks the others only for the
+ * metric's time to live.
  */
 
 import { errorMessage, type Logger, LoopWorker, pause, retry, untilBeat, type WorkerStatus } from '@quorate/base'

@@ -21,7 +21,6 @@ import {
 } from '@quorate/base'
 import type { QuorateClient } from '@quorate/client'
 import {
-  ApiError,
   type CidString,
   isMarkedByUser,
   type MirrorDecision,
@@ -261,14 +260,8 @@ export class Mirror {
     }
     await this.#copy(source, different, signal)
     // The list shows no details of an owner's pin. Its claims do.
-    const noteClaims = (cid: CidString): Promise<void> =>
-      theirs.claims(cid, { signal }).then(
-        (claims) => this.#successors.noteClaims(claims, removed),
-        (error: unknown) => {
-          // A release without claims has no owners either.
-          if (!(error instanceof ApiError && error.status === 404)) throw error
-        }
-      )
+    const noteClaims = async (cid: CidString): Promise<void> =>
+      this.#successors.noteClaims(await theirs.claims(cid, { signal }), removed)
     for (const cids of slicesOf(removed.size > 0 ? unnamed : [], MAX_ASKING)) await Promise.all(cids.map(noteClaims))
     for (const batch of slicesOf([...removed], GROUP_PINS))
       await this.#copy(source, new Map(batch.map((cid) => [cid, undefined])), signal)
@@ -353,11 +346,8 @@ export class Mirror {
   async #findTrees(pins: readonly (Pin | undefined)[], signal: AbortSignal): Promise<ReadonlySet<CidString>> {
     const trees = new Set<CidString>()
     const read = async (pin: Pin): Promise<void> => {
-      // A release without claims has no trees either.
-      const found = await this.#parts.theirs.claims(pin.cid, { signal }).catch((error: unknown) => {
-        if (!(error instanceof ApiError && error.status === 404)) throw error
-      })
-      if (found !== undefined && !isMarkedByUser(pin, found.claims)) trees.add(pin.cid)
+      const { claims } = await this.#parts.theirs.claims(pin.cid, { signal })
+      if (!isMarkedByUser(pin, claims)) trees.add(pin.cid)
     }
     const marked = pins.filter((pin) => this.#mayBeTree(pin))
     for (const some of slicesOf(marked, MAX_ASKING)) await Promise.all(some.map(read))
@@ -508,8 +498,8 @@ export class Mirror {
     }
   }
 
-  #advance({ clusterId, record }: Followed, index: number): void {
-    this.#position = { clusterId, source: JSON.stringify(record), index }
+  #advance({ record }: Followed, index: number): void {
+    this.#position = { source: JSON.stringify(record), index }
     if (this.#probed !== undefined && index >= this.#probed.index) this.#behindSinceMs = undefined
   }
 }

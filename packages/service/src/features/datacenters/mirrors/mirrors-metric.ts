@@ -54,16 +54,8 @@ export function mirrorProblems(monitor: Pick<PeerMonitor, 'unexpired'>, leader: 
 
 /** The position from which the mirror of the next leader resumes. */
 export interface MirrorPosition {
-  /**
-   * The mark on the copies (`SourceRecord.mark`). A leader of an older release resumes only if it equals the source's
-   * cluster ID.
-   */
-  readonly clusterId: string
-  /**
-   * The `SourceRecord` as JSON. Any change of the record requires a new comparison. Older releases do not write this
-   * field.
-   */
-  readonly source?: string
+  /** The `SourceRecord` as JSON. Any change of the record requires a new comparison. */
+  readonly source: string
   /** All changes up to this index of the source's log have been copied. */
   readonly index: number
   /** The mirror has handled all changes up to this index of this datacenter's own log. */

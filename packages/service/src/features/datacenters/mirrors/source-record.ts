@@ -68,7 +68,7 @@ export async function nextRecord(
 
 /**
  * Returns the store for the record of one source. The record is saved as a peer record under an ID that no peer can
- * have, because every release can apply that command and keeps its result in snapshots.
+ * have.
  */
 export function sourceRecordStore(
   from: string,

@@ -24,10 +24,7 @@ export class Successors {
     if (successor !== undefined) this.#byCid.set(cid, successor)
   }
 
-  /**
-   * Records that a pin is the successor of the CID in its `pinUpdate`. This also works with releases whose events name
-   * no successor.
-   */
+  /** Records that a pin is the successor of the CID in its `pinUpdate`. */
   notePinned({ cid, pinUpdate }: Pin): void {
     if (pinUpdate !== undefined) this.#byCid.set(pinUpdate, cid)
   }

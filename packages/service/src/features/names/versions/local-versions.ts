@@ -79,10 +79,7 @@ export class LocalVersions implements VersionStore {
       const { id, label } = await this.#names.get(which, call)
       owner = ownerIn(label)
       if (owner !== undefined && bytes === undefined)
-        throw new ApiError(
-          'not-ready',
-          `the name "${label}" is an owner's, and the peer that was asked has not measured the content. Upgrade that peer, or ask another`
-        )
+        throw new ApiError('name-changed', `the name "${label}" was given to an owner meanwhile. Try again`)
       const series = this.#seriesOf(ownedId({ id, label }))
       const claim = await this.#writer.pinFor(
         cid,

@@ -179,7 +179,7 @@ function start(t: TestContext, theirs: Datacenter, ours: Datacenter, position?: 
 const copies = ({ pins }: Datacenter): string[] =>
   [...pins.values()].filter(({ metadata }) => metadata[MIRRORED_FROM] === 'dc1').map(({ cid }) => cid)
 
-const ofFirstCluster = { clusterId: 'c1', source: JSON.stringify({ clusterId: 'c1', foundingId: '', mark: 'c1' }) }
+const ofFirstCluster = { source: JSON.stringify({ clusterId: 'c1', foundingId: '', mark: 'c1' }) }
 
 describe('a running mirror', () => {
   it('copies what is there, and then each change and removal', async (t) => {
@@ -576,7 +576,7 @@ describe('a mirror of a datacenter that is rebuilt', { concurrency: true }, () =
     theirs.set(testPin(1))
     await until(() => mirror.status().orphaned === 2)
     await mirror.decide('keep', {})
-    await until(() => mirror.position?.source?.includes('keep') === true)
+    await until(() => mirror.position?.source.includes('keep') === true)
     assert.deepEqual([mirror.status().error, copies(ours).length], ['', 3])
     await mirror.decide('release', {})
     await until(() => mirror.status().orphaned === undefined)
@@ -592,7 +592,7 @@ describe('a mirror of a datacenter that is rebuilt', { concurrency: true }, () =
     theirs.set(testPin(1))
     theirs.cut()
     theirs.isCut = false
-    await until(() => mirror.position?.clusterId === 'c2')
+    await until(() => mirror.position?.source.includes('c2') === true)
     theirs.delete(testCid(2))
     await until(() => copies(ours).length === 2)
     assert.equal(mirror.status().error, '')
