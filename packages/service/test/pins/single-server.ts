@@ -1,4 +1,4 @@
-/** The pinset of one server, on the real state, with a log that commits at once. The test chooses the feature level. */
+/** The pinset of one server, on the real state, with a log that commits at once. */
 
 import type { TestContext } from 'node:test'
 import { type AddOptions, defaultAddOptions, type Pin, type Shortfall } from '@quorate/client/api'
@@ -11,7 +11,6 @@ import { Expiry } from '../../src/pins/placement/expiry.ts'
 import { type AllocatePin, LocalPins } from '../../src/pins/requests/local-pins.ts'
 import { ShardClaims } from '../../src/pins/shards/shard-claims.ts'
 import { LocalTrash } from '../../src/pins/trash/local-trash.ts'
-import { SUPPORTED_LEVEL } from '../../src/state/feature-levels.ts'
 import { ChangeFeed } from '../../src/state/pins/change-feed.ts'
 import { openPinsetState, type PinsetState } from '../../src/state/pinset-state.ts'
 import { FakeRaft, FakeRpc, silent, until } from '../cluster/consensus/fakes.ts'
@@ -33,14 +32,13 @@ export async function openState(t: TestContext, changes?: ChangeFeed): Promise<P
 
 export type SingleServer = Awaited<ReturnType<typeof openServer>>
 
-export async function openServer(t: TestContext, level = SUPPORTED_LEVEL) {
+export async function openServer(t: TestContext) {
   const changes = new ChangeFeed(0)
   const state = await openState(t, changes)
   const log: Command[] = []
   const blocks = new Map<string, Uint8Array>()
   /** What the test may change, and the number of uploads whose blocks are not released. */
   const world = {
-    level,
     held: 0,
     mayImport: false,
     hasRoom: true,
@@ -56,8 +54,6 @@ export async function openServer(t: TestContext, level = SUPPORTED_LEVEL) {
 
   const raft = new FakeRaft('a', { voters: ['a'] })
   raft.leader = 'a'
-  const status = raft.status.bind(raft)
-  raft.status = () => ({ ...status(), level: world.level })
   raft.propose = async (payload) => {
     const index = log.push({ index: log.length + 1, payload })
     return { index, term: 1, result: (await state.apply([log[index - 1]!], index))[0]! }

@@ -161,12 +161,11 @@ describe('the claims in the state', () => {
     assert.deepEqual(await server.claimants(cid), ['operators'])
   })
 
-  it('let a mirror remove its copy of an earlier level, and not the pin that the operators have added', async (t) => {
-    const server = await openServer(t, 7)
+  it('let a mirror remove a copy from before claims existed, and not the pin that the operators have added', async (t) => {
+    const server = await openServer(t)
     const { ours, unpinUnchanged } = claimsOfMirror('dc1', server)
-    const options = { ...defaultPinOptions, metadata: { 'mirrored-from': 'dc1' } }
-    await ours.pinMany([cid, testCid(2)].map((each) => ({ cid: each, options })))
-    server.world.level = 8
+    for (const number of [1, 2])
+      await server.consensus.commit({ kind: 'pin', pin: testPin(number, { metadata: { 'mirrored-from': 'dc1' } }) })
     await server.pins.pinMany([{ cid, options: defaultPinOptions, stated: [] }])
     for await (const copy of ours.list()) assert.equal(await unpinUnchanged(copy, {}), true)
     assert.deepEqual([await server.pinned(), await server.claimants(cid)], [[cid], ['operators']])

@@ -136,7 +136,7 @@ describe('the trash', () => {
       const [result] = await apply(state, operation)
       return { index: state.appliedIndex(), result: result! }
     }
-    const consensus = { supports: () => true, commit }
+    const consensus = { commit }
     let laterMs = 0
     const now = performance.now.bind(performance)
     t.mock.method(performance, 'now', () => now() + laterMs)

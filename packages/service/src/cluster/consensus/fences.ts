@@ -2,7 +2,6 @@
 
 import { type AbortOptions, pauseOrThrow } from '@quorate/base'
 import type { Fences } from '@quorate/ports'
-import { FeatureOffError } from '../../state/feature-levels.ts'
 import type { PinsetState } from '../../state/pinset-state.ts'
 import type { RaftConsensus } from './raft-consensus.ts'
 
@@ -11,19 +10,17 @@ const GRACE_MS = 1000
 
 export function createFences(
   state: Pick<PinsetState, 'fence' | 'appliedIndex'>,
-  consensus: Pick<RaftConsensus, 'supports' | 'logFence' | 'slackMs'>
+  consensus: Pick<RaftConsensus, 'logFence' | 'slackMs'>
 ): Fences {
   return {
-    async next(call: AbortOptions): Promise<number | undefined> {
-      if (!consensus.supports('leases')) return undefined
-      // An erasure moves the fence only in a state that has one, because an older server would not do that.
+    async next(call: AbortOptions): Promise<number> {
+      // An erasure moves the fence only in a state that has one, so that logs from before fences are applied unchanged.
       if (state.fence() === 0) await consensus.logFence(1, call)
       return state.appliedIndex()
     },
     passed: async () => state.fence(),
     async pass(fence: number, call: AbortOptions): Promise<void> {
       if (state.fence() < fence) await pauseOrThrow(GRACE_MS + consensus.slackMs(), call.signal)
-      if (!consensus.supports('leases')) throw new FeatureOffError('there are no leases yet: upgrade all servers')
       if (state.fence() < fence) await consensus.logFence(fence, call)
     }
   }

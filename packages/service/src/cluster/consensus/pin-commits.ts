@@ -4,7 +4,7 @@ import { CallGroups } from '@quorate/base'
 import { ApiError, InvalidPinError } from '@quorate/client/api'
 import { batchLimits, type ClaimScope, splitBatch } from '../../state/log/ops.ts'
 import { decodePin } from '../../state/pins/pin-codec.ts'
-import type { LevelGate } from './level-gate.ts'
+import { scopeOf } from './claim-scope.ts'
 import type { Proposer, WriteOptions } from './proposer.ts'
 
 /** After a command with many pins, the next command waits at most this long for the further pins of those callers. */
@@ -20,7 +20,6 @@ export interface PinsWriteOptions extends WriteOptions, Partial<ClaimScope> {
 
 export class PinCommits {
   readonly #proposer: Proposer
-  readonly #level: LevelGate
   /**
    * Groups concurrent pins into one command. Each command needs a timeout, a sequence number, a log entry and a stored
    * result. That overhead costs more than the pin itself.
@@ -28,9 +27,8 @@ export class PinCommits {
   readonly #pinGroups = this.#groupsOfPins(false)
   readonly #newPinGroups = this.#groupsOfPins(true)
 
-  constructor(proposer: Proposer, level: LevelGate) {
+  constructor(proposer: Proposer) {
     this.#proposer = proposer
-    this.#level = level
   }
 
   one(record: Uint8Array, options: WriteOptions): Promise<void> {
@@ -63,12 +61,10 @@ export class PinCommits {
 
   async #commitPins(records: () => readonly Uint8Array[], options: PinsWriteOptions): Promise<void> {
     // A batch with `untilMs` does not overwrite the pins that were added or changed after that time. Every pin is newer
-    // than time 0, so `untilMs: 0` leaves all existing pins alone, which is what `onlyNew` asks for. The field is sent
-    // only if all servers support it, because a server of an older release would apply the command differently.
-    const isConditional = options.onlyNew === true && this.#level.supports('conditionalBatches')
-    const condition = isConditional ? { untilMs: 0 } : {}
+    // than time 0, so `untilMs: 0` leaves all existing pins alone, which is what `onlyNew` asks for.
+    const condition = options.onlyNew === true ? { untilMs: 0 } : {}
     const { result } = await this.#proposer.commit(
-      () => ({ kind: 'batch', pins: records(), unpins: [], scope: this.#level.scope(options), ...condition }),
+      () => ({ kind: 'batch', pins: records(), unpins: [], scope: scopeOf(options), ...condition }),
       options
     )
     // `RESULT_GONE` means that an earlier attempt was applied, and only its result is lost. A pin does not need the

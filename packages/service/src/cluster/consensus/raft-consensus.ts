@@ -9,7 +9,6 @@
  * This file turns each kind of write into a command, and the command's result into a value or an error. It relies on:
  * - `proposer.ts`, which gets a command applied exactly once.
  * - `leader-calls.ts`, which finds the leader and retries.
- * - `level-gate.ts`, which knows what all servers support.
  * - `pin-commits.ts`, which groups pins into commands.
  */
 
@@ -27,20 +26,21 @@ import {
 import type { Removal, RemovalOptions, StoredToken } from '@quorate/ports'
 import type { ClusterConfig, Raft } from '@quorate/raft'
 import type { PeerRecord } from '../../state/access/peer-record.ts'
-import { type FEATURE_LEVELS, FeatureOffError, type OFF_MESSAGES } from '../../state/feature-levels.ts'
 import { type ClaimScope, encodeOperation, type Operation, type OpResult, splitBatch } from '../../state/log/ops.ts'
 import { claimantOf, type SeriesWrite } from '../../state/names/series.ts'
-import { cidToBytes, encodePin, isProtected } from '../../state/pins/pin-codec.ts'
+import { cidToBytes, encodePin } from '../../state/pins/pin-codec.ts'
+import { MAX_BY_LENGTH } from '../../state/pins/removed-pin.ts'
 import type { TreeOperation } from '../../state/trees/tree-ops.ts'
 import { rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
+import { scopeOf } from './claim-scope.ts'
 import { LeaderCalls } from './leader-calls.ts'
-import { LevelGate } from './level-gate.ts'
 import { namesIn, peersOf } from './member-names.ts'
 import type { Membership } from './membership.ts'
 import { errorOfOwner } from './owner-errors.ts'
 import { PinCommits, type PinsWriteOptions } from './pin-commits.ts'
 import { Proposer, type WriteOptions } from './proposer.ts'
+import { removalNow } from './removal-time.ts'
 
 export type { PinsWriteOptions } from './pin-commits.ts'
 export { ClientSessionExpiredError, type WriteOptions } from './proposer.ts'
@@ -62,10 +62,6 @@ export interface RaftConsensusInit {
   readonly keepRemovedMs?: number
 }
 
-/**
- * The options of an unpin. Below feature level 8 the cluster has no claims. The fields of `ClaimScope`, which select a
- * claim, are then ignored, and the whole pin is removed.
- */
 export interface UnpinOptions extends WriteOptions, RemovalOptions, Partial<ClaimScope> {
   /** The content is retained for at least this long, even if `cluster.keep_removed` is shorter. @default 0 */
   readonly leastKeptMs?: number
@@ -77,7 +73,6 @@ export class RaftConsensus {
   /** Caches the result of `peers` for the most recent configuration. */
   #members: { readonly config: ClusterConfig; readonly peers: readonly PeerIdString[] } | undefined
   readonly #leader: LeaderCalls
-  readonly #level: LevelGate
   readonly #proposer: Proposer
   readonly #pins: PinCommits
 
@@ -85,9 +80,8 @@ export class RaftConsensus {
     this.#components = components
     this.#init = init
     this.#leader = new LeaderCalls(components, init.id, init.waitForLeaderTimeoutMs)
-    this.#level = new LevelGate(components.raft, components.logger, init.keepRemovedMs)
     this.#proposer = new Proposer(components.raft, components.rpc, this.#leader, init.id)
-    this.#pins = new PinCommits(this.#proposer, this.#level)
+    this.#pins = new PinCommits(this.#proposer)
   }
 
   /**
@@ -97,14 +91,12 @@ export class RaftConsensus {
    */
   async logPin(pin: Pin, options: WriteOptions = {}): Promise<void> {
     checkPin(pin)
-    if (pin.protected === true) this.#level.requireProtection()
     await this.#pins.one(encodePin(pin), options)
   }
 
   /** Like `logPin`, but leaves the pinset unchanged if the CID is pinned when the command is applied. */
   async logNewPin(pin: Pin, { signal }: AbortOptions = {}): Promise<void> {
     checkPin(pin)
-    if (pin.protected === true) this.#level.requireProtection()
     await this.#pins.oneNew(encodePin(pin), signal)
   }
 
@@ -114,7 +106,6 @@ export class RaftConsensus {
    * @param pins - the pins as `encodePin` returns them. They must already have passed `checkPin`
    */
   async logPins(pins: readonly Uint8Array[], options: PinsWriteOptions = {}): Promise<void> {
-    if (pins.some(isProtected)) this.#level.requireProtection()
     await this.#pins.many(pins, options)
   }
 
@@ -144,12 +135,7 @@ export class RaftConsensus {
    * @returns whether the claim was removed
    */
   async logUnpinUnchanged(pin: Pin, options: UnpinOptions = {}): Promise<boolean> {
-    const { result } = await this.commit(
-      this.supports('conditionalUnpins')
-        ? { kind: 'unpin-unchanged', pin, ...this.#ending(options) }
-        : { kind: 'unpin', cid: pin.cid },
-      options
-    )
+    const { result } = await this.commit({ kind: 'unpin-unchanged', pin, ...this.#ending(options) }, options)
     if (result.ok || result.code === 'RESULT_GONE') return true
     if (['PIN_CHANGED', 'PIN_NOT_FOUND', 'PIN_PROTECTED', 'PIN_NEEDED'].includes(result.code)) return false
     throw new Error(`Cannot unpin ${pin.cid}: ${result.message}`)
@@ -163,27 +149,19 @@ export class RaftConsensus {
    */
   async logImport(batch: Extract<Operation, { kind: 'batch' }>, options: RemovalOptions = {}): Promise<void> {
     const removal = batch.unpins.length === 0 ? undefined : this.removal(options)
-    await this.commit(
-      this.supports('conditionalBatches')
-        ? { ...batch, removal, scope: this.#level.scope({}) }
-        : { kind: 'batch', pins: batch.pins, unpins: batch.unpins },
-      options
-    )
+    await this.commit({ ...batch, removal, scope: scopeOf({}) }, options)
   }
 
   /**
    * Commits a change to the versions of a name or a follow (a series, see `state/names/series.ts`). Pins that the
    * change removes are moved to the trash.
    *
-   * @throws {ApiError} `not-ready` while a server does not support series, and `over-quota` if the change exceeds an
-   *   owner's limits
+   * @throws {ApiError} `over-quota` if the change exceeds an owner's limits
    */
   async logSeries(
     write: SeriesWrite,
     options: RemovalOptions & Pick<ClaimScope, 'bytes' | 'sharedBytes' | 'spareBytes' | 'replaces'> = {}
   ): Promise<OpResult> {
-    if (!this.supports('names'))
-      throw new ApiError('not-ready', 'names cannot be followed yet: a server runs an older version, or is down')
     if (write.pin !== undefined) checkPin(write.pin)
     const ending = { ...options, claimant: claimantOf(write.series) }
     const { result } = await this.#proposer.commit(() => ({ ...write, ...this.#ending(ending) }), options)
@@ -197,11 +175,10 @@ export class RaftConsensus {
    *
    * @returns false if the tree has another revision or another staged version than the command expects. Nothing has
    *   changed then
-   * @throws {ApiError} `not-ready` while a server does not support trees, `over-quota`, `owner-not-found`,
-   *   `content-denied` for an erased root, and `InvalidPinError` for more copies than the owner may have
+   * @throws {ApiError} `over-quota`, `owner-not-found`, `content-denied` for an erased root, and `InvalidPinError` for
+   *   more copies than the owner may have
    */
   async logTree(operation: TreeOperation, options: AbortOptions = {}): Promise<boolean> {
-    this.requireSupport('trees')
     const { result } = await this.commit(operation, options)
     if (result.ok || result.code === 'TREE_CHANGED') return result.ok
     if (result.code === 'RESULT_GONE')
@@ -211,37 +188,24 @@ export class RaftConsensus {
 
   /** Moves the fence (`state/log/fence.ts`). Without `to`, no write that has begun so far can rely on its leases. */
   async logFence(to: number | undefined, options: AbortOptions): Promise<void> {
-    if (this.supports('leases')) await this.commit({ kind: 'fence', to: to ?? Number.MAX_SAFE_INTEGER }, options)
+    await this.commit({ kind: 'fence', to: to ?? Number.MAX_SAFE_INTEGER }, options)
   }
 
-  /**
-   * Whether all servers support a feature. Until they do, the feature's commands must not be proposed, because a server
-   * of an older release would apply them differently.
-   */
-  supports(feature: keyof typeof FEATURE_LEVELS): boolean {
-    return this.#level.supports(feature)
-  }
-
-  /** @throws {FeatureOffError} unless all servers support the feature */
-  requireSupport(feature: keyof typeof OFF_MESSAGES): void {
-    this.#level.requireSupport(feature)
-  }
-
-  #ending(options: UnpinOptions): { scope: ClaimScope | undefined; removal: Removal | undefined } {
-    return { scope: this.#level.scope(options), removal: this.removal(options) }
+  #ending(options: UnpinOptions): { scope: ClaimScope; removal: Removal } {
+    return { scope: scopeOf(options), removal: this.removal(options) }
   }
 
   /**
    * Returns what the trash must record for a removal that is proposed at this moment: the time, the end of the
-   * retention period, and who removes the pin. Returns undefined while a server does not support the trash.
+   * retention period, and who removes the pin.
    */
-  removal({ by, leastKeptMs }: UnpinOptions): Removal | undefined {
-    return this.#level.removal(by, leastKeptMs)
+  removal({ by = '', leastKeptMs = 0 }: UnpinOptions): Removal {
+    const keepMs = Math.ceil(Math.max(this.#init.keepRemovedMs ?? 0, leastKeptMs))
+    return removalNow(by.slice(0, MAX_BY_LENGTH).toWellFormed(), keepMs)
   }
 
   /** Protects a pin against removal, or removes the protection. @throws {PinNotFoundError} */
   async logProtection(cid: CidString, isProtected: boolean, options: WriteOptions = {}): Promise<void> {
-    this.#level.requireProtection()
     const { result } = await this.commit({ kind: 'protect', cid, protected: isProtected }, options)
     if (result.ok || result.code === 'RESULT_GONE') return
     if (result.code === 'PIN_NOT_FOUND') throw new PinNotFoundError()
@@ -281,7 +245,6 @@ export class RaftConsensus {
 
   /** Commits a new token, and resolves once it is in this peer's state. */
   async createToken(record: StoredToken, options: AbortOptions = {}): Promise<void> {
-    this.#level.checkLevelFor(record)
     const { result } = await this.commit({ kind: 'token-create', record }, options)
     if (result.ok || result.code === 'RESULT_GONE') return
     if (result.code === 'TOKEN_WITHOUT_OWNER') throw new ApiError('owner-not-found', result.message)
@@ -298,21 +261,18 @@ export class RaftConsensus {
   }
 
   async revokeToken(id: string, options: AbortOptions = {}): Promise<void> {
-    await this.commit({ kind: 'token-revoke', id, isRemembered: this.supports('revokedTokens') }, options)
+    await this.commit({ kind: 'token-revoke', id, isRemembered: true }, options)
   }
 
   /**
    * Restores a token from a backup, unless the token exists or was revoked.
    *
-   * @throws {ApiError} if a server does not support this, or if the command is refused for another reason
+   * @throws {ApiError} if the command is refused for another reason
    */
   async restoreToken(
     record: StoredToken,
     options: AbortOptions = {}
   ): Promise<'restored' | 'present' | 'revoked' | 'no-owner'> {
-    this.#level.checkLevelFor(record)
-    if (!this.supports('revokedTokens'))
-      throw new FeatureOffError('tokens cannot be restored yet: upgrade all servers, and start those that are down')
     const { result } = await this.commit({ kind: 'token-restore', record }, options)
     if (result.ok) return 'restored'
     if (result.code === 'TOKEN_PRESENT') return 'present'

@@ -1,7 +1,6 @@
 /**
  * Makes sure that the removal time in a command is on the cluster's clock before the command is proposed. The time may
- * have been set before this peer knew the cluster's time, or by a server of an earlier release, which uses its system
- * clock.
+ * have been set before this peer knew the cluster's time.
  */
 
 import { ByteWriter } from '@quorate/base'

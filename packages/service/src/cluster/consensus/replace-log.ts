@@ -11,8 +11,7 @@ export type ReplacingConsensus = Pick<RaftConsensus, 'commit' | 'removal'>
 
 /**
  * Turns a claimant's claims on `old` into a superseded claim, which keeps the old content until the successor has its
- * copies. Requires feature level 10. If this function throws, nothing was changed, unless the error says that the
- * outcome is unknown.
+ * copies. If this function throws, nothing was changed, unless the error says that the outcome is unknown.
  *
  * @param successor - the new claim to add in the same command, or the CID of a pin that the claimant has already made
  * @throws {PinNotFoundError} if the claimant has no claim on `old`

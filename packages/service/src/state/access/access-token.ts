@@ -6,9 +6,8 @@
  * The text of a token is `quorate_<id>_<secret>`. The secret has 256 random bits and cannot be guessed, so a fast hash
  * is enough. The secret of an upload URL has the same form, so code that redacts tokens also redacts upload URLs.
  *
- * A token can be limited to one owner, to some IPNS names or to one upload. These limits are appended to the record,
- * which makes it unreadable for releases up to 0.9.0. The limits are also part of the hash, so a record that has lost
- * its limits matches no token.
+ * A token can be limited to one owner, to some IPNS names or to one upload. These limits are appended to the record.
+ * They are also part of the hash, so a record that has lost its limits matches no token.
  */
 
 import { randomBytes } from 'node:crypto'

@@ -19,8 +19,7 @@ export interface PeerRecord {
   /** Set to false for a client that stores no content. */
   readonly holdsPins?: false
   /**
-   * Set for a storing member, and says whether its copies count towards the replication factor. This field and
-   * `admitted` require feature level 5.
+   * Set for a storing member, and says whether its copies count towards the replication factor.
    */
   readonly storing?: StoringCopies
   /**

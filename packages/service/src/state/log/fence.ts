@@ -1,7 +1,7 @@
 /**
  * The *fence* is a log index. A write that relies on leases names the index that its writer had applied when it asked
  * for them. Once the fence has reached that index, the holders may end those leases, and the write must not count on
- * them (decision 0100). The fence is 0 until its first command, which requires feature level 14.
+ * them (decision 0100). The fence is 0 until its first command.
  */
 
 import { ByteReader } from '@quorate/base'

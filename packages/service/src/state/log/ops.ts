@@ -46,14 +46,11 @@ export interface ClaimScope {
    * pinned again with a different last shard, the removal is refused.
    */
   readonly reference?: CidString | undefined
-  /**
-   * The measured size of the content that an owner's series claims. Requires feature level 9, like every claimant of an
-   * owner.
-   */
+  /** The measured size of the content that an owner's series claims. */
   readonly bytes?: number | undefined
   /**
    * Set together with `bytes` when a follow pins its next content: the size of the blocks that the next content shares
-   * with the current content. Requires feature level 10.
+   * with the current content.
    */
   readonly sharedBytes?: number | undefined
   /** Set together with `bytes` when a version is staged. See `NewClaim.spareBytes`. */
@@ -61,12 +58,12 @@ export interface ClaimScope {
 }
 
 interface WithScope {
-  /** Whose claims the command changes. Requires feature level 8. */
+  /** Whose claims the command changes. Commands in logs from before claims have none. */
   readonly scope?: ClaimScope | undefined
 }
 
 export interface WithRemoval extends WithScope {
-  /** If set, the pins that the command removes are moved to the trash. Requires feature level 6. */
+  /** If set, the pins that the command removes are moved to the trash. */
   readonly removal?: Removal | undefined
 }
 
@@ -96,7 +93,6 @@ export const COMMANDS = {
   'client-join': withPeerRecord,
   /**
    * Permits a peer to join, or changes whether the copies of a storing member count towards the replication factor.
-   * Requires feature level 5.
    */
   'peer-admit': withPeerRecord,
   /** Begins or ends the draining of a member. */
@@ -104,11 +100,9 @@ export const COMMANDS = {
   /** Deletes the record of a removed peer. Does nothing if there is none. */
   'peer-forget': codec.struct({ peerId: codec.string }),
   'token-create': withToken,
-  /** Restores a token from a backup. Fails if the token exists or was revoked. Requires feature level 6. */
+  /** Restores a token from a backup. Fails if the token exists or was revoked. */
   'token-restore': withToken,
-  /**
-   * Consumes an upload URL, so that it cannot be used again. Fails if the URL is not valid. Requires feature level 9.
-   */
+  /** Consumes an upload URL, so that it cannot be used again. Fails if the URL is not valid. */
   'upload-spend': codec.struct({ id: codec.string }),
   /**
    * Opens a session. The ID of the session is the log index of this command. The command itself cannot be part of a
@@ -130,12 +124,12 @@ export type Operation =
   /** Adds or replaces a claim. */
   | ({ readonly kind: 'pin'; readonly pin: Pin } & WithScope)
   | ({ readonly kind: 'unpin'; readonly cid: CidString } & WithRemoval)
-  /** Removes a claim, but only if it still equals `pin`. Requires feature level 3. */
+  /** Removes a claim, but only if it still equals `pin`. */
   | ({ readonly kind: 'unpin-unchanged'; readonly pin: Pin } & WithRemoval)
   /**
    * Replaces `old` with `successor`. The scope's claims on `old` become a superseded claim, which keeps the old content
    * until the successor has its copies. `pin` is the new claim on the successor, and is omitted if that claim already
-   * exists. Either both changes are made or neither. Requires feature level 10.
+   * exists. Either both changes are made or neither.
    */
   | ({
       readonly kind: 'replace'
@@ -145,7 +139,7 @@ export type Operation =
     } & WithRemoval)
   /**
    * Deletes entries of the trash, and ignores missing ones. A scope selects the trash of an owner. Without a scope, the
-   * command purges the operators' trash. Requires feature level 6.
+   * command purges the operators' trash.
    */
   | ({ readonly kind: 'purge'; readonly entries: readonly PurgedEntry[] } & WithScope)
   /** Changes the allocations of a pin to `to`, but only if they still equal `from`. */
@@ -155,7 +149,7 @@ export type Operation =
       readonly from: readonly PeerIdString[]
       readonly to: readonly PeerIdString[]
     }
-  /** Protects a pin against removal, or removes the protection. Requires feature level 2. */
+  /** Protects a pin against removal, or removes the protection. */
   | { readonly kind: 'protect'; readonly cid: CidString; readonly protected: boolean }
   /**
    * Pins and unpins many CIDs in one command, for example for an import. The order of the changes has no meaning.
@@ -165,12 +159,12 @@ export type Operation =
       readonly kind: 'batch'
       readonly pins: readonly PinRecord[]
       readonly unpins: readonly CidBytes[]
-      /** If set, the command skips pins that were added or changed after this time. Requires feature level 4. */
+      /** If set, the command skips pins that were added or changed after this time. */
       readonly untilMs?: number
     } & WithRemoval)
   /**
-   * Revokes a token, and does nothing if there is no such token. With `isRemembered`, which requires feature level 6,
-   * the state records the ID so that no backup can restore the token.
+   * Revokes a token, and does nothing if there is no such token. With `isRemembered`, the state records the ID
+   * so that no backup can restore the token.
    */
   | { readonly kind: 'token-revoke'; readonly id: string; readonly isRemembered?: boolean }
   | Exclude<DeclaredOperation, OwnerOperation>
@@ -180,7 +174,6 @@ export type Operation =
 /**
  * The command at which every peer restarts its digest, the running checksum of the state
  * (`cluster/consensus/digest-reset.ts`). It is a `peer-forget` for an ID that no peer has, so it changes nothing else.
- * Every release can read it, so it needs no feature level.
  */
 export const DIGEST_RESET = { kind: 'peer-forget', peerId: 'digest-reset' } as const satisfies Operation
 

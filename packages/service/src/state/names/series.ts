@@ -190,7 +190,6 @@ export const isNamed = (names: StoredNames, cid: CidString, { id }: Pick<Series,
 
 /**
  * The command that changes a series, and optionally a claim and a name. Either all of it is applied or nothing.
- * Requires feature level 7.
  */
 export interface SeriesWrite {
   readonly kind: 'series-write'

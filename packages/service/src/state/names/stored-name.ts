@@ -80,7 +80,7 @@ export type StoredNames = ReadonlyMap<PeerIdString, StoredName>
 
 const keylessName = codec.converted(codec.rest, (name) => encodeName(withoutKey(name)), decodeName)
 
-/** The commands that change names. They require feature level 7. */
+/** The commands that change names. */
 export const nameCommands = {
   'name-create': codec.struct({ name: codec.converted(codec.rest, encodeName, decodeName) }),
   /** Replaces all fields of a name except its key. Fails if the stored name has a different revision. */

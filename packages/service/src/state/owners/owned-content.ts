@@ -47,7 +47,7 @@ export interface Leftover {
   readonly index: number
   /**
    * True for an old version of the owner's tree. It is not deleted at once, because a download or a backup may still
-   * be reading it. Requires feature level 11.
+   * be reading it.
    */
   readonly isOfTree?: true
 }
@@ -80,8 +80,8 @@ export interface OwnedContent {
 
 const RECORD_VERSION = 1
 /**
- * The record version that begins with the additional fields `newer`, `older` and `left`. It requires feature level 10,
- * and is written only if one of these fields is set.
+ * The record version that begins with the additional fields `newer`, `older` and `left`. It is written only
+ * if one of these fields is set.
  */
 const LINKED_VERSION = 2
 /** The byte that stands in place of the mode if a leftover is an old version of a tree. */

@@ -1,7 +1,7 @@
 /**
  * The rules that bound an owner's records and its use of the allowance beyond its quota (decision 0104). They apply to
- * an owner from its `owner-count` command on, which requires feature level 15. All servers must compute the same
- * results, so changing a rule or a number here requires a new feature level.
+ * an owner from its `owner-count` command on. All servers must compute the same results, so
+ * changing a rule or a number here requires a new feature level.
  */
 
 import { formatBytes } from '@quorate/base/format-bytes'

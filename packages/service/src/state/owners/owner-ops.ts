@@ -1,6 +1,5 @@
 /**
  * Defines the commands that manage owners and their claims, and encodes the bytes that follow the kind byte (`ops.ts`).
- * These commands require feature level 9.
  */
 
 import type { CidString, OwnerChanges, Pin } from '@quorate/client/api'
@@ -20,14 +19,14 @@ export interface NewClaim {
   /** The CID of another pin of the owner, which is removed when this claim is made. */
   readonly replaces?: CidString | undefined
   /**
-   * Set together with `replaces`: the size of the blocks that both CIDs share, or 0 if it is unknown. Requires feature
-   * level 10. If it is omitted, the replaced pin is removed without waiting for the new pin's copies, and the quota
-   * must have room for both pins.
+   * Set together with `replaces`: the size of the blocks that both CIDs share, or 0 if it is unknown. If it is
+   * omitted, as in old logs, the replaced pin is removed without waiting for the new pin's copies, and the quota must
+   * have room for both pins.
    */
   readonly sharedBytes?: number | undefined
   /**
    * By how much the owner's usage may exceed the quota after this claim, because a sync or publish is about to free
-   * that much. Only for an upload or a staged version. Requires feature level 13.
+   * that much. Only for an upload or a staged version.
    */
   readonly spareBytes?: number | undefined
 }
@@ -111,12 +110,11 @@ export const ownerCommands = {
   'owner-settle': codec.struct({ owner: ownerName, error, claim: newClaim }),
   /**
    * Clears leftovers (`owned-content.ts`) after the members were asked to delete them. The first sweep of an owner also
-   * starts the accounting of its record bytes and leftovers. Requires feature level 10.
+   * starts the accounting of its record bytes and leftovers.
    */
   'owner-sweep': codec.struct({ owner: ownerName, swept: codec.list(sweptLeftover, 3) }),
   /**
-   * Measures the records that the owner has, and applies `owner-bounds.ts` to it from then on. Requires feature level
-   * 15.
+   * Measures the records that the owner has, and applies `owner-bounds.ts` to it from then on.
    */
   'owner-count': codec.struct({ owner: ownerName })
 }

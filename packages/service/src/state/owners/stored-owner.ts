@@ -53,14 +53,14 @@ type Bounds = Readonly<Record<(typeof BOUNDS)[number], number>>
 export const NO_BOUNDS = Object.fromEntries(BOUNDS.map((field) => [field, 0])) as Bounds
 
 /**
- * An owner as the state stores it. `isCounted` changes from 0 to 1 at the owner's first `owner-sweep`, which requires
- * feature level 10. Until then, its `recordBytes` and leftovers are not tracked.
+ * An owner as the state stores it. `isCounted` changes from 0 to 1 at the owner's first `owner-sweep`.
+ * Until then, its `recordBytes` and leftovers are not tracked.
  */
 export type StoredOwner = Owner & Usage & Bounds & { readonly isCounted: number }
 
 const SETTINGS = ['quotaBytes', 'maxPins', 'maxCopies', 'createdMs'] as const
 /**
- * The numeric fields of a record, for each record version. Version 2 requires feature level 10, and version 3 level 15.
+ * The numeric fields of a record, for each record version.
  * An owner is written in the lowest version that can represent it.
  */
 const NUMBERS: Readonly<Record<number, readonly (keyof (Usage & Bounds) | (typeof SETTINGS)[number] | 'isCounted')[]>> =

@@ -28,10 +28,7 @@ const PIN_RECORD_VERSION = 1
 /** A record stores the type of a pin as its position in this list. New types must be added at the end. */
 const PIN_TYPES: readonly PinType[] = ['pin', 'meta-pin', 'clusterdag-pin', 'shard-pin']
 
-/**
- * The bit in the type byte that marks a protected pin. Releases that support only feature level 1 cannot read such a
- * record.
- */
+/** The bit in the type byte that marks a protected pin. */
 const PROTECTED = 0x80
 
 /**

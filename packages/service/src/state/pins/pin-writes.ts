@@ -4,8 +4,8 @@
  *
  * The *scope* of a command names the claimant whose claims it changes. A command without a scope was proposed below
  * feature level 8, before claims existed. Such a command treats the whole pin as a single claim of the operators. It
- * must have exactly the effect that it has in earlier releases, because servers that run those releases apply the same
- * log, and the servers compare checksums of their states (digests).
+ * must have exactly the effect that it has in earlier releases, because stored logs contain it, and one server may have
+ * applied it before its upgrade. The servers compare checksums of their states (digests).
  */
 
 import type { CidString, Pin } from '@quorate/client/api'

@@ -5,16 +5,15 @@
  * - The long form is the byte 2, the record of the derived pin, the number of claims, and then the claimant and the
  *   record of each claim. A claim's record is left empty if it equals the record of the derived pin.
  *
- * From feature level 10 on, the first byte of the long form is 3 if a claim is superseded. It is 4 if the pin is hidden
+ * The first byte of the long form is 3 if a claim is superseded. It is 4 if the pin is hidden
  * from the API because it has only superseded claims.
  *
  * The claim of an owner is stored with only its replication factors, depth and times, because thousands of owners may
  * claim the same CID.
  *
- * The long form requires feature level 8. It is sent to other peers only inside snapshots, because clients of earlier
- * releases cannot read it.
+ * The long form is sent to other peers only inside snapshots.
  *
- * Below level 8, every pin was stored in the short form. When such a pin is read, its claims are derived from the
+ * Before claims existed, every pin was stored in the short form. When such a pin is read, its claims are derived from the
  * series that list it and from the marks in its metadata (`marks.ts`), so no migration is needed. For this reason, a
  * pin of the operators that happens to have a mark must be stored in the long form. `pins/shards/` derives the claims
  * of sharded roots.

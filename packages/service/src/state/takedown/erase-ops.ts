@@ -1,6 +1,5 @@
 /**
  * Defines the commands that erase content, and the stored list of the blocks below an erased block (decision 0069).
- * These commands require feature level 9.
  *
  * An erasure consists of one `erase-begin`, any number of `erase-list` commands, and one `erase`. Claims are removed
  * only in the last step, after the list of blocks is stored. Otherwise a garbage collection could delete the blocks

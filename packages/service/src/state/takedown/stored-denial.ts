@@ -1,6 +1,6 @@
 /**
  * Defines the stored record of a denial (an entry in the list of content that the cluster refuses), and the commands
- * that change this list (decision 0069). `denial-writes.ts` applies the commands. They require feature level 9.
+ * that change this list (decision 0069). `denial-writes.ts` applies the commands.
  */
 
 import { ByteReader, ByteWriter } from '@quorate/base'

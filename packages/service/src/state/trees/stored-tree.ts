@@ -1,7 +1,7 @@
 /**
  * Defines the stored record of a tree, which is the folder of mutable files that belongs to the operators or to one
  * owner. The record holds only CIDs and numbers. `tree-ops.ts` defines the commands that change it, and
- * `tree-writes.ts` applies them. Trees require feature level 11.
+ * `tree-writes.ts` applies them.
  */
 
 import { createHash } from 'node:crypto'

@@ -1,6 +1,6 @@
 /**
  * Defines the commands that change trees (`stored-tree.ts`), and encodes the bytes that follow the kind byte
- * (`ops.ts`). These commands require feature level 11, `tree-purged` 12, `tree-keep` 13, and `tree-commit` 14.
+ * (`ops.ts`).
  *
  * A version whose holders have leased it takes one command, `tree-commit`. Any other takes two: `tree-stage` claims the
  * new roots, so that the holders fetch them, and `tree-switch` makes them current once they have their copies. All

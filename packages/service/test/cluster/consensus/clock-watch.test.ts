@@ -112,7 +112,7 @@ describe('the watch of the clocks', () => {
   })
 })
 
-describe('a removal that a server of an earlier release has dated', () => {
+describe('a removal that was dated by a wrong clock', () => {
   for (const hours of [-3, 3])
     it(`gets the time of the cluster if its clock is off by ${hours} hours`, async () => {
       clusterClock.set([], true)

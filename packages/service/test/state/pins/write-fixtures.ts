@@ -72,8 +72,8 @@ export const nameOf = (label: string, cid: string, revision = 0): StoredName => 
 })
 export const addName = (label: string, cid: string): Operation => ({ kind: 'name-create', name: nameOf(label, cid) })
 
-export async function openWrites(t: TestContext, level?: number) {
-  const server = await openServer(t, level)
+export async function openWrites(t: TestContext) {
+  const server = await openServer(t)
   // A failed read barrier describes the quorum, and the single server has no connections to describe.
   server.consensus.quorum = () => ''
   /** Applies each command in a batch of its own. Returns `ok`, or the codes of the refusals. */
