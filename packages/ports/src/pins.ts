@@ -185,7 +185,7 @@ export interface PinCall extends RemovalOptions, WarnOptions {
 
 /** A *fence* limits how long a write may rely on the leases of its holders (decision 0100). */
 export interface Fences {
-  /** Returns the fence for a write that is about to be copied. Undefined while a server does not know leases. */
+  /** Returns the fence for a write that is about to be copied. Undefined until a client has received one. */
   next(call: AbortOptions): Promise<number | undefined>
   /** Returns the last fence that the cluster had passed when this peer's latest write committed, or a later one. */
   passed(call: AbortOptions): Promise<number>

@@ -5,6 +5,7 @@ import * as z from 'zod'
 import { value } from '../../cluster/rpc/relayed.ts'
 import { founding, nothing } from '../../cluster/rpc/schemas.ts'
 
+// For 0.26.0: it has no founding ID below feature level 10.
 const identity = { clusterId: z.string(), founding: founding.unwrap().exactOptional() }
 const [from, decision] = [z.string().max(1024), z.enum(mirrorDecisions)]
 

@@ -73,7 +73,7 @@ export async function leaseVersion(
   placement: Placement,
   call: AbortOptions
 ): Promise<LeasedCopies | undefined> {
-  if (peer.connector.embedded === undefined || (await peer.pins.fences?.next(call)) === undefined) return undefined
+  if (peer.connector.embedded === undefined) return undefined
   const roots = rootsOf(version).map((cid) => ({ cid, lineage: lineageFor(tree, cid === version.outer), timestampMs }))
   if (blocks.length <= LEASE_BATCH.blocks && sizeOfBlocks(blocks) <= LEASE_BATCH.bytes)
     return await leaseCopies(peer, { ...placement, roots, blocks }, call)

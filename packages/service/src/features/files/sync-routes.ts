@@ -28,7 +28,7 @@ export function syncRoutes(
   async function treeIdOf({ sender, signal }: AnyCall): Promise<string | undefined> {
     if (clusterKey === undefined) {
       const { clusterId, founding } = await peer.mirrors.identity({ signal })
-      // A new cluster gets its founding ID a moment after its first election.
+      // For 0.26.0: such a server may answer a client without a founding ID.
       if (founding === undefined) return undefined
       clusterKey = `${clusterId}/${founding.id}`
     }

@@ -86,7 +86,10 @@ async function yieldToDaemon(): Promise<void> {
  */
 async function secretOf(value: string, file: string | undefined): Promise<string> {
   if (file === undefined) return value
-  const [line = ''] = (await readTextFile(file, () => undefined)).trim().split(/[\r\n]/, 1)
+  const text = await readTextFile(file).catch((cause: unknown) => {
+    throw new Error(`cannot read ${file}: ${errorMessage(cause)}`, { cause })
+  })
+  const [line = ''] = text.trim().split(/[\r\n]/, 1)
   if (line.trim() === '') throw new Error(`the file ${file} is empty`)
   secrets.push(line.trim())
   return line.trim()

@@ -16,7 +16,7 @@ export function createMirrorsApi(
       const found = await consensus.withLeader('read the IDs of the cluster', options, (_leader, signal) =>
         founding.confirmed({ signal })
       )
-      return { clusterId, ...(found && { founding: found }) }
+      return { clusterId, founding: found }
     },
     decide: (from, decision, options = {}) =>
       consensus.withLeader(`${decision} the copies`, options, async (leader, signal) => {

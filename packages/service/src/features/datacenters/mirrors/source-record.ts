@@ -16,7 +16,7 @@ import type { PeerRecords } from '../../../state/pinset-state.ts'
 
 export interface SourceRecord {
   readonly clusterId: string
-  /** The founding ID of the source's cluster. Empty if that cluster has none yet. */
+  /** The founding ID of the source's cluster. Empty if that cluster had none when it was recorded. */
   readonly foundingId: string
   /**
    * The value of the metadata key `mirrored-cluster` on copies from this cluster. It is the cluster ID. If copies from
@@ -32,6 +32,7 @@ export interface SourceRecordStore {
   write(record: SourceRecord, options: AbortOptions): Promise<void>
 }
 
+// For 0.26.0: such a source may lack `founding`. Stored records with an empty `foundingId` must stay readable.
 /** Returns whether a record describes the cluster with the given identity. */
 export const isOf = (record: SourceRecord, { clusterId, founding }: ClusterIdentity): boolean =>
   record.clusterId === clusterId && record.foundingId === (founding?.id ?? '')
