@@ -32,7 +32,14 @@ describe('a client that says what it likes', () => {
   })
 
   const join = async (attacker: Attacker, returns = false): Promise<number> => {
-    const request = { peername: 'c', addresses: [], process: '1'.repeat(32), holdsPins: true, returns }
+    const request = {
+      peername: 'c',
+      datacenter: 'dc1',
+      addresses: [],
+      process: '1'.repeat(32),
+      holdsPins: true,
+      returns
+    }
     return (await attacker.callRpc(server, rpcMethods.cluster.joinClient, request)).session
   }
   const pin = (cid: string, stamp: RpcRequest<typeof rpcMethods.pins.pin>['stamp']) =>

@@ -41,6 +41,7 @@ describe('a daemon that gets generated frames of a member', () => {
     const incarnation = '2'.repeat(32)
     name = `${attacker.id}#${incarnation}`
     await attacker.callRpc(daemon, rpcMethods.cluster.join, {
+      datacenter: 'dc1',
       ...{ peername: 'attacker', addresses: ['/ip4/127.0.0.1/tcp/1'], session: '1'.repeat(32), incarnation }
     })
     await sayHello(attacker, daemon, name)

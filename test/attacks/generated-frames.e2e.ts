@@ -40,6 +40,7 @@ const clusterSecret = secret()
 const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: RpcRequest<M> } => {
   const joiner = {
     peername: 'generated',
+    datacenter: 'dc1',
     addresses: ['/ip4/127.0.0.1/tcp/1'],
     session: '1'.repeat(32),
     incarnation: '2'.repeat(32)
@@ -65,6 +66,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Cluster.join': joiner,
     'Cluster.joinClient': {
       peername: 'generated',
+      datacenter: 'dc1',
       addresses: [],
       process: joiner.session,
       holdsPins: true,
@@ -176,7 +178,7 @@ const requestsOf = (id: string): { readonly [M in AnyRpcMethod as M['name']]: Rp
     'Owners.purge': { ...ofOwner, selection: { cids: [cid] } },
     'Owners.changes': ofOwner,
     'Ipfs.checkContent': { roots: [{ cid, mode: 'recursive' }] },
-    'Ipfs.discard': { roots: [{ cid, mode: 'recursive' }], blocks: [Uint8Array.of(18, 1, 0)], spared: [] },
+    'Ipfs.discard': { roots: [{ cid, mode: 'recursive' }], blocks: [Uint8Array.of(18, 1, 0)], spared: [], listedAt: 1 },
     'Tracker.removals': null,
     'Tracker.unexplained': null,
     'Tracker.release': { cids: [cid] },

@@ -22,8 +22,21 @@ import { readLog, sayHello } from './support/forged-consensus.ts'
 
 const { cluster, monitor } = rpcMethods
 const log = { debug: () => {}, info: () => {}, warn: () => {} }
-const JOIN = { peername: 'liar', addresses: ['no address'], process: '1'.repeat(32), holdsPins: true, returns: false }
-const JOIN_SERVER = { peername: 'liar', addresses: [], session: '1'.repeat(32), incarnation: '2'.repeat(32) }
+const JOIN = {
+  peername: 'liar',
+  datacenter: 'dc1',
+  addresses: ['no address'],
+  process: '1'.repeat(32),
+  holdsPins: true,
+  returns: false
+}
+const JOIN_SERVER = {
+  peername: 'liar',
+  datacenter: 'dc1',
+  addresses: [],
+  session: '1'.repeat(32),
+  incarnation: '2'.repeat(32)
+}
 
 describe('a member that only stores, and says what it likes', () => {
   const clusterSecret = secret()

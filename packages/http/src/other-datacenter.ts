@@ -39,7 +39,7 @@ export const roleOfPassedOn = ({ headers }: Pick<IncomingMessage, 'headers'>, of
 
 /**
  * Whether a request from another datacenter was forwarded for a caller, as opposed to made by that datacenter itself to
- * mirror pins. Releases up to 0.12.2 omit the role header for an admin, so their admins are treated like a mirror.
+ * mirror pins.
  */
 export const isPassedOn = ({ headers }: Pick<IncomingMessage, 'headers'>): boolean => ROLE_HEADER in headers
 
@@ -129,7 +129,7 @@ export async function askDatacenter(
         const value = headers[header]
         return typeof value === 'string' ? [[header, value]] : []
       }),
-      // This peer frames the answer itself, because the other datacenter may run a release that cannot.
+      // This peer frames the answer itself, so it asks for a plain one.
       ...(takesFrames(response) ? Object.entries({ accept: '*/*', te: 'trailers' }) : []),
       [ROLE_HEADER, sender?.role ?? 'admin'],
       // Tell the other datacenter that the caller is behind a proxy, so that it responds in a way that works through

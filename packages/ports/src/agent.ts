@@ -66,8 +66,6 @@ export interface Agent {
   members(): readonly GroupMember[]
   /** Like `members`, but also lists the storing members, which do not take part in gossip. */
   allMembers(): readonly GroupMember[]
-  /** Whether every server and client accepts encrypted download URLs, ZIP URLs, and names in links of shares. */
-  acceptsSealedUrls(): boolean
   /**
    * Joins the nodes at these addresses.
    *

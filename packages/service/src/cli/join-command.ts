@@ -59,7 +59,7 @@ export async function prepareJoin(
     folder,
     env: {
       ...(!given.some(({ key }) => key.name === 'cluster.datacenter') && { CLUSTER_DATACENTER: datacenter }),
-      ...(settings && variablesOf(settings, io.env, given)),
+      ...variablesOf(settings, io.env, given),
       ...io.env,
       CLUSTER_SECRET: secret,
       ...(onlyStores === true && { CLUSTER_ROLE: 'storing' })

@@ -78,17 +78,14 @@ async function exportRunning(
   const options = await findRunningPeer(config, io.env, credentials, advice)
   const client = createClient(options)
   io.err(`The peer is running: asking it at ${options.multiaddr}\n`)
-  // A daemon of an older release lacks some of these routes.
-  const ifKnown = <T>(rows: Promise<readonly T[]>): Promise<readonly T[]> =>
-    rows.catch(fallbackOn('route-not-found', []))
-  noteNames((await ifKnown(client.names.list())).length, io)
-  const owners = await ifKnown(Array.fromAsync(client.backup.owners(), (row) => (row as { owner: string }).owner))
-  const series = await ifKnown(Array.fromAsync(client.backup.series()))
+  noteNames((await client.names.list()).length, io)
+  const owners = await Array.fromAsync(client.backup.owners(), (row) => (row as { owner: string }).owner)
+  const series = await Array.fromAsync(client.backup.series())
   noteDenials(series.filter(isDenialsLine).flatMap(denialsOfLine), io)
   // The ordinary list of pins omits replaced pins, although they may be the only complete versions of their content. If
   // there are any, the backup route is used instead.
-  const replaced = await ifKnown(Array.fromAsync(client.replacements()))
-  const claimsOn = (cid: string) => ifKnown(client.claims(cid).then(({ claims }) => claims))
+  const replaced = await Array.fromAsync(client.replacements())
+  const claimsOn = (cid: string) => client.claims(cid).then(({ claims }) => claims)
   if (owners.length + replaced.length === 0)
     return await write(treesAsPins(client.allocations({ consistency: 'linearizable' }), claimsOn, io))
   checkOwners(new Set(owners).size, withoutOwners, io)

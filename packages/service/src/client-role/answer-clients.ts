@@ -17,7 +17,6 @@ import type { Membership } from '../cluster/consensus/membership.ts'
 import type { RaftConsensus } from '../cluster/consensus/raft-consensus.ts'
 import { isInviteOnlyIn } from '../cluster/members/admissions.ts'
 import { type Admission, checkApplicant } from '../cluster/members/introductions.ts'
-import { tooOldMessage } from '../cluster/network/older-releases.ts'
 import { nameOfPeer } from '../cluster/peer-names.ts'
 import { rpcMethods } from '../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
@@ -117,11 +116,7 @@ function answerFollows(components: AnswerClientsComponents, { caughtUp }: Client
   const followOwn = createFollow(components, 'own')
   rpc.handleStream(
     rpcMethods.cluster.follow,
-    async function* ({ after, takesTokenChanges }, context) {
-      // A client tells its release only once it has started. Until then, one that is this old must not get the tokens
-      // or the storing members, because it would ignore their limits.
-      if (takesTokenChanges !== true)
-        throw new ApiError('not-ready', tooOldMessage(nameOfPeer(context.peer), 'an older release'))
+    async function* ({ after }, context) {
       await caughtUp(after ?? 0, context.signal)
       yield* followOwn(after, context)
     },
@@ -195,7 +190,7 @@ function answerPins(components: AnswerClientsComponents, checks: ClientChecks): 
     const { warnings, warn } = collectWarnings()
     const pin = await pins.pin(cid, options, { signal, stamp, replaces, warn, by: by ?? `peer ${nameOfPeer(peer)}` })
     const stored = again ? await pins.get(cid) : undefined
-    return withIndex({ pin: encodePin(stored ?? pin), hasReplaced: replaces !== undefined, warnings })
+    return withIndex({ pin: encodePin(stored ?? pin), warnings })
   })
   handle(rpcMethods.pins.pinMany, async ({ requests, isUpload, stamp }, { signal }) => {
     const { warnings, warn } = collectWarnings()

@@ -5,7 +5,6 @@
 
 import { ApiError } from '@quorate/client/api'
 import type { AccessTokens, Pins, StoredToken } from '@quorate/ports'
-import { isLimited } from '@quorate/rules'
 import { clusterTokens } from '../cluster/access/cluster-tokens.ts'
 import { type RpcResponse, rpcMethods } from '../cluster/rpc/methods.ts'
 import { decodeTokenRecord, encodeTokenRecord } from '../state/access/access-token.ts'
@@ -102,7 +101,7 @@ export function remoteTokens(
     records: () => known.table,
     catchUp: async (options) => onlyStores() || (await pins.allFollowed(options)),
     create: async (record, options) => {
-      await (isLimited(record) ? server.createLimited : server.create)(record, options)
+      await server.create(record, options)
       // Only the stream may add a token here, because it never reports the removal of a token that it has not sent.
       const hasArrived = (): boolean => known.table?.has(record.id) === true
       if (record.upload === undefined) await awaitArrival(hasArrived, options.signal, ARRIVAL_PAUSE_MS)

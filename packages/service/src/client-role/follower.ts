@@ -103,8 +103,7 @@ export class Follower {
   async #follow(server: PeerIdString, signal: AbortSignal, onAnswer: () => void): Promise<void> {
     const { rpc, seen, changes, onMembers, onTokens, onRefused, logger } = this.#parts
     const request = {
-      // Servers up to release 0.21.1 need both flags.
-      knowsStoring: true,
+      // For 0.26.0: it refuses a client without this flag.
       takesTokenChanges: true,
       ...(this.#after !== undefined && { after: this.#after })
     }

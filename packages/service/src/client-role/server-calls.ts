@@ -12,7 +12,6 @@ import type { SessionCommand, SessionStamp } from '@quorate/raft'
 import type { WriteSession } from '../cluster/consensus/write-session.ts'
 import type { RpcRequest, RpcResponse, UnaryMethod } from '../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
-import type { CallPolicy } from '../cluster/rpc/relayed.ts'
 import { isOfServer, mayHaveArrived, type ServerLink } from './server-link.ts'
 
 /** Records how much of the replicated state a client has seen. */
@@ -62,7 +61,7 @@ export function serverCalls({ rpc, link, seen, session, openSession, writeTimeou
     what: string,
     method: M,
     request: Omit<RpcRequest<M>, 'stamp' | 'after'>,
-    call: AbortOptions & Pick<CallPolicy, 'ifOff'>
+    call: AbortOptions
   ): Promise<RpcResponse<M>> {
     return retryWrite(what, call, async (server, stamp, _again, limits) => {
       const answer = await rpc.call(server, method, { ...request, stamp, after: seen.index } as RpcRequest<M>, limits)
@@ -73,7 +72,7 @@ export function serverCalls({ rpc, link, seen, session, openSession, writeTimeou
   /** Retries a write until a server answers. All attempts use the same number in the session. */
   async function retryWrite<T extends { readonly index: number }>(
     what: string,
-    call: AbortOptions & Pick<CallPolicy, 'ifOff'>,
+    call: AbortOptions,
     send: (
       server: PeerIdString,
       stamp: SessionStamp,

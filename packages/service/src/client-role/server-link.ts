@@ -3,7 +3,7 @@
  * calls are then aborted and retried at the next server, so every call made through this file must be safe to repeat.
  */
 
-import { type AbortOptions, Backoff, errorCode, errorMessage, type Logger } from '@quorate/base'
+import { type AbortOptions, Backoff, errorMessage, type Logger } from '@quorate/base'
 import {
   type ApiError,
   ConsensusUnavailableError,
@@ -20,11 +20,6 @@ import { FeatureOffError } from '../state/feature-levels.ts'
 
 /** Default for how long a call keeps trying servers. It is much longer than a leader election takes. */
 const FIND_SERVER_MS = 10_000
-/**
- * How long all servers must keep refusing a call before its feature is considered off. A server that has just started
- * refuses all calls of clients for a moment.
- */
-const REFUSED_MS = 3_000
 const PAUSE_FIRST_MS = 20
 const PAUSE_LONGEST_MS = 500
 
@@ -92,10 +87,6 @@ export function isOfServer(error: unknown): boolean {
   }
 }
 
-/** Whether the error is a server's answer that the feature is off. */
-const saysFeatureIsOff = (error: unknown): boolean =>
-  (error as { remoteName?: unknown }).remoteName === FeatureOffError.name
-
 /** Rebuilds an API error from the code and message that a server has sent. An unknown code gives a plain `Error`. */
 export const asApiError = (code: string, message: string, cause?: unknown): Error =>
   Object.hasOwn(errorCodes, code)
@@ -107,7 +98,8 @@ export const asApiError = (code: string, message: string, cause?: unknown): Erro
  * original API error.
  */
 function throwIfFinal(error: unknown): void {
-  const { name, code } = error as { name?: unknown; code?: unknown }
+  const { name, code, remoteName } = error as { name?: unknown; code?: unknown; remoteName?: unknown }
+  if (remoteName === FeatureOffError.name) throw new FeatureOffError(errorMessage(error), { cause: error })
   if (isOfServer(error)) return
   throw name === 'RpcRemoteError' ? asApiError(String(code), errorMessage(error), error) : error
 }
@@ -210,11 +202,10 @@ export class ServerLink {
    */
   async ask<T>(
     what: string,
-    { signal, findMs = FIND_SERVER_MS, ifOff }: AbortOptions & Omit<CallPolicy, 'timeoutMs'>,
+    { signal, findMs = FIND_SERVER_MS }: AbortOptions & Omit<CallPolicy, 'timeoutMs'>,
     ask: Ask<T>
   ): Promise<T> {
     const endMs = performance.now() + findMs
-    const isOff = this.#offTest(ifOff)
     let failure: unknown
     /**
      * Number of servers that this call skips. They were reachable but could not carry out this call, so other calls
@@ -231,27 +222,12 @@ export class ServerLink {
       } catch (error) {
         signal?.throwIfAborted()
         throwIfFinal(error)
-        if (isOff(server!, error)) throw new FeatureOffError(ifOff!, { cause: error })
         failure = moreTelling(failure, error)
         const { name } = error as Error
         if (name === 'RpcUnreachableError' && server === current) this.leave(server!, error)
         else if (name !== ServerChangedError.name) passed++
       }
       if (performance.now() + backoff.ms > endMs) throw this.#unanswered(what, failure)
-    }
-  }
-
-  /**
-   * Returns a function that decides from the failures of one call whether its feature is off. See `CallPolicy.ifOff`.
-   */
-  #offTest(ifOff: string | undefined): (server: PeerIdString, error: unknown) => boolean {
-    const startMs = performance.now()
-    const refusing = new Set<PeerIdString>()
-    return (server, error) => {
-      if (ifOff === undefined) return false
-      if (errorCode(error) !== 'forbidden') return saysFeatureIsOff(error)
-      refusing.add(server)
-      return performance.now() - startMs >= REFUSED_MS && this.#order.every((known) => refusing.has(known))
     }
   }
 

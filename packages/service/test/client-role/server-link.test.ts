@@ -37,9 +37,7 @@ it('knows that a feature is off by the name of the error', async () => {
   const link = new ServerLink({ rpc: new FakeRpc().asPeerRpc, servers: () => ['a'], logger: silent, random: () => 0 })
   const headersFor = (name: string, message: string) =>
     link
-      .ask('ask', { ifOff: 'it is off', findMs: 0 }, () =>
-        Promise.reject(new RpcRemoteError('a', name, 'not-ready', message))
-      )
+      .ask('ask', { findMs: 0 }, () => Promise.reject(new RpcRemoteError('a', name, 'not-ready', message)))
       .catch((error: unknown) => errorResponse(error).headers)
       .then((headers) => [headers['X-Quorate-Error'], headers['X-Quorate-Reason']])
   assert.deepEqual(await headersFor('FeatureOffError', 'other words'), ['not-ready', 'feature-off'])

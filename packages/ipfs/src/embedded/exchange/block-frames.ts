@@ -7,8 +7,7 @@
  *   block plus one (4 bytes, little endian), and the block. A value of 0 in the 4-byte field means that the sender does
  *   not have the block.
  * - A `get` is a list of CIDs. The first one is an identity CID that contains the *terms*: the limit in bytes (4 bytes,
- *   little endian), and 1 byte that is 1 if descendants are wanted. Releases up to 0.23.0 pass it on as a relay, report
- *   it as missing, and do not send it.
+ *   little endian), and 1 byte that is 1 if descendants are wanted.
  */
 
 import { ByteWriter } from '@quorate/base'
@@ -75,12 +74,14 @@ export function withTerms({ limitBytes, withBelow }: GetTerms, cids: readonly CI
   return [unpackCid(head.toString('latin1')), ...cids]
 }
 
-/** @throws like `decodeCids` */
+/** @throws like `decodeCids`, and if a request that is not empty lacks its terms */
 export function decodeGet(request: Uint8Array): GetTerms & { readonly cids: CID[] } {
-  const cids = decodeCids(request)
-  const terms = cids[0] && inlineBytes(cids[0])
-  if (terms?.length !== TERMS_BYTES) return { cids, limitBytes: Number.POSITIVE_INFINITY, withBelow: true }
-  return { cids: cids.slice(1), limitBytes: viewOf(terms).readUInt32LE(), withBelow: terms[4] === 1 }
+  const [first, ...cids] = decodeCids(request)
+  // An empty request confirms a new direct connection.
+  if (first === undefined) return { cids, limitBytes: 0, withBelow: false }
+  const terms = inlineBytes(first)
+  if (terms?.length !== TERMS_BYTES) throw malformed('a request without its terms')
+  return { cids, limitBytes: viewOf(terms).readUInt32LE(), withBelow: terms[4] === 1 }
 }
 
 /** The maximum number of nodes in a request that a relay passes on. */

@@ -117,8 +117,7 @@ export class BlockPusher {
 
   /**
    * @param id - the ID of the upload, which must be unique among the running uploads of this node
-   * @param usesReserve - whether the nodes store the blocks even if they are full. Nodes up to release 0.16.1 refuse
-   *   such a push, and fetch the blocks instead
+   * @param usesReserve - whether the nodes store the blocks even if they are full
    */
   constructor(components: BlockPusherComponents, id: number, nodes: readonly string[], usesReserve = false) {
     this.#components = components
@@ -331,7 +330,7 @@ export class BlockPusher {
     return { parts: bytes === undefined ? [] : encodeRecord({ cid, bytes }), batch: { buffer: bytes, users: 1 } }
   }
 
-  /** Tells a node to fetch blocks from `source`, and returns whether it has. Nodes up to release 0.20.0 refuse. */
+  /** Tells a node to fetch blocks from `source`, and returns whether it has. */
   async #pull(target: Target, source: Target, queued: readonly QueuedBlock[]): Promise<boolean> {
     const cids = queued.map(({ packedCid }) => unpackCid(packedCid))
     const request = [this.#id, encodeRelayed([source.node], cids)]

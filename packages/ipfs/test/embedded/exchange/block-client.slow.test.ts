@@ -51,6 +51,8 @@ async function startOther(handlers: Readonly<Record<string, RpcHandler>> = {}): 
   return { libp2p, rpc, address: String(libp2p.getMultiaddrs()[0]) }
 }
 
+const requestFor = (cids: readonly CID[]) => encodeCids(withTerms({ limitBytes: 2 ** 30, withBelow: true }, cids))
+
 describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
   const folders: string[] = []
   const nodes: EmbeddedNode[] = []
@@ -205,7 +207,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
     const trusted = await other()
     await ipfs.network.connectSwarm([trusted.address], patience())
     const top = CID.parse(chain.at(-1)!.cid)
-    const answer = await trusted.rpc.call(ipfs.id().addresses[0]!, 'get', encodeCids([top]))
+    const answer = await trusted.rpc.call(ipfs.id().addresses[0]!, 'get', requestFor([top]))
     assert.equal([...decodeRecords(answer)].length, chain.length)
   })
 
@@ -335,7 +337,7 @@ describe('block exchange between trusted nodes', { timeout: 120_000 }, () => {
       })
     }
     // The node buffers one message of each response that is not read.
-    const unread = Array.from({ length: 40 }, () => trusted.rpc.stream(address, 'get', encodeCids(cids)))
+    const unread = Array.from({ length: 40 }, () => trusted.rpc.stream(address, 'get', requestFor(cids)))
     const outcomes = await Promise.allSettled(unread.map((stream) => stream.next()))
     assert.ok(outcomes.some((outcome) => outcome.status === 'rejected' && outcome.reason.code === 'busy'))
     for (const stream of unread) await stream.return()

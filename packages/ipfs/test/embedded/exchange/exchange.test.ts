@@ -49,7 +49,7 @@ it('fails a request that may ask nobody else, while another one for the block go
   assert.equal(await patient, 3)
 })
 
-it('reads the terms of a request, and has no limit for a node that sends none', async () => {
+it('reads the terms of a request, and refuses a request without them', async () => {
   const property = fc.property(fc.nat(), fc.boolean(), fc.nat(MAX_WANTED), (limitBytes, withBelow, count) => {
     const some = cids.slice(0, count)
     const read = (list: typeof cids) => ({
@@ -57,8 +57,9 @@ it('reads the terms of a request, and has no limit for a node that sends none', 
       cids: decodeGet(encodeCids(list)).cids.join()
     })
     assert.deepEqual(read(withTerms({ limitBytes, withBelow }, some)), { cids: some.join(), limitBytes, withBelow })
-    assert.deepEqual(read(some), { cids: some.join(), limitBytes: Infinity, withBelow: true })
   })
+  assert.throws(() => decodeGet(encodeCids([cid])), { code: 'bad-request' })
+  assert.deepEqual(decodeGet(encodeCids([])).cids, [])
   await fc.assert(property, { numRuns: 30, seed: 114 })
 })
 

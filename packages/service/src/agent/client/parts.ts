@@ -237,7 +237,7 @@ async function openCalls(
   }
   const numbers = new SessionClient()
   if (!joined) {
-    // The servers admit a storing member only once all servers have started, so its wait has no time limit.
+    // A storing member may be started long before its servers, so its wait has no time limit.
     const findMs = onlyStores ? Number.POSITIVE_INFINITY : JOIN_MS
     const session = await link.ask('join the cluster', { signal, findMs }, async (server, signal) => {
       // If this peer was in an earlier cluster, its list of held pins is dropped so that it keeps that content. This
@@ -285,7 +285,6 @@ function answerMembership({ network, clusterId }: ClientInit, members: ClientMem
     member: false,
     names: [],
     tookPart: false,
-    knowsStoring: true,
     peers: members
       .list()
       .filter(({ role }) => role === 'server')

@@ -22,7 +22,6 @@ import type { InvitationTerms } from '../../cluster/access/invitations.ts'
 import type { StartMode } from '../../cluster/bootstrap/start-mode.ts'
 import { findFailedNode } from '../../cluster/members/failed-node.ts'
 import type { Pool } from '../../cluster/members/pool.ts'
-import { acceptSealedUrls } from '../../cluster/members/sealed-urls.ts'
 import { withStoringMembers } from '../../cluster/members/storing-members.ts'
 import type { LogFollowers } from '../../node/telemetry/log-followers.ts'
 
@@ -102,10 +101,6 @@ export class LocalAgent implements HttpAgent {
 
   allMembers(): readonly GroupMember[] {
     return withStoringMembers(this.members(), this.#member?.members() ?? [], this.#parts.pool.id)
-  }
-
-  acceptsSealedUrls(): boolean {
-    return acceptSealedUrls(this.members(), this.#member?.members() ?? [])
   }
 
   async join(addresses: readonly string[], options: AbortOptions = {}): Promise<JoinOutcome> {

@@ -7,7 +7,6 @@ import type { IncomingMessage } from 'node:http'
 import { RouteNotFoundError, UnauthorizedError } from '@quorate/client/api'
 import type { HttpApiSection, PublicGateway } from '@quorate/config'
 import { allowsAnybody, type LimitRule, mayBeForwarded, senderOf } from '@quorate/http'
-import type { Agent } from '@quorate/ports'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { type DashboardFile, filesOf, type Site } from './files.ts'
 
@@ -52,12 +51,7 @@ const forEverySender: LimitRule = { ownerRole: 'read', forNames: true }
  */
 export function dashboardRoutes(
   app: FastifyInstance,
-  {
-    gateway,
-    publicGateway,
-    gatewaySection,
-    agent
-  }: DashboardLinks & { readonly agent?: Pick<Agent, 'acceptsSealedUrls'> | undefined }
+  { gateway, publicGateway, gatewaySection }: DashboardLinks
 ): void {
   const isGatewayClosed = gatewaySection !== undefined && !allowsAnybody(gatewaySection)
   const open = { config: { role: 'none' } }
@@ -85,8 +79,9 @@ export function dashboardRoutes(
       gateway: gatewayFor(raw, gateway?.()),
       publicGateway,
       isGatewayClosed,
+      // For 0.26.0: its `quorate-ctl link` and its web page demand these two fields.
       hasShares: true,
-      hasShareNames: agent?.acceptsSealedUrls() !== false
+      hasShareNames: true
     })
   })
   app.get<FileRoute>('/ui/*', open, (request, reply) => sendFile(request, reply, 'ui'))

@@ -4,11 +4,10 @@
  * hash of the access token, or the user's password. So a URL works on every peer, and stops working when the token is
  * revoked or the password changes.
  *
- * A *sealed* ticket is encrypted. A *signed* ticket is readable, and releases up to 0.24.0 accept no other form.
- * Both look like a JSON Web Token, so that `hideTokenSecrets` keeps their last part out of logs.
+ * A ticket is encrypted. It looks like a JSON Web Token, so that `hideTokenSecrets` keeps its last part out of logs.
  */
 
-import { createCipheriv, createDecipheriv, createHmac, hkdfSync, randomBytes, timingSafeEqual } from 'node:crypto'
+import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
 import { orUndefined } from '@quorate/base'
 import { BadRequestError, type ContentFormat, UnauthorizedError } from '@quorate/client/api'
 import type { RestApiSection } from '@quorate/config'
@@ -18,10 +17,9 @@ import { clusterClock } from '@quorate/rules'
 
 /** nginx accepts request lines of up to 8 KiB by default. */
 const MAX_TICKET_CHARACTERS = 7000
-/** The first part of a sealed ticket, which is `{"v":2}`. The issuer and the ticket itself follow. */
+/** The first part of a ticket, which is `{"v":2}`. The issuer and the ticket itself follow. */
 const VERSION = 'eyJ2IjoyfQ'
 const SEALED = new RegExp(String.raw`^${VERSION}\.([\w-]+)\.([\w-]+)$`)
-const SIGNED = /^((eyJ[\w-]+)\.(\d{1,16}))\.([\w-]{43})$/
 /** Encrypted text is padded to a multiple of this size, so that its length does not tell the length of a name. */
 const PADDING_BYTES = { issuer: 16, ticket: 128 } as const
 const [SALT_BYTES, KEY_BYTES, NONCE_BYTES, TAG_BYTES] = [16, 32, 12, 16]
@@ -70,25 +68,23 @@ export class Tickets {
    * @throws {BadRequestError} if the ticket is too long for a URL
    */
   seal(ticket: Ticket, expireAtMs: number): string {
+    const credential = this.#credentialOf(ticket)
+    if (credential === undefined) throw invalidUrl()
     const issuer = this.#encrypt('issuer', '', ticket.token ?? '')
-    const text = JSON.stringify({ ...ticket, expireAtMs })
-    return withinLimit(`${VERSION}.${issuer}.${this.#encrypt('ticket', this.#requireCredential(ticket), text)}`)
-  }
-
-  /** @throws {BadRequestError} if the ticket is too long for a URL */
-  sign(ticket: Ticket, expireAtMs: number): string {
-    const signed = withinLimit(`${Buffer.from(JSON.stringify(ticket)).toString('base64url')}.${expireAtMs}`)
-    return `${signed}.${this.#signatureOf(ticket, signed)}`
+    const sealed = this.#encrypt('ticket', credential, JSON.stringify({ ...ticket, expireAtMs }))
+    const text = `${VERSION}.${issuer}.${sealed}`
+    if (text.length <= MAX_TICKET_CHARACTERS) return text
+    throw new BadRequestError('the path and the names are too long for a URL. Use the CID, or shorter or fewer names')
   }
 
   /** @throws {UnauthorizedError} if the ticket is not genuine or has ended */
   async read(text: string): Promise<Ticket> {
-    const ticket = await (text.startsWith(`${VERSION}.`) ? this.#readSealed(text) : this.#readSigned(text))
+    const ticket = await this.#open(text)
     if (ticket === undefined || clusterClock.now() >= ticket.expireAtMs) throw invalidUrl()
     return ticket
   }
 
-  async #readSealed(text: string): Promise<(Ticket & { expireAtMs: number }) | undefined> {
+  async #open(text: string): Promise<(Ticket & { expireAtMs: number }) | undefined> {
     const [, issuer = '', sealed = ''] = SEALED.exec(text) ?? []
     const token = this.#decrypt('issuer', '', issuer)
     if (token === undefined) return undefined
@@ -102,18 +98,6 @@ export class Tickets {
       if (ticket && ticket.user === (candidate as Issuer).user) return ticket
     }
     return undefined
-  }
-
-  async #readSigned(text: string): Promise<(Ticket & { expireAtMs: number }) | undefined> {
-    const [, signed, json, expireAtMs, signature] = SIGNED.exec(text) ?? []
-    const ticket = orUndefined((): Ticket => JSON.parse(Buffer.from(json ?? '', 'base64url').toString()))
-    if (ticket === undefined) return undefined
-    // Only these two fields are used before the signature has been verified.
-    if (![ticket.token, ticket.user].every((field) => field === undefined || typeof field === 'string'))
-      return undefined
-    if (ticket.token !== undefined) await this.#learnOf(ticket.token)
-    const isGenuine = timingSafeEqual(Buffer.from(this.#signatureOf(ticket, signed!)), Buffer.from(signature!))
-    return isGenuine ? { ...ticket, expireAtMs: Number(expireAtMs) } : undefined
   }
 
   /** The token may just have been created through another peer. */
@@ -132,19 +116,6 @@ export class Tickets {
     if (user === undefined) return allowsAnybody(this.#config) ? '' : undefined
     const passwords = this.#config.basicAuthCredentials ?? {}
     return (Object.hasOwn(passwords, user) && passwords[user]) || undefined
-  }
-
-  #requireCredential(issuer: Issuer): Credential {
-    const credential = this.#credentialOf(issuer)
-    if (credential === undefined) throw invalidUrl()
-    return credential
-  }
-
-  #signatureOf(issuer: Issuer, text: string): string {
-    const key = createHmac('sha256', this.#parts.secret ?? '')
-      .update('quorate download URL 1\n')
-      .update(this.#requireCredential(issuer))
-    return createHmac('sha256', key.digest()).update(text).digest('base64url')
   }
 
   /** Each text has a random salt, and so a key and a nonce of its own. */
@@ -176,9 +147,4 @@ export class Tickets {
     const plain = decipher.update(bytes.subarray(SALT_BYTES, -TAG_BYTES))
     return orUndefined(() => Buffer.concat([plain, decipher.final()]).toString().trimEnd())
   }
-}
-
-function withinLimit(text: string): string {
-  if (text.length <= MAX_TICKET_CHARACTERS) return text
-  throw new BadRequestError('the path and the names are too long for a URL. Use the CID, or shorter or fewer names')
 }

@@ -36,9 +36,10 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { type DashboardLinks, dashboardRoutes, isDashboardPath } from '../dashboard/dashboard.ts'
 import { DASHBOARD_DATA_PATHS, dashboardDataRoutes } from '../dashboard/data-routes.ts'
 import { ContentReader, type ContentReaderComponents } from './content-reader.ts'
+import type { TicketComponents } from './download-ticket.ts'
 import { addRoute } from './routes/add.ts'
 import { agentRoutes } from './routes/agent.ts'
-import { type DownloadUrlComponents, downloadUrlRoutes, isDownloadUrl } from './routes/download-urls.ts'
+import { downloadUrlRoutes, isDownloadUrl } from './routes/download-urls.ts'
 import { eventRoutes } from './routes/events.ts'
 import { healthRoutes } from './routes/health.ts'
 import { ipfsRoutes } from './routes/ipfs.ts'
@@ -84,7 +85,7 @@ function needOf(path: string): StartPhase | undefined {
 
 export type AddRoutes = (server: RouteServer, parts: RestApiComponents, reader: ContentReader) => void
 
-export interface RestApiComponents extends Gated, ContentReaderComponents, DownloadUrlComponents, DashboardLinks {
+export interface RestApiComponents extends Gated, ContentReaderComponents, TicketComponents, DashboardLinks {
   readonly peer: ClusterPeer
   /** Provides information about this node and the other nodes. If it is omitted, the `/agent` routes are not served. */
   readonly agent?: HttpAgent | undefined

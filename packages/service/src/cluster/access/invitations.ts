@@ -59,8 +59,7 @@ export const welcomeSchema = z.union([
      */
     members: z.array(z.string().max(128)).optional(),
     onlyStores: z.boolean().optional(),
-    /** Missing if the inviting peer runs release 0.4.0 or older. */
-    settings: settingsSchema.optional()
+    settings: settingsSchema
   }),
   z.object({ error: z.string().max(1024) })
 ])
@@ -89,7 +88,7 @@ export interface InvitationsInit {
   readonly config: Pick<ServiceConfig['cluster'], 'secret' | 'trustedPeers' | 'datacenter' | 'wan'>
   /** Returns the addresses of this peer, best first, each ending in its peer ID. */
   readonly addresses: () => readonly string[]
-  readonly settings?: SharedSettings
+  readonly settings: SharedSettings
   /**
    * Returns whether the cluster is invitation-only.
    *
@@ -212,7 +211,7 @@ export class Invitations {
       secret: Buffer.from(config.secret).toString('hex'),
       datacenter: isAlone ? '' : config.datacenter,
       addresses: addresses().slice(0, MAX_ADDRESSES),
-      ...(settings && { settings }),
+      settings,
       ...(servers && { members: [self, ...servers.slice(0, MAX_SERVERS)], onlyStores: terms?.onlyStores })
     }
   }

@@ -47,9 +47,7 @@ export async function askForToken(folder: string, name: string): Promise<string>
       if ('error' in answer) throw new Error(answer.error)
       return privateDecrypt(keys.privateKey, Buffer.from(answer.token, 'base64')).toString()
     }
-    throw new Error(
-      `the peer has not answered in ${WAIT_MS / 1000} s. See its log. It must run release 0.13.0 or later`
-    )
+    throw new Error(`the peer has not answered in ${WAIT_MS / 1000} s. See its log`)
   } finally {
     for (const kind of ['request', 'answer']) await rm(`${base}.${kind}`, { force: true })
   }

@@ -1,24 +1,9 @@
 /**
  * Chooses the address that `members`, DNS and Consul's API show for each node. All nodes arrive at the same choice.
- * Called by `pool.ts`.
+ * A node lists the address that it prefers first (`wire/src/hosts/own-addresses.ts`). Called by `pool.ts`.
  */
 
-import { isPrivateIp } from '@libp2p/utils'
-import { hostOf, isLoopbackAddress } from '@quorate/wire/hosts'
-
-/**
- * Orders the addresses of a node from best to worst. A current node already lists its best address first
- * (`wire/src/hosts/own-addresses.ts`). Nodes up to release 0.2.0 list their addresses in any order and include
- * loopback, so for them private addresses are moved to the front.
- *
- * @returns the addresses without loopback addresses, unless there are no others
- */
-export function inOrder(addresses: readonly string[]): readonly string[] {
-  const others = addresses.filter((address) => !isLoopbackAddress(address))
-  if (others.length === 0 || others.length === addresses.length) return addresses
-  const isPrivate = (address: string): number => Number(isPrivateIp(hostOf(address)) === true)
-  return others.sort((a, b) => isPrivate(b) - isPrivate(a))
-}
+import { hostOf } from '@quorate/wire/hosts'
 
 /**
  * Puts the best address of each member first. An IP address that several members share comes last, because it does not
@@ -36,13 +21,13 @@ export function withBestAddressFirst<Member extends { readonly addresses: readon
   const shared = (address: string): number => Math.max(1, memberCounts.get(hostOf(address)) ?? 0)
   return members.map((member) => ({
     ...member,
-    addresses: inOrder(member.addresses).toSorted((a, b) => shared(a) - shared(b))
+    addresses: member.addresses.toSorted((a, b) => shared(a) - shared(b))
   }))
 }
 
 /** Returns the best address of a node in the form `172.20.20.10:9096`. */
 export function hostAndPort(addresses: readonly string[]): string {
-  const [, protocol, host, , port] = inOrder(addresses)[0]?.split('/') ?? []
+  const [, protocol, host, , port] = addresses[0]?.split('/') ?? []
   if (host === undefined || port === undefined) return ''
   return protocol === 'ip6' ? `[${host}]:${port}` : `${host}:${port}`
 }

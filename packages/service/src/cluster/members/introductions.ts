@@ -39,14 +39,14 @@ export function checkApplicant(
   { isTrusted, trust, datacenter }: Admission,
   self: PeerIdString,
   peer: PeerIdString,
-  applicant: { readonly peername: string; readonly datacenter?: string | undefined }
+  applicant: { readonly peername: string; readonly datacenter: string }
 ): void {
   if (trust?.limitOf(peer) === 'uninvited') throw new ApiError('bad-request', notInvited(peer))
   if (!isTrusted(peer)) {
     const reason = 'its cluster.trusted_peers does not name it'
     throw new ApiError('bad-request', `Peer ${nameOfPeer(self)} does not let ${peer} join: ${reason}`)
   }
-  const { peername, datacenter: theirs = datacenter } = applicant
+  const { peername, datacenter: theirs } = applicant
   if (theirs !== datacenter) throw new ApiError('bad-request', wrongDatacenter(peername, theirs, datacenter))
 }
 
@@ -99,8 +99,7 @@ export function answerNonMembers(components: IntroductionsComponents, self: Peer
       names,
       client,
       tookPart,
-      peers,
-      knowsStoring: true
+      peers
     }
     return objection === undefined ? answer : { ...answer, objection }
   })

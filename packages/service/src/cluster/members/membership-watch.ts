@@ -24,7 +24,6 @@ import { withPeerId } from '../network/address-book.ts'
 import { nameOfPeer } from '../peer-names.ts'
 import { type RpcResponse, rpcMethods } from '../rpc/methods.ts'
 import type { PeerRpc } from '../rpc/peer-rpc.ts'
-import { inOrder } from './best-address.ts'
 
 /** Why this peer is no longer a member with valid data, as confirmed by a leader. */
 export type MembershipLoss =
@@ -134,7 +133,7 @@ export class MembershipWatch {
       return
     }
     if (!confirmed || namesOf(raft.status().config, peer).length === 0) return
-    const [address] = inOrder(peers.find(({ id }) => id === peer)?.addresses ?? [])
+    const [address] = peers.find(({ id }) => id === peer)?.addresses ?? []
     const name = nameOfPeer(peer)
     const isCertain = own !== undefined && own === founding?.id
     const message =

@@ -19,7 +19,6 @@ import { hostAndPort, withBestAddressFirst } from './best-address.ts'
 import { ClusterFilter } from './cluster-filter.ts'
 import { JoinErrors } from './join-errors.ts'
 import { type JoinReport, joinGroups } from './join-groups.ts'
-import { SEALED_URLS_TAG } from './sealed-urls.ts'
 import { type KnownServer, knownServer, serverTags } from './server-tags.ts'
 
 /** Version of the gossip protocol, shown by `members`. */
@@ -288,7 +287,8 @@ const tagsOf = (
   isFormer: boolean
 ): Record<string, string> => ({
   build: version,
-  ...SEALED_URLS_TAG,
+  // For 0.26.0: it makes unencrypted download URLs while a member lacks this tag.
+  urls: '2',
   ...serverTags({ clusterId, expect, isFormer }),
   ...(config.cluster.wan.advertise === '' ? {} : { wan_address: config.cluster.wan.advertise }),
   ...(wideAreaAddresses.length === 0 ? {} : { wan: wideAreaAddresses.slice(0, 4).join() })

@@ -30,10 +30,7 @@ type Links = RpcResponse<typeof rpcMethods.health.links>
 
 export function createPeerHealth(components: HealthComponents): ClusterHealth {
   const { rpc, checks, report, bandwidth } = components
-  rpc.handle(rpcMethods.health.links, async (_request, { signal }) => ({
-    ...(await ownLinks(components, { signal })),
-    hasChecks: checks !== undefined
-  }))
+  rpc.handle(rpcMethods.health.links, (_request, { signal }) => ownLinks(components, { signal }))
   return { checks, report, bandwidth, graph: (options = {}) => graph(components, options) }
 }
 

@@ -5,7 +5,7 @@
  *
  * A node that has a name accepts two libp2p protocols: a fixed one, and one that is derived from the name. Whether the
  * protocol negotiation succeeds answers the question, so the streams carry no data. A node without a name accepts
- * neither protocol, just like a node of an older release.
+ * neither protocol.
  */
 
 import { createHash } from 'node:crypto'

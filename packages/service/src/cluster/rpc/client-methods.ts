@@ -131,14 +131,12 @@ export const clientMethods = {
     /**
      * Pins a CID and returns the stored pin. `again` marks a retry: an earlier attempt may already have been applied,
      * with different allocations.
-     *
-     * Without `hasReplaced`, a client up to release 0.21.1 would unpin `replaces` itself.
      */
     pin: unary(
       'Pins.pin',
       'member',
       { cid, options: pinOptions, stamp, again: z.boolean(), after, replaces: cid.optional(), by },
-      writtenPin.extend({ hasReplaced: z.boolean().optional(), warnings })
+      writtenPin.extend({ warnings })
     ),
     /**
      * Pins several CIDs with a single command in the log. For each refused request, the response has its position and
@@ -199,7 +197,7 @@ export const clientMethods = {
   /** Calls with which clients manage access tokens. */
   tokens: {
     create: value('Tokens.create', 'create a token', [{ record: token }], {}, nothing),
-    /** Creates a token that has limits. */
+    /** For 0.26.0: its clients call this instead of `create` for a token that has limits. */
     createLimited: value('Tokens.createLimited', 'create a token', [{ record: token }], {}, nothing),
     spend: value('Tokens.spend', 'use an upload URL', [{ text: z.string().max(128) }], {}, { record: optional(token) }),
     revoke: value('Tokens.revoke', 'revoke a token', [{ id: z.string().max(64) }], {}, nothing)

@@ -140,9 +140,7 @@ export const rpcMethods = {
          * acknowledged are missing.
          */
         objection: z.string().max(1024).optional(),
-        peers: z.array(member),
-        /** Releases up to 0.21.1 admit a storing member only if all members send this. */
-        knowsStoring: z.boolean().optional()
+        peers: z.array(member)
       }
     ),
     /** Names a running peer that has the same IPFS key as the calling peer, which is about to join. */
@@ -194,7 +192,11 @@ export const rpcMethods = {
     follow: stream(
       'Cluster.follow',
       'member',
-      { after: count.optional(), knowsStoring: z.boolean().optional(), takesTokenChanges: z.boolean().optional() },
+      {
+        after: count.optional(),
+        /** For 0.26.0: it refuses a client that does not send `true`. */
+        takesTokenChanges: z.boolean().optional()
+      },
       followed
     )
   },
@@ -243,8 +245,7 @@ export const rpcMethods = {
      * Lists the status of copies in a compact form for long lists: each row is a page with many pins.
      *
      * If `index` is set, the calling peer has the pinset as of that log index, and wants only the copies whose status
-     * it cannot derive from the pinset. A peer sends all copies if it does not have the same pinset yet, or if its
-     * release does not know the field `index`.
+     * it cannot derive from the pinset. A peer sends all copies if it does not have the same pinset yet.
      *
      * If `after` is set to the ID of a pin, the list may leave out that pin and all pins before it.
      */
@@ -278,9 +279,7 @@ export const rpcMethods = {
     links: unary('Health.links', 'member', nothing, {
       cluster: z.array(peerId).max(4096),
       ipfsId: peerId.optional(),
-      ipfs: z.array(peerId).max(65536),
-      /** Releases up to 0.21.1 call `Health.check` only if this is true. */
-      hasChecks: z.boolean().optional()
+      ipfs: z.array(peerId).max(65536)
     }),
     /**
      * Makes the called peer dial the ports of the given members, using the addresses that it knows for them
@@ -293,17 +292,14 @@ export const rpcMethods = {
       {
         ports: z.array(portCheck).max(256),
         stalledPins: z.array(z.object({ cid, idleMs: count })).max(MAX_STALLED_PINS),
-        anonymousApis: z.array(z.string().max(32)).max(8).optional(),
+        anonymousApis: z.array(z.string().max(32)).max(8),
         pageHosts: z.array(z.string().max(253)).max(64).optional(),
         contentHosts: z.array(z.string().max(253)).max(64).optional(),
-        hasFaultyDenylist: z.boolean().optional(),
+        hasFaultyDenylist: z.boolean(),
         settings: z.record(z.string().max(64), z.string().max(64)).optional(),
-        failedApis: z.array(z.string().max(32)).max(8).optional(),
+        failedApis: z.array(z.string().max(32)).max(8),
         syncMs: count.optional(),
-        roundTrips: z
-          .array(z.object({ peer: peerId, ms: count }))
-          .max(MAX_CHECKED_PEERS)
-          .optional()
+        roundTrips: z.array(z.object({ peer: peerId, ms: count })).max(MAX_CHECKED_PEERS)
       }
     ),
     /** Gives a client the last hour of the cluster's activity. */
@@ -363,8 +359,8 @@ export const rpcMethods = {
         roots: z.array(roots.element).max(MAX_DISCARDED_ROOTS),
         blocks: z.array(encoded).max(MAX_DISCARDED_BLOCKS),
         spared: z.array(roots.element).max(MAX_SPARED_ROOTS),
-        /** The log index at which `spared` was listed. Releases before 0.20.0 do not send it. */
-        listedAt: count.optional()
+        /** The log index at which `spared` was listed. */
+        listedAt: count
       },
       { remaining: z.array(count).max(MAX_DISCARDED_ROOTS), canDelete: z.boolean() }
     ),

@@ -1,6 +1,6 @@
 /**
  * Lets a client call another client through a server, because two clients behind NAT routers cannot connect to each
- * other. The server makes an ordinary call as itself, so the called client may run any release. Used by `peer-rpc.ts`.
+ * other. The server makes an ordinary call as itself. Used by `peer-rpc.ts`.
  *
  * @see docs/decisions/0044-servers-pass-on.md
  */
@@ -143,10 +143,7 @@ export class PassOn {
 
 const refusal = (message: string): Error => Object.assign(new Error(message), { code: NOT_PASSED_ON })
 
-/**
- * Returns whether the server did not forward the call, so that another server can be tried. A server of an older
- * release refuses `Peer.passOn` altogether.
- */
+/** Returns whether the server did not forward the call, so that another server can be tried. */
 const isNotPassedOn = (error: unknown): boolean =>
   error instanceof RpcRefusedError ||
   (error instanceof RpcUnreachableError && error.code === 'dial-failed') ||

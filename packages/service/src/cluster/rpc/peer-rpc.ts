@@ -188,7 +188,7 @@ export class PeerRpc {
     return answer
   }
 
-  /** The code is `not-ready`, because an older peer takes `forbidden` for an answer in some places. */
+  /** The code is `not-ready`, because a peer that is too old takes `forbidden` for an answer in some places. */
   #assertAccepted(peer: string, method: UnaryMethod | StreamMethod): void {
     const refusal = method === rpcMethods.peer.info ? undefined : this.#refusalOf?.(peer)
     if (refusal !== undefined) throw new ApiError('not-ready', refusal)

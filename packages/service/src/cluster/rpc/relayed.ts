@@ -20,12 +20,6 @@ export interface CallPolicy {
   readonly timeoutMs?: number
   /** How long the call keeps trying servers. No new attempt starts after this time. */
   readonly findMs?: number
-  /**
-   * Set this for a feature that is off while any server runs an older release. The call then fails with a `not-ready`
-   * error that has this message, in two cases: a server answers that the feature is off, or all servers keep refusing
-   * the call. The second case exists because older releases refuse methods that they do not know.
-   */
-  readonly ifOff?: string
 }
 
 export interface Coding<Value = unknown, Wire = unknown> {

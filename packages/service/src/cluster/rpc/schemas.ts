@@ -54,7 +54,7 @@ const pinInfoShort = z.object({
   status,
   timestampMs: z.number(),
   error: z.string(),
-  next: z.string().default(''),
+  next: z.string(),
   attemptCount: z.number(),
   priorityPin: z.boolean()
 })
@@ -226,8 +226,8 @@ export const duplicate = z.object({ session, address: z.string().max(1024) })
 
 export const member = z.object({ id: peerId, peername, addresses: multiaddrs })
 
-/** The datacenter of a joining peer. Older releases do not send it. */
-export const datacenter = z.string().max(64).optional()
+/** The datacenter of a joining peer. */
+export const datacenter = z.string().max(64)
 
 /** The request of a joining peer. */
 export const joiner = {
@@ -248,8 +248,7 @@ export const joiner = {
 }
 
 /**
- * The founding ID of the cluster (`cluster/consensus/founding-id.ts`). It is missing if the sender runs an older
- * release, or if the cluster has no founding ID yet.
+ * The founding ID of the cluster (`cluster/consensus/founding-id.ts`). It is missing if the cluster has none yet.
  */
 export const founding = z.object({ id: z.string().max(128), foundedAtMs: count.exactOptional() }).optional()
 
@@ -318,14 +317,14 @@ const memberState = member.extend({
   ipfsAddresses: multiaddrs,
   /**
    * The entries of `ipfsAddresses` that belong to other datacenters. `farReaders` lists the IPFS nodes of other
-   * datacenters that may read content from this one. Older releases send neither field.
+   * datacenters that may read content from this one.
    */
   farAddresses: multiaddrs.optional(),
   farReaders: z.array(peerId).max(4096).optional()
 })
 
-/** The warnings that a write produced. Servers up to release 0.12.2 do not send them. */
-export const warnings = z.array(z.tuple([z.string(), cid])).optional()
+/** The warnings that a write produced. */
+export const warnings = z.array(z.tuple([z.string(), cid]))
 
 /** Whether a change concerns a pin that the API does not list. See `Hidden` in `ports/src/pins.ts`. */
 const hidden = z.enum(['now', 'already']).optional()

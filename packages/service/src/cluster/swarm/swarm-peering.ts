@@ -63,10 +63,7 @@ export class SwarmPeering {
    */
   readonly #storing = new Map<PeerIdString, readonly MultiaddrString[]>()
   #far: readonly MultiaddrString[] = []
-  /**
-   * The IPFS nodes of other datacenters that may read content here. Undefined until a leader has published them, which
-   * a leader of an older release never does.
-   */
+  /** The IPFS nodes of other datacenters that may read content here. Undefined until a leader has published them. */
   #readers: readonly PeerIdString[] | undefined
   /** The members that are known only from `ipfs-nodes.json` so far. */
   readonly #remembered = new Set<PeerIdString>()
@@ -165,7 +162,7 @@ export class SwarmPeering {
 
   /** Returns the IDs of the IPFS nodes in other datacenters that may read content from this peer. */
   readers(): readonly PeerIdString[] {
-    return this.#readers ?? this.#remoteNodes()
+    return this.#readers ?? []
   }
 
   /**

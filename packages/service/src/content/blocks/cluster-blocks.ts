@@ -289,7 +289,7 @@ export class ClusterBlocks implements BlockReader {
     if (nowMs - absence.sinceMs < this.#absenceMs) return true
     const { name, code } = error as Error & { code?: unknown }
     if (name === 'RpcRefusedError' && code === 'forbidden' && storing === undefined) {
-      const message = `${nameOfPeer(id)} refuses to send blocks. If it runs a release without backups, upgrade it`
+      const message = `${nameOfPeer(id)} refuses to send blocks: ${errorMessage(error)}`
       throw new ApiError('bad-request', message, { cause: error })
     }
     if (!absence.givenUpBy.has(caller)) {

@@ -16,9 +16,8 @@
  * upload is repeated within that day, it reuses those shards. Once the root is committed, the claims belong to the
  * root, and are removed together with it (`pins/shards/shard-claims.ts`).
  *
- * An upload never reuses a shard that belongs to a pinned root. A server that runs an earlier release would remove the
- * shard together with that root, although the upload still needs it. To get a shard with a different CID, the upload
- * increases a counter that is stored in the list.
+ * An upload never reuses a shard that belongs to a pinned root. So uploading the content again replaces shards that
+ * are lost. To get a shard with a different CID, the upload increases a counter that is stored in the list.
  *
  * An upload without `shard=true` does not contain the lists, and lost lists cannot be built again, because they depend
  * on the order of the blocks and on the peer. Such an upload repairs sharded content by giving its root new shards.

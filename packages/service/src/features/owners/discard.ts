@@ -82,7 +82,7 @@ async function discardHere(parts: Peer, content: DiscardRequest, call: Required<
  *
  * @throws {ApiError} `not-ready` if this member no longer knows the changes since then
  */
-function removedSince(pins: PeerParts['pins'], index: number | undefined): PinRoot[] {
+function removedSince(pins: PeerParts['pins'], index: number): PinRoot[] {
   const changes: PinsetChange[] = []
   const stopFollowing = pins.follow((change) => changes.push(change), index)
   stopFollowing()

@@ -332,14 +332,8 @@ export class LocalPins implements Pins {
    * existing pin.
    */
   #claimOfOther({ cid, options, part }: PinsetRequest, existing: Pin | undefined): Pin {
-    // Clients that run an earlier release give a shard the same expiry as its root. Drop the shard's expiry. It is not
-    // needed, because the claim on the shard is removed when the root is removed.
-    const lasting =
-      part !== undefined && SHARD_OF in options.metadata
-        ? { ...options, expireAtMs: undefined }
-        : withCopiesOfRoot(options, existing)
     return this.#allocated(
-      preparePin(cid, lasting, undefined, this.#init.replication, clusterClock.now(), part),
+      preparePin(cid, withCopiesOfRoot(options, existing), undefined, this.#init.replication, clusterClock.now(), part),
       existing
     )
   }

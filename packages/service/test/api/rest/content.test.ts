@@ -1,14 +1,7 @@
 import assert from 'node:assert/strict'
-import { createHmac, randomBytes } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import { describe, it } from 'node:test'
-import {
-  ApiError,
-  type ContentEntry,
-  createClient,
-  hideTokenSecrets,
-  linkSettingsRoute,
-  type ReadOptions
-} from '@quorate/client'
+import { ApiError, type ContentEntry, createClient, hideTokenSecrets, type ReadOptions } from '@quorate/client'
 import type { RestApiSection } from '@quorate/config'
 import { IpfsRequestError } from '@quorate/ipfs'
 import { blockKey, DenyList, parseCid } from '@quorate/ipfs/dag'
@@ -40,7 +33,7 @@ async function serve(entries = files, options: ImporterOptions = {}, config: Par
   for await (const { path = '', cid } of importer(structuredClone(entries), store as never, options))
     cids.set(path, cid)
   const root = cids.get('top')!.toString()
-  const state = { fetches: 0, denied: DenyList.empty, isUpgraded: true }
+  const state = { fetches: 0, denied: DenyList.empty }
   const tokens = memoryTokens()
   const parts = {
     peer: fakePeer({
@@ -66,7 +59,7 @@ async function serve(entries = files, options: ImporterOptions = {}, config: Par
     },
     denyList: { get: () => state.denied },
     tokens,
-    agent: { acceptsSealedUrls: () => state.isUpgraded, datacenters: { local: 'dc1' } } as never,
+    agent: { datacenters: { local: 'dc1' } } as never,
     logger: silent,
     notReady: () => undefined
   }
@@ -192,17 +185,6 @@ describe('a download', () => {
     await assert.rejects(peer.read(peer.root, { format: 'car', from: [1] }), { code: 'bad-request' })
   })
 
-  it('does not take the whole file from an older peer for a range or an archive', async () => {
-    const headers = { 'Content-Type': 'application/octet-stream' }
-    const { content } = createClient({
-      baseUrl: 'http://127.0.0.1',
-      fetch: async () => new Response('all', { headers })
-    })
-    assert.equal(String(await bytesOf(content.read('bafkqaaa'))), 'all')
-    for (const options of [{ offset: 1 }, { format: 'car' }] as const)
-      await assert.rejects(bytesOf(content.read('bafkqaaa', options)), /release 0\.14\.0/)
-  })
-
   it('refuses denied content, and breaks off if the answer has begun', async () => {
     await using peer = await serve()
     peer.deny('top/picture')
@@ -318,38 +300,10 @@ describe('a download URL', () => {
     await check(410)
   })
 
-  it('has the signed form, without the folder, while a member knows no other', async () => {
+  it('can have the format zip', async () => {
     await using peer = await serve()
-    const { id, token } = await peer.tokens.create({ name: '', role: 'read', expireAtMs: undefined })
-    const partsOf = async () => (await peer.contentAs({ token }).url(`${peer.root}/a.txt`)).path.slice(10).split('.')
-    const ticketOf = (json = '') => JSON.parse(Buffer.from(json, 'base64url').toString())
-    assert.deepEqual(ticketOf((await partsOf())[0]), { v: 2 })
-    peer.state.isUpgraded = false
-    const [json, expiry, signature] = await partsOf()
-    assert.equal(ticketOf(json).path, `/ipfs/${peer.cids.get('top/a.txt')}`)
-    // This is how releases up to 0.24.0 sign and verify.
-    const key = createHmac('sha256', '').update('quorate download URL 1\n').update(peer.tokens.get(id)!.hash).digest()
-    assert.equal(signature, createHmac('sha256', key).update(`${json}.${expiry}`).digest('base64url'))
-    peer.state.isUpgraded = true
-    assert.equal(await (await fetch(`${peer.otherUrl}/download/${json}.${expiry}.${signature}`)).text(), 'hello')
-    const changed = [{ path: `/ipfs/${peer.root}` }, { token: undefined }, { token: {} }, { shownAs: 'text/html' }]
-      .map((change) => Buffer.from(JSON.stringify({ ...ticketOf(json), ...change })).toString('base64url'))
-      .map((text) => `${text}.${expiry}.${signature}`)
-    for (const text of [...changed, `${json}.${expiry}0.${signature}`, `${json}.${expiry}`, `eyJx.1.${signature}`])
-      assert.equal(await statusOf(`${peer.baseUrl}/download/${text}`), 401, text)
-  })
-
-  it('has no ZIP format, and the link of a share no name, while a member knows neither', async () => {
-    await using peer = await serve(files, {}, { ui: true })
-    const hasNames = async () =>
-      (await createClient({ baseUrl: peer.baseUrl }).call(linkSettingsRoute, {})).hasShareNames
-    assert.equal((await peer.content.url(peer.root, { format: 'zip' })).mediaType, 'application/zip')
-    assert.equal(await hasNames(), true)
-    peer.state.isUpgraded = false
-    const refusal = { reason: 'feature-off', message: /format zip.*format tar/ }
-    await assert.rejects(peer.content.url(peer.root, { format: 'zip' }), refusal)
-    assert.equal(await statusOf((await peer.content.url(peer.root, { format: 'tar' })).url), 200)
-    assert.equal(await hasNames(), false)
+    const { url, mediaType } = await peer.content.url(peer.root, { format: 'zip' })
+    assert.deepEqual([mediaType, await statusOf(url)], ['application/zip', 200])
   })
 
   it('works for a user with a password', async () => {

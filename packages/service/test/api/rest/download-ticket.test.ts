@@ -19,44 +19,33 @@ const ticket = fc.record({
   filename: name,
   entries: fc.array(name)
 })
-const form = fc.constantFrom('seal', 'sign')
 
 it('reads every ticket back, but not with another secret or after its expiry', async () => {
-  const property = fc.asyncProperty(ticket, form, async (given, write) => {
-    const text = tickets[write](given, expireAtMs)
+  const property = fc.asyncProperty(ticket, async (given) => {
+    const text = tickets.seal(given, expireAtMs)
     assert.match(text, /^[\w.-]+$/)
     assert.deepEqual(await tickets.read(text), { ...given, expireAtMs })
     await assert.rejects(ticketsWith('two').read(text), refused)
-    await assert.rejects(tickets.read(tickets[write](given, 1000)), refused)
+    await assert.rejects(tickets.read(tickets.seal(given, 1000)), refused)
   })
   await fc.assert(property, { seed: 1 })
 })
 
 it('refuses a ticket with any change', async () => {
   const inserted = fc.oneof(fc.stringMatching(/^[\w.-]{0,2}$/), name)
-  const property = fc.asyncProperty(
-    ticket,
-    form,
-    fc.nat(),
-    fc.nat(3),
-    inserted,
-    async (given, write, n, cut, added) => {
-      const text = tickets[write](given, expireAtMs)
-      const at = n % (text.length + 1)
-      const changed = text.slice(0, at) + added + text.slice(at + cut)
-      if (changed !== text) await assert.rejects(tickets.read(changed), refused)
-    }
-  )
+  const property = fc.asyncProperty(ticket, fc.nat(), fc.nat(3), inserted, async (given, n, cut, added) => {
+    const text = tickets.seal(given, expireAtMs)
+    const at = n % (text.length + 1)
+    const changed = text.slice(0, at) + added + text.slice(at + cut)
+    if (changed !== text) await assert.rejects(tickets.read(changed), refused)
+  })
   await fc.assert(property, { seed: 1, numRuns: 300 })
 })
 
-it('refuses any other text, and any JSON in the place of a ticket', async () => {
+it('refuses any other text', async () => {
   const encoded = (text: string): string => Buffer.from(text).toString('base64url')
-  const user = fc.oneof(fc.constantFrom('ann', '__proto__', 'constructor'), fc.jsonValue())
-  const json = fc.record({ user, token: fc.jsonValue() }, { requiredKeys: [] })
   const text = fc.oneof(
     name,
-    json.map((value) => `${encoded(JSON.stringify(value))}.${expireAtMs}.${'A'.repeat(43)}`),
     fc
       .array(fc.string({ size: 'medium' }), { maxLength: 3 })
       .map((parts) => ['{"v":2}', ...parts].map(encoded).join('.'))

@@ -20,6 +20,8 @@ const logger: Logger = {
 
 const wan = { listenMultiaddress: [] } as unknown as InvitationsInit['config']['wan']
 
+const settings = { isPrivate: true, replicationFactorMin: 2, replicationFactorMax: 3 }
+
 async function inviting(config: Partial<InvitationsInit['config']> = {}) {
   const privateKey = await generateKeyPair('Ed25519')
   let host: TestHost | undefined
@@ -27,6 +29,7 @@ async function inviting(config: Partial<InvitationsInit['config']> = {}) {
     privateKey,
     config: { secret, trustedPeers: ['*'], datacenter: 'dc7', wan, ...config },
     addresses: () => [host!.address],
+    settings,
     logger
   })
   host = await openHost({ secret, answerInvited: () => invitations.answerer() }, privateKey)
@@ -45,7 +48,7 @@ describe('an invitation', () => {
     const { token } = invitations.create(60_000)
     const [invited, other] = [await generateKeyPair('Ed25519'), await generateKeyPair('Ed25519')]
     const welcome = await acceptInvitation(token, invited)
-    assert.deepEqual(welcome, { secret: '07'.repeat(32), datacenter: 'dc7', addresses: [host.address] })
+    assert.deepEqual(welcome, { secret: '07'.repeat(32), datacenter: 'dc7', addresses: [host.address], settings })
     const id = peerIdFromPrivateKey(invited).toString()
     await assert.rejects(acceptInvitation(token, other), new RegExp(`already used, by peer ${id}`))
     assert.match(warnings.at(-1) ?? '', /change the secret of the cluster/)

@@ -14,10 +14,6 @@ it('names a node by the address that it lists first', () => {
   assert.equal(hostAndPort(['/ip6/fd00::1/tcp/9096']), '[fd00::1]:9096')
 })
 
-it('names a node of release 0.2.0 by its private address', () => {
-  assert.deepEqual(best(member(['127.0.0.1', '93.184.1.9', '192.168.1.5'])), ['192.168.1.5:9096'])
-})
-
 it('avoids an address that several nodes have', () => {
   const [one, two] = [member(['10.0.2.15', '172.20.20.10']), member(['10.0.2.15', '172.20.20.11'], 'failed')]
   assert.deepEqual(best(one, two), ['172.20.20.10:9096', '172.20.20.11:9096'])

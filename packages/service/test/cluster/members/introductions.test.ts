@@ -43,7 +43,7 @@ function setUp({
 
 const incarnation = '3'.repeat(32)
 const c3 = `c#${incarnation}`
-const join = { peername: 'gamma', addresses: ['/ip4/127.0.0.1/tcp/3'], session, incarnation }
+const join = { peername: 'gamma', datacenter: 'dc1', addresses: ['/ip4/127.0.0.1/tcp/3'], session, incarnation }
 
 describe('a stranger', () => {
   it('is told whether it is a member, and whether a leader confirmed that', async () => {
@@ -56,12 +56,10 @@ describe('a stranger', () => {
       names: ['b'],
       client: false,
       tookPart: false,
-      peers,
-      knowsStoring: true
+      peers
     })
     raft.onBarrier = () => Promise.reject(named('ReadUnavailableError'))
     const answer = {
-      knowsStoring: true,
       clusterId: 'cluster',
       confirmed: false,
       member: false,
@@ -124,7 +122,7 @@ describe('a stranger', () => {
     await assert.rejects(rpc.receive('c', 'Cluster.join', { ...join, datacenter: 'dc2' }), refusal)
     await assert.rejects(rpc.receive('b', 'Consensus.join', { ...join, datacenter: 'dc2', peer: 'c' }), refusal)
     assert.deepEqual(raft.config.learners, [])
-    await rpc.receive('c', 'Cluster.join', { ...join, datacenter: 'dc1' })
+    await rpc.receive('c', 'Cluster.join', join)
   })
 
   it('speaks for itself only: its ID is that of its connection', async () => {

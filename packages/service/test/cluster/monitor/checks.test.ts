@@ -103,7 +103,7 @@ describe('the checks of a cluster', () => {
     const call = async (peer: string, _method: unknown, _request: unknown, { timeoutMs }: { timeoutMs: number }) => {
       if (peer === 's3') throw Object.assign(new Error('refused'), { code: 'dial-failed' })
       if (timeoutMs < 5_000) throw new Error('timeout')
-      return { hasChecks: true, ports: [], stalledPins: [] }
+      return { ports: [], stalledPins: [] }
     }
     const { ids, list } = membersOf(['s1', 's2', 's3'])
     const nodes = await new Checks({

@@ -151,15 +151,15 @@ describe('the IPFS nodes that may read', () => {
     await third.peering.stop()
   })
 
-  it('include the nodes of other datacenters on a client, until a leader names the permitted ones', async (context) => {
+  it('include the nodes of other datacenters on a client, which may read only once a leader permits it', async (context) => {
     const { peering, roles } = setUp(context, async () => idOf('A'))
     const server = { id: 'b', ipfsAddresses: ['/p2p/B', '/p2p/F'], farAddresses: ['/p2p/F'] }
     noteMembers(peering, [server as unknown as FollowedMember])
     await peering.connectNow()
-    assert.deepEqual([roles()?.remotes, roles()?.readers], [['F'], ['F']])
-    noteMembers(peering, [{ ...server, farReaders: [] } as unknown as FollowedMember])
-    await peering.connectNow()
     assert.deepEqual([roles()?.remotes, roles()?.readers], [['F'], []])
+    noteMembers(peering, [{ ...server, farReaders: ['F'] } as unknown as FollowedMember])
+    await peering.connectNow()
+    assert.deepEqual([roles()?.remotes, roles()?.readers], [['F'], ['F']])
   })
 })
 

@@ -60,12 +60,9 @@ describe('the blocks of a cluster', () => {
     assert.deepEqual(await read(), [{ cid, bytes }])
   })
 
-  it('are not called missing because a peer of an older release refuses the call', async () => {
+  it('are not called missing because a peer refuses the call', async () => {
     const refusal = Object.assign(new Error('refused'), { name: 'RpcRefusedError', code: 'forbidden' })
-    await assert.rejects(
-      blocksAt([{ id: 'b' }], () => assert.fail(refusal), 0)(),
-      /b refuses to send blocks.*upgrade it/
-    )
+    await assert.rejects(blocksAt([{ id: 'b' }], () => assert.fail(refusal), 0)(), /b refuses to send blocks: refused/)
   })
 })
 

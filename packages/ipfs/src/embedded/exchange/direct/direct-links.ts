@@ -20,8 +20,7 @@ import type { SharedPort } from './shared-port.ts'
 
 const ALPN = 'quorate-blocks/1'
 /**
- * The call of the block protocol with which a node announces that it is about to open a direct connection. Older
- * releases refuse this call.
+ * The call of the block protocol with which a node announces that it is about to open a direct connection.
  */
 export const ANNOUNCE = 'direct'
 const MAX_MESSAGE_BYTES = MAX_BLOCK_BYTES + 2048
@@ -125,7 +124,6 @@ export class DirectLinks {
 
   /** Resolves when a node has received the blocks that were sent over its direct connection, if it has one. */
   async probe(node: string): Promise<void> {
-    // Releases up to 0.17.1 answer an empty message with an error, which is just as good.
     await this.put(node, [])?.catch(() => undefined)
   }
 

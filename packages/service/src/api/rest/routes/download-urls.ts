@@ -16,7 +16,6 @@ import type { RestApiSection } from '@quorate/config'
 import { contentDisposition, mediaTypeOf, SNIFFED_BYTES } from '@quorate/gateway'
 import { codeOf, type RouteServer, requestBudget } from '@quorate/http'
 import { contentOf, openEntry } from '@quorate/ipfs/dag'
-import type { Agent } from '@quorate/ports'
 import { clusterClock, orBadRequest } from '@quorate/rules'
 import type { FastifyRequest } from 'fastify'
 import {
@@ -35,8 +34,6 @@ import { baseUrlFor } from './upload-urls.ts'
 
 /** How long a URL accepts new requests. A video player sends a new request whenever the user seeks. */
 const LIFETIME_MS = 3_600_000
-const ZIP_IS_OFF =
-  'a download URL cannot have the format zip yet, because a member runs a release before 0.25.0. Use the format tar, or upgrade all servers and clients'
 const EXTENSIONS = { file: '', tar: '.tar', zip: '.zip', car: '.car', raw: '.bin' } as const
 
 /** The only media types that are ever shown. None of them can contain a script, which is why SVG is missing. */
@@ -47,19 +44,15 @@ const SHOWN_TYPES = new Set([
   ...['mp4', 'webm', 'ogg', 'quicktime'].map((type) => `video/${type}`)
 ])
 
-export interface DownloadUrlComponents extends TicketComponents {
-  readonly agent?: Pick<Agent, 'acceptsSealedUrls'> | undefined
-}
-
 export const isDownloadUrl = (request: FastifyRequest): boolean => request.routeOptions.url === routes.download.path
 
 export function downloadUrlRoutes(
   server: RouteServer,
   reader: ContentReader,
-  parts: DownloadUrlComponents,
+  parts: TicketComponents,
   config: RestApiSection
 ): void {
-  const { tokens, agent } = parts
+  const { tokens } = parts
   const tickets = new Tickets(parts, config)
 
   server.object(routes.downloadUrl, async ({ body, sender, signal }, request, reply) => {
@@ -69,8 +62,6 @@ export function downloadUrlRoutes(
     const asked = { path: checkedPath(body.path), isOwner: owner !== undefined, reads: readsOf(body.format) }
     const content = await reader.open({ ...asked, response: reply.raw, signal })
     const format = body.format ?? (await usualFormat(content))
-    const isUpgraded = agent?.acceptsSealedUrls() !== false
-    if (format === 'zip' && !isUpgraded) throw new ApiError('not-ready', ZIP_IS_OFF, { reason: 'feature-off' })
     const { entries } = body
     if (entries !== undefined && format !== 'tar' && format !== 'zip')
       throw new BadRequestError(`entries can only be chosen for the format tar or zip, not ${format}`)
@@ -83,11 +74,7 @@ export function downloadUrlRoutes(
     const expireAtMs = Math.floor(Math.min(clusterClock.after(LIFETIME_MS), sender!.token?.expireAtMs ?? Infinity))
     // An IPNS name is resolved only once, so that all ranges of a download come from the same file.
     const ticket = { path: formatContentPath(content.path), format, filename, entries, shownAs, token, user, owner }
-    // Anybody can read a signed ticket, so it gets the item's own CID instead of the path.
-    const text = isUpgraded
-      ? tickets.seal(ticket, expireAtMs)
-      : tickets.sign({ ...ticket, path: `/ipfs/${content.cid}` }, expireAtMs)
-    const path = routes.download.path.replace('*', text)
+    const path = routes.download.path.replace('*', tickets.seal(ticket, expireAtMs))
     // The length of the ticket has limited the number of entries.
     if (entries !== undefined) await findEntries(content, entries)
     const mediaType = format === 'file' ? (shownAs ?? BINARY) : type

@@ -14,19 +14,8 @@ export const SERVICES_METRIC = 'services'
 /** The maximum length of a metric value that other nodes accept. */
 const MAX_CHARACTERS = 64 * 1024
 
-/**
- * Releases up to 0.24.0 send tags above a certain length in the separate field `longTags`. Each entry is a tag's
- * position in the full list, followed by the tag.
- */
-const longTagsSchema = z.array(z.tuple([z.int().min(0), z.string()])).optional()
-
 const schema = z.object({
-  services: z.array(
-    serviceSchema.extend({ longTags: longTagsSchema }).transform(({ longTags = [], ...service }) => {
-      for (const [at, tag] of longTags) service.tags.splice(at, 0, tag)
-      return service
-    })
-  ),
+  services: z.array(serviceSchema),
   checks: z.array(checkSchema),
   meta: metaSchema.optional()
 })

@@ -12,8 +12,3 @@ it('publishes a long tag in its place among the others', async (t) => {
   const [metric] = await informer.measure({ signal: t.signal })
   assert.deepEqual(tagsIn(metric?.value), service.tags)
 })
-
-it('reads the long tags that earlier releases send in a separate field', () => {
-  const services = [{ ...service, tags: ['first', 'last'], longTags: [[1, LONG]] }]
-  assert.deepEqual(tagsIn(JSON.stringify({ services, checks: [] })), service.tags)
-})
