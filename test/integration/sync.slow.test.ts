@@ -71,7 +71,7 @@ class Destination {
   beforeSwitch: () => unknown = () => {}
   afterSwitch: () => unknown = () => {}
   maxRequestBytes = Infinity
-  /** An older peer has no ID for its tree. */
+  /** A new cluster has no ID for its tree at first. */
   tree: string | undefined = 'tree'
   ask: Io['ask']
   readonly folder = fs.mkdtempSync(join(scratch, 'case-'))

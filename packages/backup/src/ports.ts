@@ -110,14 +110,14 @@ export interface BackupSource {
   nameCount?(signal: AbortSignal): Promise<number>
   /**
    * Returns one JSON value for each owner, and one for each of their pending pins, whose content has not been fetched
-   * yet. Returns undefined if the cluster's release is too old to list them.
+   * yet.
    */
-  owners?(signal: AbortSignal): Promise<readonly unknown[] | undefined>
+  owners?(signal: AbortSignal): Promise<readonly unknown[]>
   /**
    * Returns one JSON value for each series of versions and for each followed name, plus the values that list the denied
-   * content. Returns undefined if the cluster's release is too old to list them.
+   * content.
    */
-  series?(signal: AbortSignal): Promise<readonly unknown[] | undefined>
+  series?(signal: AbortSignal): Promise<readonly unknown[]>
 }
 
 export type PinOutcome = 'restored' | 'present' | { readonly refused: string }

@@ -5,8 +5,8 @@ import { type ErrorReason, errorCodeHeader, errorReasonHeader, streamErrorTraile
 import { type ApiError, createApiError } from './api/errors.ts'
 import { type Codec, DecodeError, parseJson } from './api/json.ts'
 import { decodeLines } from './api/ndjson.ts'
-import { reasonOf } from './api/older-peers.ts'
 import { errorBodyCodec } from './api/peer-codec.ts'
+import type { Route } from './api/route.ts'
 import type { TransportResponse } from './transport.ts'
 
 /** Maximum size of a response that consists of one object. A larger response is rejected. */
@@ -40,8 +40,13 @@ export async function readText(response: TransportResponse, maxBytes: number): P
 /**
  * Converts an error response to an `ApiError`. If the body is not in the API's error format, its text becomes the
  * message.
+ *
+ * @param route - the route that was called. The error names it if the peer does not know it
  */
-export async function readErrorAnswer(response: TransportResponse): Promise<ApiError> {
+export async function readErrorAnswer(
+  response: TransportResponse,
+  route: Pick<Route<never, never, never, never>, 'method' | 'path'>
+): Promise<ApiError> {
   const { status } = response
   const text = await readText(response, maxErrorBytes)
   const title = /^\s*</.test(text) ? /<title>([^<]{1,200})<\/title>/i.exec(text)?.[1] : undefined
@@ -53,11 +58,15 @@ export async function readErrorAnswer(response: TransportResponse): Promise<ApiE
   } catch {
     // The body is not the API's JSON, for example because a proxy sent it or because it is empty.
   }
-  const message = answered.message === '' ? `the peer answered with status ${status}` : answered.message
-  const code = classifyError(status, message, response.header(errorCodeHeader) ?? null)
+  const said = answered.message === '' ? `the peer answered with status ${status}` : answered.message
+  const code = classifyError(status, said, response.header(errorCodeHeader) ?? null)
+  const message =
+    code === 'route-not-found' || code === 'method-not-allowed'
+      ? `the peer has no route ${route.method} ${route.path} (${said}). It may be IPFS Cluster, or an older Quorate that must be upgraded`
+      : said
   const seconds = response.header('Retry-After') ?? ''
   const retryAfterMs = /^\d{1,6}$/.test(seconds) ? Number(seconds) * 1000 : undefined
-  const reason = (response.header(errorReasonHeader) as ErrorReason | undefined) ?? reasonOf(code, message)
+  const reason = response.header(errorReasonHeader) as ErrorReason | undefined
   return createApiError(code, message, { status: answered.code, retryAfterMs, reason, isOfProxy })
 }
 
@@ -70,7 +79,7 @@ export function throwStreamError(response: TransportResponse): void {
   const message = response.trailer(streamErrorTrailer) ?? ''
   if (message === '') return
   const code = classifyError(500, message, response.trailer(errorCodeHeader))
-  const reason = (response.trailer(errorReasonHeader) as ErrorReason | undefined) ?? reasonOf(code, message)
+  const reason = response.trailer(errorReasonHeader) as ErrorReason | undefined
   // A trailer has no status. IPFS Cluster names no code either, and means 500.
   const isNamed = response.trailer(errorCodeHeader) === code
   throw createApiError(code, message, { reason, ...(!isNamed && { status: 500 }) })

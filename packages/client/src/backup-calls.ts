@@ -36,10 +36,7 @@ function cidsPayload(cids: readonly Uint8Array[], owners: readonly (string | und
   return { contentType: blockFramesType, stream: again(), again }
 }
 
-/**
- * Reads a cluster's data for a backup, and restores it. With a peer older than release 0.6.0, every method fails with
- * `route-not-found`.
- */
+/** Reads a cluster's data for a backup, and restores it. */
 export class BackupCalls {
   readonly #send: Requester
 

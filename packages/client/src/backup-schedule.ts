@@ -74,8 +74,8 @@ export interface BackupRecord {
   /** Set if the server's last run failed. */
   readonly failure?: BackupFailure
   /**
-   * The kinds of additional data that the server is configured to back up. Servers older than release 0.9.0 set neither
-   * this field nor the following ones, but they do republish them for other servers.
+   * The kinds of additional data that the server is configured to back up. A stored record may lack this
+   * field and the following ones.
    */
   readonly includes?: readonly BackupContent[]
   /** The kinds of additional data that the server's last successful backup contains. */
@@ -102,11 +102,11 @@ export interface BackupSchedule {
    */
   readonly isOverdue: boolean
   /** The most recent verification of each target, but only for targets in which it found damage. */
-  readonly damage?: readonly (BackupVerification & { readonly peer: PeerIdString })[]
+  readonly damage: readonly (BackupVerification & { readonly peer: PeerIdString })[]
   /**
    * For each affected server, the kinds of data that exist in the cluster but are missing from that server's backups.
    */
-  readonly leftOut?: readonly { readonly peer: PeerIdString; readonly kinds: readonly BackupContent[] }[]
+  readonly leftOut: readonly { readonly peer: PeerIdString; readonly kinds: readonly BackupContent[] }[]
 }
 
 /**
@@ -185,7 +185,7 @@ export function backupScheduleIn(metrics: readonly Published[], nowMs: number): 
   return { servers, intervalMs, good, failures, running, isOverdue, damage, leftOut }
 }
 
-function damageOf(servers: readonly BackupRecord[]): NonNullable<BackupSchedule['damage']> {
+function damageOf(servers: readonly BackupRecord[]): BackupSchedule['damage'] {
   const all = servers.flatMap(({ peer, verified }) => (verified === undefined ? [] : [{ ...verified, peer }]))
   const latest = new Map(all.sort((a, b) => a.atMs - b.atMs).map((verified) => [verified.targetId, verified]))
   return [...latest.values()].filter(({ damagedFiles, affectedPins }) => damagedFiles + affectedPins > 0)
@@ -203,10 +203,7 @@ const contentNames: Readonly<Record<BackupContent, string>> = {
  * @param maker - the server that made the last successful backup. Its `needed` list is applied to all servers, because
  *   registered services are discovered only during a backup run
  */
-function leftOutOf(
-  servers: readonly BackupRecord[],
-  maker: PeerIdString | undefined
-): NonNullable<BackupSchedule['leftOut']> {
+function leftOutOf(servers: readonly BackupRecord[], maker: PeerIdString | undefined): BackupSchedule['leftOut'] {
   const known = servers.find(({ peer }) => peer === maker)?.needed ?? []
   return servers.flatMap(({ peer, includes, saved, needed = [] }) => {
     const isSaved = (kind: BackupContent): boolean =>
@@ -219,7 +216,7 @@ function leftOutOf(
 }
 
 /** Whether the `backup` alert should be raised: a backup is overdue, a run has failed, or a target is damaged. */
-export const backupsFail = ({ isOverdue, failures, damage = [] }: BackupSchedule): boolean =>
+export const backupsFail = ({ isOverdue, failures, damage }: BackupSchedule): boolean =>
   isOverdue || failures.length + damage.length > 0
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
@@ -236,7 +233,7 @@ function roughly(ms: number): string {
  * stop.
  */
 export function describeBackups(
-  { intervalMs, good, failures: [failure], running, isOverdue, damage = [], leftOut = [] }: BackupSchedule,
+  { intervalMs, good, failures: [failure], running, isOverdue, damage, leftOut }: BackupSchedule,
   nowMs: number,
   nameOf: (peer: PeerIdString) => string
 ): string {

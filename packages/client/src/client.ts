@@ -18,7 +18,6 @@ import { routes } from './api/routes.ts'
 import { accessTokenId } from './api/token-text.ts'
 import { BackupCalls } from './backup-calls.ts'
 import { ContentCalls } from './content-calls.ts'
-import { createToken } from './create-token.ts'
 import { DenialCalls } from './denial-calls.ts'
 import { FileCalls } from './file-calls.ts'
 import type { AddSource } from './multipart.ts'
@@ -306,14 +305,12 @@ export class QuorateClient {
   /**
    * Creates an access token. The cluster does not store the secret `token` of the result, so it cannot be retrieved
    * later.
-   *
-   * @throws {ApiError} `not-ready` if the peer's release does not support `owner` or `names`
    */
   async tokenCreate(
     request: Pick<api.AccessTokenRequest, 'role'> & Partial<api.AccessTokenRequest>,
     options: AbortOptions = {}
   ): Promise<api.CreatedAccessToken> {
-    return await createToken(this.#send, { name: '', expireAtMs: undefined, ...request }, options)
+    return await this.#send.object(routes.tokenCreate, {}, {}, options, { name: '', expireAtMs: undefined, ...request })
   }
 
   /** Creates a URL to which a web page of any origin can upload once, without a token. */
@@ -656,20 +653,12 @@ export class QuorateClient {
     await this.#send.nothing(route, { name: from }, {}, options)
   }
 
-  /**
-   * Returns the cluster ID and the founding ID.
-   *
-   * @throws {ApiError} `route-not-found` if the peer is older than release 0.13.0
-   */
+  /** Returns the cluster ID and the founding ID. */
   async identity(options: AbortOptions = {}): Promise<api.ClusterIdentity> {
     return await this.#send.object(routes.identity, {}, {}, options)
   }
 
-  /**
-   * Lists the background workers of the peer that receives the request.
-   *
-   * @throws {ApiError} `route-not-found` if the peer is older than release 0.4.0
-   */
+  /** Lists the background workers of the peer that receives the request. */
   workers(options: AbortOptions = {}): AsyncGenerator<api.WorkerStatus> {
     return this.#send.stream(routes.workers, {}, {}, options)
   }

@@ -2,8 +2,8 @@
 
 import type { Exchange } from './answers.ts'
 import { type ContentListing, type DownloadUrl, type DownloadUrlRequest, listingLimits } from './api/content-codec.ts'
-import { ApiError } from './api/errors.ts'
 import { formatContentPath, parseCid, parseContentPath } from './api/identifiers.ts'
+import { DecodeError } from './api/json.ts'
 import type { ContentQuery } from './api/routes/content.ts'
 import { routes } from './api/routes.ts'
 import type { AbortOptions, Requester } from './requester.ts'
@@ -24,8 +24,7 @@ export interface ReadOptions extends AbortOptions, ContentQuery {
 
 /**
  * In every method, `content` is a CID, a CID followed by a path, or a path that begins with `/ipfs/` or `/ipns/`.
- * Anything else causes a `SyntaxError`. A peer that is older than release 0.14.0 can only send whole files by their
- * `/ipfs/` path. Other calls to such a peer fail with an `ApiError`, usually `route-not-found`.
+ * Anything else causes a `SyntaxError`.
  */
 export class ContentCalls {
   readonly #send: Requester
@@ -73,11 +72,10 @@ export async function* readBytes(
   const headers = isRange ? { Range: `bytes=${offset}-${length === undefined ? '' : offset + length - 1}` } : {}
   const { response, close } = await send(headers)
   try {
-    // An older peer ignores the format and the range, and sends the whole file instead.
-    const lacksRange = isRange && response.status !== 206 && response.header('Content-Length') !== '0'
-    if (lacksRange || (format !== 'file' && response.header('Content-Type') === 'application/octet-stream')) {
+    // A proxy may drop the header `Range`. The peer then sends the whole file.
+    if (isRange && response.status !== 206 && response.header('Content-Length') !== '0') {
       for await (const _chunk of response.body) break
-      throw new ApiError('route-not-found', 'ranges and archives need a peer of release 0.14.0 or later')
+      throw new DecodeError('the answer', `expected status 206 for a range, not ${response.status}`)
     }
     yield* response.body
   } finally {

@@ -26,7 +26,7 @@ export interface ClientOptions extends EndpointOptions {
   /** An access token of the cluster. Used instead of `basicAuth`. */
   readonly token?: string
   /**
-   * The name of an owner on whose behalf to act. This requires the role `admin`. If the peer's release does not support
+   * The name of an owner on whose behalf to act. This requires the role `admin`. With IPFS Cluster, which has no
    * owners, calls fail without being sent.
    */
   readonly owner?: string
@@ -59,7 +59,7 @@ export interface ClientOptions extends EndpointOptions {
   readonly wrapTransport?: ((transport: Transport) => Transport) | undefined
   /**
    * A `fetch` function to use instead of the default transport. It must pass on the response's `Content-Type` and its
-   * body as bytes. `fetch` cannot read HTTP trailers, so with IPFS Cluster or a peer that does not frame its answers, a
+   * body as bytes. `fetch` cannot read HTTP trailers, so with IPFS Cluster, which does not frame its answers, a
    * list that fails partway may look complete.
    */
   readonly fetch?: typeof globalThis.fetch

@@ -1,6 +1,5 @@
 /** The methods of `QuorateClient.denials`. */
 
-import type { GroupMember } from './api/agent-codec.ts'
 import { parseContentAddress } from './api/content-url.ts'
 import type { Denial, ErasureReport, Variants } from './api/denial-codec.ts'
 import { groupDenials } from './api/denial-groups.ts'
@@ -132,13 +131,5 @@ export class DenialCalls {
       ...(allowUnsearched === true && { allowUnsearched })
     }
     yield* this.#send.call(routes.erase, {}, {}, options, body) as AsyncGenerator<ErasureReport>
-  }
-
-  /** Lists the members that run a release older than 0.11.0, and therefore still serve denied content. */
-  async tooOld(options: AbortOptions = {}): Promise<GroupMember[]> {
-    const found: GroupMember[] = []
-    for await (const member of this.#send.stream(routes.members, {}, { wan: false }, options))
-      if (member.status !== 'left' && /^0\.(?:\d|10)\./.test(member.build)) found.push(member)
-    return found
   }
 }

@@ -38,8 +38,7 @@ import { type AddCallOptions, upload } from './upload.ts'
 
 /**
  * A path in the tree begins with a slash. Anything else causes a `SyntaxError`. Every change is atomic, and resolves
- * with the new root when it has its minimum number of copies. A peer that is older than release 0.14.0 answers with
- * the `ApiError` `route-not-found`.
+ * with the new root when it has its minimum number of copies.
  */
 export class FileCalls {
   readonly #send: Requester
@@ -73,7 +72,7 @@ export class FileCalls {
 
   /**
    * Searches a folder and its subfolders for names that contain a text, without regard to case and to Unicode's normal
-   * forms. `*` stands for any characters. Leaving the loop ends the search. It needs release 0.25.0.
+   * forms. `*` stands for any characters. Leaving the loop ends the search.
    */
   find(
     path: string,

@@ -1,6 +1,6 @@
 /**
  * Asks for framed answers (`api/answer-frames.ts`) and unpacks them, so that the rest of the client sees ordinary
- * responses. An answer without frames, as older peers and IPFS Cluster send it, is passed on unchanged.
+ * responses. An answer without frames, as IPFS Cluster sends it, is passed on unchanged.
  */
 
 import { AnswerFrameDecoder, type AnswerPart, framedAnswerType, namesFramedAnswer } from './api/answer-frames.ts'

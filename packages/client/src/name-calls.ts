@@ -18,7 +18,6 @@ function named(name: string): NameParams {
 
 /**
  * Manages the cluster's IPNS names. The `name` argument of each method may be a label, such as `blog`, or an IPNS name.
- * If the peer's release does not support names, every method fails with `route-not-found`.
  */
 export class NameCalls {
   readonly #send: Requester

@@ -6,7 +6,7 @@
 import { orUndefined } from './api/thrown.ts'
 import type { PublicReach } from './public-reach.ts'
 
-/** The name of the metric whose value is {@link PublicDetails} as JSON. Releases before 0.9.0 do not report it. */
+/** The name of the metric whose value is {@link PublicDetails} as JSON. */
 export const publicDetailsMetric = 'public_details'
 
 /** Problems that a public IPFS node has observed. Empty lists are omitted. */

@@ -155,7 +155,7 @@ export class Requester {
           const request = { method: route.method, endpoint, target, headers, signal: deadline.signal }
           const response = await transport(body === undefined ? request : { ...request, body, onSent: payload?.onSent })
           log?.(`${route.method} ${endpoint.origin}${target}: ${response.status}`)
-          if (response.status < 200 || response.status > 299) throw await readErrorAnswer(response)
+          if (response.status < 200 || response.status > 299) throw await readErrorAnswer(response, route)
           return { response, close: deadline.close }
         } catch (error) {
           log?.(`${route.method} ${endpoint.origin}${target}: ${String(error)}`)
@@ -191,19 +191,15 @@ export class Requester {
   }
 
   /**
-   * Checks that a peer supports owners before a request is sent on an owner's behalf. An older release would ignore the
-   * owner header, and apply the request to the operators' pins.
+   * Checks that a peer supports owners before a request is sent on an owner's behalf. IPFS Cluster would ignore the
+   * owner header, and apply the request to its only pinset.
    */
   async #confirmOwner(endpoint: Endpoint, signal: AbortSignal): Promise<void> {
     if (this.#withOwners.has(endpoint)) return
     const { transport, headers } = this.#init
     const target = (endpoint.prefix ?? '') + routes.ownOwner.path
     const response = await transport({ method: 'GET', endpoint, target, headers, signal })
-    if (response.status !== 200) {
-      const error = await readErrorAnswer(response)
-      if (error.code !== 'route-not-found') throw error
-      throw new ApiError('route-not-found', `${endpoint.origin} runs a release that has no owners`)
-    }
+    if (response.status !== 200) throw await readErrorAnswer(response, routes.ownOwner)
     await readText(response, maxErrorBytes)
     this.#withOwners.add(endpoint)
   }

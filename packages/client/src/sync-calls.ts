@@ -56,8 +56,7 @@ function sending(frames: Frames, options: DifferenceOptions): [AbortOptions, Pay
 
 /**
  * The requests with which `quorate-ctl sync` and `publish` send only the changes of a folder. The caller builds the
- * frames, as "Sending a difference" in the manual of the HTTP API describes. With a peer older than release 0.14.0,
- * every method fails with `route-not-found`.
+ * frames, as "Sending a difference" in the manual of the HTTP API describes.
  */
 export class DifferenceCalls {
   readonly #send: Requester
@@ -71,7 +70,7 @@ export class DifferenceCalls {
     return await this.#send.object(routes.syncBase, {}, { path }, options, { parts })
   }
 
-  /** Tells a slow peer from a dead connection. It needs release 0.19.0. @param request - the ID of a running request */
+  /** Tells a slow peer from a dead connection. @param request - the ID of a running request */
   async status(request?: string, options: AbortOptions = {}): Promise<SyncStatus> {
     return await this.#send.object(routes.syncStatus, {}, { request }, options)
   }
@@ -126,7 +125,7 @@ export class DifferenceCalls {
 
 /**
  * The requests with which `quorate-ctl add` sends blocks in parts, as "Uploading in parts" in the manual of the HTTP
- * API describes. A peer older than release 0.23.0 refuses them.
+ * API describes.
  */
 export class UploadCalls {
   readonly #send: Requester

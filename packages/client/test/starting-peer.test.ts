@@ -7,27 +7,16 @@ import { createClient } from '../src/index.ts'
 /** The peer refuses the first request, and answers the second. */
 function clientOfStartingPeer(retryAfter: string, startWaitMs = 5_000) {
   let count = 0
-  const refusal = JSON.stringify({ code: 503, message: 'this peer is not ready yet: it is starting' })
+  const headers = { 'Retry-After': retryAfter, 'X-Quorate-Error': 'not-ready', 'X-Quorate-Reason': 'starting' }
   const fetch = async (): Promise<Response> =>
     count++ === 0
-      ? new Response(refusal, { status: 503, headers: { 'Retry-After': retryAfter, 'X-Quorate-Error': 'not-ready' } })
+      ? new Response('not yet', { status: 503, headers })
       : new Response('{"version":"1","ready":true}')
   return createClient({ baseUrl: 'http://127.0.0.1:1', fetch, startWaitMs })
 }
 
 it('tries again while the peer is starting', async () => {
   assert.match(JSON.stringify(await clientOfStartingPeer('1').version()), /"1"/)
-})
-
-it('knows by the reason, and not by the message, that a current peer is starting', async () => {
-  const headers = { 'Retry-After': '0', 'X-Quorate-Error': 'not-ready', 'X-Quorate-Reason': 'starting' }
-  const answers = [new Response('other words', { status: 503, headers }), new Response('{"version":"1"}')]
-  const client = createClient({
-    baseUrl: 'http://127.0.0.1:1',
-    fetch: async () => answers.shift()!,
-    startWaitMs: 5_000
-  })
-  assert.match(JSON.stringify(await client.version()), /"1"/)
 })
 
 it('reports at once a peer that waits for longer, a health check, and any refusal if it may not wait', async () => {

@@ -3,7 +3,7 @@
  * peer IDs.
  */
 
-import { ApiError, parsePeerId } from '@quorate/client'
+import { parsePeerId } from '@quorate/client'
 import { parseOption } from './arguments.ts'
 import type { Context } from './context.ts'
 import { CtlError } from './io.ts'
@@ -60,7 +60,7 @@ async function refuseReplacement(context: Context, member: Found, text: string):
   const quoted = JSON.stringify(text)
   const advice = 'Nothing was removed. To remove the running peer, give its ID'
   // Servers keep metrics only in memory. Until a member's `ping` has arrived, a missing `replaces` proves nothing.
-  const isUnknown = member.isOnlyGossiped !== true && (await reports(context, member, 'ping')) === false
+  const isUnknown = member.isOnlyGossiped !== true && !(await reports(context, member, 'ping'))
   const isListed = (await Array.fromAsync(client.members({ signal }))).some(
     ({ id, name, status }) =>
       id !== member.id && status === 'failed' && hasName(member, name.replace(`~${id.slice(-6)}`, ''))
@@ -75,15 +75,9 @@ async function refuseReplacement(context: Context, member: Found, text: string):
     )
 }
 
-/** Returns whether a member currently reports a metric, or undefined if the API does not offer that metric. */
-async function reports({ client, signal }: Context, member: NamedMember, name: string): Promise<boolean | undefined> {
-  try {
-    return (await client.metrics(name, { signal })).some(({ peer }) => peer === member.id)
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return undefined
-    throw error
-  }
-}
+/** Returns whether a member currently reports a metric. */
+const reports = async ({ client, signal }: Context, member: NamedMember, name: string): Promise<boolean> =>
+  (await client.metrics(name, { signal })).some(({ peer }) => peer === member.id)
 
 async function membersNamed({ client, signal }: Context, text: string): Promise<readonly Found[]> {
   const peers = await Array.fromAsync(client.peers({ signal }))

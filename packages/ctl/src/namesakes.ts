@@ -19,7 +19,7 @@ export interface NamedMember {
 export function namedMembers(peers: readonly PeerInfo[], gossiped: readonly GroupMember[]): NamedMember[] {
   return peers.map(({ id, peername, error }) => {
     const node = gossiped.find((member) => member.id === id)
-    // Earlier releases report no name for a member that is down, so fall back to its name in gossip. Remove the ID
+    // A member that is down has no name if the peer never learnt it, so fall back to its name in gossip. Remove the ID
     // suffix that gossip appends when another node has taken the name.
     const name = peername || (node?.name.replace(`~${id.slice(-6)}`, '') ?? '')
     const role = node?.storing === undefined ? (node?.role ?? '') : 'storing member'

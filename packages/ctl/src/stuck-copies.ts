@@ -23,7 +23,7 @@ const CHECK_PAUSE_MS = 30_000
 
 /**
  * Returns the peers that have received no block between two status snapshots. Progress is detected through the text in
- * `next`, which includes the number of blocks even in earlier releases.
+ * `next`, which includes the number of blocks.
  */
 const stuckPeers = (before: GlobalPinInfo, after: GlobalPinInfo): string[] =>
   Object.entries(after.peerMap).flatMap(([peer, { status, next }]) =>
@@ -89,7 +89,7 @@ export async function watchStuckCopies(
     try {
       for await (const check of client.healthChecks({ signal })) checks.push(check)
     } catch {
-      // Earlier releases have no health checks. The warning is still valid without them.
+      // IPFS Cluster has no health checks. The warning is still valid without them.
     }
     const info = await client.status(cid, { signal })
     const { peerMap, warnings } = explainStuck(before, info, checks)

@@ -18,7 +18,8 @@ const raft = (id: string, peername: string, role: RaftPeer['role'], clockMs = no
       role === 'leader'
         ? [{ id: peerB, state: 'replicate', matchIndex: 9, nextIndex: 10, inflightMessages: 0, lastContactMs: 5 }]
         : [],
-    notes: [`clock: ${new Date(clockMs).toISOString()}`]
+    notes: [],
+    clockMs
   }
 })
 const peer = (id: string, peername: string): Facts['peers'][number] => ({
@@ -153,7 +154,6 @@ describe('doctor', () => {
     assert.equal(jumped.warning, true)
     assert.match(jumped.message, /alpha is 3 hours behind .* waits for another 2 min/)
     assert.match(clocksWith({ removalWaitMs: 1 }).message, /alpha has no record .* waits for another 1 min/)
-    assert.equal(clocksWith({}).unknown, true)
     assert.deepEqual(Object.keys(clocksWith({ removalWaitMs: 0 })), ['check', 'ok', 'message', 'advice'])
   })
 

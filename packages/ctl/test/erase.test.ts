@@ -8,6 +8,7 @@ const outstanding = [{ peer: 'b', peername: 'two', why: 'down\u001b[2J' }]
 const start = (report: object) =>
   FakePeer.start({
     'GET /agent/members': stream([]),
+    [`GET /denials/${CID}/variants`]: stream([JSON.stringify({ cids: [] })]),
     [`GET /pins/${CID}/containing`]: stream([
       JSON.stringify({ found: [], searched: 1, total: 1, unasked: [], done: true })
     ]),
@@ -23,11 +24,6 @@ it('erases only after the answer yes', async () => {
   assert.equal(code, 0)
   assert.match(out, /^Erased on 1 of 2 peers: a\nOutstanding: two: down\\x1b\[2J$/m)
   assert.deepEqual(JSON.parse((await run(peer, ['--enc=json', 'erase', CID, '--yes'])).out).outstanding, outstanding)
-})
-
-it('says that an older peer covers only the given CID', async () => {
-  await using peer = await start({ done: true })
-  assert.match((await run(peer, ['erase', CID, '--yes'])).err, /could not be computed.* before 0\.13\.0/)
 })
 
 it('fails if the answer ends before the last report', async () => {

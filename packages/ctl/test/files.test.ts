@@ -44,11 +44,11 @@ it('refuses wrong input before it sends anything', async () => {
   assert.deepEqual(peer.requests, [])
 })
 
-it('names the release that an older peer lacks', async () => {
+it('names the route that a peer lacks', async () => {
   await using peer = await FakePeer.start({})
   for (const line of ['files ls', 'files read /a', 'files mkdir /a', 'files removed', 'cat /a', 'get /a', 'ls /']) {
-    const { code, err } = await run(peer, line.split(' '))
-    assert.deepEqual([code, /release 0\.14\.0/.test(err)], [2, true], line)
+    const { code, out, err } = await run(peer, line.split(' '))
+    assert.deepEqual([code, /no route (?:GET|POST) \/files/.test(out + err)], [2, true], line)
   }
 })
 

@@ -5,11 +5,17 @@ import { it } from 'node:test'
 import { encodeJson, removedPinCodec } from '@quorate/client'
 import { assertRun, FakePeer, ipfsPeer, json, nothing, peerA, peerB, pin, refuse, run, stream } from './harness.ts'
 
+const metrics = (name: string, ...peers: string[]) => ({
+  [`GET /monitor/metrics/${name}`]: json(JSON.stringify(peers.map((peer) => ({ name, peer, value: '' }))))
+})
+
 const start = (...names: [string, string]): Promise<FakePeer> =>
   FakePeer.start({
     'GET /peers': stream([peerA, peerB].map((id, at) => JSON.stringify({ id, peername: names[at] }))),
     'GET /agent/members': stream([]),
     'GET /peers/raft': stream([]),
+    ...metrics('ping', peerA, peerB),
+    ...metrics('replaces'),
     [`DELETE /peers/${peerB}`]: nothing
   })
 
@@ -32,7 +38,7 @@ it('removes nothing if no member or several have the name', async () => {
 interface Node {
   readonly id: string
   readonly isDown?: boolean
-  /** In the list of members of the cluster. Earlier releases give none for a member that is down. */
+  /** In the list of members of the cluster. A member that is down may have none. */
   readonly peername?: string
   /** What gossip says. False if it does not list the node. */
   readonly gossip?: false | Record<string, string>
@@ -126,7 +132,8 @@ it('does not remove a replacement by its name after the lost member is gone', as
     await using peer = await FakePeer.start({
       'GET /peers': stream([JSON.stringify({ id: peerB, peername: 'b' })]),
       'GET /agent/members': stream(gossiped.map((node) => JSON.stringify(node))),
-      'GET /monitor/metrics/replaces': json(JSON.stringify([{ name: 'replaces', peer: replacing, value: '' }])),
+      ...metrics('ping', peerB),
+      ...metrics('replaces', replacing),
       [`DELETE /peers/${peerB}`]: nothing
     })
     const { code, err } = await run(peer, ['peers', 'rm', 'b'])
@@ -144,8 +151,8 @@ it('does not remove a running member by its name before its metrics have arrived
     await using peer = await FakePeer.start({
       'GET /peers': stream([JSON.stringify({ id: peerB, peername: 'b' })]),
       'GET /agent/members': stream([]),
-      'GET /monitor/metrics/ping': json(JSON.stringify([{ name: 'ping', peer: pinging, value: '' }])),
-      'GET /monitor/metrics/replaces': json('[]'),
+      ...metrics('ping', pinging),
+      ...metrics('replaces'),
       [`DELETE /peers/${peerB}`]: nothing
     })
     const { code, err } = await run(peer, ['peers', 'rm', 'b'])

@@ -10,7 +10,7 @@ import * as fc from 'fast-check'
 import { remove } from '../src/content/files.ts'
 import { BadContentError, decodeNode } from '../src/content/unixfs.ts'
 import { type Dag, type Entries, file, folder, raw, type Serving, serve, shard, symlink } from './dag.ts'
-import { FakePeer, json, otherCid, type Run, refuse, run } from './harness.ts'
+import { FakePeer, json, otherCid, type Run, run } from './harness.ts'
 
 let [scratch, out, outside] = ['', '', '']
 beforeEach(() => {
@@ -474,11 +474,6 @@ describe('ls', () => {
     assert.equal(out, `${otherCid}             5  a\\x1b[2J\\x0a\n${otherCid}             -  d/\n`)
     assert.match(peer.requests[1]!, new RegExp(`${otherCid}&after=c1`))
     assert.deepEqual(JSON.parse((await run(peer, ['--enc=json', 'ls', otherCid])).out).name, 'd')
-  })
-
-  it('names the release that it needs', async () => {
-    await using peer = await FakePeer.start({ 'GET /ls': refuse(404, 'not found') })
-    assert.match((await run(peer, ['ls', otherCid])).err, /release 0\.14\.0/)
   })
 })
 

@@ -64,7 +64,7 @@ describe('the options of all commands', () => {
     assert.ok(tested >= 30, `only ${tested} options were recognised`)
   })
 
-  it('send only what older peers understand', async () => {
+  it('send only the spellings that the API accepts', async () => {
     await using peer = await FakePeer.start({})
     await run(peer, ['add', '--expire-in=7d', '--chunker=size-1MiB', '--mtime=2020-01-31T14:00Z', file])
     await run(peer, ['--timeout', '1m', 'name', 'publish', '--lifetime=1w', 'blog', cid])

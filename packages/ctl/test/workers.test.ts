@@ -24,8 +24,3 @@ it('lists the workers, and no error of theirs controls the terminal', async () =
   const { out } = await run(peer, ['--enc=json', 'workers'])
   assert.deepEqual(JSON.parse(`[${out.replace('\n}\n{', '},{')}]`), [repair, { ...later, state: 'unknown' }])
 })
-
-it('says that a peer without the route is too old', async () => {
-  await using peer = await FakePeer.start({})
-  assert.match((await run(peer, ['workers'])).out, /needs Quorate 0\.4\.0 or later/)
-})

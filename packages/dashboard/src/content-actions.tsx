@@ -1,6 +1,6 @@
 /** The buttons that download a file or a folder, and that copy a public link to it. */
 
-import { ApiError, type ContentEntry, type ContentFormat, readShareId, stepsToPublicLinks } from '@quorate/client'
+import { type ContentEntry, readShareId, stepsToPublicLinks } from '@quorate/client'
 import { client, downloadUrlOf, gatewayLink } from './api.ts'
 import { copyText, showError, showNotice } from './dialog.tsx'
 import { shortName } from './format.ts'
@@ -31,14 +31,7 @@ export const fileNameOf = ({ name, entry }: Content): string =>
  */
 export async function download(content: Content, entries?: readonly string[]): Promise<void> {
   const { type } = content.entry
-  await save(content, type === 'file' ? 'file' : type === 'other' ? 'car' : 'zip', entries).catch((error: unknown) => {
-    // The peer refuses a URL for a ZIP file while a member of an older release could not answer it.
-    if (!(error instanceof ApiError && error.reason === 'feature-off')) throw error
-    return save(content, 'tar', entries)
-  })
-}
-
-async function save(content: Content, format: ContentFormat, entries: readonly string[] | undefined): Promise<void> {
+  const format = type === 'file' ? 'file' : type === 'other' ? 'car' : 'zip'
   const filename = fileNameOf(content) + (format === 'file' ? '' : `.${format}`)
   const link = document.createElement('a')
   link.href = downloadUrlOf(await client.content.url(content.path, { format, filename, ...(entries && { entries }) }))
@@ -57,9 +50,7 @@ export function whyNoLinks(): string {
 /** @param cid - the CID of content, or the ID of a share */
 export const publicLink = (cid: string, filename: string): string =>
   gatewayLink(readShareId(cid) ? 'share' : 'ipfs', cid) +
-  (filename === ''
-    ? ''
-    : (readShareId(cid) && session.value?.hasShareNames ? '/' : '?filename=') + encodeURIComponent(filename))
+  (filename === '' ? '' : (readShareId(cid) ? '/' : '?filename=') + encodeURIComponent(filename))
 
 export const copyPublicLink = (cid: string, filename = ''): void =>
   whyNoLinks() === '' ? void copyText(publicLink(cid, filename), 'Link') : showNotice(whyNoLinks(), true)

@@ -52,12 +52,10 @@ export function Denials() {
 function DenyContent() {
   const add = async (values: FormData): Promise<void> => {
     const { variantsError } = await client.denials.add(textOf(values, 'content'), textOf(values, 'reason'))
-    const old = (await client.denials.tooOld().catch(() => [])).map(({ name }) => name).join(', ')
-    const warnings = [
-      ...(variantsError ? [`Its other CIDs could not be computed, and may still be served: ${variantsError}.`] : []),
-      ...(old ? [`These members serve it until they are upgraded: ${old}`] : [])
-    ]
-    showNotice(['The content is denied.', ...warnings].join(' '), warnings.length > 0)
+    const warning = variantsError
+      ? ` Its other CIDs could not be computed, and may still be served: ${variantsError}.`
+      : ''
+    showNotice(`The content is denied.${warning}`, warning !== '')
   }
   return (
     <Dialog title="Deny content" action="Deny" isDangerous onSubmit={add}>

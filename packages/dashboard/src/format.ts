@@ -38,12 +38,11 @@ export function formatTime(ms: number): string {
 
 /**
  * Adapts a peer's message about a copy for the dashboard. It converts timestamps to local time, and removes the hint
- * about the `recover` command, for which the dashboard has a button. Earlier releases begin that hint with a
- * semicolon.
+ * about the `recover` command, for which the dashboard has a button.
  */
 export const explain = (text: string): string =>
   text
-    .replace(/(?:;| Run) "recover" .*$/, '')
+    .replace(/ Run "recover" .*$/, '')
     .replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, (time) => formatTime(Date.parse(time)))
 
 /** Formats a count with its noun, for example `1 pin` or `1,200 pins`. */

@@ -18,8 +18,6 @@ export interface Session {
   readonly publicGateway?: { readonly url: string; readonly hasSubdomains: boolean }
   /** Whether the gateway refuses requests without credentials. */
   readonly isGatewayClosed: boolean
-  /** True if the gateway of every peer accepts the name of a shared file at the end of its link. */
-  readonly hasShareNames?: boolean
 }
 
 /** The current session. Undefined until the peer has responded. */

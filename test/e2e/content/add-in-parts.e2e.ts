@@ -174,7 +174,7 @@ describe('an upload in parts', () => {
     await assertAdded(output, top)
   })
 
-  it('uses one request with an older peer, and behind a load balancer', async () => {
+  it('uses one request with IPFS Cluster, and behind a load balancer', async () => {
     let count = 0
     for (const fate of [
       (url: string) => (url.startsWith('/add/') ? 404 : undefined),

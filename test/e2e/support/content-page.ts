@@ -130,14 +130,6 @@ export function contentPageTests(setUp: () => ContentPageSetup): void {
     await mkdir(join(folder, 'back'))
     execFileSync('unzip', ['-q', await download.path(), '-d', join(folder, 'back')])
     assert.deepEqual(await filesIn(join(folder, 'back/holiday')), await filesIn(join(folder, 'holiday')))
-
-    // This is the peer's answer while a member of an older release exists.
-    const headers = { 'X-Quorate-Error': 'not-ready', 'X-Quorate-Reason': 'feature-off' }
-    const refusal = { status: 503, headers, json: { code: 503, message: 'no ZIP' } }
-    await page.route('**/download-urls', (route) => route.fulfill(refusal), { times: 1 })
-    const [tar] = await Promise.all([page.waitForEvent('download'), button('Download').click()])
-    assert.equal(tar.suggestedFilename(), 'holiday.tar')
-    assert.match(String(execFileSync('tar', ['-tf', await tar.path()])), /^holiday\/film\.bin$/m)
   })
 
   it('previews sound and text, and runs no script of a page, of an SVG file or of a false picture', async () => {

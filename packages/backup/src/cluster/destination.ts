@@ -11,7 +11,7 @@ import {
 } from '@quorate/client'
 import { inlineBytes } from '@quorate/ipfs/blocks'
 import type { Block, RestoreDestination } from '../ports.ts'
-import { ClusterCalls, isUnknownCall, readDenials } from './calls.ts'
+import { ClusterCalls, readDenials } from './calls.ts'
 
 /**
  * Creates the destination through which a restore writes to the cluster.
@@ -61,8 +61,7 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
       const before = await calls.repeated(() => readDenials(client, signal), signal)
       const notes: string[] = []
       try {
-        if (before === undefined && lines.length > 0)
-          throw new ApiError('bad-request', 'it needs the role admin, and release 0.11.0 on this peer and all servers')
+        if (before === undefined && lines.length > 0) throw new ApiError('bad-request', 'it needs the role admin')
         for (const line of lines)
           notes.push(...(await calls.repeated(() => client.backup.restoreSeries(line, { signal }), signal)))
       } catch (cause) {
@@ -79,7 +78,8 @@ export function clusterDestination(client: QuorateClient): RestoreDestination {
         try {
           for (const note of await restored) notes.add(note)
         } catch (error) {
-          if (!isUnknownCall(error)) throw error
+          // A line that the cluster finds invalid must not stop the restore, because its pins are already restored.
+          if (!(error instanceof ApiError && error.code === 'bad-request')) throw error
           notes.add(`versions or follows stay ordinary pins: ${error.message}`)
         }
       }

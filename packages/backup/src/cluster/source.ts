@@ -5,7 +5,7 @@ import { backupLimits, isDenialsLine, linesOfDenials, type QuorateClient, Transp
 import { inlineBytes } from '@quorate/ipfs/blocks'
 import type { CID } from 'multiformats/cid'
 import type { BackupSource } from '../ports.ts'
-import { ClusterCalls, isUnknownCall, readDenials } from './calls.ts'
+import { ClusterCalls, readDenials } from './calls.ts'
 
 type Answer = { readonly cid: CID; readonly bytes: Uint8Array | undefined }
 
@@ -51,28 +51,9 @@ export function clusterSource(client: QuorateClient): BackupSource {
     }
   }
 
-  const openPinset = (signal: AbortSignal) => calls.repeated(() => client.backup.pinset({ signal }), signal)
-
-  /**
-   * Reads a list that older releases lack, or returns undefined for such a release. A client peer of 0.14.0 or older
-   * reports the same error while its servers refuse it. So the error counts only if the pinset can be read right after
-   * it, and if that happens twice.
-   */
-  async function listIfKnown(list: () => AsyncIterable<unknown>, signal: AbortSignal) {
-    for (let attempt = 0; attempt < 2; attempt++) {
-      try {
-        return await calls.repeated(() => Array.fromAsync(list()), signal)
-      } catch (error) {
-        if (!isUnknownCall(error)) throw error
-      }
-      await (await openPinset(signal)).close()
-    }
-    return undefined
-  }
-
   return {
     async pinset(signal) {
-      const { close, ...pinset } = await openPinset(signal)
+      const { close, ...pinset } = await calls.repeated(() => client.backup.pinset({ signal }), signal)
       return { ...pinset, [Symbol.asyncDispose]: close }
     },
     async *blocks(cids, signal) {
@@ -88,16 +69,14 @@ export function clusterSource(client: QuorateClient): BackupSource {
     },
     extra: (kind, signal) => calls.repeated(() => client.backup.extra(kind, { signal }), signal),
     async series(signal) {
-      const lines = await listIfKnown(() => client.backup.series({ signal }), signal)
-      if (lines === undefined) return undefined
+      const lines = await calls.repeated(() => Array.fromAsync(client.backup.series({ signal })), signal)
       // The lines about denied content omit the reason for each denial, because only an admin may read it. Replace them
       // with the full list if this caller is allowed to read that.
       const denials = lines.some(isDenialsLine) && (await calls.repeated(() => readDenials(client, signal), signal))
       return denials ? [...lines.filter((line) => !isDenialsLine(line)), ...linesOfDenials(denials)] : lines
     },
-    owners: (signal) => listIfKnown(() => client.backup.owners({ signal }), signal),
-    // Every release that has backups has names too. A wrong count of zero would let prune remove the last backup that
-    // has their keys, so no error is ignored.
+    owners: (signal) => calls.repeated(() => Array.fromAsync(client.backup.owners({ signal })), signal),
+    // A wrong count of zero would let prune remove the last backup that has the keys, so no error is ignored.
     nameCount: async (signal) => (await calls.repeated(() => client.names.list({ signal }), signal)).length
   }
 }

@@ -64,8 +64,8 @@ export interface CreateResult {
   /** The paths of the damaged files that this backup came across. */
   readonly damaged: readonly string[]
   /**
-   * Warnings for the user: one for each damaged file, one if a clock is wrong, one if the list of denied content was
-   * saved without its reasons, and one for each list that an older release could not supply.
+   * Warnings for the user: one for each damaged file, one if a clock is wrong, and one if the list of denied content
+   * was saved without its reasons.
    */
   readonly warnings: readonly string[]
 }
@@ -101,20 +101,11 @@ export async function createBackup(
     [...paths].filter((path) => pattern.test(path) && !retired.has(path))
   const extras: Partial<Record<ExtraKind | 'series' | 'owners', unknown>> = {}
   for (const kind of options.extras ?? []) extras[kind] = await source.extra(kind, signal)
-  const warnings: string[] = []
-  const listOf = async (kind: 'series' | 'owners', what: string): Promise<readonly unknown[]> => {
-    const list = source[kind] === undefined ? [] : await source[kind](signal)
-    if (list === undefined)
-      warnings.push(
-        `if the cluster has ${what}, the backup lacks them, because the peer or its servers run an older release`
-      )
-    return list ?? []
-  }
-  const series = await listOf('series', 'lists of versions, follows or denials')
+  const series = (await source.series?.(signal)) ?? []
   if (series.length > 0) extras.series = series
   // Read the owners before the pinset. If an owner's pending pin becomes a real pin between the two reads, it then
   // appears in at least one of them.
-  const owners = await listOf('owners', 'owners')
+  const owners = (await source.owners?.(signal)) ?? []
   if (owners.length > 0) extras.owners = owners
   const namesLeftOut = hasNames ? 0 : ((await source.nameCount?.(signal)) ?? 0)
 
@@ -148,15 +139,14 @@ export async function createBackup(
     { timeMs, cluster, index, pinCount, pinsetVersion, extras, ...stored, ...(namesLeftOut > 0 && { namesLeftOut }) },
     signal
   )
+  const warnings: string[] = []
   for (const { message } of run.damage.values()) warnings.push(`${message}. This backup does not depend on the damage`)
   if (before !== undefined && isAhead(before, timeMs))
     warnings.push(
       `backup ${before.id} is dated in the future. Check the clock of this machine and of the one that made it`
     )
   if (series.some((line) => isDenialsLine(line) && denialsOfLine(line)[0]?.reason === ''))
-    warnings.push(
-      'the list of denied content is saved without its reasons. They need the role admin, and release 0.11.0'
-    )
+    warnings.push('the list of denied content is saved without its reasons. They need the role admin')
   const { newBlockCount, newBytes } = run.progress
   return { backup, missing, newBlockCount, newBytes, isUnchanged, damaged: [...run.damage.keys()], warnings }
 }

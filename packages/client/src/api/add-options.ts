@@ -36,8 +36,8 @@ export interface AddOptions extends PinOptions {
    */
   readonly profile?: 'unixfs-v0-2015' | 'unixfs-v1-2025' | undefined
   /**
-   * If `name` is empty, names the pin after the uploaded file or folder. A pin that already has a name keeps it. Peers
-   * older than release 0.14.0 leave the name empty.
+   * If `name` is empty, names the pin after the uploaded file or folder. A pin that already has a name keeps it. IPFS
+   * Cluster leaves the name empty.
    */
   readonly autoName?: boolean | undefined
   /** Only computes the CIDs. Nothing is stored or pinned. */
@@ -137,8 +137,8 @@ const booleans = {
 } as const
 
 /**
- * A suffix that is appended to `format` when a request uses one of the `extended` parameters. Older peers and IPFS
- * Cluster validate the format, so they reject the request instead of silently ignoring those parameters.
+ * A suffix that is appended to `format` when a request uses one of the `extended` parameters. IPFS Cluster
+ * validates the format, so it rejects the request instead of silently ignoring those parameters.
  */
 const EXTENDED_FORMAT = '-extended'
 

@@ -45,8 +45,8 @@ const nodeCheck = {
   id: s.unlessBlank(s.peerId),
   name: s.text,
   /**
-   * `silent` means that the node did not respond. `unsupported` means that its release cannot run checks, or that its
-   * datacenter does not permit them.
+   * `silent` means that the node did not respond. `unsupported` means that the node or its datacenter does
+   * not permit the checks.
    */
   state: s.oneOf(['checked', 'silent', 'unsupported']),
   /** Why the node ran no checks. Empty if it ran them. */

@@ -1,7 +1,7 @@
 /** Determines the error code of a response, even if the peer did not send one. */
 
 import { type ErrorCode, errorCodes } from './error-codes.ts'
-import { codeOf } from './older-peers.ts'
+import { codeOf } from './ipfs-cluster-errors.ts'
 
 const byStatus: ReadonlyMap<number, ErrorCode> = new Map<number, ErrorCode>([
   [400, 'bad-request'],

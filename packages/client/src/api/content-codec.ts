@@ -83,7 +83,7 @@ const downloadUrlRequest = {
   format: s.optional(s.oneOf(contentFormats)),
   /** The name under which a browser saves the content. @default the end of the path, plus the format's extension */
   filename: s.optional(s.text),
-  /** Limits the TAR or ZIP file of a folder to the entries with these names. It needs release 0.20.0. */
+  /** Limits the TAR or ZIP file of a folder to the entries with these names. */
   entries: s.optional(s.strings()),
   /** Asks to show the file instead of saving it. Only common image, audio and video types are ever shown. */
   inline: s.optional(s.boolean)

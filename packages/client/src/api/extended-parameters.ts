@@ -1,5 +1,5 @@
 /**
- * The newer import parameters, which releases up to 0.9 ignore. Each row has the parameter, its option and its default.
+ * The import parameters that IPFS Cluster lacks. Each row has the parameter, its option and its default.
  * An option is omitted if it has its default value.
  */
 export const extended = [

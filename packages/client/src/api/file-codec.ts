@@ -128,8 +128,8 @@ const purgedFiles = {
   ...treeVersion,
   /** The number of versions that were deleted. */
   purged: s.integer,
-  /** Where the purged content stays. Absent before release 0.22.0. */
-  elsewhere: s.optional(s.list(s.object<typeof contentPlace>('place', contentPlace))),
+  /** Where the purged content stays. */
+  elsewhere: s.list(s.object<typeof contentPlace>('place', contentPlace)),
   /** Set if the content may stay in further places, because the search has reached a limit. */
   isCutOff: s.named('cut_off', s.optional(s.boolean))
 }
@@ -163,13 +163,10 @@ const treeRollback = {
   isDone: s.named('done', s.boolean),
   /** The files and folders of the older version that do not come back. */
   leftOut: s.list(s.object('left-out file', { path: s.text, reason: s.oneOf(['purged', 'erased', 'damaged']) })),
-  /**
-   * The files and folders that may have been purged. With `isRemoved`, they are among the version's removed files.
-   * Absent before release 0.22.0.
-   */
-  doubtful: s.optional(s.list(s.object('doubtful file', { path: s.text, isRemoved: s.named('removed', s.boolean) }))),
+  /** The files and folders that may have been purged. With `isRemoved`, they are among the version's removed files. */
+  doubtful: s.list(s.object('doubtful file', { path: s.text, isRemoved: s.named('removed', s.boolean) })),
   /** Whether files may have been purged that neither list names. They come back. */
-  isUnrecorded: s.named('unrecorded', s.optional(s.boolean))
+  isUnrecorded: s.named('unrecorded', s.boolean)
 }
 export interface TreeRollback extends s.Shape<typeof treeRollback> {}
 export const treeRollbackCodec: Codec<TreeRollback> = s.object('rollback', treeRollback)

@@ -5,7 +5,6 @@
  * @packageDocumentation
  */
 
-export { type Route, type Routes, routes } from '../deprecated.ts'
 export * from './access-codec.ts'
 export * from './add-codec.ts'
 export * from './add-options.ts'
@@ -36,15 +35,11 @@ export * from './event-codec.ts'
 export * from './file-codec.ts'
 export * from './health-codec.ts'
 export * from './identifiers.ts'
+export { refusesExtendedOptions } from './ipfs-cluster-errors.ts'
 export { type Codec, DecodeError, encodeJson, type JsonValue, parseJson } from './json.ts'
 export * from './mirror-codec.ts'
 export * from './name-codec.ts'
 export * from './ndjson.ts'
-/**
- * Compatibility helpers that are meant only for Quorate's own programs. Each function is removed when the releases that
- * need it are not supported any more.
- */
-export * as olderPeers from './older-peers.ts'
 export * from './owner-codec.ts'
 export * from './peer-codec.ts'
 export { changedPinCodec, checkPinDepth, type Pin, type PinOptions, pinCodec } from './pin-codec.ts'
@@ -104,6 +99,7 @@ export {
   sizedPinCodec,
   sizeLimits
 } from './routes/sizes.ts'
+export { type Routes, routes } from './routes.ts'
 export * from './saved-denials.ts'
 export * from './share-id.ts'
 export * from './status.ts'

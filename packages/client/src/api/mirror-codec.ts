@@ -63,7 +63,7 @@ export interface Founding extends s.Shape<typeof founding> {}
 
 const clusterIdentity = {
   clusterId: s.text,
-  /** The founding ID. In an existing cluster, it is absent until all servers are upgraded to 0.13.0. */
+  /** The founding ID. A cluster gets it a moment after its first election. */
   founding: s.optional<Founding>(s.object('identity.founding', founding))
 }
 export interface ClusterIdentity extends s.Shape<typeof clusterIdentity> {}

@@ -67,7 +67,7 @@ const clusterName = {
   announcement: s.omissible(s.orUndefined(announcementCodec)),
   /**
    * Whether the cluster keeps the name's content. Present only when names are listed, and only for a name that has a
-   * value. Older releases omit it.
+   * value.
    */
   content: s.optional(s.orUndefined(contentCodec))
 }

@@ -11,11 +11,7 @@ const linkSettings = {
     s.optional(s.object('gateway', { url: s.text, hasSubdomains: s.named('hasSubdomains', s.boolean) }))
   ),
   /** Whether the gateway refuses visitors who have no credentials. */
-  isGatewayClosed: s.named('isGatewayClosed', s.optional(s.boolean)),
-  /** Set from release 0.20.0 on, whose gateway follows the links of shares. */
-  hasShares: s.named('hasShares', s.optional(s.boolean)),
-  /** True if the gateway of every peer accepts the name of a shared file at the end of its link. */
-  hasShareNames: s.named('hasShareNames', s.optional(s.boolean))
+  isGatewayClosed: s.named('isGatewayClosed', s.optional(s.boolean))
 }
 export interface LinkSettings extends s.Shape<typeof linkSettings> {}
 

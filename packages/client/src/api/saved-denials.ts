@@ -1,17 +1,11 @@
-/**
- * Encodes the list of denied content for a backup. The list is sent as extra lines of `/backup/series`. Older releases
- * save and restore those lines without interpreting them, so they cannot silently drop the list.
- */
+/** Encodes the list of denied content for a backup. The list is sent as extra lines of `/backup/series`. */
 
 import { backupLimits } from './backup-codec.ts'
 import { type Denial, denialCodec } from './denial-codec.ts'
 import { encodeJson } from './json.ts'
 import * as s from './shape.ts'
 
-/**
- * The `version` of a line of denials. It is readable text, because an older release quotes it in the error when it
- * refuses the line.
- */
+/** The `version` of a line of denials. Backups store it. */
 const VERSION = 'denied content'
 const savedCodec = s.object('line', { version: s.oneOf([VERSION]), denials: s.list(denialCodec) })
 /**

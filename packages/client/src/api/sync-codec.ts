@@ -38,7 +38,10 @@ const syncBase = {
   roomBytes: s.optional(s.integer),
   /** How long the tree keeps removed files. Absent before release 0.19.0. */
   keepMs: s.optional(s.integer),
-  /** Identifies the cluster and the owner of the tree, and is the same at every peer. Older peers omit it. */
+  /**
+   * Identifies the cluster and the owner of the tree, and is the same at every peer. Absent in a new cluster until it
+   * has its founding ID.
+   */
   tree: s.optional(s.text)
 }
 /** What a new difference may build on. */

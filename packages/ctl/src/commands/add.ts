@@ -7,17 +7,15 @@ import {
   addDefaultsOf,
   addedOutputCodec,
   addedOutputsCodec,
-  BadRequestError,
   describeShortfall,
   mayNeedSmallerParts,
   parseTreePath,
+  refusesExtendedOptions,
   usesRawLeaves
 } from '@quorate/client'
-import { olderPeers } from '@quorate/client/api'
 import type { Options } from 'yargs'
 import type { Arguments } from '../arguments.ts'
 import type { Command } from '../command.ts'
-import { onNewPeer } from '../content/address.ts'
 import type { Context } from '../context.ts'
 import { excludeFlags, readExclusions } from '../exclusions.ts'
 import { CtlError, errorMessage } from '../io.ts'
@@ -33,7 +31,7 @@ const defaultHash = 'sha2-256'
 /** Up to this much content goes to the peer as it is. One request is then faster than loading the importer. */
 const ONE_REQUEST_BYTES = 512 * 1024
 
-const newerShapeFlags: Record<string, Options> = {
+const extendedShapeFlags: Record<string, Options> = {
   inline: { type: 'boolean', describe: 'Put small blocks into their CIDs' },
   'inline-limit': { type: 'string', describe: 'With --inline: the largest such block, up to 128 bytes. Default: 32' },
   'max-file-links': { type: 'string', describe: 'Links of a node in a file. Without a profile: 174' },
@@ -51,10 +49,10 @@ const newerShapeFlags: Record<string, Options> = {
   'mtime-nsecs': { type: 'string', describe: 'With --mtime: its nanoseconds' }
 }
 
-/** Options that peers up to release 0.9 do not support. Such a peer rejects any request that uses one of them. */
-const newerFlags: Record<string, Options> = {
+/** Options that IPFS Cluster does not support. It rejects any request that uses one of them. */
+const extendedFlags: Record<string, Options> = {
   'only-hash': { type: 'boolean', describe: 'Only compute the CIDs. Nothing is stored or pinned' },
-  ...newerShapeFlags
+  ...extendedShapeFlags
 }
 
 /** The options that determine the CIDs of files and folders. `sync` has them too. */
@@ -74,7 +72,7 @@ export const shapeFlags: Record<string, Options> = {
     default: defaultHash,
     describe: 'Hash function. All except sha2-256 imply --cid-version 1'
   },
-  ...newerShapeFlags
+  ...extendedShapeFlags
 }
 
 /** @throws {CtlError} if an option in `shapeFlags` is invalid */
@@ -87,15 +85,15 @@ export function readShapeFlags(args: Arguments): Partial<AddOptions> {
   const cidVersion = hash === defaultHash ? askedVersion : 1
   if (cidVersion !== 0 && cidVersion !== 1) throw new CtlError(`option --cid-version must be 0 or 1, not ${cidVersion}`)
   const layout = args.choice('layout', ['balanced', 'trickle'], 'balanced')
-  const newer = readNewerFlags(args)
+  const extended = readExtendedFlags(args)
   return {
-    ...newer,
+    ...extended,
     layout,
     profile,
     chunker: withPlainSizes(args.text('chunker')) || defaults.chunker,
     hash,
     cidVersion,
-    rawLeaves: args.flag('raw-leaves') || usesRawLeaves({ ...newer, profile, cidVersion })
+    rawLeaves: args.flag('raw-leaves') || usesRawLeaves({ ...extended, profile, cidVersion })
   }
 }
 
@@ -130,8 +128,8 @@ function readAddFlags(args: Arguments): Partial<AddOptions> {
 const withPlainSizes = (chunker: string): string =>
   chunker.replace(/(?<=[-:])[\d.]+ ?[a-z]+(?=-|$)/gi, (size) => String(parseSize(size) ?? size))
 
-/** Reads the options in `newerShapeFlags`. An option that was not given is left undefined. */
-function readNewerFlags(args: Arguments): Partial<AddOptions> {
+/** Reads the options in `extendedShapeFlags`. An option that was not given is left undefined. */
+function readExtendedFlags(args: Arguments): Partial<AddOptions> {
   const flag = (name: string) => (args.has(name) ? args.flag(name) : undefined)
   const integer = (name: string) => (args.has(name) ? args.integer(name) : undefined)
   const mode = args.text('mode')
@@ -182,7 +180,7 @@ export const command: Command = {
     hidden: { alias: 'H', type: 'boolean', describe: 'Include hidden files in directories' },
     ...excludeFlags,
     ...shapeFlags,
-    ...newerFlags,
+    ...extendedFlags,
     shard: {
       type: 'boolean',
       describe: 'Spread the content over several peers, because it is too large for one. Needs --replication-max'
@@ -254,14 +252,17 @@ export const command: Command = {
         yield* addInParts(context, { open, options, name, onUpload: call.onUpload, firstBytes, yielded })
       }
       if (toFiles !== undefined)
-        root = await onNewPeer(print(client.files.add(toFiles, open(), { ...options, parents: true }, call)))
+        root = await print(client.files.add(toFiles, open(), { ...options, parents: true }, call))
       else root = await print(mayUseParts(args, options) ? upload() : client.add(open(), options, call))
     } catch (cause) {
-      if (!(cause instanceof BadRequestError && olderPeers.refusesNewerOptions(cause.message))) throw cause
-      const given = Object.keys(newerFlags)
+      if (!refusesExtendedOptions(cause)) throw cause
+      const given = Object.keys(extendedFlags)
         .filter((name) => args.has(name))
         .map((name) => `--${name}`)
-      throw new CtlError(`the peer is too old for ${given.join(', ')}, and has added nothing. Upgrade it`, { cause })
+      throw new CtlError(
+        `the peer does not support ${given.join(', ')}, and has added nothing. It may be IPFS Cluster`,
+        { cause }
+      )
     } finally {
       bar?.clear()
     }

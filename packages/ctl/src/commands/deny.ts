@@ -3,8 +3,7 @@
 import { ApiError, type Denial, denialCodec, parseHashTimeout, parseHumanDuration } from '@quorate/client'
 import type { Arguments } from '../arguments.ts'
 import type { CommandEntry } from '../command.ts'
-import type { Context } from '../context.ts'
-import { CtlError, errorMessage, exitCodes } from '../io.ts'
+import { CtlError, exitCodes } from '../io.ts'
 import { layoutSecond, printable } from '../layout.ts'
 import { contentOf, noVersions, targetOperand as operands, readTreeTarget } from './takedown-targets.ts'
 
@@ -18,8 +17,6 @@ export const hashTimeoutOf = (args: Arguments): number | undefined =>
   args.has('hash-timeout')
     ? args.parsed('hash-timeout', (text) => parseHashTimeout(text, parseHumanDuration))
     : undefined
-
-export const OLD_PEER = 'the peer runs a release before 0.13.0'
 
 export const uncovered = (why: string): string =>
   printable(`the other CIDs of the same content could not be computed, and may still be served: ${why}`)
@@ -46,19 +43,6 @@ function layoutDenial({ cid, path, reason, by, deniedAtMs, erased, variants }: D
 const layoutAllowed = ({ cid, erased, variants }: Denial): string =>
   lineOf(cid, `allowed again${erased ? '. It was erased, and has to be added again' : ''}`, sameContent(variants))
 
-/**
- * Warns about members whose release is too old to refuse denied content. If that check fails, only a warning is
- * printed, because the denial has already been recorded.
- */
-export async function warnOfOldMembers({ client, signal, warn }: Context): Promise<void> {
-  try {
-    for (const { name, id, build } of await client.denials.tooOld({ signal }))
-      await warn(`${name || id} runs ${build}, and serves denied content until it is upgraded`)
-  } catch (error) {
-    await warn(`cannot check whether all members run a release that refuses denied content: ${errorMessage(error)}`)
-  }
-}
-
 export const commands: readonly CommandEntry[] = [
   {
     name: 'deny add',
@@ -81,10 +65,8 @@ export const commands: readonly CommandEntry[] = [
       for (const content of contents) {
         const denial = await client.denials.add(content, args.text('reason'), options)
         await print(denialCodec, denial, layoutDenial)
-        const why = denial.variants === undefined ? OLD_PEER : denial.variantsError
-        if (why !== undefined) await context.warn(uncovered(why))
+        if (denial.variantsError !== undefined) await context.warn(uncovered(denial.variantsError))
       }
-      await warnOfOldMembers(context)
     }
   },
   {

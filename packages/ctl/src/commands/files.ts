@@ -3,8 +3,7 @@
  * `ipfs-cluster-ctl` has no equivalent.
  */
 
-import type { Command, CommandEntry } from '../command.ts'
-import { onNewPeer } from '../content/address.ts'
+import type { CommandEntry } from '../command.ts'
 import { changeCommands } from '../files/change.ts'
 import { copiesCommands } from '../files/copies.ts'
 import { findCommand } from '../files/find.ts'
@@ -21,4 +20,4 @@ export const commands: readonly CommandEntry[] = [
   rollbackCommand,
   ...removedCommands,
   sharesCommand
-].map((entry) => ({ ...entry, run: (args, context) => onNewPeer(entry.run(args, context)) }) satisfies Command)
+]

@@ -43,8 +43,6 @@ export const command: Command = {
     const { namespace, root, segments } = parseContentPath(path)
     if (keeps && namespace === 'ipns')
       throw new CtlError(`a link to ${JSON.stringify(address)} follows that name, so --keep cannot keep one version`)
-    if (keeps && settings?.hasShares !== true)
-      throw new CtlError('option --keep needs a peer of release 0.20.0 or later')
     const isInTree = IN_TREE.test(address)
     if (isInTree && segments.length === 0 && !args.flag('yes')) {
       const danger = 'a link to / lets its holder read every file in the tree'
@@ -58,7 +56,7 @@ export const command: Command = {
       : undefined
     const isNamed = entry.type === 'file' && segments.length > 0
     // wget and curl name a download after the end of the URL's path. A link with a CID cannot have a name there.
-    const beforeName = share !== undefined && settings?.hasShareNames === true ? '/' : '?filename='
+    const beforeName = share === undefined ? '?filename=' : '/'
     // A link to a name follows that name. Any other link has the entry's own CID, so that it does not reveal the folder
     // around the entry.
     const url =

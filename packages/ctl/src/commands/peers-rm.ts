@@ -119,8 +119,8 @@ async function warnOfKeptContent(context: Context, peer: string, name: string, o
     }
   } catch (error) {
     signal.throwIfAborted()
-    // These errors mean that the cluster does not support the trash yet.
-    if (['not-ready', 'route-not-found'].includes((error as { code?: string }).code ?? '')) return
+    // IPFS Cluster has no trash.
+    if ((error as { code?: string }).code === 'route-not-found') return
     return await context.warn(`cannot check whether ${name} keeps the content of a removed pin: ${errorMessage(error)}`)
   }
   if (count === 0) return

@@ -1,7 +1,6 @@
 /** Shows the pins that contain a block, for `pin search --contains` and `erase`. */
 
 import {
-  ApiError,
   encodeJson,
   type PinClaims,
   routes,
@@ -14,7 +13,6 @@ import { StatusLine } from '../backup/status-line.ts'
 import { type Context, jsonIndentSpaces } from '../context.ts'
 import { CtlError } from '../io.ts'
 import { printable } from '../layout.ts'
-import { OLD_PEER } from './deny.ts'
 import { layoutClaims } from './pin-why.ts'
 
 export interface SearchOutcome {
@@ -37,12 +35,7 @@ export async function findVariants(
 ): Promise<Variants> {
   using status = new StatusLine(io)
   status.show(() => 'reading the content to compute its other CIDs')
-  try {
-    return await client.denials.variants(cid, { signal, hashTimeoutMs })
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return { cids: [], error: OLD_PEER }
-    throw error
-  }
+  return await client.denials.variants(cid, { signal, hashTimeoutMs })
 }
 
 /**

@@ -11,10 +11,7 @@ import { printable } from '../layout.ts'
 import { checkWaitFlags, finishChange, waitFlags } from '../pin-flags.ts'
 import { describeClaimant, replacedBy } from './pin-why.ts'
 
-/**
- * Fetches the claims on a CID. Returns undefined if the peer does not provide them, as with IPFS Cluster and earlier
- * releases.
- */
+/** Fetches the claims on a CID. Returns undefined if the peer does not provide them, as with IPFS Cluster. */
 const claimsOf = ({ client, signal }: Context, cid: string): Promise<PinClaims | undefined> =>
   client.claims(cid, { signal }).catch(() => undefined)
 

@@ -4,7 +4,7 @@ import { hash } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { formatBytes } from '@quorate/base/format-bytes'
-import { ApiError, addDefaultsOf, syncReportCodec } from '@quorate/client'
+import { addDefaultsOf, syncReportCodec } from '@quorate/client'
 import type { Arguments } from '../arguments.ts'
 import type { Command } from '../command.ts'
 import { type Context, hostsOf } from '../context.ts'
@@ -73,9 +73,6 @@ export const command: Command = {
       dryRun: args.flag('dry-run'),
       force: args.flag('force'),
       openBar: quiet ? undefined : (totalBytes) => openBar(context, totalBytes)
-    }).catch((cause: unknown) => {
-      if (!(cause instanceof ApiError && cause.code === 'route-not-found')) throw cause
-      throw new CtlError('sync needs a peer of release 0.14.0 or later', { exitCode: exitCodes.refused, cause })
     })
     await context.print(syncReportCodec, report, ({ cid, changes = [] }) =>
       [...(quiet ? [] : changes.flatMap(linesOf)), cid].join('\n')

@@ -3,7 +3,7 @@
 import { posix } from 'node:path'
 import { type FileVersion, parseCid, parseContentAddress, parseTreePath, treeLabelOf } from '@quorate/client'
 import { type Arguments, parseOption } from '../arguments.ts'
-import { IN_TREE, onNewPeer } from '../content/address.ts'
+import { IN_TREE } from '../content/address.ts'
 import { type Context, createContext } from '../context.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { layoutSecond, printable } from '../layout.ts'
@@ -27,7 +27,7 @@ export function treePathOf(text = ''): string | undefined {
 }
 
 export const versionsAt = ({ client, signal }: Context, path: string): Promise<FileVersion[]> =>
-  onNewPeer(Array.fromAsync(client.files.versions(path, { signal })), '0.22.0')
+  Array.fromAsync(client.files.versions(path, { signal }))
 
 export const noVersions = (path: string): CtlError =>
   new CtlError(`neither the tree nor its removed files have any content at ${printable(path)}`, {

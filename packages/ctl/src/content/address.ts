@@ -55,10 +55,7 @@ async function parseAddress(text: string, context: Context): Promise<string> {
     fault = errorMessage(error)
   }
   if (path?.startsWith('/ipns/') === false && !label.includes('.')) return path
-  const names = await client.names.list({ signal }).catch((error: unknown) => {
-    if (error instanceof ApiError && error.code === 'route-not-found') return []
-    throw error
-  })
+  const names = await client.names.list({ signal })
   const found = names.find((name) => [name.label, name.name, name.id].includes(label))
   if (found !== undefined) return parse(`/ipns/${found.name}${rest}`)
   if (path !== undefined) return path
@@ -86,28 +83,18 @@ export async function readAddressAt(args: Arguments, context: Context): Promise<
     args.parsed('at', (at) => parseMoment(at, Date.now()))
   ]
   const { client, io, signal } = context
-  const { folder, cid, storedAtMs, path } = await onNewPeer(client.files.synced(asked, atMs, { signal }), '0.19.0')
+  const { folder, cid, storedAtMs, path } = await client.files.synced(asked, atMs, { signal })
   await io.writeErr(`Reading ${printable(folder)} as it was synced at ${formatTime(storedAtMs)}: ${cid}\n`)
   return path
 }
 
-/** Names the release that a command needs, if the peer does not know the route of a request. */
-export async function onNewPeer<T>(request: Promise<T>, release = '0.14.0'): Promise<T> {
-  try {
-    return await request
-  } catch (error) {
-    if (!(error instanceof ApiError) || error.code !== 'route-not-found') throw error
-    throw new CtlError(`this command needs a peer of release ${release} or later`, { exitCode: exitCodes.refused })
-  }
-}
-
 /** Describes a path and lists one page of it. */
 export const list = (path: string, options: ListOptions, { client, signal }: Context): Promise<ContentListing> =>
-  onNewPeer(client.content.list(path, { ...options, signal }))
+  client.content.list(path, { ...options, signal })
 
 /** Describes a path in the tree. The result has an `/ipfs/` path, so what is read from it is all of one version. */
 export const locateInTree = (path: string, { client, signal }: Context): Promise<ContentListing> =>
-  onNewPeer(client.files.list(path, { limit: 0, signal }))
+  client.files.list(path, { limit: 0, signal })
 
 /** Yields the entries of a folder in pages. Anything else is yielded as the only entry. */
 export async function* pagesOf(address: string, context: Context): AsyncGenerator<readonly ContentEntry[]> {

@@ -51,7 +51,6 @@ export class Download implements AsyncDisposable {
    * trusted only for the value of an IPNS name, which is read once, so that the name may change during the download.
    */
   static async open(address: string, context: Context): Promise<Download> {
-    // This request also tells whether the peer's release can send what follows.
     const { path: answered, leastEntries = 0 } = await list(address, { limit: 0 }, context)
     const path = address.startsWith('/ipns/') ? answered : address
     const blocks = new Map<string, Uint8Array>()

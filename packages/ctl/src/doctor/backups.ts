@@ -35,7 +35,7 @@ export function backups(facts: Facts, failure: string | undefined, nowMs = Date.
     )
   const message = describeBackups(schedule, nowMs, (peer) => nameOf(facts, peer))
   const [last] = schedule.failures
-  if ((schedule.damage?.length ?? 0) > 0 && (last?.kind ?? 'prune') === 'prune' && !schedule.isOverdue)
+  if (schedule.damage.length > 0 && (last?.kind ?? 'prune') === 'prune' && !schedule.isOverdue)
     return problem('backups', message, DAMAGE_ADVICE)
   if (last !== undefined) return problem('backups', message, advice[last.kind] ?? advice.run)
   if (!schedule.isOverdue) return judgeContent(facts, schedule, message)
@@ -50,7 +50,7 @@ export function backups(facts: Facts, failure: string | undefined, nowMs = Date.
 }
 
 /** Checks that backups which run on time also contain everything, such as the names, and could be verified. */
-function judgeContent(facts: Facts, { servers, good, leftOut = [] }: BackupSchedule, message: string): Finding {
+function judgeContent(facts: Facts, { servers, good, leftOut }: BackupSchedule, message: string): Finding {
   if (leftOut.length > 0) {
     const keys = [...new Set(leftOut.flatMap(({ kinds }) => kinds))].map((kind) => `"with_${kind}": true`)
     const names = listNames(leftOut.map(({ peer }) => nameOf(facts, peer)))
@@ -69,12 +69,6 @@ function judgeContent(facts: Facts, { servers, good, leftOut = [] }: BackupSched
       'backups',
       `${message}; files in cold storage were not verified: ${coldFiles}`,
       'a restore cannot read these files either. Move them to a storage class that allows immediate reads'
-    )
-  const older = servers.flatMap(({ peer, includes }) => (includes === undefined ? [nameOf(facts, peer)] : []))
-  if (older.length > 0 && (facts.names?.length ?? 0) > 0)
-    return unknown(
-      'backups',
-      `${message}; it is unknown whether the backups of ${listNames(older)} include the names, because earlier releases do not report that`
     )
   return (good === undefined ? note : fine)('backups', message)
 }

@@ -1,9 +1,8 @@
 /** The check `clocks`: whether the servers' clocks agree, and whether the removal of content waits after a jump. */
 
 import type { RaftPeer } from '@quorate/client'
-import { olderPeers } from '@quorate/client/api'
 import type { Facts } from './facts.ts'
-import { type Finding, fine, problem, unknown, warning } from './finding.ts'
+import { type Finding, fine, problem, warning } from './finding.ts'
 
 /**
  * Maximum tolerated difference between the servers' clocks. The expiry of pins, certificates and tokens depends on
@@ -17,16 +16,13 @@ export const clocks = ({ raft }: Facts): Finding[] => [...difference(raft), ...r
 export function soundClocks({ raft }: Facts): Finding {
   const only = raft.length === 1 ? raft[0]!.peer : undefined
   if (only === undefined) return fine('clocks', 'the clocks of the servers agree')
-  return only.removalWaitMs === undefined
-    ? unknown('clocks', `not checked: ${only.peername} or the peer that was asked is too old to report a jump`)
-    : fine('clocks', `${only.peername} is the only server, and has no doubt about its clock`)
+  return fine('clocks', `${only.peername} is the only server, and has no doubt about its clock`)
 }
 
 function difference(raft: Facts['raft']): Finding[] {
-  const offsets = raft.flatMap(({ peer, arrivedAtMs }) => {
-    const clockMs = olderPeers.clockOf(peer)
-    return clockMs === undefined ? [] : [{ name: peer.peername, ms: clockMs - arrivedAtMs }]
-  })
+  const offsets = raft.flatMap(({ peer: { peername, clockMs }, arrivedAtMs }) =>
+    clockMs === undefined ? [] : [{ name: peername, ms: clockMs - arrivedAtMs }]
+  )
   const sorted = offsets.toSorted((a, b) => a.ms - b.ms)
   const [first, last] = [sorted[0], sorted.at(-1)]
   if (first === undefined || last === undefined || last.ms - first.ms <= MAX_CLOCK_DIFFERENCE_MS) return []

@@ -126,16 +126,13 @@ export function nameContents({ agent, names = [], failures }: Facts): Finding[] 
   const published = names.filter((name) => name.published !== undefined)
   if (published.length === 0) return []
   const found = published.flatMap(({ label, content }) => {
-    if (content?.state === 'kept') return []
-    if (content?.state === 'not-kept') {
+    if (content === undefined || content.state === 'kept') return []
+    if (content.state === 'not-kept') {
       const message = `${label} points to content that the cluster does not keep: ${content.reason}`
       return { label, finding: problem('names', message, content.advice) }
     }
-    const finding = unknown(
-      'names',
-      `${label}: ${content?.reason ?? 'this peer runs an earlier release, which cannot check the content of names'}`
-    )
-    return { label, finding: { ...finding, advice: content?.advice ?? '' } }
+    const finding = unknown('names', `${label}: ${content.reason}`)
+    return { label, finding: { ...finding, advice: content.advice } }
   })
   if (found.length === 0) return [fine('names', `the cluster keeps the content of each name (${published.length})`)]
   const shown = found.toSorted((a, b) => Number(a.finding.ok) - Number(b.finding.ok))

@@ -89,9 +89,7 @@ export interface Facts {
   readonly workers?: readonly WorkerStatus[] | undefined
   readonly publicReach?: readonly PeerMetric[]
   readonly publicDetails?: readonly PeerMetric[]
-  /**
-   * The results of the nodes' checks of each other. Absent if the peer has no cluster yet, or runs an earlier release.
-   */
+  /** The results of the nodes' checks of each other. Absent if the peer has no cluster yet, or did not answer. */
   readonly checks?: readonly NodeCheck[]
   /**
    * The server addresses that this command could not connect to, with the reason. They are tested only if `checks` is
@@ -138,9 +136,8 @@ export async function gather({ client, signal, rateLimitWaits }: Context): Promi
         return await ask(subject, request, timeoutMs, attempt + 1)
       if (subject === 'required')
         throw timeout.aborted ? new TransportError('timeout', `timed out after ${timeoutMs / 1000} s`) : error
-      const reason =
-        error instanceof ApiError && error.status === 404 ? 'it runs an earlier release' : errorMessage(error)
-      if (subject !== undefined) failures[subject] = timeout.aborted ? `no answer in ${timeoutMs / 1000} s` : reason
+      if (subject !== undefined)
+        failures[subject] = timeout.aborted ? `no answer in ${timeoutMs / 1000} s` : errorMessage(error)
       return []
     }
   }

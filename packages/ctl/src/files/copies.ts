@@ -10,7 +10,6 @@ import {
   treeStatusCodec
 } from '@quorate/client'
 import { parseOption } from '../arguments.ts'
-import { onNewPeer } from '../content/address.ts'
 import type { Context } from '../context.ts'
 import { CtlError, exitCodes, QuietExit } from '../io.ts'
 import { printable } from '../layout.ts'
@@ -68,11 +67,7 @@ export const copiesCommands: readonly FilesCommand[] = [
     run: async (args, { client, signal, print }) => {
       const period = parseOption('the retention period', args.operands[0]!, parseRetention)
       const owner = args.has('owner') ? args.parsed('owner', parseOwnerName) : undefined
-      await print(
-        treeStatusCodec,
-        await onNewPeer(client.files.keep(period, { owner, signal }), '0.19.0'),
-        layoutStatus
-      )
+      await print(treeStatusCodec, await client.files.keep(period, { owner, signal }), layoutStatus)
     }
   },
   {

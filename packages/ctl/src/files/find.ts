@@ -2,7 +2,6 @@
 
 import { describeCutOff, type FindStep, findLimits, foundFileCodec, parseFindText } from '@quorate/client'
 import { parseOption } from '../arguments.ts'
-import { onNewPeer } from '../content/address.ts'
 import { CtlError } from '../io.ts'
 import { printable } from '../layout.ts'
 import { type FilesCommand, readPath } from './operands.ts'
@@ -49,5 +48,5 @@ export const findCommand: FilesCommand = {
     limit: { type: 'string', describe: `Stop after this many matches. Default: ${findLimits.default}` }
   },
   operands: { usage: '<name> [path]', min: 1, max: 2 },
-  run: (args, context) => onNewPeer(find(args, context), '0.25.0')
+  run: find
 }

@@ -100,7 +100,7 @@ export const removedCommands: readonly FilesCommand[] = [
         await warn(
           `${printable(path)} is still in the tree. To delete that version too, remove the file, and purge again`
         )
-      const { elsewhere = [], isCutOff } = result
+      const { elsewhere, isCutOff } = result
       if (elsewhere.length > 0) await warn('the same content stays in:', elsewhere.map(layoutPlace))
       if (isCutOff)
         await warn('the search for the same content was cut off, so that content may stay in further places')

@@ -7,7 +7,7 @@ import { printable } from '../layout.ts'
 import type { FilesCommand } from './operands.ts'
 
 async function describe({ client, signal }: Context, plan: TreeRollback): Promise<string> {
-  const { older, silent, leftOut, doubtful = [], isUnrecorded } = plan
+  const { older, silent, leftOut, doubtful, isUnrecorded } = plan
   const members = await Array.fromAsync(client.members({ signal }))
   const nameOf = (peer: string): string => members.find(({ id }) => id === peer)?.name || peer
   return [
@@ -42,7 +42,7 @@ export const rollbackCommand: FilesCommand = {
     await io.writeErr(`${await describe(context, plan)}\n`)
     if (!args.flag('yes')) {
       if (io.ask === undefined) throw new CtlError('nothing was changed. Without a terminal, add --yes to roll back')
-      if (plan.doubtful?.length)
+      if (plan.doubtful.length > 0)
         doubtful ??= isYes(await io.ask('Drop the doubtful files? If not, they come back [y/N] ')) ? 'drop' : 'keep'
       if (plan.isUnrecorded) doubtful ??= 'keep'
       const answer = await io.ask('Roll the tree back? This cannot be undone [y/N] ')

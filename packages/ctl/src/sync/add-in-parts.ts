@@ -76,7 +76,7 @@ async function* attempts(context: AddContext, request: AddRequest): AsyncGenerat
     const pin = { ...defaultPinOptions, ...request.options }
     const query = { pin, local, noPin, defaultName: autoName ? name : undefined }
     const upload = await client.uploads.begin(query, { signal }).catch((error: unknown) => {
-      // Older peers, IPFS Cluster and proxies refuse in different ways. Any real cause refuses the whole upload too.
+      // IPFS Cluster and proxies refuse in different ways. Any real cause refuses the whole upload too.
       if (!(error instanceof ApiError) || (error.status >= 500 && error.code !== 'too-many-streams')) throw error
     })
     if (upload === undefined) break

@@ -41,16 +41,8 @@ const PART_BLOCKS = 14_000
 const LINK_BYTES = 24
 /** Begins the name of a link from a part to another part. */
 const MERGED = 'part'
-/** After these refusals of a part, the rest goes into the last request. Older peers cause most of them. */
-const NO_PARTS: readonly unknown[] = [
-  'over-quota',
-  'bad-request',
-  'route-not-found',
-  'forbidden',
-  'not-ready',
-  'not-enough-allocations',
-  'disk-full'
-]
+/** After these refusals of a part, the rest goes into the last request. */
+const NO_PARTS: readonly unknown[] = ['over-quota', 'not-enough-allocations', 'disk-full']
 
 export interface DifferenceInit {
   readonly requests: Requests
@@ -212,7 +204,7 @@ export class Difference {
         await this.#replace([], [], options, most)
       }
     } catch (error) {
-      if (!(error instanceof ApiError && NO_PARTS.includes(error.code)) || error.reason === 'starting') throw error
+      if (!(error instanceof ApiError && NO_PARTS.includes(error.code))) throw error
       this.#refusal = error
     }
   }

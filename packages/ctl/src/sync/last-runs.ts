@@ -22,7 +22,7 @@ interface Run {
 }
 
 interface Destination {
-  /** The ID of the tree. An older peer does not tell it, and then the caller's address stands in for it. */
+  /** The ID of the tree. A new cluster has none at first, and then the caller's address stands in for it. */
   readonly key: string
   readonly isTree: boolean
   /** The run that has reached its switch last. */

@@ -24,7 +24,7 @@ type Opened = UnixfsNode | undefined
 export class PreviousVersion {
   /** The blocks that no peer could read. They must be sent again. */
   readonly lost = new Set<string>()
-  /** The outlines of the opened files that have a modification time. An older peer has none for small files. */
+  /** The outlines of the opened files that have a modification time. */
   readonly outlines = new Map<string, Outline>()
   readonly #ask: (frames: BlockFrame[]) => Promise<BlockFrame[]>
   /** For each CID that the destination has, an opened block that links to it. A root has an empty string. */

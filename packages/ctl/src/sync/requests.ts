@@ -81,14 +81,13 @@ export class Requests {
     }
   }
 
-  /** Returns whether a peer has answered. One of an earlier release cannot tell, and is assumed to be at work. */
+  /** Returns whether a peer has answered. */
   async #ask(id: string, signal: AbortSignal): Promise<boolean> {
     try {
       const call = { signal: AbortSignal.any([signal, AbortSignal.timeout(2 * ASK_MS)]) }
       if ((await this.calls.status(id, call)).isWorking) this.onProgress()
       return true
-    } catch (error) {
-      if (errorCode(error) === 'route-not-found' || errorCode(error) === 'forbidden') this.onProgress()
+    } catch {
       return false
     }
   }

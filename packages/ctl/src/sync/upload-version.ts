@@ -13,18 +13,10 @@ import { openFolder, send } from './sync-folder.ts'
 const SINGLE_REQUEST_BYTES = 48 * 1024 * 1024
 
 /**
- * After these errors, the command sends all blocks instead of a difference, and then the files instead of blocks. An
- * older peer does not know the routes, and says `forbidden` to a token that is limited to names. The others mean that
- * the current version or a part is gone or incomplete.
+ * After these errors, the command sends all blocks instead of a difference, and then the files instead of blocks. They
+ * mean that the current version or a part is gone or incomplete.
  */
-const NEEDS_WHOLE: readonly unknown[] = [
-  'route-not-found',
-  'forbidden',
-  'name-changed',
-  'file-changed',
-  'content-not-found',
-  'not-enough-allocations'
-]
+const NEEDS_WHOLE: readonly unknown[] = ['name-changed', 'file-changed', 'content-not-found', 'not-enough-allocations']
 
 export interface VersionRequest {
   readonly source: string
@@ -65,11 +57,7 @@ async function sendDifference(
   const { encoder, local } = await openFolder(source, options, new Map(), walk)
   const [requests, target] = [new Requests(context), { name, base, pin, keep }]
   const difference = new Difference({ requests, target, local, encoder, lastBytes: SINGLE_REQUEST_BYTES })
-  if (difference.base !== undefined) {
-    // This fails with an older peer, before the time for hashing is spent.
-    await difference.previous.open(difference.base)
-    await compare(local, difference, { wants: 'blocks' })
-  }
+  if (difference.base !== undefined) await compare(local, difference, { wants: 'blocks' })
   await using unused = new AsyncDisposableStack()
   unused.defer(() => difference.releaseParts())
   const { cid, problems } = await send(context, difference, local, bar)

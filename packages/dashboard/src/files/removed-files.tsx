@@ -99,7 +99,7 @@ const AREAS = { tree: 'current files', past: 'deleted files', share: 'a share' }
 
 function PurgeDialog({ path }: { readonly path: string }) {
   const purge = async (_: FormData, signal: AbortSignal): Promise<void> => {
-    const { purged, elsewhere = [], isCutOff } = await client.files.purge(path, { signal })
+    const { purged, elsewhere, isCutOff } = await client.files.purge(path, { signal })
     const places = elsewhere.slice(0, NAMED_PLACES).map(({ where, path }) => `${shortName(path)} (${AREAS[where]})`)
     const more = isCutOff || elsewhere.length > NAMED_PLACES ? ' The same content may be in further places.' : ''
     const rest = places.length === 0 ? '' : ` The same content is still at ${places.join(', ')}.`

@@ -187,7 +187,6 @@ export const agentRoutes = {
     meaning:
       'Creates an invitation: a token with which one new machine [can join the cluster](../secure/cluster.md#invite-a-machine). The invitation expires after `expire-in`, by default 15 minutes.'
   }),
-  // This is a separate route, because an older release would ignore an unknown parameter and invite a full member.
   inviteStoring: route('POST', '/agent/invite/store-only', {
     role: 'admin',
     query: inviteStoringQuery,

@@ -26,9 +26,9 @@ export function webdavRoutes(server: RouteServer, peer: ClusterPeer, reader: Con
     for (const path of ['/dav', '/dav/*']) {
       // These routes are not in the client's table, whose types know only the methods of the REST API.
       const route = { ...routes.filesStatus, method, path, role, ownerRole, answer: {} } as Route<
-        never,
-        never,
-        never,
+        unknown,
+        unknown,
+        unknown,
         object
       >
       server.raw(route, async (call, _request, reply) => {
