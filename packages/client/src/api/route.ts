@@ -94,6 +94,12 @@ export interface Route<Params, Query, Body, A> {
    * @default false
    */
   readonly forNames?: boolean
+  /**
+   * Whether the route exists only for `quorate-ctl` and the web page. A later release may change or remove it.
+   *
+   * @default false
+   */
+  readonly isInternal?: boolean
 }
 
 /** Builds the percent-encoded path and query of a request. The result begins with `/`. */

@@ -60,8 +60,10 @@ const bodies = {
   frames: blockFramesType
 } as const
 
+const INTERNAL = 'Internal: only for quorate-ctl and the web page. A later release may change or remove it.'
+
 function operationOf(name: keyof Routes): Json {
-  const { path, query, body, bodyCodec, answer, role, ownerRole, meaning, parameters } = routes[name]
+  const { path, query, body, bodyCodec, answer, role, ownerRole, isInternal, meaning, parameters } = routes[name]
   const typeOf = (parameter: string): string => typesOf(query)[parameter] ?? parameterTypes[parameter] ?? 'string'
   const inPath = [...path.matchAll(/:(\w+)|\*/g)].map(([, parameter = 'path']) => ({
     name: parameter,
@@ -79,10 +81,12 @@ function operationOf(name: keyof Routes): Json {
     ownerRole === undefined
       ? 'Refuses the token of an owner.'
       : `The token of an owner needs the role \`${ownerRole}\`, and reaches only what the owner has.`
+  const access = role === 'none' ? 'Needs no credentials.' : `Needs the role \`${role}\`. ${forOwners}`
   return {
     operationId: name,
     summary: plainText(meaning),
-    description: role === 'none' ? 'Needs no credentials.' : `Needs the role \`${role}\`. ${forOwners}`,
+    description: isInternal ? `${INTERNAL} ${access}` : access,
+    ...(isInternal && { 'x-internal': true }),
     ...(role === 'none' && { security: [] }),
     ...(inPath.length + inQuery.length > 0 && { parameters: [...inPath, ...inQuery] }),
     ...(type !== undefined && { requestBody: { required: true, content: { [type]: { schema: bodyCodec?.schema } } } }),

@@ -121,7 +121,7 @@ function routeTable(paths: RegExp): string {
     return list.map((name) => `\`${name}\``).join(', ')
   }
   const rows = names.map((name) => {
-    const { method, path, answer, role, ownerRole } = routes[name]
+    const { method, path, answer, role, ownerRole, isInternal } = routes[name]
     return [
       `\`${method}\``,
       `\`${path}\``,
@@ -129,7 +129,7 @@ function routeTable(paths: RegExp): string {
       answers[answer.kind],
       role,
       ownerRole ?? (role === 'none' ? 'none' : 'not allowed'),
-      notes[name].meaning
+      (isInternal ? '**[Internal](http-api.md#routes).** ' : '') + notes[name].meaning
     ]
   })
   return table(

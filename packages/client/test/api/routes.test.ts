@@ -9,6 +9,7 @@ import {
   routes,
   routeTarget
 } from '@quorate/client/api'
+import { openApiDocument } from '@quorate/client/openapi'
 import { cidV0, cidV1, peerA } from './fixtures.ts'
 
 const query = (text: string): URLSearchParams => new URLSearchParams(text)
@@ -90,5 +91,13 @@ describe('routes', () => {
       reading.map(([name]) => name),
       ['userToken', 'backupBlocks', 'downloadUrl', 'syncBase', 'syncOpen']
     )
+  })
+
+  it('say in the OpenAPI document whether they are internal', () => {
+    type Operation = { readonly description: string; readonly 'x-internal'?: boolean }
+    const { paths } = openApiDocument('1') as unknown as { paths: Record<string, { get: Operation }> }
+    const marksOf = ({ description, ...more }: Operation) => [more['x-internal'], description.startsWith('Internal: ')]
+    assert.deepEqual(marksOf(paths['/backup/pins']!.get), [true, true])
+    assert.deepEqual(marksOf(paths['/pins']!.get), [undefined, false])
   })
 })

@@ -157,11 +157,13 @@ export const agentRoutes = {
     meaning: 'Lists the known datacenters, nearest first.'
   }),
   healthReachability: route('GET', '/health/reachability', {
+    isInternal: true,
     role: 'read',
     answer: streamOf(serverReachCodec),
     meaning: 'Contacts the servers of all datacenters, and reports for each server whether this peer could reach it.'
   }),
   healthChecks: route('GET', '/health/checks', {
+    isInternal: true,
     role: 'read',
     query: localQuery,
     answer: streamOf(nodeCheckCodec),

@@ -15,11 +15,13 @@ import { bytes, objectOf, route, streamOf } from './declare.ts'
 
 export const backupRoutes = {
   backupNames: route('POST', '/backup/names/export', {
+    isInternal: true,
     role: 'admin',
     answer: objectOf(extraCodec),
     meaning: 'Exports all IPNS names with their private keys, for a backup.'
   }),
   backupRestoreNames: route('POST', '/backup/names/import', {
+    isInternal: true,
     role: 'admin',
     body: extraCodec,
     maxBodyBytes: backupLimits.extraBytes,
@@ -27,12 +29,14 @@ export const backupRoutes = {
     meaning: 'Restores IPNS names from a backup. Names that the cluster already has are skipped.'
   }),
   backupSeries: route('GET', '/backup/series', {
+    isInternal: true,
     role: 'read',
     answer: streamOf(extraCodec),
     meaning:
       'Exports three kinds of data for a backup: the versions of each IPNS name, the pins that follow a name, and the denied CIDs. If the cluster has owners, the role `admin` is required.'
   }),
   backupRestoreSeries: route('POST', '/backup/series', {
+    isInternal: true,
     role: 'admin',
     query: partialQuery,
     body: extraCodec,
@@ -42,12 +46,14 @@ export const backupRoutes = {
       'Restores one line that `GET /backup/series` has exported: the versions of an IPNS name, a pin that follows a name, or a list of denied CIDs.'
   }),
   backupOwners: route('GET', '/backup/owners', {
+    isInternal: true,
     role: 'read',
     answer: streamOf(extraCodec),
     meaning:
       'Exports the owners, together with their queued and failed pins, for a backup. If the cluster has owners, the role `admin` is required.'
   }),
   backupRestoreOwners: route('POST', '/backup/owners', {
+    isInternal: true,
     role: 'admin',
     body: extraCodec,
     maxBodyBytes: backupLimits.ownersBytes,
@@ -57,12 +63,14 @@ export const backupRoutes = {
   }),
   // The first line of the response is a `PinsetHead`, and each following line is a pin.
   backupPins: route('GET', '/backup/pins', {
+    isInternal: true,
     role: 'read',
     answer: streamOf(pinsetHeadCodec),
     meaning:
       'Exports a consistent snapshot of the pinset, for a backup. If the cluster has owners, the role `admin` is required.'
   }),
   backupBlocks: route('POST', '/backup/blocks', {
+    isInternal: true,
     role: 'read',
     body: 'frames',
     answer: bytes,
@@ -70,6 +78,7 @@ export const backupRoutes = {
       'Returns the blocks whose CIDs are listed in the body, for a backup. Each block is read from any member that has it.'
   }),
   backupStored: route('POST', '/backup/stored', {
+    isInternal: true,
     role: 'admin',
     body: 'frames',
     answer: objectOf(storedCodec),
@@ -77,6 +86,7 @@ export const backupRoutes = {
   }),
   // This requires `admin`, because it sets fields that the role `pin` cannot set, such as a pin's timestamp and type.
   backupRestore: route('POST', '/backup/pins', {
+    isInternal: true,
     role: 'admin',
     query: restoreQuery,
     body: 'frames',
@@ -85,6 +95,7 @@ export const backupRoutes = {
       'Restores pins from a backup. The body contains the pins and their blocks. The peer responds when the copies have been made.'
   }),
   backupExtra: route('GET', '/backup/extras/:kind', {
+    isInternal: true,
     role: 'admin',
     params: extraParams,
     answer: objectOf(extraCodec),
@@ -92,6 +103,7 @@ export const backupRoutes = {
       'Exports further data for a backup. `:kind` is `services` for the services registered on all nodes, or `tokens` for the hashes of the access tokens.'
   }),
   backupRestoreExtra: route('POST', '/backup/extras/:kind', {
+    isInternal: true,
     role: 'admin',
     params: extraParams,
     body: extraCodec,

@@ -35,7 +35,10 @@ export interface RouteNotes {
 }
 
 interface Declaration<Params, Query, Body, A>
-  extends Pick<Route<Params, Query, Body, A>, 'role' | 'ownerRole' | 'forNames' | 'answer' | 'maxBodyBytes'>,
+  extends Pick<
+      Route<Params, Query, Body, A>,
+      'role' | 'ownerRole' | 'forNames' | 'isInternal' | 'answer' | 'maxBodyBytes'
+    >,
     Pick<RouteNotes, 'meaning'> {
   readonly params?: ParamsCodec<Params>
   readonly query?: QueryCodec<Query>

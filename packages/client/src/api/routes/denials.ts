@@ -51,12 +51,14 @@ export const denialRoutes = {
       'Allows denied content again, together with its variants (other CIDs of the same content). `path` is the content’s IPFS path or URL.'
   }),
   denialResolve: route('GET', '/denials/resolve', {
+    isInternal: true,
     role: 'admin',
     query: pathQuery,
     answer: objectOf(resolvedPathCodec),
     meaning: 'Resolves the IPFS path or URL in `path` to the CID that `POST /denials` would deny. Nothing is changed.'
   }),
   denialVariants: route('GET', '/denials/:cid/variants', {
+    isInternal: true,
     role: 'admin',
     params: cidParams,
     query: variantsQuery,

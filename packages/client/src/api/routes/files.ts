@@ -335,6 +335,7 @@ export const fileRoutes = {
       'Sets how long a tree keeps the files that are [removed](../start/files.md#recover-a-removed-file) from now on. `period` is a duration such as `720h`, or `default` for `cluster.keep_removed`.'
   }),
   filesSynced: route('GET', '/files/synced', {
+    isInternal: true,
     ...reading,
     query: queryOf<FileQuery & { readonly atMs: number }>({
       path,
@@ -352,6 +353,7 @@ export const fileRoutes = {
       'Lists the tree’s [removed files](../start/files.md#recover-a-removed-file) that can still be restored. Only files at or below `path` are listed.'
   }),
   filesVersions: route('GET', '/files/versions', {
+    isInternal: true,
     ...reading,
     query: queryOf<FileQuery>({ path }),
     answer: streamOf(fileVersionCodec),

@@ -62,6 +62,7 @@ export const healthRoutes = {
   }),
   // This requires `admin`, as the log does, because the workers' errors may contain paths and addresses.
   workers: route('GET', '/workers', {
+    isInternal: true,
     role: 'admin',
     answer: streamOf(workerCodec),
     meaning:

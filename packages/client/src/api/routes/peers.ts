@@ -37,6 +37,7 @@ export const peerRoutes = {
       'Removes the member with this peer ID from the cluster. The request also succeeds if there is no such member.'
   }),
   peersRaft: route('GET', '/peers/raft', {
+    isInternal: true,
     role: 'read',
     answer: streamOf(raftPeerCodec),
     meaning: 'Lists the Raft state of each member.'

@@ -229,6 +229,7 @@ export const pinRoutes = {
       'Lists the [replacements of pins](claims.md#replacing-a-pin) that are in progress. The cluster keeps the old content until the new pin has its minimum number of copies.'
   }),
   pinsContaining: route('GET', '/pins/:cid/containing', {
+    isInternal: true,
     role: 'admin',
     params: cidParams,
     answer: streamOf(searchReportCodec),
