@@ -136,6 +136,7 @@ class Destination {
       base: async (_path: string, parts: readonly string[]) => ({
         ...(this.root && { cid: this.root }),
         ...(this.tree && { tree: this.tree }),
+        keepMs: 0,
         parts: this.parts.filter((part) => parts.includes(part))
       }),
       open: async (target: DifferenceTarget, frames: Frames) => await this.differenceOf(checked(target), frames).open(),

@@ -9,9 +9,7 @@ function clientOfStartingPeer(retryAfter: string, startWaitMs = 5_000) {
   let count = 0
   const headers = { 'Retry-After': retryAfter, 'X-Quorate-Error': 'not-ready', 'X-Quorate-Reason': 'starting' }
   const fetch = async (): Promise<Response> =>
-    count++ === 0
-      ? new Response('not yet', { status: 503, headers })
-      : new Response('{"version":"1","ready":true}')
+    count++ === 0 ? new Response('not yet', { status: 503, headers }) : new Response('{"version":"1","ready":true}')
   return createClient({ baseUrl: 'http://127.0.0.1:1', fetch, startWaitMs })
 }
 

@@ -66,8 +66,8 @@ const treeStatus = {
   holders: s.strings(s.peerId),
   /** The size of the distinct blocks, including those of removed files. Undefined if it has not been measured yet. */
   bytes: s.orUndefined(s.integer),
-  /** How long removed files are kept. Absent before release 0.19.0. */
-  keepMs: s.optional(s.orUndefined(s.integer))
+  /** How long removed files are kept. */
+  keepMs: s.integer
 }
 export interface TreeStatus extends s.Shape<typeof treeStatus> {}
 export const treeStatusCodec: Codec<TreeStatus> = s.object('tree', treeStatus)

@@ -36,8 +36,8 @@ const syncBase = {
   parts: s.strings(s.cid),
   /** How many bytes further parts may have within an owner's quota. Absent if there is no limit. */
   roomBytes: s.optional(s.integer),
-  /** How long the tree keeps removed files. Absent before release 0.19.0. */
-  keepMs: s.optional(s.integer),
+  /** How long the tree keeps removed files. */
+  keepMs: s.integer,
   /**
    * Identifies the cluster and the owner of the tree, and is the same at every peer. Absent in a new cluster until it
    * has its founding ID.

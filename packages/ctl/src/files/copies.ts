@@ -26,7 +26,7 @@ const layoutStatus = (status: TreeStatus): string =>
     `Revision:  ${status.revision}`,
     `Size:      ${status.bytes === undefined ? 'not measured yet' : formatBytes(status.bytes)}`,
     `Copies:    ${wantedCopies(status)}`,
-    ...(status.keepMs === undefined ? [] : [`History:   ${layoutPeriod(status.keepMs)}`]),
+    `History:   ${layoutPeriod(status.keepMs)}`,
     ...status.holders.map((peer, at) => `${at === 0 ? 'Holders:' : ''}`.padEnd(11) + peer)
   ].join('\n')
 

@@ -62,7 +62,7 @@ export interface SyncRequest extends Pick<ScanOptions, 'excludes'> {
 
 export interface SyncOutcome extends Omit<SyncReport, keyof Counts>, Counts {
   readonly scan: Pick<Scan, 'skipped' | 'unusualMode'>
-  readonly keepMs: number | undefined
+  readonly keepMs: number
   readonly problems?: readonly string[]
   /** After a dry run, the error with which conflicts would end a real run. */
   readonly refusal?: CtlError | undefined

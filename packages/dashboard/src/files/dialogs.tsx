@@ -153,7 +153,7 @@ function FolderChoice({ folder, without, onOpen }: ChoiceProps) {
 export function DeleteDialog({ items }: { readonly items: readonly Item[] }) {
   const { done, run, progress } = useBatch(items)
   // The dialog promises an undo, so it needs the retention period of this moment.
-  const read = async (signal: AbortSignal) => (await client.files.status({ signal })).keepMs ?? 0
+  const read = async (signal: AbortSignal) => (await client.files.status({ signal })).keepMs
   const [keepMs] = useLoaded((signal) => read(signal).catch(() => 0), [])
   if (keepMs === undefined) return null
   const undo = (): void =>

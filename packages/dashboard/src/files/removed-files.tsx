@@ -128,7 +128,7 @@ export const RestoreButton = (version: Version) =>
 function RestoreDialog({ path, removedAtMs }: Version) {
   const read = async (signal: AbortSignal) => {
     const [entry, { keepMs }] = await Promise.all([find(path, signal), client.files.status({ signal })])
-    return { isTaken: entry !== undefined, isKept: Boolean(keepMs) }
+    return { isTaken: entry !== undefined, isKept: keepMs > 0 }
   }
   const [present] = useLoaded((signal) => read(signal).catch(() => ({ isTaken: false, isKept: false })), [])
   if (present === undefined) return null
