@@ -39,10 +39,7 @@ export async function programFacts(root: string): Promise<Map<string, Facts>> {
       'Environment',
       names([
         ...keysBelow('').flatMap(({ variable }) => variable ?? []),
-        ...find(
-          '{service,config,http,discovery,ctl}/src/**/*.ts',
-          /(?:env\.|')((?:QUORATE|IPFS_CLUSTER|CLUSTER)_[A-Z_]*[A-Z])\b/g
-        )
+        ...find('*/src/**/*.ts', /(?:env\.|')((?:QUORATE|IPFS_CLUSTER|CLUSTER)_[A-Z_]*[A-Z])\b/g)
       ])
     ],
     [

@@ -1,23 +1,33 @@
 /**
- * Writes what this checkout adds to the public surface into a new file of `releases/`. Run it for each release:
+ * Replaces `documented.txt` by the parts of this checkout's surface that its documentation for users names. Run it for
+ * each release, once the test has passed with the old record:
  *
- *     npx node --conditions=quorate-source test/surface/record.ts 0.2.0
+ *     npx node --conditions=quorate-source test/surface/record.ts
  */
 
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { format, openSurface, readReleases, releasesFolder, without } from './facts.ts'
+import { formatFact, readSurface, recordFile, root } from './facts.ts'
+import { identifiersOf, isNamed, isPublicRoute } from './user-docs.ts'
 
-const [name = ''] = process.argv.slice(2)
-if (!/^\w[\w.-]*$/.test(name)) {
-  console.error(`Give the name of the release, such as 0.2.0. ${JSON.stringify(name)} is not one.`)
-  process.exit(2)
+/** The manual has generated lists of everything under the other headings. */
+const IS_DOCUMENTED: Readonly<Record<string, (path: string) => boolean>> = {
+  'REST API': isPublicRoute,
+  'service.json': (key) => isNamed(key.split('.').at(-1)!),
+  Environment: isNamed,
+  Metrics: (metric) => isNamed(metric.split(' ')[0]!)
 }
-const releases = readReleases()
-const added = releases.reduce((rest, { facts }) => without(rest, facts), (await openSurface())())
-const file = join(releasesFolder, `${releases.length + 1}-${name}.txt`)
-writeFileSync(
-  file,
-  `# What the release ${name} added to the public surface. docs/design/testing.md explains the lines.\n\n${format(added)}`
-)
-console.log(file)
+
+const identifiers = new Map<string, Set<string>>()
+const surface = await readSurface((entry, _, name) => identifiers.getOrInsertComputed(entry, identifiersOf).has(name))
+const sections = [...surface].flatMap(([heading, facts]) => {
+  const lines = [...facts]
+    .filter(([path]) => IS_DOCUMENTED[heading]?.(path) ?? true)
+    // An empty parameter or result says nothing that the lines below it do not.
+    .filter(([path, all]) => all.size > 0 || !/\(\d*\)$/.test(path))
+    .map(([path, all]) => formatFact(path, heading === 'REST API' ? new Set(all.values().filter(isNamed)) : all))
+  return lines.length > 0 ? [`## ${heading}\n${lines.join('\n')}\n`] : []
+})
+const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { version: string }
+const title = `# What release ${version} documents for users. docs/design/testing.md explains the lines.\n`
+writeFileSync(recordFile, [title, ...sections].join('\n'))
