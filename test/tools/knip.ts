@@ -41,7 +41,7 @@ export default {
         'test/attacks/support/forge-metric.ts',
         'test/surface/record.ts',
         'test/containers/{keep,load-process}.ts',
-        'test/e2e/folders/make.ts'
+        'test/e2e/folders/make*.ts'
       ],
       // A test reads its script as text, and runs it in the browser.
       ignoreDependencies: ['axe-core']

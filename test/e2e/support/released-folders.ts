@@ -1,5 +1,6 @@
 /** Data folders that releases have written, from the archives in `../folders/`. */
 
+import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
@@ -20,7 +21,12 @@ export interface Manifest {
   /** Of the files, by their number. */
   readonly cids: readonly string[]
   readonly trees?: TreeManifest
+  /** The CID of an upload that was acknowledged just before the peers were killed. */
+  readonly leased?: string
 }
+
+/** The content of that upload, and of the files `/last` that were written to the trees at the same time. */
+export const LAST_WRITES = { upload: 'last upload', ofOperators: 'last of the operators', ofOwner: 'last of ann' }
 
 export const archiveOf = (name: string): string => fileURLToPath(new URL(`../folders/${name}.tar.gz`, import.meta.url))
 
@@ -51,6 +57,16 @@ export async function unpack(t: TestContext, name: string): Promise<Omit<Manifes
     await writeFile(join(peer.folder, 'peerstore'), others.map(({ address }) => `${address}\n`).join(''))
   }
   return { ...manifest, peers }
+}
+
+/** Deletes the blocks that a peer does not need, so that a later read shows what it has kept. */
+export async function collectGarbage(peer: Daemon): Promise<void> {
+  await until(`${peer.name} has no copy waiting`, async () => {
+    const { pinned: _pinned, ...others } = (await peer.client.statusCount({ local: true })).copies
+    return Object.values(others).every((count) => count === 0)
+  })
+  const { peerMap } = await peer.client.repoGc({ local: true })
+  assert.equal(peerMap[peer.id]?.error, '')
 }
 
 /** The hash of each file in a folder, by its path. Folders have an empty text. */

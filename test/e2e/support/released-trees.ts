@@ -4,8 +4,7 @@ import assert from 'node:assert/strict'
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createClient, createShare, listShares, type QuorateClient } from '@quorate/client'
-import { type Daemon, run, until } from './daemon.ts'
-import { collectAll, succeed } from './sharded.ts'
+import { type Daemon, run } from './daemon.ts'
 
 /** The archives must outlast their removed files' retention period. */
 export const KEEP_REMOVED = '876000h'
@@ -21,11 +20,11 @@ export interface TreeManifest {
   readonly firstSyncAtMs?: number
 }
 
-const read = async (chunks: AsyncIterable<Uint8Array>): Promise<string> =>
+export const read = async (chunks: AsyncIterable<Uint8Array>): Promise<string> =>
   Buffer.concat(await Array.fromAsync(chunks)).toString()
 
 /** Uses the command line of the peer's release. @param work - a folder for temporary files */
-export async function makeTrees(peer: Daemon, work: string, format: number): Promise<TreeManifest> {
+export async function makeTrees(peer: Daemon, work: string): Promise<TreeManifest> {
   const source = join(work, 'source')
   async function ctl(...words: string[]): Promise<string> {
     const env = { XDG_CACHE_HOME: join(work, 'cache') }
@@ -39,7 +38,7 @@ export async function makeTrees(peer: Daemon, work: string, format: number): Pro
     for (const [name, text] of Object.entries(files)) await writeFile(join(source, name), text)
     return source
   }
-  await until('owners are on', () => ctl('owner', 'create', '--quota', '10MB', 'ann'))
+  await ctl('owner', 'create', '--quota', '10MB', 'ann')
   let firstSyncAtMs = 0
   for (const tree of [['--owner', 'ann'], []]) {
     await ctl(...tree, 'sync', await folderWith({ same: 'same', changed: 'old', gone: 'gone' }), '/data')
@@ -56,22 +55,21 @@ export async function makeTrees(peer: Daemon, work: string, format: number): Pro
   await ctl('name', 'create', 'www')
   const site = await ctl('add', '-rQ', await folderWith({ 'index.html': 'site' }))
   await ctl('name', 'publish', 'www', site)
-  if (format >= 6) {
-    await ctl('files', 'write', '--create', '/shared', join(await folderWith({ file: 'shared' }), 'file'))
-    await createShare(peer.client, { cid: (await peer.client.files.stat('/shared')).cid, path: '/shared' })
-    await ctl('files', 'rm', '/shared')
-    await ctl('files', 'purge', '/shared')
-  }
+  await ctl('files', 'write', '--create', '/shared', join(await folderWith({ file: 'shared' }), 'file'))
+  await createShare(peer.client, { cid: (await peer.client.files.stat('/shared')).cid, path: '/shared' })
+  await ctl('files', 'rm', '/shared')
+  await ctl('files', 'purge', '/shared')
   const { client, api } = peer
   const { token } = await client.tokenCreate({ role: 'pin', owner: 'ann' })
   const ann = createClient({ baseUrl: api, token })
-  const [share] = format >= 6 ? await Array.fromAsync(listShares(client)) : []
+  const [share] = await Array.fromAsync(listShares(client))
   return {
     roots: [(await client.files.status()).root, (await ann.files.status()).root],
     token,
     usedBytes: (await client.owner('ann')).bytes,
     name: { id: (await client.names.list())[0]!.name, site },
-    ...(share && { share: share.id, firstSyncAtMs })
+    share: share!.id,
+    firstSyncAtMs
   }
 }
 
@@ -91,16 +89,15 @@ async function checkTree({ files, content }: QuorateClient, root: string, hasRes
   assert.deepEqual(texts, ['same', 'new', 'gone', 'moved', '/removed', 'written'])
 }
 
-/** Call it after the peer has opened the archived folder. */
+/** Call it after the peer has opened the archived folder and collected garbage. */
 export async function checkTrees(peer: Daemon, manifest: TreeManifest): Promise<void> {
   const { roots, token, usedBytes, name, share, firstSyncAtMs } = manifest
   const [{ client }, ann] = [peer, createClient({ baseUrl: peer.api, token })]
-  await collectAll([peer])
   assert.equal((await client.owner('ann')).bytes, usedBytes)
   const [pin] = await Array.fromAsync(ann.allocations())
   assert.deepEqual([pin?.name, await read(ann.content.read(`/ipfs/${pin?.cid}`))], ['of ann', 'of ann'])
   assert.equal(await read(client.content.read(`/ipns/${name.id}/index.html`)), 'site')
-  await succeed(peer, 'name', 'publish', 'www', name.site)
+  await client.names.publish('www', name.site)
   if (share !== undefined) {
     const [found] = await Array.fromAsync(listShares(client))
     assert.deepEqual([found?.id, await read(client.content.read(`/ipfs/${found?.cid}`))], [share, 'shared'])

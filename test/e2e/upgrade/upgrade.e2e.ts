@@ -5,13 +5,15 @@ import { existsSync } from 'node:fs'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
+import { createClient } from '@quorate/client'
 import { decodeCheckedJson, encodeCheckedJson } from '../../../packages/raft/src/storage/checked-json.ts'
 import { openPinsetState } from '../../../packages/service/src/state/pinset-state.ts'
 import { openLevelStore } from '../../../packages/service/src/state/store/level-store.ts'
-import { inlineCid, readContent, untilStatus, whileFrozen } from '../support/content.ts'
+import { inlineCid, readContent, untilStatus } from '../support/content.ts'
 import { type Daemon, run } from '../support/daemon.ts'
-import { contentOf, hashesOf, makeLeader, unpack } from '../support/released-folders.ts'
-import { checkTrees } from '../support/released-trees.ts'
+import { assertStored } from '../support/datacenters.ts'
+import { collectGarbage, contentOf, hashesOf, LAST_WRITES, makeLeader, unpack } from '../support/released-folders.ts'
+import { checkTrees, read } from '../support/released-trees.ts'
 
 const command = (peer: Daemon, ...args: string[]) => run(peer.programs.service, ['--config', peer.folder, ...args])
 
@@ -21,6 +23,26 @@ async function assertHolds(peer: Daemon, cids: readonly string[]): Promise<void>
     const { name, metadata } = (await peer.client.allocation(cid)).pin
     assert.deepEqual([name, { ...metadata }], [`file ${number}`, { number: `${number}` }])
   }
+}
+
+/** Owners, trees and WebDAV locks need feature levels up to 15, which the cluster must reach without its absent server. */
+async function assertHasFeatures({ client, api }: Daemon): Promise<void> {
+  await client.ownerCreate('bob')
+  const body = '<lockinfo xmlns="DAV:"><lockscope><exclusive/></lockscope><locktype><write/></locktype></lockinfo>'
+  const locked = await fetch(`${api}/dav/locked`, { method: 'LOCK', body })
+  assert.ok(locked.ok, await locked.text())
+  const { token } = await client.tokenCreate({ role: 'pin', owner: 'bob' })
+  for (const { files } of [client, createClient({ baseUrl: api, token })]) {
+    await files.write('/after', 'the upgrade', { create: true })
+    assert.equal(await read(files.read('/after')), 'the upgrade')
+  }
+}
+
+/** Reads the files from each peer while the others cannot send them. */
+async function assertEachHolds(peers: readonly Daemon[], cids: readonly string[]): Promise<void> {
+  for (const cid of cids) await untilStatus(peers, cid, 'pinned')
+  const files = cids.map((cid, number) => ({ cid, content: contentOf(number) }))
+  for (const peer of peers) await assertStored(peer, peers, files)
 }
 
 describe('the folder of a release', () => {
@@ -33,7 +55,7 @@ describe('the folder of a release', () => {
       await peer.start().ready()
       for (const cid of cids) await untilStatus(peers, cid, 'pinned')
       assert.equal((await peer.client.id()).ipfs.id, ipfsId)
-      assert.equal((await peer.ctl('ipfs', 'gc')).code, 0)
+      await collectGarbage(peer)
       await assertHolds(peer, cids)
       assert.equal(trees !== undefined, archive >= 'format-5')
       if (trees !== undefined) await checkTrees(peer, trees)
@@ -45,21 +67,19 @@ describe('the folder of a release', () => {
     })
   }
 
-  it('opens on three killed peers of format 1, of which one lags and one applies the whole log again', async (t) => {
+  it('opens on killed peers of format 1, of which one is absent, one lags and one applies the whole log again', async (t) => {
     const { peers, cids } = await unpack(t, 'format-1-three-peers')
-    await rm(join(peers[1]!.folder, 'state'), { recursive: true })
-    await Promise.all(peers.map((peer) => peer.start().ready()))
-    for (const cid of cids) await untilStatus(peers, cid, 'pinned')
+    const [absent, replaying, lagging] = peers as [Daemon, Daemon, Daemon]
+    await rm(join(replaying.folder, 'state'), { recursive: true })
+    await Promise.all([replaying, lagging].map((peer) => peer.start().ready()))
+    await assertHolds(lagging, cids)
+    await assertHasFeatures(lagging)
+    await absent.start().ready()
     // Only a leader without a digest begins a new one.
-    await makeLeader(peers[0]!, peers)
-    await peers[0]!.client.pin(inlineCid(1))
+    await makeLeader(absent, peers)
+    await absent.client.pin(inlineCid(1))
     await untilStatus(peers, inlineCid(1), 'pinned')
-    for (const peer of peers) {
-      const others = peers.filter((other) => other !== peer)
-      await whileFrozen(others, async () => {
-        for (const [number, cid] of cids.entries()) assert.deepEqual(await readContent(peer, cid), contentOf(number))
-      })
-    }
+    await assertEachHolds(peers, cids)
     await Promise.all(peers.map((peer) => peer.stop('SIGKILL')))
     const digests = new Set<number | undefined>()
     for (const peer of peers) {
@@ -71,6 +91,29 @@ describe('the folder of a release', () => {
       [...digests].map((digest) => typeof digest),
       ['number']
     )
+  })
+
+  it('opens on killed peers of 0.26.0 with leases, of which one is absent and one restores its snapshot', async (t) => {
+    const { peers, cids, trees, leased } = await unpack(t, '0.26.0-three-peers')
+    const [absent, ...running] = peers as [Daemon, Daemon, Daemon]
+    const restoring = running[1]
+    await rm(join(restoring.folder, 'state'), { recursive: true })
+    await Promise.all(running.map((peer) => peer.start().ready()))
+    for (const cid of [leased!, ...trees!.roots]) await untilStatus(running, cid, 'pinned')
+    for (const peer of running) await collectGarbage(peer)
+    async function assertHasLastWrites({ client, api }: Daemon): Promise<void> {
+      const ann = createClient({ baseUrl: api, token: trees!.token })
+      const reads = [client.content.read(leased!), client.files.read('/last'), ann.files.read('/last')]
+      assert.deepEqual(await Promise.all(reads.map(read)), Object.values(LAST_WRITES))
+    }
+    await assertHolds(restoring, cids)
+    await assertHasLastWrites(restoring)
+    await checkTrees(restoring, trees!)
+    await assertHasFeatures(restoring)
+    await absent.start().ready()
+    await assertHasLastWrites(absent)
+    assert.equal(await read(absent.client.files.read('/after')), 'the upgrade')
+    await assertEachHolds(peers, cids)
   })
 })
 
