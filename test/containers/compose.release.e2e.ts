@@ -7,8 +7,9 @@ import { it } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { until } from '../e2e/support/daemon.ts'
 import { Section } from '../e2e/support/manual.ts'
+import { LAST_RELEASE } from '../e2e/support/releases.ts'
 import { type Bed, CHECKOUT, createBed, quote, runOutside, skip } from './bed.ts'
-import { buildImages, IMAGES, OLD_COMMIT } from './images.ts'
+import { buildImages, IMAGES } from './images.ts'
 import { Load, summarize, type Targets } from './load.ts'
 
 const PATIENCE_MS = 600_000
@@ -164,17 +165,19 @@ it('takes a cluster from its installation to a reinstallation with Compose', { s
   }
 
   await step('installs the previous release', async () => {
-    const file = `${OLD_COMMIT}:config/container/compose.yaml`
+    const file = `${LAST_RELEASE}:config/container/compose.yaml`
     project.write('compose.yaml', await runOutside(`git -C ${quote(CHECKOUT)} show ${file}`))
     await bed.run(`docker tag ${IMAGES.old} quorate`)
     const install = section('Three peers')
     install.take('cd config/container')
     await project.type(install.take('echo "CLUSTER_SECRET'))
-    // That release was installed without a password.
+    // A later step adds the password to the running cluster.
     install.take('echo "QUORATE_API_PASSWORD')
+    await project.type('echo QUORATE_REQUIRE_PASSWORD=false >> .env')
     await project.type('echo CLUSTER_EMBEDDED_NETWORK=private >> .env')
     for (const command of install.left) await project.type(command)
     await planned(() => project.settle(FIRST_PEERS))
+    await project.type('sed -i /QUORATE_REQUIRE_PASSWORD/d .env')
   })
 
   await step('upgrades, and passes on the variables of .env', async () => {

@@ -2,12 +2,10 @@
 
 import { existsSync, mkdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
+import { LAST_RELEASE } from '../e2e/support/releases.ts'
 import { type Bed, CACHE, CHECKOUT, quote, runOutside } from './bed.ts'
 
-/** The release 0.16.1, from which the tests upgrade. */
-export const OLD_COMMIT = 'eeab3a66'
-
-export const IMAGES = { current: 'quorate:current', old: `quorate:${OLD_COMMIT}` } as const
+export const IMAGES = { current: 'quorate:current', old: `quorate:${LAST_RELEASE}` } as const
 
 const script = `bash ${quote(join(import.meta.dirname, 'build-context.sh'))} ${quote(CACHE)}`
 
@@ -34,10 +32,10 @@ export async function buildImage(bed: Bed, tag: string = IMAGES.current): Promis
 /** Provides both `IMAGES`. The old one never changes, so it is kept in the cache. */
 export async function buildImages(bed: Bed): Promise<void> {
   await buildImage(bed)
-  const file = `images/${OLD_COMMIT}.tar`
+  const file = `images/${LAST_RELEASE}.tar`
   if (existsSync(join(CACHE, file))) await bed.run(`docker load --input /cache/${file}`)
   else {
-    await build(bed, IMAGES.old, OLD_COMMIT)
+    await build(bed, IMAGES.old, LAST_RELEASE)
     await bed.run(`docker save --output /state/old.tar ${IMAGES.old}`)
     mkdirSync(join(CACHE, 'images'), { recursive: true })
     renameSync(join(bed.state, 'old.tar'), join(CACHE, file))

@@ -1,19 +1,14 @@
 /** A simulated cluster stays available on slow disks and slow links, also when it loses its leader there. */
 
 import assert from 'node:assert/strict'
-import { mkdtempDisposableSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
 import { beforeEach, describe, it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Random } from '../../nemesis/random.ts'
 import { freeEndedSimulations } from '../../platform/memory.ts'
-import { loadRelease } from '../../platform/programs.ts'
 import { machineOf, simulate } from '../../platform/simulate.ts'
 import { inlineCid } from '../support/content.ts'
-import { bootstrapCluster, Daemon, secret, until } from '../support/daemon.ts'
+import { bootstrapCluster, type Daemon, until } from '../support/daemon.ts'
 import { leaderOf, statusOf } from '../support/leader.ts'
-import { buildRelease } from '../support/releases.ts'
 import { tier } from '../support/tier.ts'
 
 interface Conditions {
@@ -98,36 +93,6 @@ describe('three servers', () => {
           throw new Error(`${error}\n${daemons.map(({ name, log }) => `--- ${name}\n${log}`).join('\n')}`)
         }
       })
-    })
-
-  if (tier === 'release')
-    it('find a stable leader if the first one runs an earlier release', async (t) => {
-      using folder = mkdtempDisposableSync(join(tmpdir(), 'quorate-release-'))
-      const programs = buildRelease(folder.path, 'eeab3a66')
-      await loadRelease(dirname(programs.service.at(-1)!))
-      const mixed = async (conditions: Conditions): Promise<void> => {
-        const env = { CLUSTER_SECRET: secret() }
-        const older = await Daemon.init({ name: 'older', env, programs })
-        const newer = await Promise.all(['peer2', 'peer3'].map((name) => Daemon.init({ name, env })))
-        await older.start().ready()
-        for (const daemon of newer) await daemon.start(['--bootstrap', older.address]).ready()
-        assert.equal(await leaderOf([older, ...newer]), older)
-        slowDown([older, ...newer], conditions)
-        const leads = ({ log }: Daemon) => log.match(/role=\S+ term/g)!.at(-1) === 'role=leader term'
-        // The commands of the earlier release keep their fixed timeouts, so only the other peers are used.
-        const works = () => useAll(newer).then(() => newer.some(leads))
-        await Promise.all([
-          until('a newer peer leads', () => newer.some(leads), SETTLE_MS),
-          until('the newer peers work', works, SETTLE_MS, 2000)
-        ])
-        await assertSettles(newer)
-        const terms = newer.map(termOf)
-        for (const endMs = performance.now() + SETTLE_MS; performance.now() < endMs; await delay(5000))
-          await useAll(newer)
-        assert.deepEqual(newer.map(termOf), terms)
-      }
-      for (const [seed, conditions] of cases.slice(0, 10).entries())
-        await t.test(JSON.stringify(conditions), async () => void (await simulate(seed, () => mixed(conditions))))
     })
 
   it('hand the leadership to a server with a slow disk if they are asked to, while they take changes', async () => {

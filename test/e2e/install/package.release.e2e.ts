@@ -1,12 +1,12 @@
 /** The libraries as they are published: packed, installed into an empty folder, and used from there as built JavaScript. `readme.scaled.e2e.ts` does the same with the programs. */
 
 import assert from 'node:assert/strict'
-import { copyFile, glob, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { glob, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { cleanUp, Daemon, type Finished, freePort, run } from '../support/daemon.ts'
+import { cleanUp, Daemon, type Finished, run } from '../support/daemon.ts'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const packages = ['wire', 'raft', 'client', 'gossip', 'ctl', 'service']
@@ -112,7 +112,6 @@ describe('the libraries, packed and installed into an empty folder', () => {
 
   it('have types that a program compiles against, and that tell the truth', async () => {
     await writeFile(join(folder, 'program.ts'), PROGRAM)
-    await copyFile(join(root, 'test/e2e/support/first-release.ts.txt'), join(folder, 'first-release.ts'))
     const options = {
       compilerOptions: {
         target: 'es2024',
@@ -123,7 +122,7 @@ describe('the libraries, packed and installed into an empty folder', () => {
         types: ['node'],
         typeRoots: [join(root, 'node_modules', '@types')]
       },
-      files: ['program.ts', 'first-release.ts']
+      files: ['program.ts']
     }
     const project = join(folder, 'tsconfig.json')
     await writeFile(project, JSON.stringify(options))
@@ -151,15 +150,6 @@ describe('the libraries, packed and installed into an empty folder', () => {
     })
     assert.equal(code, 0, stderr)
     assert.deepEqual(JSON.parse(stdout), { copies: ['pinned'], pins: [cid], count: 5 })
-  })
-
-  it('run a program that was written for the first release', async () => {
-    const { code, stdout, stderr } = await run([process.execPath], [join(folder, 'first-release.js'), folder], {
-      env: { ...env, API_PORT: String(await freePort()) },
-      timeoutMs: 90_000
-    })
-    assert.equal(code, 0, stderr)
-    assert.match(stdout, /^all checks passed$/m)
   })
 
   it('have the commands of the peer and of its client, and the web page', async () => {

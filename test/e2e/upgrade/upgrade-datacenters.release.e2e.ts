@@ -1,4 +1,4 @@
-/** Upgrades a datacenter of release 0.16.1 with a client, and then the datacenter that mirrors it, one peer at a time. */
+/** Upgrades a datacenter of the last release with a client, and then the datacenter that mirrors it, one peer at a time. */
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -21,17 +21,14 @@ import {
   untilMirror
 } from '../support/datacenters.ts'
 import { makeLeader } from '../support/released-folders.ts'
-import { buildRelease } from '../support/releases.ts'
+import { buildRelease, LAST_RELEASE } from '../support/releases.ts'
 import { succeed } from '../support/sharded.ts'
 
-/** The oldest release that works with the current one. */
-const RELEASE = 'eeab3a66'
-
-it(`mirrors and clients of ${RELEASE} keep following and lose nothing while all peers are upgraded`, async () => {
+it(`mirrors and clients of ${LAST_RELEASE} keep following and lose nothing while all peers are upgraded`, async () => {
   await using parts = new AsyncDisposableStack()
   const folder = await mkdtemp(join(tmpdir(), 'quorate-release-'))
   parts.defer(() => rm(folder, { recursive: true, force: true }))
-  const programs = buildRelease(folder, RELEASE)
+  const programs = buildRelease(folder)
   const dc1 = await startDatacenter(parts, 'dc1', 3, { programs })
   const dc2 = await startDatacenter(parts, 'dc2', 2, { programs, mirrors: ['dc1'] })
   const source = dc1.servers[0]!

@@ -5,21 +5,17 @@
 
 import { randomInt, randomUUID } from 'node:crypto'
 import { EventEmitter, on } from 'node:events'
-import { mkdtempDisposable, readFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Lock } from '@quorate/base'
 import { CID } from 'multiformats/cid'
 import { type Programs, until } from '../../e2e/support/daemon.ts'
-import { buildRelease } from '../../e2e/support/releases.ts'
 import { buildWith } from '../../model/bugs/plant.ts'
 import type { Lab, LabPeer } from '../lab.ts'
 import { FETCH_LIMIT_MS } from '../strangers.ts'
 import { cpuMsOn, type PartInit, type Row, seconds, writeFiles } from './part.ts'
 
-/** The last release that did not keep its addresses in the DHT. */
-const OLD_RELEASE = 'aa158102'
 const SWITCH_OFF = {
   file: 'packages/ipfs/src/embedded/routing/address-upkeep.ts',
   text: 'await dht.publishAddresses(signal).catch(() => false)',
@@ -39,10 +35,9 @@ export async function* afterAnHour(lab: Lab, { short }: PartInit): AsyncIterable
   const sizes: Sizes = short
     ? { files: 200, resolved: 5, fetched: 1, minuteMs: 1_000 }
     : { files: 10_000, resolved: 100, fetched: 5, minuteMs: 60_000 }
-  await using folder = await mkdtempDisposable(join(tmpdir(), 'quorate-release-'))
-  const old = buildRelease(folder.path, OLD_RELEASE)
   const planted = buildWith(SWITCH_OFF)
   const program = (name: string): string[] => [process.execPath, join(planted, `quorate-${name}.js`)]
+  const withoutUpkeep = { service: program('service'), ctl: program('ctl') }
   const rows = new EventEmitter()
   // No server forgets anything in a short run, so it judges nothing.
   const report = (row: Row): void => void rows.emit('row', short ? { text: row.text } : row)
@@ -53,8 +48,8 @@ export async function* afterAnHour(lab: Lab, { short }: PartInit): AsyncIterable
   const lives = [
     async () => stay(await start('stays')),
     async () => move(await start('moves')),
-    async () => fail(await start('old', old)),
-    async () => beReported(await start('off', { service: program('service'), ctl: program('ctl') }))
+    async () => fail(await start('control', withoutUpkeep)),
+    async () => beReported(await start('off', withoutUpkeep))
   ]
   const incoming = on(rows, 'row', { close: ['end'] })
   const ended = Promise.allSettled(lives.map((life) => life())).finally(() => rows.emit('end'))

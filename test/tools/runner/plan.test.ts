@@ -69,8 +69,11 @@ describe('CI', () => {
       )
   })
 
-  it('checks the interfaces and the data folders of earlier releases', () => {
-    assertRuns(['test/surface/surface.slow.test.ts', ...e2e('upgrade/upgrade', 'upgrade/rolling-upgrade.scaled')])
+  it('checks the interfaces of the last release, the upgrade from it, and the stored data of all releases', () => {
+    assertRuns([
+      'test/surface/surface.slow.test.ts',
+      ...e2e('upgrade/upgrade', 'upgrade/backups', 'upgrade/rolling-upgrade')
+    ])
   })
 
   it('runs a total loss, a voter that lost its data, a damaged log, a restart and the web page', () => {
