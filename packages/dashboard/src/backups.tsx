@@ -22,7 +22,7 @@ export function Backups() {
   const text = describeBackups(schedule, nowMs, (peer) =>
     nameOf(members.find(({ id }) => id === peer) ?? { id: peer, peername: '' })
   )
-  const isTroubled = backupsFail(schedule) || (schedule.leftOut?.length ?? 0) > 0
+  const isTroubled = backupsFail(schedule) || schedule.leftOut.length > 0
   return (
     <section aria-labelledby="backups">
       <h2 id="backups">Backups</h2>
