@@ -18,6 +18,7 @@ import type {
   NodeId,
   RaftCore
 } from '../../../raft/src/core/types.ts'
+import { checksum } from '../../../raft/src/storage/checksum.ts'
 import type { KnownPeers } from '../../../raft/src/transport/admission.ts'
 import type { Prng } from '../prng.ts'
 import { Violation } from '../violation.ts'
@@ -26,7 +27,6 @@ import type { SimActor } from './actor.ts'
 import { knownTo } from './admissions.ts'
 import { SimApplier } from './applier.ts'
 import { loadCore } from './bugs/load-core.ts'
-import { checksum } from './checksum.ts'
 import { type Disk, type PersistEffect, stateOf } from './disk.ts'
 import { messageDigest, TraceCode } from './history.ts'
 import type { ElectionConduct } from './judges/election-conduct.ts'

@@ -11,7 +11,6 @@ import { EMPTY_CONFIG } from '../../../raft/src/core/members.ts'
 import type { Message } from '../../../raft/src/core/messages.ts'
 import { Prng } from '../prng.ts'
 import { EventKind, type SimEvent } from '../world.ts'
-import { checksum } from './checksum.ts'
 import { Disk } from './disk.ts'
 import { NodeView } from './judges/view.ts'
 import { SimNode } from './node.ts'
@@ -38,7 +37,7 @@ export const DEFAULT_FAULTS_MS = 20_000
 export function simulate(init: SimulationInit): SimulationReport {
   const prng = new Prng(init.seed)
   const profile = drawProfile(prng.fork('profile'), init.without, init.pace)
-  const run = new Simulation<SimNode, Message>('core', init, profile, checksum)
+  const run = new Simulation<SimNode, Message>('core', init, profile)
   const { world, network, panel, nodes } = run.stage
   const around: NodeSurroundings = {
     ...run.around,

@@ -3,7 +3,8 @@
  * `full/simulate-full.ts`, which differ in their nodes.
  */
 
-import type { Checksum, ClusterConfig } from '../../../raft/src/core/types.ts'
+import type { ClusterConfig } from '../../../raft/src/core/types.ts'
+import { checksum } from '../../../raft/src/storage/checksum.ts'
 import { Network, type NetworkStats } from '../network.ts'
 import { Prng } from '../prng.ts'
 import { Violation } from '../violation.ts'
@@ -107,7 +108,7 @@ export class Simulation<Node extends SimActor, Payload> {
    * @param mode - only the core mode judges the timing of elections and reads, and has clients that use sessions and
    *   react to faults
    */
-  constructor(mode: 'core' | 'full', init: CommonInit, profile: SwarmProfile, checksum: Checksum) {
+  constructor(mode: 'core' | 'full', init: CommonInit, profile: SwarmProfile) {
     const { seed, nodes: voterCount = 5, mutations = new Set(), consequencesOnly = false } = init
     const isCore = mode === 'core'
     const prng = new Prng(seed)

@@ -8,7 +8,6 @@
  * process.
  */
 
-import { crc32 } from 'node:zlib'
 import { Prng } from '../../prng.ts'
 import { EventKind, type SimEvent } from '../../world.ts'
 import {
@@ -76,7 +75,7 @@ class FullSimulation {
     const prng = new Prng(init.seed)
     const drawn = drawProfile(prng.fork('profile'), [...(without as FaultFamily[]), 'slowWorld'], pace)
     const { full, profile } = drawFullProfile(prng.fork('full profile'), drawn, without)
-    this.#simulation = new Simulation('full', init, profile, crc32)
+    this.#simulation = new Simulation('full', init, profile)
     const { stage, around, first, size, nemesis } = this.#simulation
     const { world, network, nodes } = stage
     const judge = (task: () => void): void => this.#judge(task)
