@@ -5,6 +5,7 @@
  * @see https://ipld.io/specs/codecs/dag-pb/spec/
  */
 
+import { fieldsOf } from '@quorate/base/protobuf'
 import { CID } from 'multiformats/cid'
 import { packCid } from './cids.ts'
 import {
@@ -16,7 +17,6 @@ import {
   type Output,
   quotedKey
 } from './ipld-value.ts'
-import { fieldsOf } from './pb-fields.ts'
 
 /** The protobuf tags of the fields of a node (first line) and of a link (second line). */
 const [DATA, LINK] = [0x0a, 0x12]

@@ -6,8 +6,8 @@
  */
 
 import { readWhole } from '@quorate/base'
+import { BYTES, fieldNumber, fieldsOf, VARINT } from '@quorate/base/protobuf'
 import { CID } from 'multiformats/cid'
-import { BYTES, fieldsOf, VARINT } from './pb-fields.ts'
 
 const NODE = { links: 2, last: 2 } as const
 const LINK = { hash: 1, last: 3 } as const
@@ -29,7 +29,7 @@ export function pbLinks(bytes: Uint8Array): CID[] {
 function valuesOf(message: Uint8Array, wanted: number, last: number): Uint8Array[] {
   const values: Uint8Array[] = []
   for (const [tag, value] of fieldsOf(message)) {
-    const [field, type] = [Math.floor(tag / 8), tag % 8]
+    const [field, type] = [fieldNumber(tag), tag % 8]
     if (field < 1 || field > last || (type !== BYTES && (type !== VARINT || field === wanted)))
       throw new Error(`DAG-PB has no field ${field} of type ${type}`)
     if (field === wanted) values.push(value as Uint8Array)

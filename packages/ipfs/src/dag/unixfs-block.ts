@@ -10,7 +10,7 @@ import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
 import { DAG_PB, RAW } from './cids.ts'
 import { malformedBlock } from './links.ts'
-import { fieldsOf, readInteger } from './pb-fields.ts'
+import { fieldsOf, readInteger } from '@quorate/base/protobuf'
 import { PbNode } from './pb-node.ts'
 
 /** The types of UnixFS, in the order of their numbers. */

@@ -14,7 +14,7 @@ import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { asError, MalformedError } from '@quorate/base'
-import { bytesField, fieldsOf, fixed64Field, varintField } from '../transport/protobuf.ts'
+import { bytesField, type FieldValue, fixed64Field, lastValuesOf, varintField } from '@quorate/base/protobuf'
 
 export const AUTONAT_V1 = '/libp2p/autonat/1.0.0'
 export const AUTONAT_V2 = '/libp2p/autonat/2/dial-request'
@@ -153,7 +153,7 @@ export class AutoNat {
  *
  * @throws {MalformedError} if the message is missing or malformed
  */
-export function lastValues(message: Uint8Array | number | undefined): Map<number, Uint8Array | number> {
+export function lastValues(message: FieldValue | undefined): Map<number, FieldValue> {
   if (!(message instanceof Uint8Array)) throw new MalformedError('a message of AutoNAT is missing')
-  return new Map(fieldsOf(message, { hasFixed64: true }))
+  return lastValuesOf(message)
 }

@@ -5,7 +5,7 @@
  * @see https://github.com/libp2p/specs/blob/master/kad-dht/README.md#rpc-messages
  */
 
-import { bytesField, fieldsOf, valuesOf, varintField } from '../transport/protobuf.ts'
+import { bytesField, fieldNumber, fieldsOf, valuesOf, varintField } from '@quorate/base/protobuf'
 
 const TYPE = { putValue: 0, getValue: 1, addProvider: 2, getProviders: 3, findNode: 4 } as const
 const MESSAGE = { type: 1, key: 2, record: 3, closer: 8, providers: 9 } as const
@@ -77,7 +77,7 @@ export function decodeAnswer(bytes: Uint8Array): DhtAnswer {
  * @throws {MalformedError} if the response is malformed
  */
 export const isEchoedRecord = (bytes: Uint8Array): boolean =>
-  fieldsOf(bytes).find(([number]) => number === MESSAGE.type)?.[1] === TYPE.addProvider
+  fieldsOf(bytes).find(([tag]) => fieldNumber(tag) === MESSAGE.type)?.[1] === TYPE.addProvider
 
 function decodePeer(bytes: Uint8Array): NamedPeer[] {
   const short = (field: number, count: number): Buffer[] =>

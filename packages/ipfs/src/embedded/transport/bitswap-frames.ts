@@ -7,10 +7,10 @@
  */
 
 import { ByteReader, ByteWriter } from '@quorate/base'
+import { bytesField, fieldNumber, fieldsOf, valuesOf, varintField } from '@quorate/base/protobuf'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { hashFunctionOf, MAX_BLOCK_BYTES } from '../../dag/cids.ts'
-import { bytesField, fieldsOf, valuesOf, varintField } from './protobuf.ts'
 
 export const BITSWAP_PROTOCOL = '/ipfs/bitswap/1.2.0'
 
@@ -74,8 +74,9 @@ export function* decodePresences(message: Uint8Array): Generator<{ readonly cid:
   for (const presence of valuesOf(message, PRESENCE)) {
     let cid: CID | undefined
     let has = true
-    for (const [part, value] of fieldsOf(presence)) {
-      const bytes = typeof value === 'number' ? Uint8Array.of(Math.min(1, value)) : value
+    for (const [tag, value] of fieldsOf(presence)) {
+      const part = fieldNumber(tag)
+      const bytes = value instanceof Uint8Array ? value : Uint8Array.of(value > 0 ? 1 : 0)
       if (part === PRESENCE_CID) cid = CID.decode(bytes)
       else if (part === PRESENCE_TYPE) has = bytes[0] === 0
     }
@@ -109,8 +110,9 @@ export function* decodeBlocks(message: Uint8Array): Generator<{ readonly cid: CI
 export function withholding(frame: Uint8Array, isWithheld: (cid: CID) => boolean): Uint8Array {
   const fields: Uint8Array[] = []
   let isChanged = false
-  for (const [number, value] of fieldsOf(new ByteReader(frame).bytes())) {
-    const field = typeof value === 'number' ? varintField(number, value) : bytesField(number, value)
+  for (const [tag, value] of fieldsOf(new ByteReader(frame).bytes())) {
+    const number = fieldNumber(tag)
+    const field = value instanceof Uint8Array ? bytesField(number, value) : varintField(number, Number(value))
     const cid = offeredIn(field)
     if (cid === undefined || !isWithheld(cid)) fields.push(field)
     else {

@@ -13,7 +13,8 @@ import { createReadStream } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { multiaddr } from '@multiformats/multiaddr'
-import { ByteReader, fallbackOn, MalformedError } from '@quorate/base'
+import { fallbackOn, MalformedError } from '@quorate/base'
+import { lastValuesOf, valuesOf } from '@quorate/base/protobuf'
 import { cidFromBytes, type Pin, type PinType, parsePeerId } from '@quorate/client/api'
 import { base32upper } from 'multiformats/bases/base32'
 import { base58btc } from 'multiformats/bases/base58'
@@ -159,21 +160,12 @@ interface Fields {
   bytes(field: number): readonly Uint8Array[]
 }
 
-/** Reads the fields of a protobuf message. Only varint fields and length-delimited fields are supported. */
 function readFields(message: Uint8Array): Fields {
-  const reader = new ByteReader(message)
-  const numbers = new Map<number, number>()
-  const values = new Map<number, Uint8Array[]>()
-  while (reader.remaining > 0) {
-    const tag = reader.varint()
-    const field = tag >> 3
-    if ((tag & 7) === 0) numbers.set(field, reader.varint())
-    else if ((tag & 7) === 2) values.set(field, [...(values.get(field) ?? []), reader.bytes()])
-    else throw new MalformedError(`field ${field} of a pin has the unknown wire type ${tag & 7}`)
-  }
+  const last = lastValuesOf(message)
+  const bytes = (field: number): Uint8Array[] => (last.has(field) ? valuesOf(message, field).toArray() : [])
   return {
-    number: (field) => numbers.get(field) ?? 0,
-    text: (field) => Buffer.from(values.get(field)?.at(-1) ?? []).toString(),
-    bytes: (field) => values.get(field) ?? []
+    number: (field) => (last.get(field) instanceof Uint8Array ? 0 : Number(last.get(field) ?? 0)),
+    text: (field) => Buffer.from(bytes(field).at(-1) ?? []).toString(),
+    bytes
   }
 }
