@@ -1,16 +1,10 @@
-/**
- * Pools the HTTP connections to an S3 service, either direct or through a proxy.
- */
+/** Pools the HTTP connections to an S3 service, either direct or through a proxy. Node's agents talk to the proxy. */
 
 import http, { type ClientRequest, type RequestOptions } from 'node:http'
 import https from 'node:https'
-import { isIP } from 'node:net'
-import { Duplex } from 'node:stream'
-import { connect } from 'node:tls'
+import type { Duplex } from 'node:stream'
 import { errorMessage } from '@quorate/base'
-import { bareHost, type ProxyServer, portOf } from './proxy.ts'
-
-const POOL = { keepAlive: true, maxSockets: 16 }
+import type { ProxyServer } from './proxy.ts'
 
 /** Thrown when the proxy does not open a `CONNECT` tunnel. */
 export class TunnelError extends Error {
@@ -22,7 +16,8 @@ export class TunnelError extends Error {
    */
   readonly status: number | undefined
 
-  constructor(status: number | undefined, cause?: unknown) {
+  constructor(cause: Error & { readonly statusCode?: number }) {
+    const status = cause.statusCode || undefined
     super(`the proxy has not opened a tunnel: ${status === undefined ? errorMessage(cause) : `status ${status}`}`, {
       cause
     })
@@ -30,64 +25,30 @@ export class TunnelError extends Error {
   }
 }
 
-const moduleOf = ({ protocol }: URL): typeof http | typeof https => (protocol === 'https:' ? https : http)
-
-function requestToProxy({ url, headers }: ProxyServer, options: RequestOptions): ClientRequest {
-  // Set the server name explicitly. Node would otherwise check the proxy's certificate against the Host header, which
-  // names the S3 server.
-  const servername = isIP(bareHost(url.hostname)) === 0 ? url.hostname : ''
-  return moduleOf(url).request(url, { ...options, servername, headers: { ...options.headers, ...headers } })
-}
-
 /**
- * An HTTPS agent that connects through a proxy's `CONNECT` tunnel. TLS runs inside the tunnel, so the proxy sees
- * neither the requests nor the files.
+ * Adds two things to Node's agent while it opens a tunnel: the attempt ends with the agent or after the request's
+ * timeout, and the errors of the proxy can be told from those of the server behind it.
  */
 class TunnelAgent extends https.Agent {
-  readonly #proxy: ProxyServer
-  readonly #url: URL
-  readonly #opening = new Set<ClientRequest>()
+  readonly #opening = new Set<(error: Error) => void>()
 
-  constructor(proxy: ProxyServer, url: URL) {
-    super(POOL)
-    this.#proxy = proxy
-    this.#url = url
-  }
-
-  override createConnection(
-    { servername, timeout = 0, rejectUnauthorized }: https.RequestOptions,
-    done: (error: Error | null, socket: Duplex) => void
-  ): undefined {
-    const fail = done as (error: Error) => void
-    const host = `${this.#url.hostname}:${portOf(this.#url)}`
-    const options = { method: 'CONNECT', path: host, headers: { host }, agent: false, timeout }
-    const request = requestToProxy(this.#proxy, options)
-    this.#opening.add(request)
-    request.on('close', () => this.#opening.delete(request))
-    request.on('timeout', () => request.destroy(new Error(`it was silent for ${timeout / 1000} s`)))
-    request.on('error', (error) => fail(new TunnelError(undefined, error)))
-    request.on('connect', ({ statusCode = 0 }, socket) => {
-      socket.setTimeout(0)
-      if (statusCode >= 200 && statusCode < 300) {
-        // Node fails a request whose socket has unread bytes, as it does if the server answers the handshake quickly.
-        // The stream in between hides them. Node's types lack this documented form of `from`.
-        const secure = connect({
-          socket: Duplex.from({ readable: socket, writable: socket } as unknown as Duplex),
-          host: bareHost(this.#url.hostname),
-          servername,
-          ...(rejectUnauthorized === false && { rejectUnauthorized })
-        })
-        // An idle tunnel must not keep the process running.
-        return done(null, Object.assign(secure, { ref: () => socket.ref(), unref: () => socket.unref() }))
-      }
-      socket.destroy()
-      fail(new TunnelError(statusCode))
-    })
-    request.end()
+  override createConnection(options: https.RequestOptions, done: (error: Error | null, socket: Duplex) => void) {
+    const { timeout } = options
+    const end = (error: Error | null, socket: Duplex = toProxy): void => {
+      if (!this.#opening.delete(end)) return
+      clearTimeout(timer)
+      if (error) toProxy.destroy()
+      done(error && socket === toProxy ? new TunnelError(error) : error, socket)
+    }
+    // Node's own timeout does not cover the TLS handshake inside the tunnel.
+    const timer = timeout ? setTimeout(end, timeout, new Error(`it was silent for ${timeout / 1000} s`)) : undefined
+    this.#opening.add(end)
+    const toProxy: Duplex = super.createConnection(options, end)!
+    return toProxy
   }
 
   override destroy(): void {
-    for (const request of this.#opening) request.destroy()
+    for (const end of this.#opening) end(new Error('the connection is no longer needed'))
     super.destroy()
   }
 }
@@ -96,13 +57,16 @@ export class Connections implements Disposable {
   /** One agent per origin. A second origin is used if the bucket turns out to be in another region. */
   readonly #agents = new Map<string, http.Agent>()
 
+  agentFor(url: URL, proxy: ProxyServer | undefined): http.Agent {
+    return this.#agents.getOrInsertComputed(url.origin, () => {
+      const Agent = url.protocol !== 'https:' ? http.Agent : proxy === undefined ? https.Agent : TunnelAgent
+      const proxyEnv = proxy && { http_proxy: proxy.url.href, https_proxy: proxy.url.href }
+      return new Agent({ keepAlive: true, maxSockets: 16, proxyEnv })
+    })
+  }
+
   request(url: URL, proxy: ProxyServer | undefined, options: RequestOptions): ClientRequest {
-    const isTunnel = proxy !== undefined && url.protocol === 'https:'
-    const agent = this.#agents.getOrInsertComputed(url.origin, () =>
-      isTunnel ? new TunnelAgent(proxy, url) : new (moduleOf(proxy?.url ?? url).Agent)(POOL)
-    )
-    if (proxy === undefined || isTunnel) return moduleOf(url).request(url, { ...options, agent })
-    return requestToProxy(proxy, { ...options, agent, path: url.href, headers: { ...options.headers, host: url.host } })
+    return (url.protocol === 'https:' ? https : http).request(url, { ...options, agent: this.agentFor(url, proxy) })
   }
 
   [Symbol.dispose](): void {

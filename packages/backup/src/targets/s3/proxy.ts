@@ -1,6 +1,8 @@
 /**
  * Chooses the proxy for a URL from the same environment variables that curl reads. Error messages give only the
  * variable's name, because its value may contain a password.
+ *
+ * `NO_PROXY` is matched here and not by Node, which knows no subnets, and does not apply `example.org` to subdomains.
  */
 
 import { BlockList, isIP } from 'node:net'
@@ -13,10 +15,8 @@ type Env = NonNullable<TargetOptions['env']>
 export interface ProxyServer {
   /** A description for use in messages, such as `the proxy in HTTPS_PROXY`. */
   readonly name: string
-  /** The URL of the proxy, without credentials. */
+  /** The URL of the proxy. It may contain credentials, so it must not appear in messages. */
   readonly url: URL
-  /** The headers with the proxy's credentials. They must be sent only to the proxy. */
-  readonly headers: Readonly<Record<string, string>>
 }
 
 /**
@@ -26,8 +26,8 @@ export interface ProxyServer {
 const variableOf = (env: Env, name: string): string => (env[name]?.trim() ? name : name.toUpperCase())
 
 /** Removes the brackets from an IPv6 address, and the trailing dot from a host name. */
-export const bareHost = (host: string): string => host.replace(/^\[|\]$|\.$/g, '')
-export const portOf = (url: URL): string => url.port || (url.protocol === 'https:' ? '443' : '80')
+const bareHost = (host: string): string => host.replace(/^\[|\]$|\.$/g, '')
+const portOf = (url: URL): string => url.port || (url.protocol === 'https:' ? '443' : '80')
 
 /**
  * Returns the proxy to use for a URL, or undefined for a direct connection.
@@ -53,9 +53,9 @@ export function parseProxy(text: string, variable: string): ProxyServer {
       `${variable} must be the URL of an HTTP or HTTPS proxy, such as http://user:password@proxy:3128, with the signs in the password percent-encoded`
     )
   }
-  const credentials = Buffer.from(percentDecode(`${url.username}:${url.password}`))
-  const headers = credentials.length > 1 ? { 'proxy-authorization': `Basic ${credentials.toString('base64')}` } : {}
-  return { name: `the proxy in ${variable}`, url: new URL(url.origin), headers }
+  // Node refuses a percent sign that does not begin an escape.
+  for (const part of ['username', 'password'] as const) url[part] = encodeURIComponent(percentDecode(url[part]))
+  return { name: `the proxy in ${variable}`, url }
 }
 
 /**
