@@ -6,7 +6,7 @@
  * identity, the key file contains only its recipient (public key), and serves to check which identity is the right one.
  */
 
-import { Decrypter, Encrypter, generateIdentity, identityToRecipient } from 'age-encryption'
+import { Decrypter, Encrypter, generateX25519Identity, identityToRecipient } from 'age-encryption'
 import type { Key } from './key.ts'
 import { TargetError } from './target-error.ts'
 
@@ -41,7 +41,8 @@ export function wrapIdentity(identity: string, password: string): Promise<Uint8A
 
 export async function newKeyFile(key: Key): Promise<Opened & { readonly bytes: Uint8Array }> {
   if (key.type === 'password') {
-    const identity = await generateIdentity()
+    // The library's default is a post-quantum key, which `age` before 1.3 cannot read.
+    const identity = await generateX25519Identity()
     const lackingNormalForm = normalFormsOf(key.password).includes(key.password) ? [] : [identity]
     return { bytes: await wrapIdentity(identity, key.password), identities: [identity], lackingNormalForm }
   }

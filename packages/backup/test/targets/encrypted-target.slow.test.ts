@@ -79,7 +79,7 @@ describe('an encrypted target', () => {
     assert.deepEqual(others, [])
     const age = new Decrypter()
     age.addPassphrase(mixed)
-    assert.match(await age.decrypt(await readFile(first!), 'text'), /^AGE-SECRET-KEY-/)
+    assert.match(await age.decrypt(await readFile(first!), 'text'), /^AGE-SECRET-KEY-1/)
   })
 
   it('reads a password however it was saved, and refuses an empty one', async (t) => {
