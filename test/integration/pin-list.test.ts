@@ -202,7 +202,7 @@ describe('a list of pins', () => {
       (text: string) => Buffer.from(text),
       (text: string) => Buffer.from(`\ufeff${text}`),
       (text: string) => Buffer.from(text, 'latin1'),
-      (text: string) => Buffer.from(text, 'utf16le'),
+      (text: string) => Buffer.from(`\ufeff${text}`, 'utf16le'),
       (text: string) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16()
     ]
     const layout = [
@@ -247,7 +247,7 @@ describe('a list of pins', () => {
       /^\[\{"error":"the quote in line 2 ends only here/
     )
     assert.match(JSON.stringify((await read(`{"results": [\n{"cid": "${a}"}`)).at(-1)), /cut off.*"line":2/)
-    await assert.rejects(read(Buffer.from(`${a}\n\udc00`, 'utf16le')), /line 2 is not valid UTF-16/)
+    await assert.rejects(read(Buffer.from(`\ufeff${a}\n\udc00`, 'utf16le')), /line 2: it is not valid UTF-16/)
     await assert.rejects(read('PK\x03\x04\0\0'), /not a text file/)
   })
 })

@@ -50,8 +50,8 @@ const TEXT_MATCH = new RegExp(
   'g'
 )
 
-/** The files whose job it is to read the texts of older peers and of Kubo. */
-const MARKED = ['client/src/api/older-peers.ts', 'ipfs/src/foreign-errors.ts']
+/** The files whose job it is to read the texts of IPFS Cluster and of Kubo. */
+const MARKED = ['client/src/api/ipfs-cluster-errors.ts', 'ipfs/src/foreign-errors.ts']
 
 /** The other files that match on a text, by their name: how often, and why there is no field or code to use instead. */
 const EXCEPTIONS: Readonly<Record<string, readonly [count: number, why: string]>> = {

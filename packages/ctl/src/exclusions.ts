@@ -1,6 +1,6 @@
 /** The options with which `add`, `publish` and `sync` leave files out. */
 
-import { readUpTo } from '@quorate/base'
+import { errorMessage, readUpTo } from '@quorate/base'
 import { decodeText } from '@quorate/client'
 import type { Options } from 'yargs'
 import type { Arguments } from './arguments.ts'
@@ -27,7 +27,11 @@ async function readPatterns(path: string): Promise<string> {
   const bytes = await readUpTo(readFile(path), MAX_FILE_BYTES)
   if (bytes === undefined)
     throw new CtlError(`the patterns in ${JSON.stringify(path)} have more than ${MAX_FILE_BYTES} bytes`)
-  return decodeText(bytes)
+  try {
+    return decodeText(bytes)
+  } catch (cause) {
+    throw new CtlError(`cannot read the patterns in ${JSON.stringify(path)}: ${errorMessage(cause)}`)
+  }
 }
 
 /**

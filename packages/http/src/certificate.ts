@@ -3,6 +3,7 @@
 import { createSecureContext } from 'node:tls'
 import { isDeepStrictEqual } from 'node:util'
 import { errorMessage } from '@quorate/base'
+import { InvalidTextError } from '@quorate/client/api'
 import { readTextFile, withLineFeeds } from '@quorate/config'
 
 const CHECK_INTERVAL_MS = 10_000
@@ -18,7 +19,12 @@ export interface Certificate {
  * Reads a PEM file and converts it to UTF-8 with LF line endings. OpenSSL accepts neither UTF-16 nor lines that end
  * with CR.
  */
-const readPem = async (path: string): Promise<Buffer> => Buffer.from(withLineFeeds(await readTextFile(path)))
+async function readPem(path: string): Promise<Buffer> {
+  const text = await readTextFile(path).catch((cause: unknown) => {
+    throw cause instanceof InvalidTextError ? new Error(`cannot read ${path}: ${cause.message}`, { cause }) : cause
+  })
+  return Buffer.from(withLineFeeds(text))
+}
 
 /**
  * Reads a certificate and its key, and checks that they form a valid pair. The error names both files, because

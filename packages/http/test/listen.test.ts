@@ -77,7 +77,7 @@ describe('an HTTP listener', () => {
     if (files === undefined) return t.skip('there is no openssl to make a certificate')
     const { cert, key } = await readCertificate(files.sslCertFile, files.sslKeyFile)
     await writeFile(files.sslCertFile, `\ufeff${cert}`.replaceAll('\n', '\r'), 'utf16le')
-    await writeFile(files.sslKeyFile, `${key}`.replaceAll('\n', '\r\n'), 'utf16le')
+    await writeFile(files.sslKeyFile, `\ufeff${key}`.replaceAll('\n', '\r\n'), 'utf16le')
     const read = await readCertificate(files.sslCertFile, files.sslKeyFile)
     assert.deepEqual([read.cert, read.key], [cert, key])
   })

@@ -46,12 +46,11 @@ export async function readKey({ passwordFile, identityFile, env }: TargetOptions
 }
 
 async function readLines(path: string, kind: string): Promise<string[]> {
-  let bytes: Uint8Array
   try {
-    bytes = await buffer(createReadStream(path, { end: MAX_FILE_BYTES }))
+    const bytes = await buffer(createReadStream(path, { end: MAX_FILE_BYTES }))
+    if (bytes.length <= MAX_FILE_BYTES) return decodeText(bytes).split(/\r\n?|\n/)
   } catch (cause) {
     throw new TargetError('key', `cannot read the ${kind} file ${path}: ${errorMessage(cause)}`, { cause })
   }
-  if (bytes.length <= MAX_FILE_BYTES) return decodeText(bytes).split(/\r\n?|\n/)
   throw new TargetError('key', `the ${kind} file ${path} is larger than ${MAX_FILE_BYTES} bytes`)
 }

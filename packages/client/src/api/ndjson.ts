@@ -7,7 +7,7 @@
  */
 
 import { type Codec, DecodeError, encodeJson, parseJson } from './json.ts'
-import { decodeWithLineFeeds, isInvalidText } from './text-encoding.ts'
+import { decodeWithLineFeeds, InvalidTextError } from './text-encoding.ts'
 
 /**
  * The longest line that the reader accepts. A pin with the status of every peer has a few hundred kilobytes at most.
@@ -35,7 +35,7 @@ export async function* decodeLines<T>(codec: Codec<T>, source: AsyncIterable<Uin
 
 /**
  * Splits a stream into lines, and yields the lines that each chunk completes, including empty lines. The last line
- * needs no newline. Any line ending and any encoding that `text-encoding.ts` detects is accepted, because the source
+ * needs no newline. Any line ending and any encoding that `text-encoding.ts` decodes is accepted, because the source
  * may be a user's file, as in `curl --data-binary @pins.json`.
  *
  * @throws {DecodeError} when a line is longer than `maxBytes`, or is not text
@@ -66,7 +66,7 @@ export async function* splitLines(
       if (length > maxBytes) throw new DecodeError('a line of the stream', `longer than ${maxBytes} bytes`)
     }
   } catch (cause) {
-    throw isInvalidText(cause) ? new DecodeError('a line of the stream', 'not valid UTF-16', { cause }) : cause
+    throw cause instanceof InvalidTextError ? new DecodeError('a line of the stream', cause.message, { cause }) : cause
   }
   if (length > 0) yield [pieces.join('')]
 }

@@ -1,167 +1,121 @@
 /**
- * Detects the encoding of text files that users write or copy, and decodes them. Such a file may be UTF-8, or UTF-16 as
- * Notepad and PowerShell save it on Windows. A byte order mark is removed from the text. Excel and older editors save
- * Windows-1252, which has no byte order mark.
+ * Decodes the text files that users write or copy. A file has one encoding, which its first character outside ASCII
+ * decides: UTF-16 if that is a byte order mark of UTF-16, UTF-8 if it is valid UTF-8, and otherwise Windows-1252, which
+ * Excel saves and the manual allows. A byte order mark is removed from the text.
  */
 
-const CARRIAGE_RETURN = 0x0d
-const LINE_FEED = 0x0a
 /** The character that a decoder substitutes for invalid bytes. */
 const REPLACEMENT = '\ufffd'
+const MAX_CHARACTER_BYTES = 4
+const utf8 = new TextDecoder('utf-8', { ignoreBOM: true })
 
-function encodingOf(start: Uint8Array): string {
-  const [first, second] = start
-  if (first === 0xff && second === 0xfe) return 'utf-16le'
-  if (first === 0xfe && second === 0xff) return 'utf-16be'
-  // Without a byte order mark, UTF-16 is recognized by the zero bytes in its ASCII characters. Only the first line is
-  // examined, because later lines may have been appended in another encoding.
-  const head = start.subarray(0, 256)
-  const lineEnd = head.findIndex((byte) => byte === LINE_FEED || byte === CARRIAGE_RETURN)
-  const pairs = Math.min(head.length, lineEnd < 0 ? head.length : lineEnd + 2) >> 1
-  let balance = 0
-  for (let at = 0; at < 2 * pairs; at += 2) {
-    // Surrogates (0xd800 to 0xdfff) are skipped, because a zero in their low byte would suggest the wrong byte order.
-    const isSurrogate = (start[at]! | start[at + 1]!) >> 3 === 0xd8 >> 3
-    if (!isSurrogate) balance += Number(start[at + 1] === 0) - Number(start[at] === 0)
+/** A file cannot be decoded. The message names the encoding, and calls the file "it". */
+export class InvalidTextError extends TypeError {
+  constructor(reason: string) {
+    super(`${reason}. Save it as UTF-8`)
   }
-  if (Math.abs(balance) <= pairs / 8) balance = Number(second === 0) - Number(first === 0)
-  return balance === 0 || pairs === 0 ? 'utf-8' : balance > 0 ? 'utf-16le' : 'utf-16be'
 }
 
-/**
- * Creates a decoder for the encoding that the first bytes of a text indicate.
- *
- * @param start - the first bytes of the text. Pass at least two, unless the text is shorter
- */
-export function decoderFor(start: Uint8Array, options?: TextDecoderOptions): TextDecoder {
-  return new TextDecoder(encodingOf(start), options)
-}
+/** Decodes a file that arrives in chunks. The result does not depend on where the chunks are split. */
+class FileDecoder {
+  /** Why the text so far is invalid. Invalid bytes appear in the text as {@link REPLACEMENT}. */
+  fault: string | undefined
+  readonly #onGuess: (() => void) | undefined
+  /** Undefined as long as the file is ASCII. The strict decoder only tells invalid bytes from a literal U+FFFD. */
+  #decoders: { readonly lenient: TextDecoder; readonly strict: TextDecoder } | undefined
+  /** The start of the first character outside ASCII, until there are enough bytes to judge it. */
+  #waiting: Uint8Array = new Uint8Array()
+  #isAtStart = true
 
-/**
- * Decodes a whole text file, and detects its encoding.
- *
- * @param onGuess - called if some of the text is not valid Unicode and is decoded as Windows-1252
- */
-export function decodeText(bytes: Uint8Array, onGuess?: () => void): string {
-  const decoder = decoderFor(bytes)
-  return decoder.encoding === 'utf-8' ? decodeLinesOfBytes(bytes, onGuess) : decoder.decode(bytes)
-}
-
-const strictUtf8 = new TextDecoder('utf-8', { fatal: true })
-
-/**
- * Decodes each line as UTF-8 if it is valid, and as Windows-1252 otherwise. The choice is made per line, so that one
- * line from another editor does not garble the others.
- */
-function decodeLinesOfBytes(bytes: Uint8Array, onGuess: (() => void) | undefined): string {
-  try {
-    return strictUtf8.decode(bytes)
-  } catch {
-    onGuess?.()
+  /** @param onGuess - without it, a file is never decoded as Windows-1252 */
+  constructor(onGuess: (() => void) | undefined) {
+    this.#onGuess = onGuess
   }
-  const [utf8, windows] = [new TextDecoder(), new TextDecoder('windows-1252')]
-  // Remove a UTF-8 byte order mark, which Windows-1252 would decode as three letters.
-  const body = bytes.subarray(bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf ? 3 : 0)
-  const guesses = windows.decode(body).split(/([\r\n])/)
-  const lines = utf8.decode(body).split(/([\r\n])/)
-  // A valid UTF-8 line may contain a literal replacement character. In Windows-1252, its three bytes appear as the
-  // three characters tested here.
-  return lines
-    .map((line, at) => (!line.includes(REPLACEMENT) || guesses[at]!.includes('ï¿½') ? line : guesses[at]))
-    .join('')
-}
 
-/** Maximum number of bytes that are buffered while waiting for the end of a line. A longer line is decoded in parts. */
-const MAX_WAITING_BYTES = 64 * 1024
+  decode(chunk: Uint8Array, isLast: boolean): string {
+    const text = this.#decoders === undefined ? this.#begin(chunk, isLast) : this.#continue(chunk, isLast)
+    if (text.includes('\0'))
+      this.fault = 'it has a zero byte, so it is not a text file, or it has UTF-16 without a byte order mark'
+    return text
+  }
 
-/**
- * Decodes a text file as it is read. The result does not depend on where the chunks are split.
- *
- * @param onGuess - called whenever a part is not valid Unicode and is decoded as Windows-1252. Without this callback,
- *   such a part is an error
- * @throws {TypeError} if the bytes are not valid text. The text before the invalid bytes is yielded first, so that the
- *   caller can report the line number
- */
-export async function* decodeChunks(chunks: AsyncIterable<Uint8Array>, onGuess?: () => void): AsyncGenerator<string> {
-  let decoder: TextDecoder | undefined
-  function* decode(bytes: Uint8Array, { encoding }: TextDecoder): Generator<string> {
-    let text: string
-    try {
-      text = onGuess && encoding === 'utf-8' ? decodeLinesOfBytes(bytes, onGuess) : decoder!.decode(bytes)
-    } catch (error) {
-      yield new TextDecoder(encoding).decode(bytes).split(REPLACEMENT, 1)[0]!
-      throw error
+  #begin(chunk: Uint8Array, isLast: boolean): string {
+    const bytes = this.#waiting.length === 0 ? chunk : joined(this.#waiting, chunk)
+    const text = utf8.decode(bytes)
+    const at = text.length === bytes.length && !text.includes(REPLACEMENT) ? text.length : text.search(/[^\0-\x7f]/)
+    const rest = bytes.subarray(at)
+    this.#isAtStart &&= at === 0
+    if (rest.length === 0 || (rest.length < MAX_CHARACTER_BYTES && !isLast)) {
+      this.#waiting = Uint8Array.from(rest)
+      return text.slice(0, at)
     }
-    if (text !== '') yield text
+    const mark = this.#isAtStart ? (rest[0]! << 8) | (rest[1] ?? 0) : 0
+    const isUtf8 = text[at] !== REPLACEMENT || (rest[0] === 0xef && rest[1] === 0xbf && rest[2] === 0xbd)
+    const unmarked = isUtf8 || this.#onGuess === undefined ? 'utf-8' : 'windows-1252'
+    const encoding = mark === 0xfffe ? 'utf-16le' : mark === 0xfeff ? 'utf-16be' : unmarked
+    if (encoding === 'windows-1252') this.#onGuess?.()
+    this.#decoders = { lenient: new TextDecoder(encoding), strict: new TextDecoder(encoding, { fatal: true }) }
+    return text.slice(0, at) + this.#continue(rest, isLast)
   }
-  /**
-   * The chunks that are not decoded yet. They are joined only when a line ends, because joining at each chunk would
-   * take quadratic time.
-   */
-  let waiting: Uint8Array[] = []
-  let length = 0
-  for await (const chunk of chunks) {
-    waiting.push(chunk)
-    length += chunk.length
-    const isUtf16 = decoder !== undefined && decoder.encoding !== 'utf-8'
-    const hasLineEnd = chunk.includes(LINE_FEED) || chunk.includes(CARRIAGE_RETURN)
-    if (!isUtf16 && !hasLineEnd && length <= MAX_WAITING_BYTES) continue
-    if (decoder === undefined && length < 2) continue
-    const bytes = joined(waiting, length)
-    decoder ??= decoderFor(bytes, { fatal: true })
-    const end = completeBytes(bytes, decoder.encoding)
-    waiting = end < length ? [bytes.subarray(end)] : []
-    length -= end
-    yield* decode(bytes.subarray(0, end), decoder)
+
+  #continue(bytes: Uint8Array, isLast: boolean): string {
+    const { lenient, strict } = this.#decoders!
+    try {
+      strict.decode(bytes, { stream: !isLast })
+    } catch {
+      this.fault = `it is not valid ${strict.encoding.toUpperCase()}`
+    }
+    return lenient.decode(bytes, { stream: !isLast })
   }
-  const bytes = joined(waiting, length)
-  decoder ??= decoderFor(bytes, { fatal: true })
-  yield* decode(bytes, decoder)
 }
 
-function joined(pieces: readonly Uint8Array[], length: number): Uint8Array {
-  if (pieces.length === 1) return pieces[0]!
-  const bytes = new Uint8Array(length)
-  let at = 0
-  for (const piece of pieces) {
-    bytes.set(piece, at)
-    at += piece.length
-  }
+function joined(first: Uint8Array, second: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(first.length + second.length)
+  bytes.set(first)
+  bytes.set(second, first.length)
   return bytes
 }
 
-/** Returns how many leading bytes can be decoded without splitting a character. */
-function completeBytes(bytes: Uint8Array, encoding: string): number {
-  if (encoding === 'utf-8') {
-    // In both UTF-8 and Windows-1252, it is safe to split after an ASCII byte.
-    return (
-      bytes.findLastIndex((byte) => byte === LINE_FEED || byte === CARRIAGE_RETURN) + 1 ||
-      bytes.findLastIndex((byte) => byte < 0x80) + 1 ||
-      bytes.length
-    )
-  }
-  const end = bytes.length & ~1
-  const startsPair = ((bytes[encoding === 'utf-16le' ? end - 1 : end - 2] ?? 0) & 0xfc) === 0xd8
-  return startsPair ? end - 2 : end
+/**
+ * Decodes a whole text file.
+ *
+ * @param onGuess - called if the file is not Unicode, and is decoded as Windows-1252
+ * @throws {InvalidTextError} if the bytes are not valid text
+ */
+export function decodeText(bytes: Uint8Array, onGuess: () => void = () => undefined): string {
+  const decoder = new FileDecoder(onGuess)
+  const text = decoder.decode(bytes, true)
+  if (decoder.fault !== undefined) throw new InvalidTextError(decoder.fault)
+  return text
 }
 
 /**
- * Like {@link decodeChunks}, and turns CRLF and CR into LF.
+ * Decodes a text file as it is read, and turns CRLF and CR into LF.
  *
- * @throws {TypeError} if the bytes are not valid text
+ * @param onGuess - called if the file is not Unicode, and is decoded as Windows-1252. Without this callback, such a
+ *   file is invalid
+ * @param keepInvalid - whether to go on after invalid bytes, for a parser that reports the lines with U+FFFD or U+0000
+ * @throws {InvalidTextError} if the bytes are not valid text. The text before the invalid bytes is yielded first, so
+ *   that the caller can report the line number
  */
 export async function* decodeWithLineFeeds(
   chunks: AsyncIterable<Uint8Array>,
-  onGuess?: () => void
+  onGuess?: () => void,
+  { keepInvalid = false } = {}
 ): AsyncGenerator<string> {
+  const decoder = new FileDecoder(onGuess)
   let endedWithReturn = false
-  for await (const text of decodeChunks(chunks, onGuess)) {
-    const rest = endedWithReturn && text.startsWith('\n') ? text.slice(1) : text
-    endedWithReturn = text.endsWith('\r')
-    yield rest.includes('\r') ? rest.replace(/\r\n?/g, '\n') : rest
+  function* decode(chunk: Uint8Array, isLast: boolean): Generator<string> {
+    const whole = decoder.decode(chunk, isLast)
+    const fault = keepInvalid ? undefined : decoder.fault
+    const text = fault === undefined ? whole : whole.split(/[\0\ufffd]/, 1)[0]!
+    if (text !== '') {
+      const rest = endedWithReturn && text.startsWith('\n') ? text.slice(1) : text
+      endedWithReturn = text.endsWith('\r')
+      yield rest.includes('\r') ? rest.replace(/\r\n?/g, '\n') : rest
+    }
+    if (fault !== undefined) throw new InvalidTextError(fault)
   }
+  for await (const chunk of chunks) yield* decode(chunk, false)
+  yield* decode(new Uint8Array(), true)
 }
-
-/** Whether an error comes from a `TextDecoder` that was given invalid bytes. */
-export const isInvalidText = (error: unknown): boolean =>
-  (error as { code?: unknown } | undefined)?.code === 'ERR_ENCODING_INVALID_ENCODED_DATA'

@@ -12,13 +12,14 @@ describe('text', () => {
     const line = fc.string({ unit: fc.constantFrom(...'a ü€上😀\ufffd'), maxLength: 6 }).map((text) => `#${text}`)
     const encode = fc.constantFrom(
       (text: string) => Buffer.from(text),
-      (text: string) => Buffer.from(text, 'utf16le'),
-      (text: string) => Buffer.from(text, 'utf16le').swap16()
+      (text: string) => Buffer.from(`\ufeff${text}`),
+      (text: string) => Buffer.from(`\ufeff${text}`, 'utf16le'),
+      (text: string) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16()
     )
-    const form = [encode, fc.constantFrom('', '\ufeff'), fc.constantFrom('\n', '\r\n', '\r')] as const
+    const form = [encode, fc.constantFrom('\n', '\r\n', '\r')] as const
     await fc.assert(
-      fc.property(fc.array(line), ...form, fc.integer({ min: 1, max: 40 }), async (lines, bytesOf, mark, end, size) => {
-        const bytes = bytesOf(mark + lines.join(end))
+      fc.property(fc.array(line), ...form, fc.integer({ min: 1, max: 40 }), async (lines, bytesOf, end, size) => {
+        const bytes = bytesOf(lines.join(end))
         assert.equal(decodeText(bytes), lines.join(end))
         const read: string[] = []
         for await (const some of splitLines(chunksOf(bytes, size), 100)) read.push(...some)
@@ -28,23 +29,23 @@ describe('text', () => {
     )
   })
 
-  it('may be UTF-16 without a mark that begins with a bullet, or has many emoji', () => {
-    for (const text of ['• one', '#😀😀']) {
-      assert.equal(decodeText(Buffer.from(text, 'utf16le')), text)
-      assert.equal(decodeText(Buffer.from(text, 'utf16le').swap16()), text)
-    }
+  it('is refused with the name of its encoding if it mixes encodings, or is UTF-16 without a mark', () => {
+    assert.throws(() => decodeText(Buffer.from('# one', 'utf16le')), /UTF-16 without a byte order mark/)
+    assert.throws(() => decodeText(Buffer.from('\ufeff\udc00', 'utf16le')), /not valid UTF-16LE/)
+    assert.throws(() => decodeText(Buffer.concat([Buffer.from('ü\n'), Buffer.from('ü', 'latin1')])), /not valid UTF-8/)
   })
 
-  it('is Windows-1252, and not Latin-1, in the lines that are not UTF-8', () => {
-    const high = Array.from({ length: 32 }, (_, at) => 0x80 + at)
-    const bytes = Buffer.concat([Buffer.from('Büro \ufffd\n'), Buffer.from(high), Buffer.from('\rü')])
-    assert.equal(decodeText(bytes), 'Büro \ufffd\n€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’“”•–—˜™š›œ\x9džŸ\rü')
+  it('is Windows-1252, and not Latin-1, if it is not UTF-8', async () => {
+    const bytes = Buffer.from(`Büro\n${String.fromCharCode(0x80, 0x84, 0x9f)}ü`, 'latin1')
+    assert.equal(decodeText(bytes), 'Büro\n€„Ÿü')
+    for (const size of [1, 2, 100])
+      assert.deepEqual((await Array.fromAsync(splitLines(chunksOf(bytes, size), 100))).flat(), ['Büro', '€„Ÿü'])
   })
 
   it('is read up to its first invalid byte, so that the caller can name the line', async () => {
     for (const bytes of [
       Buffer.from('one\rtwo\xff\rthree', 'latin1'),
-      Buffer.from('one\rtwo\udc00\rthree', 'utf16le')
+      Buffer.from('\ufeffone\rtwo\udc00\rthree', 'utf16le')
     ]) {
       let text = ''
       await assert.rejects(async () => {

@@ -47,9 +47,19 @@ describe('a configuration file', () => {
 
   it('keeps its comments and line ends when it is saved', async (t) => {
     const file = join(await temporaryFolder(t), 'service.json')
-    await writeFile(file, '// Büro\r\n{"source": "a",}', 'utf16le')
+    await writeFile(file, '\ufeff// Büro\r\n{"source": "a",}', 'utf16le')
     await saveConfig(join(file, '..'), { source: 'b' })
     assert.equal(await readFile(file, 'utf8'), '// Büro\r\n{"source": "b",}')
+  })
+
+  it('may have the retired keys of earlier releases', async (t) => {
+    const folder = await temporaryFolder(t)
+    await saveConfig(folder, {
+      ...defaultDocument({ kind: 'embedded' }),
+      consensus: { raft: { lease: '200ms' } },
+      ipfs_connector: { embedded: { informer_trigger_interval: '5s' } }
+    })
+    assert.doesNotMatch((await loadConfig(folder, {})).warnings.join(), /lease|informer/)
   })
 
   it('may be in Windows-1252, with a warning', async (t) => {
@@ -71,22 +81,23 @@ it('a peerstore may have any line end, and comments after its addresses', () => 
   }
 })
 
-it('a peerstore keeps its line ends, and reports a line that was appended in UTF-16', async (t) => {
+it('a peerstore keeps its line ends, and reports a line that was appended in another encoding', async (t) => {
   const file = new PeerstoreFile(join(await temporaryFolder(t), 'peerstore'))
   await writeFile(file.path, '# attic\r\n')
   await file.add(['/dnsaddr/one.example.org'])
   assert.equal(await readFile(file.path, 'utf8'), '# attic\r\n/dnsaddr/one.example.org\r\n')
   await writeFile(file.path, '/dnsaddr/two.example.org', { encoding: 'utf16le', flag: 'a' })
-  assert.deepEqual((await file.read()).problems, [
-    { line: 3, text: '/dnsaddr/two.example.org', reason: 'the file mixes encodings. Save it as UTF-8' }
-  ])
+  await assert.rejects(file.read(), /peerstore: it has a zero byte.* UTF-16/)
+  await writeFile(file.path, '\ufeff# attic\r\n', 'utf16le')
+  await writeFile(file.path, '/dnsaddr/two.example.org', { flag: 'a' })
+  assert.match((await file.read()).problems[0]?.reason ?? '', /mixes encodings/)
 })
 
 it('an identity may have comments', async (t) => {
   const [folder, identity] = [await temporaryFolder(t), await createIdentity()]
   await saveIdentity(folder, identity)
   const file = join(folder, 'identity.json')
-  await writeFile(file, `# attic\r${(await readFile(file, 'utf8')).replace('\n}', ',}')}`, 'utf16le')
+  await writeFile(file, `\ufeff# attic\r${(await readFile(file, 'utf8')).replace('\n}', ',}')}`, 'utf16le')
   assert.ok((await loadIdentity(folder, {})).peerId.equals(identity.peerId))
 })
 

@@ -4,7 +4,7 @@
  * `commands/pin-import.ts`.
  */
 
-import { decodeWithLineFeeds, isInvalidText, maxLineBytes } from '@quorate/client'
+import { decodeWithLineFeeds, InvalidTextError, maxLineBytes } from '@quorate/client'
 import { ignoredColumns } from './columns.ts'
 import { hasCid, inLine, isComment, type ListEntry, mayBeHeader } from './entry.ts'
 import { JsonList } from './json-list.ts'
@@ -39,12 +39,10 @@ export async function* readPinList(source: AsyncIterable<Uint8Array>): AsyncGene
   let restLimit = PART_CHARACTERS
   try {
     for await (const chunk of chunks) {
-      const [text = '', afterZero] = chunk.split('\0', 2)
-      const lines = text.split('\n')
+      const lines = chunk.split('\n')
       lines[0] = rest + lines[0]
       rest = lines.pop()!
       for (const whole of lines) for (const entry of reader.read(whole, line++)) yield entry
-      if (afterZero !== undefined) throw notText(line)
       if (rest.length <= restLimit) continue
       const part = reader.readPart(rest, line)
       for (const entry of part.entries) yield entry
@@ -54,19 +52,12 @@ export async function* readPinList(source: AsyncIterable<Uint8Array>): AsyncGene
       restLimit = Math.min(Math.max(PART_CHARACTERS, 2 * rest.length), maxLineBytes)
     }
   } catch (cause) {
-    throw isInvalidText(cause)
-      ? new Error(`line ${line} is not valid UTF-16. Save the file as UTF-8`, { cause })
-      : cause
+    throw cause instanceof InvalidTextError ? new Error(`line ${line}: ${cause.message}`, { cause }) : cause
   }
   yield* reader.read(rest, line)
   yield* reader.end()
   if (isGuessed) yield { line, note: 'the file is not UTF-8 or UTF-16, and was read as Windows-1252' }
 }
-
-const notText = (line: number): Error =>
-  new Error(
-    `line ${line} has a zero byte, so it is not a text file, or it mixes encodings. Save a spreadsheet as CSV in UTF-8, and unpack an archive`
-  )
 
 /** Detects the format of the list, and passes each line to the parser for that format. */
 class ListReader {

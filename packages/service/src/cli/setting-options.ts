@@ -77,11 +77,11 @@ async function readValue(option: string, name: string, file: string, io: Command
       bytes += chunks.at(-1)!.length
       if (bytes > MAX_FILE_BYTES) throw new Error(`it has more than ${MAX_FILE_BYTES} bytes`)
     }
+    return decodeText(Buffer.concat(chunks))
   } catch (cause) {
     // The user may have given the secret itself instead of a file.
     const shown = /^[\da-f]{64}$/i.test(file) ? 'the file' : file
     const advice = 'To read standard input, which also works under sudo, write - as the file'
     throw new UsageError(`cannot read ${shown} for ${option}: ${fileFault(cause)}. ${advice}`, { cause })
   }
-  return decodeText(Buffer.concat(chunks))
 }

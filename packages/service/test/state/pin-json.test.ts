@@ -71,7 +71,7 @@ describe('a file of pins', () => {
       [lines.join('').slice(0, -40), /^pins\.json ends in the middle of a pin/],
       ['{}', /^Pin 1 .* cannot decode pin\.cid/],
       ['cid,name\nQm,x', /^pins\.json does not hold pins: "cid,name/],
-      [Uint8Array.of(0x7b, 0xff, 0xfe), /^pins\.json is not text in UTF-8/]
+      [Uint8Array.of(0x7b, 0xff, 0xfe), /^cannot read pins\.json at line 1: it is not valid UTF-8/]
     ] as const) {
       await assert.rejects(read(text), { name: 'PinFileError', message })
     }

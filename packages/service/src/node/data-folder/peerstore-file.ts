@@ -104,13 +104,12 @@ export function parsePeerstore(text: string): PeerstoreContents {
   const problems: { line: number; text: string; reason: string }[] = []
   for (const [at, line] of linesOf(text).entries()) {
     const address = addressIn(line)
-    // A file can mix encodings: whatever its own encoding is, `>>` appends UTF-16 in PowerShell and UTF-8 in other
-    // shells.
-    const isMixed = address.includes('/\0') || /\/(?:p2p|dnsaddr)\//.test(Buffer.from(address, 'utf16le').toString())
+    // An address that `>>` has appended to a file in UTF-16 decodes as Chinese characters, and would pass as a comment.
+    const isMixed = /\/(?:p2p|dnsaddr)\//.test(Buffer.from(address, 'utf16le').toString())
     if (!isMixed && !/^(?:[-*•–]\s*|\d+[.)]\s*|["'`“„‘])?\/(?!\/)/.test(address)) continue
     const reason = isMixed ? 'the file mixes encodings. Save it as UTF-8' : peerAddressFault(address)
     if (reason === undefined) addresses.add(address)
-    else problems.push({ line: at + 1, text: address.replaceAll('\0', ''), reason })
+    else problems.push({ line: at + 1, text: address, reason })
   }
   return { addresses: [...addresses], problems }
 }

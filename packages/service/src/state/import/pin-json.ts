@@ -4,7 +4,7 @@
  * before 0.12 wrote. Used by `cli/state-command.ts` and `features/move-in/`.
  */
 
-import { decodeWithLineFeeds, encodeLine, isInvalidText, type Pin, parseJson, pinCodec } from '@quorate/client/api'
+import { decodeWithLineFeeds, encodeLine, InvalidTextError, type Pin, parseJson, pinCodec } from '@quorate/client/api'
 import { completePin } from './complete-pin.ts'
 
 /**
@@ -90,11 +90,10 @@ async function* splitObjects(chunks: AsyncIterable<Uint8Array>, name: string): A
       splitter.keepRest()
     }
   } catch (cause) {
-    if (!isInvalidText(cause)) throw cause
+    if (!(cause instanceof InvalidTextError)) throw cause
     // Programs write exports in Unicode, so invalid bytes more likely mean damage than another encoding. No other
     // encoding is tried.
-    const advice = 'If it was saved as Windows-1252 (ANSI), save it as UTF-8'
-    throw new PinFileError(`${name} is not text in UTF-8 or UTF-16 (line ${splitter.line}). ${advice}`, { cause })
+    throw new PinFileError(`cannot read ${name} at line ${splitter.line}: ${cause.message}`, { cause })
   }
   splitter.end()
 }

@@ -50,7 +50,7 @@ async function outputOf(
     detached: process.platform !== 'win32',
     windowsHide: true
   })
-  const { promise, resolve, reject } = Promise.withResolvers<string>()
+  const { promise, resolve, reject } = Promise.withResolvers<Buffer>()
   const fail = (reason: string): void => reject(new Error(reason))
   const abort = (): void => reject(signal.reason)
   const timer = setTimeout(fail, timeoutMs, `the command did not end within ${formatDuration(timeoutMs)}`)
@@ -60,7 +60,7 @@ async function outputOf(
   child.once('exit', () => killGroup(child))
   const chunks: Buffer[] = []
   child.once('close', (code, killedBy) => {
-    if (code === 0) resolve(decodeText(Buffer.concat(chunks)))
+    if (code === 0) resolve(Buffer.concat(chunks))
     else fail(`the command ended with ${killedBy ?? `exit code ${code}`}. Run it to see its messages`)
   })
   try {
@@ -70,7 +70,7 @@ async function outputOf(
       if (bytes <= MAX_OUTPUT_BYTES) chunks.push(chunk)
       else fail(`the command printed more than ${MAX_OUTPUT_BYTES} bytes`)
     })
-    return await promise
+    return decodeText(await promise)
   } finally {
     clearTimeout(timer)
     signal.removeEventListener('abort', abort)

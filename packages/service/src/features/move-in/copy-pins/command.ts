@@ -52,7 +52,7 @@ async function readSecret(parsed: Parsed, option: string, variable = ''): Promis
   if (file === undefined) return variable.trim()
   const text = await readTextFile(file).catch((error: NodeJS.ErrnoException) => {
     // The path is not shown, because the user may have passed the secret itself by mistake.
-    throw new UsageError(`cannot read the file of --${option}: ${error.code ?? 'it is not a text'}`)
+    throw new UsageError(`cannot read the file of --${option}: ${error.code ?? error.message}`)
   })
   if (text.trim() === '') throw new UsageError(`cannot use --${option} ${file}: the file is empty`)
   return text.trim()

@@ -7,7 +7,8 @@ import { createPrivateKey } from 'node:crypto'
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyFromRaw, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import { BadRequestError } from '@quorate/client/api'
+import { errorMessage } from '@quorate/base'
+import { BadRequestError, decodeText } from '@quorate/client/api'
 import type { CreateNameOptions, KeyFormat, KeyType } from '@quorate/ports'
 import type { StoredName } from '../../../state/names/stored-name.ts'
 
@@ -47,15 +48,26 @@ export function checkKeyFileSize({ length }: Uint8Array): void {
     throw unreadable(`the file has ${length} bytes, and a key has at most ${MAX_KEY_FILE_BYTES}`)
 }
 
+const NO_KEY = 'it is no private key in the format libp2p-protobuf-cleartext or pem-pkcs8-cleartext'
 // The parser's error is not attached as the cause, because it may quote the key.
-const noKey = (): Error =>
-  unreadable('it is no private key in the format libp2p-protobuf-cleartext or pem-pkcs8-cleartext')
+const noKey = (): Error => unreadable(NO_KEY)
+
+/** The first byte of a private key in libp2p's protobuf encoding. */
+const PROTOBUF_START = 0x08
+
+function textOf(file: Uint8Array): string {
+  try {
+    return decodeText(file)
+  } catch (error) {
+    throw unreadable(`${NO_KEY}. As PEM, ${errorMessage(error)}`)
+  }
+}
 
 /** Parses a private key in protobuf or PEM format. Returns undefined for a PEM key of an unsupported type. */
 function parseKeyFile(file: Uint8Array): PrivateKey | undefined {
   checkKeyFileSize(file)
-  // Removing the zero bytes turns a PEM file in UTF-16 into plain ASCII.
-  const text = Buffer.from(file).toString('latin1').replaceAll('\0', '')
+  // A key in protobuf is not text.
+  const text = file[0] === PROTOBUF_START ? '' : textOf(file)
   if (/-----BEGIN ENCRYPTED |Proc-Type: 4,ENCRYPTED/.test(text))
     throw unreadable('it is encrypted. Decrypt it first: openssl pkey -in FILE')
   try {

@@ -12,7 +12,7 @@ import { chmod, copyFile, mkdir, readdir, rename, rm, stat } from 'node:fs/promi
 import { dirname, join } from 'node:path'
 import { Activity, errorCode, errorMessage, Lock, type Logger, nextBeat, Tasks, type WorkerStatus } from '@quorate/base'
 import { exists, syncFile, syncFolder } from '@quorate/base/disk'
-import { decodeWithLineFeeds, isInvalidText } from '@quorate/client/api'
+import { decodeWithLineFeeds } from '@quorate/client/api'
 import { extendsTable, type LineProblem, parseDenylist, type RuleTable } from '@quorate/ipfs/dag'
 
 const POLL_MS = 500
@@ -241,13 +241,6 @@ async function stampOf(path: string): Promise<string> {
   return `${found.dev} ${found.ino} ${found.size} ${found.mtimeNs} ${found.ctimeNs}`
 }
 
-async function* textOf(path: string): AsyncGenerator<string> {
-  try {
-    yield* decodeWithLineFeeds(createReadStream(path), () => undefined)
-  } catch (error) {
-    if (!isInvalidText(error)) throw error
-    // Mark the invalid text with a replacement character. The parser then reports this line, and the lines before it
-    // still apply.
-    yield '\ufffd'
-  }
-}
+/** The parser reports each line with invalid bytes, and the other lines still apply. */
+const textOf = (path: string): AsyncGenerator<string> =>
+  decodeWithLineFeeds(createReadStream(path), () => undefined, { keepInvalid: true })
