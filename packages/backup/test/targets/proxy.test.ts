@@ -96,7 +96,7 @@ describe('a bucket behind a proxy', () => {
     assert.deepEqual(proxy.seen, [])
     await using target = await open(`http://127.0.0.1:${port}`, { http_proxy: proxy.url })
     await target.put('large', [Buffer.alloc(200_000, 'a')], signal)
-    assert.ok(proxy.seen.includes(`PUT http://127.0.0.1:${port}/bucket/large`), proxy.seen.join())
+    assert.equal(proxy.seen.at(-1), `PUT http://127.0.0.1:${port}/bucket/large`)
     assert.equal(await textIn(target, 'é a'), 'text')
     assert.equal(proxy.seen.at(-1), `GET http://127.0.0.1:${port}/bucket/%C3%A9%20a`)
     assert.equal(bucket.requests.at(-1)?.headers.host, `127.0.0.1:${port}`)
