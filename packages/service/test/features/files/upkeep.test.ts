@@ -3,11 +3,14 @@
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
+import { threadTurns } from '@quorate/base'
 import { Upkeep } from '../../../src/features/files/upkeep.ts'
 import { MemoryFolders, pastOf } from './memory-folders.ts'
 
 function start(t: TestContext, trees: Record<string, object>) {
   t.mock.timers.enable({ apis: ['setTimeout'] })
+  // On a busy machine, reading a folder would otherwise yield, and take more turns than `pass` allows.
+  t.mock.method(threadTurns, 'next', async () => undefined)
   const folders = new MemoryFolders()
   const current = {
     outer: folders.add({
