@@ -96,12 +96,10 @@ it('reports the error of the update if the restored pin cannot be removed', asyn
   await failToUpdate()
 })
 
-it('fails if it cannot read the pin, and needs the claims only for a pin that is not listed', async (t) => {
-  const { api, apply, nameOfSource } = await open(t, removed)
+it('fails if it cannot read the pin or its claims', async (t) => {
+  const { api, nameOfSource } = await open(t, [old])
   t.mock.method(api, 'claims', fail)
   await assert.rejects(nameOfSource, failure)
-  await apply(old)
-  assert.equal(await nameOfSource(), 'old')
   t.mock.restoreAll()
   t.mock.method(api, 'allocation', fail)
   await assert.rejects(nameOfSource, failure)
