@@ -16,7 +16,7 @@ import { askDatacenter } from '../src/other-datacenter.ts'
 /**
  * Like Envoy, it forwards `TE: trailers` and drops the trailers.
  *
- * @param options - `hidesCuts` ends a cut answer cleanly, and `hidesAccept` makes the peer answer as an older one does
+ * @param options - `hidesCuts` ends a cut answer cleanly, and `hidesAccept` makes the peer answer without frames, as IPFS Cluster does
  */
 const startProxy = (port: number, options: { hidesCuts?: boolean; hidesAccept?: boolean; onData?: () => void } = {}) =>
   FakePeer.start((incoming, outgoing) => {
@@ -79,7 +79,7 @@ describe('framed answers', { concurrency: true }, () => {
     })
   }
 
-  it('are not needed to notice that the list of an older peer has failed behind Envoy', async () => {
+  it('are not needed to notice that a list has failed behind Envoy', async () => {
     const passed = gate()
     await using server = await startFailing(passed.opened)
     await using proxy = await startProxy(server.port, { hidesAccept: true, onData: passed.open })

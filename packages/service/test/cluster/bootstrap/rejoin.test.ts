@@ -9,7 +9,14 @@ import { FakeRpc, named, silent } from '../consensus/fakes.ts'
 
 const membership = { clusterId: 'c', confirmed: true, member: true, names: ['me'], tookPart: true, peers: [] }
 const joined = { clusterId: 'c', alreadyMember: false, peers: [] }
-const request = { peername: 'n', session: '0'.repeat(32), addresses: [], incarnation: '1'.repeat(32), returns: true }
+const request = {
+  peername: 'n',
+  datacenter: 'dc1',
+  session: '0'.repeat(32),
+  addresses: [],
+  incarnation: '1'.repeat(32),
+  returns: true
+}
 
 type Answer = object | Error
 

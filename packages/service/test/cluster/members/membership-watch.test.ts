@@ -53,7 +53,7 @@ describe('a peer without a leader', () => {
   })
 
   it('learns that another server was recovered, but does not mistake an unrelated cluster for that', async (context) => {
-    const peers = [{ id: 'b', peername: 'b', addresses: ['/ip4/127.0.0.1/tcp/9096', '/ip4/10.0.0.2/tcp/9096'] }]
+    const peers = [{ id: 'b', peername: 'b', addresses: ['/ip4/10.0.0.2/tcp/9096', '/ip4/172.17.0.1/tcp/9096'] }]
     const recovered = { clusterId: 'new', founding: { id: 'ours' }, member: false, peers }
     const cases: [Record<string, object>, RegExp | undefined][] = [
       [{ b: recovered }, /^b has been recovered.* --bootstrap \/ip4\/10\.0\.0\.2\/tcp\/9096\/p2p\/b$/],

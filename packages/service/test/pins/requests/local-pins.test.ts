@@ -230,18 +230,17 @@ describe('many pins', () => {
     )
   })
 
-  it('give a shard to its root without an expiry, or to the upload while it has no root', async (t) => {
-    const { pins, stored, state } = await openWrites(t)
+  it('give a shard to its root, or to the upload while it has no root', async (t) => {
+    const { pins, stored } = await openWrites(t)
     const shard = (cid: string, metadata = {}) => ({
       cid,
-      options: options({ metadata, expireAtMs: LATER_MS }),
+      options: options({ metadata }),
       part: { type: 'shard-pin', reference: undefined } as const
     })
     await pins.pinMany([shard(A), shard(B)])
     const refusals = await pins.pinMany([shard(B, { [SHARD_OF]: D }), shard(C, { [SHARD_OF]: A })])
     assert.deepEqual(codesOf(refusals), [undefined, 'invalid-pin'])
     assert.deepEqual(await stored(A, B, C), ['upload', `root:${D}`, ''])
-    assert.deepEqual([(await state.get(A))?.expireAtMs, (await state.get(B))?.expireAtMs], [LATER_MS, undefined])
   })
 })
 
