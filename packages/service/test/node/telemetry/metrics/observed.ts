@@ -53,5 +53,5 @@ export const observed: Observed = {
   connectedPeers: 2,
   diskWeight: 41,
   mirrors: [{ from: 'dc2', state: 'following', lagMs: 1500, copied: 1, removed: 1, refused: 42, error: '' }],
-  backups: { ageMs: 43_000, isOverdue: false, failures: [] }
+  backups: { ageMs: 43_000, isOverdue: false, failures: [], damage: [], leftOut: [] }
 }
