@@ -72,7 +72,7 @@ function fromText({ name, field, entry }: ConfigKey, text: string): JsonValue {
   )
 }
 
-/** Rewrites a duration with days or weeks in hours, so that earlier releases can still read the file. */
+/** Rewrites a duration with days or weeks in hours, the largest unit of Go's durations in `service.json`. */
 function inHours(value: JsonValue): JsonValue {
   if (typeof value !== 'string' || !/[dw]/.test(value)) return value
   return orUndefined(() => formatDuration(parseHumanDuration(value))) ?? value

@@ -110,7 +110,7 @@ export const raftLeaderCodec: Codec<RaftLeader> = s.object('transfer', raftLeade
  *
  * @param servers - the status of all servers, including learners
  */
-export function levelObstacles(servers: readonly RaftPeer[], level: number): string[] {
+export function levelBlockers(servers: readonly RaftPeer[], level: number): string[] {
   return servers.flatMap(({ id, peername, error, supportedLevel = 0 }) => {
     const name = peername || id
     if (error !== '') return `${name} does not answer, so start it or remove it`

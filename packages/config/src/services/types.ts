@@ -5,14 +5,11 @@ import * as z from 'zod'
 export const checkStatuses = ['passing', 'warning', 'critical'] as const
 export type CheckStatus = (typeof checkStatuses)[number]
 
-/**
- * Maximum length of a text in a published service or check. If a field that releases up to 0.2.0 know is longer, peers
- * of those releases ignore all services of the node.
- */
+/** Maximum length of a text in a published service or check. */
 export const MAX_PUBLISHED_TEXT = 1024
 
 // The schemas validate the services and checks received from other nodes. So that different releases can work
-// together, unknown keys are dropped, and keys that earlier releases do not send are optional.
+// together, unknown keys are dropped.
 
 const text = z.string().max(MAX_PUBLISHED_TEXT)
 const uint16 = z.int().min(0).max(65_535)

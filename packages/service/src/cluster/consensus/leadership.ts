@@ -9,7 +9,7 @@
 import { type AbortOptions, errorMessage, pauseOrThrow } from '@quorate/base'
 import {
   ApiError,
-  levelObstacles,
+  levelBlockers,
   type PeerIdString,
   type RaftFollower,
   type RaftPeer,
@@ -121,7 +121,7 @@ export class Leadership implements Servers {
     if (this.#parts.raft.status().level >= level) return
     const servers = await Array.fromAsync(this.status(options))
     if (servers.some((server) => (server.level ?? 0) >= level)) return
-    const why = levelObstacles(servers, level).join('; ') || 'the leader is about to raise it'
+    const why = levelBlockers(servers, level).join('; ') || 'the leader is about to raise it'
     throw new FeatureOffError(`${what} until the cluster has feature level ${level}: ${why}`)
   }
 

@@ -41,7 +41,7 @@ describe('the founding ID', () => {
     assert.deepEqual(await recorder.confirmed(), { id: seen.noted!.id })
   })
 
-  it('has the time of the founding in a new cluster', async (t) => {
+  it('has the time of the bootstrap in a new cluster', async (t) => {
     const { seen } = server(t, true)
     await until(() => seen.noted !== undefined)
     assert.ok(Math.abs(seen.noted!.foundedAtMs! - Date.now()) < 60_000)
