@@ -37,8 +37,8 @@ export function* fieldsOf(message: Uint8Array): Generator<readonly [tag: number,
  */
 export function* valuesOf(message: Uint8Array, number: number): Generator<Uint8Array, undefined> {
   for (const reader = new ByteReader(message); reader.remaining > 0; ) {
-    const tag = Number(readInteger(reader))
-    if (tag === number * 8 + BYTES) yield reader.raw(lengthAfter(tag, reader))
+    const tag = reader.varint()
+    if (tag === number * 8 + BYTES) yield reader.bytes()
     else if (tag % 8 === VARINT) reader.skipVarint()
     else reader.skip(lengthAfter(tag, reader))
   }
