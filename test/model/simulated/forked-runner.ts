@@ -6,7 +6,6 @@
 import { type ChildProcess, fork, type StdioOptions } from 'node:child_process'
 import { once } from 'node:events'
 import fs from 'node:fs'
-import { HEAP_OPTIONS } from '../../platform/memory.ts'
 import type { Result } from '../runner.ts'
 import type { Script } from '../script.ts'
 import { SimulatedRunner } from './runner.ts'
@@ -27,8 +26,7 @@ export class ForkedRunner {
 
   async run(script: Script): Promise<Result> {
     const stdio = ['ignore', 'inherit', 'inherit', 'pipe', 'ipc'] satisfies StdioOptions
-    const execArgv = [...process.execArgv, ...HEAP_OPTIONS]
-    this.#child ??= fork(import.meta.filename, [String(this.#patienceMs)], { stdio, execArgv })
+    this.#child ??= fork(import.meta.filename, [String(this.#patienceMs)], { stdio })
     const child = this.#child
     const failed = new AbortController()
     const onExit = (): void =>

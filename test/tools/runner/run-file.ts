@@ -7,7 +7,6 @@ import { run } from 'node:test'
 import { spec, type TestEvent } from 'node:test/reporters'
 import { fileURLToPath } from 'node:url'
 import { SetupError } from '../../e2e/support/setup-error.ts'
-import { HEAP_OPTIONS } from '../../platform/memory.ts'
 import type { Job } from './plan.ts'
 
 export interface Failure {
@@ -57,11 +56,7 @@ export async function runFile(root: string, job: Job): Promise<FileResult> {
         QUORATE_TESTS: job.tier,
         QUORATE_SHARED_PROCESS: JSON.stringify({ root, members })
       },
-      execArgv: [
-        '--conditions=quorate-source',
-        `--import=${PRELOAD}`,
-        ...(path.endsWith('.e2e.ts') ? HEAP_OPTIONS : [])
-      ]
+      execArgv: ['--conditions=quorate-source', `--import=${PRELOAD}`]
     })
     for await (const event of stream as AsyncIterable<TestEvent>) {
       if (event.type === 'test:complete') watchdog.refresh()
