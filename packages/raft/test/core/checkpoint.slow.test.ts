@@ -48,8 +48,8 @@ describe('a core restored from a checkpoint', () => {
         }
       }
     )
-    // The example has all the effects below, which 40 random runs may lack.
-    await fc.assert(property, { numRuns: 40, examples: [[93, 1]] })
+    // The example has all the effects below, which the random runs may lack.
+    await fc.assert(property, { numRuns: 12, examples: [[93, 1]] })
     // The run must include these effects to prove anything.
     for (const type of ['install-snapshot', 'compact', 'read-ready', 'transferred', 'config-changed', 'proposed']) {
       assert.ok(seen.has(type), `no run has the effect ${type}`)

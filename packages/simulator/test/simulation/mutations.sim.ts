@@ -15,6 +15,8 @@ import { type Finding, readKnownSeeds } from '../rules/known-seeds.ts'
 import { describeViolation } from './support.ts'
 
 const known = readKnownSeeds()
+/** The runs that have passed without a bug. Many bugs are found with the same seed. */
+const soundRuns = new Set<string>()
 
 function finds(mutation: Mutation, { seed, judge }: Omit<Finding, 'cpuSeconds'>, consequencesOnly: boolean): string {
   const report = simulate({ seed, consequencesOnly, mutations: new Set([mutation]) })
@@ -24,8 +26,12 @@ function finds(mutation: Mutation, { seed, judge }: Omit<Finding, 'cpuSeconds'>,
     `seed ${seed} no longer finds ${mutation}; search again with mutation-search.ts --write ${mutation}`
   )
   assert.equal(violation.judge, judge, describeViolation(report))
-  const without = simulate({ seed, consequencesOnly })
-  assert(without.violation === undefined, describeViolation(without))
+  const run = `${seed} ${consequencesOnly}`
+  if (!soundRuns.has(run)) {
+    const without = simulate({ seed, consequencesOnly })
+    assert(without.violation === undefined, describeViolation(without))
+    soundRuns.add(run)
+  }
   return `seed ${seed}: ${judge}: ${violation.message.split('\n')[0]}`
 }
 

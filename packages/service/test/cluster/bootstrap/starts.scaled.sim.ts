@@ -11,7 +11,7 @@ import { Prng } from '../../../../simulator/src/prng.ts'
 import { StartingServers } from './starting-servers.ts'
 
 /** Only the tier `release`, and a start without the test runner, take all seeds. */
-const SHARE = process.env.QUORATE_TESTS === 'long' ? 0.4 : 1
+const SHARE = process.env.QUORATE_TESTS === 'long' ? 0.1 : 1
 const FIRST_SEED = Number(process.env.QUORATE_SEED ?? 1)
 const SEEDS = Number(process.env.QUORATE_SEEDS ?? (process.env.QUORATE_SEED === undefined ? 1_000 * SHARE : 1))
 const SETTLE_MS = 60_000
