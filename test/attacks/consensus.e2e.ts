@@ -6,27 +6,29 @@ import { rpcMethods } from '../../packages/service/src/cluster/rpc/methods.ts'
 import { loadIdentity } from '../../packages/service/src/node/data-folder/identity.ts'
 import { encodeOperation } from '../../packages/service/src/state/log/ops.ts'
 import { absentCid, allocationsOf } from '../e2e/support/content.ts'
-import { bootstrapCluster, cleanUp, type Daemon, initPeers, secret, until } from '../e2e/support/daemon.ts'
+import { bootstrapCluster, cleanUp, Daemon, secret, until } from '../e2e/support/daemon.ts'
 import { leaderOf, statusOf } from '../e2e/support/leader.ts'
 import { Attacker } from './support/attacker.ts'
 import { forgedCommand, forgedHeartbeat, readLog, sayHello } from './support/forged-consensus.ts'
 
 const clusterSecret = secret()
+const env = { CLUSTER_SECRET: clusterSecret }
+
+let daemons: readonly Daemon[] = []
+before(async () => {
+  daemons = await bootstrapCluster(3, { env })
+})
+after(() => cleanUp(daemons))
 
 describe('a process that knows the secret and is not a member', () => {
-  let daemons: readonly Daemon[] = []
   let attacker: Attacker
   const cid = absentCid()
 
   before(async () => {
-    daemons = await bootstrapCluster(3, { env: { CLUSTER_SECRET: clusterSecret } })
     attacker = await Attacker.open({ secret: clusterSecret })
     await daemons[0]!.client.pin(cid)
   })
-  after(async () => {
-    await attacker[Symbol.asyncDispose]()
-    await cleanUp(daemons)
-  })
+  after(() => attacker[Symbol.asyncDispose]())
 
   /** Waits until all peers run, agree on a leader and have the pin. Then adds another pin. */
   const assertUnharmed = async (): Promise<void> => {
@@ -75,16 +77,12 @@ describe('a process that knows the secret and is not a member', () => {
 
 /** Peers accept messages only from members, but a member that was away does not know which peers joined in the meantime. */
 describe('a peer that took the place of another while a member was away', () => {
-  let daemons: readonly Daemon[] = []
   before(async () => {
-    daemons = await initPeers(4, { env: { CLUSTER_SECRET: clusterSecret } })
+    daemons = [...daemons, await Daemon.init({ name: 'peer4', env })]
   })
-  after(() => cleanUp(daemons))
 
   it('elects a leader with that member, although no peer that the member knows is running', async () => {
     const [a, b, c, d] = daemons as [Daemon, Daemon, Daemon, Daemon]
-    await a.start().ready()
-    for (const daemon of [b, c]) await daemon.start(['--bootstrap', a.address]).ready()
     await leaderOf([a, b, c])
     await c.stop()
     await d.start(['--bootstrap', a.address]).ready()
