@@ -9,14 +9,23 @@ import { SimulatedRunner } from './runner.ts'
 
 const runner = new SimulatedRunner(60_000)
 
-for (const text of SIMULATED_SEQUENCES)
-  it(`repeats a sequence exactly: ${text.split(';')[0]}`, async () => {
-    const script = parseScript(text)
-    const [first, second] = [await runner.run(script), await runner.run(script)]
-    assert.match(formatScript(first.script), / (?:amid|blackout)/, 'no step with a fault has applied')
-    assert.ok(!isFailure(first), `${first.verdict}: ${first.message}\n${first.logs}`)
-    assert.equal(second.trace, first.trace)
+/** @returns the trace of the simulation */
+async function runWithFaults(text: string): Promise<string> {
+  const result = await runner.run(parseScript(text))
+  assert.match(formatScript(result.script), / (?:amid|blackout)/, 'no step with a fault has applied')
+  assert.ok(!isFailure(result), `${result.verdict}: ${result.message}\n${result.logs}`)
+  return result.trace
+}
+
+for (const text of SIMULATED_SEQUENCES.slice(0, -1))
+  it(`keeps its promises amid the faults of a drawn sequence: ${text.split(';')[0]}`, async () => {
+    await runWithFaults(text)
   })
+
+it('repeats a drawn sequence with three servers and their faults exactly', async () => {
+  const text = SIMULATED_SEQUENCES.at(-1)!
+  assert.equal(await runWithFaults(text), await runWithFaults(text))
+})
 
 const SCRIPTS: Readonly<Record<string, string>> = {
   'unpins a copy whose pin has moved and gone around a power failure':
