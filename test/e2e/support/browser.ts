@@ -5,7 +5,21 @@ import { createRequire } from 'node:module'
 import { delimiter, join } from 'node:path'
 import { type Browser, chromium, type Page } from 'playwright-core'
 
+/**
+ * The popups of the address bar are two web pages in each window, and loading them takes longer than most tests.
+ * Chromium obeys only the last `--disable-features`, so this list repeats what Playwright turns off on Linux.
+ */
+const disabledFeatures = [
+  ...['WebUIOmniboxPopup', 'WebUIOmniboxAimPopup', 'WebUIOmniboxFullPopup'],
+  // These would contact other machines.
+  ...['AimEnabled', 'MediaRouter', 'NetworkTimeServiceQuerying', 'OptimizationHints', 'PreconnectToSearch'],
+  ...['AvoidCorsURLLoaderRestartOnRedirect', 'AvoidUnnecessaryBeforeUnloadCheckSync', 'DestroyProfileOnBrowserClose'],
+  ...['HttpsFirstBalancedModeAutoEnable', 'HttpsUpgrades', 'LensOverlay', 'PaintHolding'],
+  ...['SuppressFullscreenFromUnfocusedView', 'ThirdPartyStoragePartitioning']
+]
+
 const flags = [
+  `--disable-features=${disabledFeatures}`,
   '--disable-gpu',
   '--disable-quic',
   '--no-first-run',

@@ -138,7 +138,7 @@ async function checkCopies(host: Host, files: readonly AddedFile[]): Promise<voi
     await eventually(`${host.name} stores the file of ${origin}`, async () => {
       const { body } = await host.http(`${API}/pins/${cid}?local=true`)
       assert.match(body, /"status":"pinned"/)
-      const { code } = await run(['grep', '--recursive', '--quiet', '--exclude=check.txt', text, host.disk], [])
+      const { code } = await run(['grep', '-rq', '--exclude=check.txt', '--exclude=ballast'], [text, host.disk])
       assert.equal(code, 0, 'the pin is reported as pinned, but the content is not on the disk')
     })
     assert.equal((await host.http(`${API}/ipfs/${cid}`)).body, `${text}\n`.repeat(LINES))

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { writeFile } from 'node:fs/promises'
+import { mkdir, writeFile } from 'node:fs/promises'
 import { delimiter, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { eventually } from './cluster-check.ts'
@@ -33,12 +33,16 @@ const addressOf = (at: number): string => `10.244.0.${at + 2}`
 
 export async function createContainers(bed: Bed, specs: readonly ContainerSpec[]): Promise<Container[]> {
   const containers: Container[] = []
+  // The image's user cannot write to the usual cache of compiled code, and each start would take twice as long.
+  const NODE_COMPILE_CACHE = join(bed.folder, 'compiled')
+  await mkdir(NODE_COMPILE_CACHE)
   for (const [at, spec] of specs.entries()) {
     const host = await bed.host(spec.hostname, { pods: `${addressOf(at)}/24` })
-    const disk = quote(host.disk)
-    await host.run(`mkdir volume tmp && mount --bind ${disk} ${disk} && mount -o remount,bind,ro /`)
+    const writable = [host.disk, NODE_COMPILE_CACHE].map((folder) => `mount --bind ${quote(folder)} ${quote(folder)}`)
+    await host.run(['mkdir volume tmp', ...writable, 'mount -o remount,bind,ro /'].join(' && '))
     const PATH = `${CONTAINER_FILES}${delimiter}${host.env.PATH}`
-    Object.assign(host.env, { PATH, IPFS_CLUSTER_PATH: host.file('volume'), TMPDIR: host.file('tmp') }, spec.env)
+    const folders = { IPFS_CLUSTER_PATH: host.file('volume'), TMPDIR: host.file('tmp'), NODE_COMPILE_CACHE }
+    Object.assign(host.env, { PATH }, folders, spec.env)
     assert.equal(host.env.CLUSTER_EMBEDDED_NETWORK, 'private')
     containers.push({ ...spec, host })
   }

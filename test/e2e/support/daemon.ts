@@ -79,7 +79,7 @@ export async function until<T>(
   what: string,
   condition: () => Promise<T | undefined | false> | T | undefined | false,
   timeoutMs = 60_000,
-  pauseMs = 50
+  pauseMs?: number
 ): Promise<T> {
   const startMs = performance.now()
   let last: unknown
@@ -98,7 +98,9 @@ export async function until<T>(
       )
     }
     const restMs = Math.min(2 * (nowMs - askedMs), (nowMs - startMs) / 4, 500)
-    await new Promise((resolve) => setTimeout(resolve, Math.max(pauseMs, restMs)))
+    // A question takes almost no simulated time, whatever it costs. So there the pause grows with the wait.
+    const leastMs = pauseMs ?? (isSimulating ? Math.max(50, Math.min((nowMs - startMs) / 8, 2000)) : 50)
+    await new Promise((resolve) => setTimeout(resolve, Math.max(leastMs, restMs)))
   }
 }
 
