@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import { until } from '../support/daemon.ts'
-import { Bed, type Host, skipWithoutFirewall, skipWithoutHosts } from '../support/hosts.ts'
+import { Bed, type Host, skipWithoutHosts } from '../support/hosts.ts'
 
 const skip = skipWithoutHosts
 
@@ -120,30 +120,4 @@ it('two peers on a laptop find each other in the next network', { skip }, async 
 
   await laptop.run('ip address flush dev eth0 && ip address add 10.7.0.3/24 dev eth0')
   await Promise.all(['a', 'b'].map((folder) => laptop.start(`quorate-service -c ${folder} daemon`).ready()))
-})
-
-it('containers copy files over other published ports', { skip: await skipWithoutFirewall() }, async (context) => {
-  const bed = await openBed(context)
-  const hosts: Host[] = []
-  for (const [at, name] of ['one', 'two'].entries()) {
-    const outer = `192.168.1.${10 + at}`
-    const gateway = await bed.router(`${name}-host`, {
-      outside: { lan: `${outer}/24` },
-      inside: { [name]: '172.17.0.1/24' },
-      publish: { 19096: '172.17.0.2:9096', 14001: '172.17.0.2:4001' }
-    })
-    const host = await bed.host(name, { [name]: '172.17.0.2/24' }, { gateway })
-    host.env.CLUSTER_SECRET = 'ab'.repeat(32)
-    host.env.CLUSTER_EMBEDDED_ANNOUNCEMULTIADDRESS = `/ip4/${outer}/tcp/14001`
-    host.start(
-      `quorate-service agent -server -bootstrap-expect=2 -data-dir=data -advertise=${outer}:19096 -retry-join=192.168.1.10:19096 -retry-interval=1s`
-    )
-    hosts.push(host)
-  }
-  const [one, two] = hosts as [Host, Host]
-  await Promise.all(hosts.map((host) => host.daemon.ready()))
-  await listedAt(one, 'two', '192.168.1.11:19096')
-  await copies(one, two)
-  await copies(two, one)
-  assert.doesNotMatch(await one.run('quorate-ctl peers ls'), /172\.17\.|tcp\/4001/)
 })

@@ -133,13 +133,10 @@ describe('a cluster that three servers form together', () => {
   let daemons: readonly Daemon[] = []
   after(() => cleanUp(daemons))
 
+  // `starts.scaled.sim.ts` in the package `service` tries many more orders.
   const orders = [
     [0, 1, 2],
-    [2, 1, 0],
-    [0, 2, 1],
-    [1, 0, 2],
-    [1, 2, 0],
-    [2, 0, 1]
+    [2, 1, 0]
   ]
   for (const [at, order] of orders.entries()) {
     it(`is the same for all when they start in the order ${order.map((index) => index + 1).join(', ')}, and one of them twice`, async () => {

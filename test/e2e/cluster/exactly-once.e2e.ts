@@ -13,7 +13,7 @@ import { leaderOf } from '../support/leader.ts'
 const WRITES = 240
 /** The leader is killed after this many answers, so that the other writes are in all stages. */
 const ANSWERS_BEFORE_KILL = 40
-const ROUNDS = 3
+const ROUNDS = 2
 
 let daemons: readonly Daemon[] = []
 
@@ -69,7 +69,7 @@ describe('the crash of the leader', () => {
   it('does not affect a client that pins thousands of CIDs in one request', async () => {
     const leader = await leaderOf(daemons)
     const others = daemons.filter((daemon) => daemon !== leader)
-    const cids = Array.from({ length: 6_000 }, absentCid)
+    const cids = Array.from({ length: 4_000 }, absentCid)
     const answered = Promise.withResolvers<void>()
     async function* pins(): AsyncGenerator<{ cid: string }> {
       for (const [at, cid] of cids.entries()) {

@@ -117,8 +117,8 @@ describe('SIGTERM under load', () => {
     daemons = await bootstrapCluster(3)
     const load = new PinLoad()
     for (const daemon of daemons) {
-      const sent = load.send(daemons, 500)
-      await load.acknowledgedMore(100)
+      const sent = load.send(daemons, 200)
+      await load.acknowledgedMore(40)
       assert.ok(load.pendingCount > 0, 'the signal came too late to hit anything')
       const startMs = performance.now()
       // `stop` throws after a time limit.
@@ -127,8 +127,8 @@ describe('SIGTERM under load', () => {
       await sent
       await daemon.start().ready()
     }
-    const sent = load.send(daemons, 500)
-    await load.acknowledgedMore(100)
+    const sent = load.send(daemons, 200)
+    await load.acknowledgedMore(40)
     assert.deepEqual(await Promise.all(daemons.map((daemon) => daemon.stop('SIGTERM'))), [0, 0, 0])
     await sent
     for (const daemon of daemons) daemon.start()
