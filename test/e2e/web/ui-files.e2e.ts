@@ -92,9 +92,10 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
     await proxied.remove()
   })
 
-  for (const way of ['desktop', 'phone', 'keyboard'] as const)
+  // The keyboard has a large screen. `ui-owners.e2e.ts` uses a pointer on one.
+  for (const way of ['phone', 'keyboard'] as const)
     describe(`with a ${way}`, () => {
-      const ownerName = { desktop: 'family', phone: 'club', keyboard: 'office' }[way]
+      const ownerName = { phone: 'club', keyboard: 'family' }[way]
       const contents = Object.fromEntries(Object.entries(sizes).map(([path, size]) => [path, randomBytes(size)]))
       let owner: QuorateClient
       let user: PageUser
@@ -120,10 +121,10 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         }
       }
       async function check(name: string): Promise<void> {
-        if (way !== 'keyboard') assert.deepEqual(await problemsOf(page), [], name)
+        assert.deepEqual(await problemsOf(page), [], name)
         const { QUORATE_UPDATE_DOCS, QUORATE_SCREENSHOTS } = process.env
         if (QUORATE_SCREENSHOTS) await page.screenshot({ path: join(QUORATE_SCREENSHOTS, `${name}-${way}.png`) })
-        if (QUORATE_UPDATE_DOCS === '1' && way === 'desktop' && name === 'files')
+        if (QUORATE_UPDATE_DOCS === '1' && way === 'keyboard' && name === 'files')
           await page.screenshot({
             path: join(import.meta.dirname, '../../../docs/images/ui-files.png'),
             clip: { x: 0, y: 0, width: 1280, height: 720 }
@@ -265,7 +266,7 @@ describe('the Files tab', { skip: withoutNginx || (!chromium && 'Chromium is not
         assert.deepEqual(await namesIn('/'), names)
         await page.unrouteAll()
 
-        const path = { desktop: 'Films/Wedding.mp4', phone: 'Films', keyboard: 'Disk.img' }[way]
+        const path = { phone: 'Films', keyboard: 'Disk.img' }[way]
         await user.upload(path === 'Films' ? 'Upload folder' : 'Upload files', local(path))
         await closeUploads()
         const inTree = `/${path.split('/').at(-1)}`
