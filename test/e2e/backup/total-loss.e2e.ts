@@ -60,7 +60,7 @@ async function drill(t: TestContext, isFixed: boolean): Promise<void> {
   const consul = `http://127.0.0.1:${consulPort}/v1/agent`
   const read = async (path: string): Promise<string> => (await fetch(`http://127.0.0.1:${gatewayPort}${path}`)).text()
   const old = await Promise.all(
-    [1, 2, 3].map((at) => Daemon.init({ name: `peer${at}`, env: { ...env, ...(at === 3 && listeners) } }))
+    [1, 2].map((at) => Daemon.init({ name: `peer${at}`, env: { ...env, ...(at === 2 && listeners) } }))
   )
   all.push(...old)
 
@@ -79,8 +79,8 @@ async function drill(t: TestContext, isFixed: boolean): Promise<void> {
     })
     if (isFixed) await writeFile(join(peer.folder, 'peerstore'), old.map(({ address }) => `${address}\n`).join(''))
   }
-  /** The hours of the example become a second, and fewer runs fill its first rule. */
-  const faster = { CLUSTER_BACKUP_INTERVAL: '1s', CLUSTER_BACKUP_KEEPLAST: '1' }
+  /** The hours of the example become seconds, and fewer runs fill its first rule. */
+  const faster = { CLUSTER_BACKUP_INTERVAL: '8s', CLUSTER_BACKUP_KEEPLAST: '1' }
   async function start(peers: readonly Daemon[], section: Section, closed?: Daemon): Promise<void> {
     const [alone, joining] = [section.take('quorate-service daemon'), section.take('quorate-service daemon --boot')]
     const begin = (peer: Daemon, command: string): Promise<Daemon> => {

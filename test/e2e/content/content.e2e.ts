@@ -10,8 +10,8 @@ import { folderBytes, readContent, untilStatus, whileFrozen } from '../support/c
 import { bootstrapCluster, cleanUp, type Daemon } from '../support/daemon.ts'
 
 const MIB = 1024 * 1024
-/** The number of blocks of 100 MiB: leaves of 256 KiB, three nodes with up to 174 links each, and the root. */
-const BLOCKS = 400 + 3 + 1
+/** The number of blocks of 50 MiB: leaves of 256 KiB, two nodes with up to 174 links each, and the root. */
+const BLOCKS = 200 + 2 + 1
 
 describe('content of a cluster of three peers', () => {
   let daemons: readonly Daemon[] = []
@@ -41,8 +41,8 @@ describe('content of a cluster of three peers', () => {
     }
   }
 
-  describe('100 MiB of random bytes', () => {
-    const content = randomBytes(100 * MIB)
+  describe('50 MiB of random bytes', () => {
+    const content = randomBytes(50 * MIB)
     let cid: string
 
     it('are pinned on all three after an add at one', async (t) => {

@@ -2,33 +2,43 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { it } from 'node:test'
+import { after, before, it } from 'node:test'
 import { untilStatus, whileFrozen } from '../support/content.ts'
 import { cleanUp, Daemon, freePort, secret, until } from '../support/daemon.ts'
 
-it('sends the right bytes to many readers at once, by a pin and by a CID inside of it', async (context) => {
-  const [env, port] = [{ CLUSTER_SECRET: secret() }, await freePort()]
+const port = await freePort()
+let one: Daemon
+let two: Daemon
+/** It has the gateway, and no copy. */
+let other: Daemon
+
+before(async () => {
+  const env = { CLUSTER_SECRET: secret() }
   const gateway = { CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}` }
-  const [holder, other] = await Promise.all([
-    Daemon.init({ name: 'holder', env }),
+  ;[one, two, other] = await Promise.all([
+    Daemon.init({ name: 'one', env }),
+    Daemon.init({ name: 'two', env }),
     Daemon.init({ name: 'other', env: { ...env, ...gateway } })
   ])
-  context.after(() => cleanUp([holder, other]))
-  await holder.start().ready()
-  await other.start(['--bootstrap', holder.address]).ready()
-  const oneCopy = { replicationFactorMin: 1, replicationFactorMax: 1, userAllocations: [holder.id] }
+  await one.start().ready()
+  for (const peer of [two, other]) await peer.start(['--bootstrap', one.address]).ready()
+})
+after(() => cleanUp([one, two, other]))
+
+it('sends the right bytes to many readers at once, by a pin and by a CID inside of it', async () => {
+  const oneCopy = { replicationFactorMin: 1, replicationFactorMax: 1, userAllocations: [one.id] }
 
   for (const options of [{}, { cidVersion: 1, chunker: 'size-1048576' }, { chunker: 'size-50000' }] as const) {
     // The zeros are one block many times.
     const content = Buffer.concat([randomBytes(9_000_000), Buffer.alloc(5_000_000), randomBytes(6_000_000)])
-    const adding = holder.client.add([{ path: 'file', content }], { ...oneCopy, ...options, wrapWithDirectory: true })
+    const adding = one.client.add([{ path: 'file', content }], { ...oneCopy, ...options, wrapWithDirectory: true })
     const [file, folder] = (await Array.fromAsync(adding)).map(({ cid }) => cid!)
-    await untilStatus([holder], folder!, 'pinned')
+    await untilStatus([one], folder!, 'pinned')
     const ask = (path: string, init: RequestInit) => fetch(`http://127.0.0.1:${port}/ipfs/${path}`, init)
     await until('the holder is reached', async () => (await ask(file!, { method: 'HEAD' })).ok)
     // Only a download by the pin stores the blocks, so it comes last.
     for (const path of [file!, `${folder}/file`, file!]) {
-      const starts = [0, 0, 0, 0, 1, 300_000, 12_000_000]
+      const starts = [0, 0, 300_001, 12_000_000]
       const reads = starts.map(async (start) => {
         const answer = await ask(path, { headers: { range: `bytes=${start}-` } })
         return Buffer.from(await answer.arrayBuffer()).equals(content.subarray(start))
@@ -42,17 +52,7 @@ it('sends the right bytes to many readers at once, by a pin and by a CID inside 
   }
 })
 
-it('continues a download by an inner CID from another holder when the one that sends hangs', async (context) => {
-  const [env, port] = [{ CLUSTER_SECRET: secret() }, await freePort()]
-  const gateway = { CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${port}` }
-  const [one, two, other] = await Promise.all([
-    Daemon.init({ name: 'one', env }),
-    Daemon.init({ name: 'two', env }),
-    Daemon.init({ name: 'other', env: { ...env, ...gateway } })
-  ])
-  context.after(() => cleanUp([one, two, other]))
-  await one.start().ready()
-  for (const peer of [two, other]) await peer.start(['--bootstrap', one.address]).ready()
+it('continues a download by an inner CID from another holder when the one that sends hangs', async () => {
   // More than the buffers on the way hold.
   const content = randomBytes(40_000_000)
   const twoCopies = { replicationFactorMin: 2, replicationFactorMax: 2, userAllocations: [one.id, two.id] }

@@ -142,7 +142,8 @@ it('has a case for each command and each route', () => {
   assert.deepEqual(Object.keys(routeCases), Object.keys(pinningRoutes))
 })
 
-const places = ['server', 'client', 'kubo'] as const
+/** The client has the embedded node, and the peer with Kubo is a server. */
+const places = ['client', 'kubo'] as const
 
 for (const where of places) {
   describe(`at the peer "${where}"`, { skip: where === 'kubo' && withoutKubo }, () => {

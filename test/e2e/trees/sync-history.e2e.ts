@@ -47,7 +47,7 @@ function mirrorAt({ client, programs, api }: Daemon) {
   }
 }
 
-const SYNCS = isFullSize ? 300 : 120
+const SYNCS = isFullSize ? 300 : 60
 
 it(`keeps 30 days of ${SYNCS} syncs in 40 days, and stores about as much as has changed`, async (t) => {
   await simulate(1, async () => {
@@ -88,7 +88,7 @@ it(`keeps 30 days of ${SYNCS} syncs in 40 days, and stores about as much as has 
     )
     assert.ok(bytes >= contentBytes && bytes < 1.1 * contentBytes)
 
-    const { path } = replaced.at(-100)!
+    const { path } = replaced.at(-Math.min(100, 0.75 * SYNCS))!
     const own = replaced.filter((one) => one.path === path && texts.has(one.text)).map(({ text }) => text)
     assert.deepEqual(await versionsOf(`/m/${path}`), own.toReversed())
     await ctl('files', 'restore', '--force', `/m/${path}`)

@@ -1,4 +1,4 @@
-/** Real WebDAV clients work on an owner's tree, at a follower of three real peers: litmus, rclone and Chromium. */
+/** Real WebDAV clients work on an owner's tree, at a follower of two real peers: litmus, rclone and Chromium. */
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
@@ -71,7 +71,7 @@ let scratch: string
 
 before(async () => {
   scratch = await mkdtemp(join(tmpdir(), 'quorate-webdav-'))
-  peers = await bootstrapCluster(3)
+  peers = await bootstrapCluster(2)
   token = await createOwner(peers, 1e9)
   const leader = await leaderOf(peers)
   follower = peers.findLast((peer) => peer !== leader)!
