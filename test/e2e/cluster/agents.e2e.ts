@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import * as real from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { after, describe, it } from '../../platform/suite.ts'
-import { cleanUp, type Daemon, freePort, initPeers, run, until } from '../support/daemon.ts'
+import { cleanUp, type Daemon, freePort, initPeers, run, until, withBuiltPrograms } from '../support/daemon.ts'
 
 /** As an operator names a node. */
 const placeOf = (daemon: Daemon): string => `127.0.0.1:${daemon.swarmPort}`
@@ -258,7 +258,7 @@ real.it('the script of config/two-agents starts, joins, stops and kills two agen
   const network = `127.${100 + (process.pid % 100)}.${Math.floor(process.pid / 100) % 256}`
   // The script finds Node itself.
   const { code, stdout, stderr } = await run(['sh', script], [], {
-    env: { QUORATE_AGENTS_NETWORK: network, PATH: '/usr/bin:/bin' },
+    env: { ...withBuiltPrograms, QUORATE_AGENTS_NETWORK: network, PATH: '/usr/bin:/bin' },
     timeoutMs: 600_000
   })
   assert.equal(code, 0, stderr)

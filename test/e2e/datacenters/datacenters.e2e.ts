@@ -6,7 +6,7 @@ import { Resolver } from 'node:dns/promises'
 import { once } from 'node:events'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { defaultPrograms, type Finished, run, until } from '../support/daemon.ts'
+import { defaultPrograms, type Finished, run, until, withBuiltPrograms } from '../support/daemon.ts'
 
 const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
 const START_MS = 300_000
@@ -36,6 +36,7 @@ describe('two datacenters', () => {
     script = spawn('sh', [fileURLToPath(new URL('../../../config/two-datacenters/run.sh', import.meta.url))], {
       env: {
         ...process.env,
+        ...withBuiltPrograms,
         QUORATE_DATACENTERS_NETWORK: network,
         // The script finds Node itself.
         PATH: '/usr/bin:/bin'
