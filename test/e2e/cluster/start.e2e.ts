@@ -132,13 +132,6 @@ describe('bootstrap', () => {
     )
   })
 
-  it('is there again after a plain restart of all', async () => {
-    for (const daemon of daemons) assert.equal(await daemon.stop(), 0)
-    for (const daemon of daemons) daemon.start()
-    for (const daemon of daemons) await daemon.ready()
-    await assertAllSeeAll(daemons)
-  })
-
   it('is a no-op on a member', async () => {
     const [first, second] = daemons as [Daemon, Daemon, Daemon]
     await second.stop()

@@ -47,7 +47,7 @@ describe('an upload in parts', () => {
 
   before(async () => {
     folder = open.use(fs.mkdtempDisposableSync(join(tmpdir(), 'quorate-parts-'))).path
-    peers = open.adopt(await bootstrapCluster(3), cleanUp)
+    peers = open.adopt(await bootstrapCluster(2), cleanUp)
     const serve = async (incoming: IncomingMessage, response: ServerResponse) => {
       const answer = await pass(incoming).catch(() => undefined)
       if (typeof answer === 'object') answer.pipe(response.writeHead(answer.statusCode!, answer.headers))

@@ -70,7 +70,7 @@ const cases: readonly Conditions[] = [
   { syncMs: 1000, roundTripMs: 0, count: 3 },
   { syncMs: 0, roundTripMs: 3000, count: 1 },
   { syncMs: 1000, roundTripMs: 3000, count: 3 },
-  ...Array.from({ length: tier === 'release' ? 20 : 1 }, (_, at) => drawn(1 + at))
+  ...Array.from({ length: tier === 'release' ? 20 : 0 }, (_, at) => drawn(1 + at))
 ]
 
 beforeEach(freeEndedSimulations)

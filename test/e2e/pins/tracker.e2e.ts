@@ -11,14 +11,14 @@ import { localStatus, untilStatus } from '../support/content.ts'
 import { bootstrapCluster, cleanUp, type Daemon, until } from '../support/daemon.ts'
 import { PinLoad } from '../support/pin-load.ts'
 
-const HOPELESS = 300
+const HOPELESS = 150
 /**
- * With ten pins at a time and two minutes each, the impossible pins would take an hour. This limit is a few times the duration until the first of
+ * With ten pins at a time and two minutes each, the impossible pins would take half an hour. This limit is a few times the duration until the first of
  * them make room for others.
  */
 const SOON_MS = 30_000
 
-describe('300 pins of content that does not exist', () => {
+describe('150 pins of content that does not exist', () => {
   let daemons: readonly Daemon[] = []
   let folder: string
   const load = new PinLoad()

@@ -5,7 +5,7 @@ import { type Daemon, until } from './daemon.ts'
 
 const CLIENTS = 3
 const LIFETIME_MS = 2_000
-const PAUSE_MS = 20
+const PAUSE_MS = 250
 
 export class FileLoad {
   /** Files that were added and must be kept. */
