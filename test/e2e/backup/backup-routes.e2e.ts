@@ -202,14 +202,14 @@ describe('the routes of backups', () => {
     assert.ok((await fetch(`http://127.0.0.1:${oldConsul}/v1/agent/service/register`, { method: 'PUT', body })).ok)
     const [kept, revoked] = [await a.client.tokenCreate({ role: 'read' }), await a.client.tokenCreate({ role: 'pin' })]
     const source = clusterSource(client.client)
-    const tokens = await until('all servers keep revocations', () => source.extra('tokens', signal))
+    const tokens = await source.extra('tokens', signal)
     assert.ok(!JSON.stringify(tokens).includes(kept.token.slice(-43)))
     await a.client.tokenRevoke(revoked.id)
     const left = [`token ${revoked.id} "" is left out, because it was revoked`]
     assert.deepEqual(await clusterDestination(client.client).restoreExtra('tokens', tokens, signal), left)
 
     const destination = clusterDestination(fresh.client)
-    const notes = await until('the peer keeps revocations', () => destination.restoreExtra('tokens', tokens, signal))
+    const notes = await destination.restoreExtra('tokens', tokens, signal)
     assert.match(notes.join(), /valid again/)
     const reader = createClient({ baseUrl: fresh.api, token: kept.token })
     assert.equal((await reader.id()).id, fresh.id)

@@ -99,7 +99,7 @@ async function drill(t: TestContext, isFixed: boolean): Promise<void> {
     (await Array.fromAsync(client.add([{ path: 'file', content: Buffer.from(text) }]))).at(-1)!.cid!
   const large = 'several blocks '.repeat(100_000)
   const file = await add(large)
-  const { name } = await until('names can be used', () => client.names.create('www'))
+  const { name } = await client.names.create('www')
   const site = join(root, 'site')
   await mkdir(site)
   for (const version of [1, 2, 3]) {

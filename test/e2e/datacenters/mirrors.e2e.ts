@@ -47,7 +47,7 @@ it('nobody drops the last copies when a datacenter with a fixed list of peers is
   assert.deepEqual(await client.client.identity(), before)
   assert.match((await nextLeader.ctl('mirrors', '--release', 'dc1')).stdout, /Code: 400.*has no orphaned copies/s)
 
-  // The third server stays down, so the new cluster does not reach the feature level of founding IDs.
+  // The third server stays down, and keeps the data of the old cluster.
   await Promise.all(dc1.servers.map((server) => server.stop('SIGKILL')))
   const clientEnds = client.exited(180_000)
   for (const server of [first, second]) await loseData(server)
@@ -198,7 +198,7 @@ it('a share ends at a mirror and at a storing member, although another owner has
   await store.start(['--bootstrap', source.address], gatewayAt(ports[0])).ready()
   await mirror.start([], gatewayAt(ports[1])).ready()
   await joinWan(dc1, dc2)
-  for (const name of ['ann', 'bob']) await until('owners are on', () => source.client.ownerCreate(name))
+  for (const name of ['ann', 'bob']) await source.client.ownerCreate(name)
   const [ann, bob] = ['ann', 'bob'].map((owner) => createClient({ baseUrl: source.api, owner }))
   const { id } = await createShare(ann!, { cid: inlineCid(1), path: '/a' })
   async function untilAnswer(status: number): Promise<void> {
@@ -227,7 +227,7 @@ it('a user’s pin with the mark of a tree is mirrored, exported and restored as
   ])
   const [source, mirror] = [dc1.servers[0]!, dc2.servers[0]!]
   await joinWan(dc1, dc2)
-  await until('trees are on', () => source.client.files.write('/a', Buffer.from('text'), { create: true }))
+  await source.client.files.write('/a', Buffer.from('text'), { create: true })
   const { root } = await source.client.files.status()
   const [cid, metadata] = [inlineCid(1), { 'quorate-tree': 'files' }]
   await succeed(source, 'pin', 'add', '--name', 'files', '--metadata', 'quorate-tree=files', cid)

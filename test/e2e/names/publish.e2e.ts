@@ -44,7 +44,7 @@ const current = async (): Promise<string | undefined> => (await client.client.na
 const published: string[] = []
 
 it('publishes folders, keeps the last versions, and goes back', async () => {
-  await until('names can be used', () => client.client.names.create('blog'))
+  await client.client.names.create('blog')
   const site = join(folder, 'site')
   await mkdir(site)
   assert.match((await client.ctl('publish', site, '--name', 'blog')).stderr, /the folder is empty/)

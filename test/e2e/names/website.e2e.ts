@@ -54,7 +54,7 @@ describe('a website behind a reverse proxy', { skip: skipWithoutHosts }, () => {
     const first = await web.start('quorate-service daemon').ready()
     const steps = new Section(PAGE)
     const create = steps.take('quorate-ctl name create')
-    await until('names can be used', () => web.run(create))
+    await web.run(create)
     const [name] = /\/ipns\/k51\w+/.exec(await web.run(steps.take('quorate-ctl publish')))!
     site = (await web.run('quorate-ctl add -r --quieter public')).trim()
     await first.stop()

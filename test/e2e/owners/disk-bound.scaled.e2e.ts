@@ -147,7 +147,7 @@ it('keeps a wasteful owner within the bound on disk space', async (t) => {
   async function run(): Promise<void> {
     const peers = await bootstrapCluster(PEERS, { env: { CLUSTER_KEEPREMOVED: '1h' } })
     const peer = peers[0]!
-    await until('owners can be used', () => peer.client.ownerCreate('eve', { quotaBytes: QUOTA }))
+    await peer.client.ownerCreate('eve', { quotaBytes: QUOTA })
     const { token } = await peer.client.tokenCreate({ role: 'pin', owner: 'eve' })
     const owner = createClient({ baseUrl: peer.api, token })
     const blockBytes = () => Math.max(...peers.map(({ folder }) => bytesIn(join(folder, 'ipfs'))))

@@ -27,7 +27,7 @@ before(async () => {
   peers.push(server!, client)
   await client.start(['--bootstrap', server!.address]).ready()
   admin = server!.client
-  await until('owners can be used', () => admin.ownerCreate('blog', { quotaBytes: 10_000, maxCopies: 1 }))
+  await admin.ownerCreate('blog', { quotaBytes: 10_000, maxCopies: 1 })
   await admin.ownerCreate('shop')
   blogToken = (await client.client.tokenCreate({ role: 'pin', owner: 'blog' })).token
   blog = createClient({ baseUrl: client.api, token: blogToken })

@@ -260,7 +260,7 @@ it('connects to the private origins of the operators, and not to those of an own
     const id = who === 'owner' ? server.id : client.id
     return { origins: [`${address}/p2p/${id}`, `${address}/http/p2p/${id}`] }
   }
-  await until('owners can be used', () => operators.ownerCreate('blog'))
+  await operators.ownerCreate('blog')
   const { token } = await operators.tokenCreate({ role: 'pin', owner: 'blog' })
   const owner = createClient({ baseUrl: peer.api, token })
   const ofOwner = await originsOf('owner')

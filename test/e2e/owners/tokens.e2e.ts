@@ -55,7 +55,7 @@ const statusOfShare = async (id: string): Promise<number> =>
 
 it('ends a share with the pin of its creator, whoever else pins its ID', async () => {
   const [ann, bob] = ['ann', 'bob'].map((owner) => createClient({ baseUrl: client.api, owner }))
-  for (const name of ['ann', 'bob']) await until('owners are on', () => server.client.ownerCreate(name))
+  for (const name of ['ann', 'bob']) await server.client.ownerCreate(name)
   await ann!.files.write('/a', 'of ann', { create: true })
   const { cid } = await ann!.files.stat('/a')
   const metadata = { 'quorate-share': '/a' }
@@ -78,8 +78,8 @@ it('ends a share with the pin of its creator, whoever else pins its ID', async (
   assert.equal(await statusOfShare(id), 410)
   for (const one of [id, plain]) await deleteShare(bob!, one)
 
-  await until('URLs are encrypted', async () => (await ann!.content.url(cid)).path.startsWith('/download/eyJ2IjoyfQ.'))
   const { path } = await ann!.content.url(cid)
+  assert.ok(path.startsWith('/download/eyJ2IjoyfQ.'), 'the URL is encrypted')
   assert.equal(await (await fetch(server.api + path)).text(), 'of ann')
 })
 

@@ -151,7 +151,7 @@ before(async () => {
   // Until the cluster has owners, this role is enough for a backup.
   for (const path of ['/backup/pins', '/backup/owners', '/backup/series'])
     assert.match(await send(server, 'operators', 'GET', path, { authorization: `Bearer ${token}` }), /^200/)
-  await until('the cluster knows owners', () => server.client.ownerCreate('alice'))
+  await server.client.ownerCreate('alice')
   await server.client.ownerCreate('bob', { quotaBytes: BOB_QUOTA })
   const requests = {
     alice: { role: 'pin', owner: 'alice' },

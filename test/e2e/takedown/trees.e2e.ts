@@ -24,7 +24,7 @@ it('keeps a holder outstanding until it has given up an older version with parts
     const [first, , behind] = peers as [Daemon, Daemon, Daemon]
     const { files } = first.client
     const [lines, unrelated] = [randomBytes(10_000), randomBytes(1000)]
-    await until('trees are on', () => files.write('/log', lines, replace))
+    await files.write('/log', lines, replace)
     await files.write('/unrelated', unrelated, replace)
     const { root } = await files.status()
     await until('all have it', async () => (await behind.client.status(root)).peerMap[behind.id]!.status === 'pinned')
@@ -56,7 +56,7 @@ it('denies and erases all versions of a secret that was synced, by its path', as
     const env = { XDG_CACHE_HOME: join(tmpdir(), 'cache') }
     const attempt = (...words: string[]) => run(peer.programs.ctl, ['--host', peer.api, ...words], { env })
     const ctl = async (...words: string[]) => (await succeed({ ctl: attempt } as Daemon, ...words)).stdout
-    await until('owners are on', () => ctl('owner', 'create', 'ann'))
+    await ctl('owner', 'create', 'ann')
     fs.mkdirSync(source)
     const keys = ['', randomBytes(20).toString('hex'), randomBytes(20).toString('hex')]
     for (const [name, text] of [['empty', ''], ['notes', 'notes'], ...keys.map((key) => ['.env', key])]) {

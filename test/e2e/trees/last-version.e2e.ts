@@ -22,7 +22,7 @@ async function cluster(envOf: (at: number) => NodeJS.ProcessEnv): Promise<[Daemo
   started.push(...peers)
   await peers[0]!.start().ready()
   for (const peer of peers.slice(1)) await peer.start(['--bootstrap', peers[0]!.address]).ready()
-  await until('trees are on', () => peers[0]!.client.files.mkdir('/first', { parents: true }))
+  await peers[0]!.client.files.mkdir('/first', { parents: true })
   return peers as [Daemon, Daemon, Daemon]
 }
 

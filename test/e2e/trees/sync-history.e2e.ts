@@ -53,7 +53,7 @@ it(`keeps 30 days of ${SYNCS} syncs in 40 days, and stores about as much as has 
   await simulate(1, async () => {
     const peers = await bootstrapCluster(2)
     const { set, sync, ctl, pass, read, versionsOf, files, contents } = mirrorAt(peers[1]!)
-    await until('the period can be set', () => ctl('files', 'keep', '30d'))
+    await ctl('files', 'keep', '30d')
     const random = new Random(1)
     const fresh = () => randomBytes(10_000).toString('hex')
     const paths = Array.from({ length: 150 }, (_, at) => `d${at % 7}/f${at}`)
@@ -176,7 +176,7 @@ it('tells an owner where purged content stays, at a client that stores nothing',
       env: { ...env, CLUSTER_ROLE: 'client', CLUSTER_PINCONTENT: 'false' }
     })
     await client.start(['--bootstrap', server.address]).ready()
-    await until('owners are on', () => server.client.ownerCreate('ann', {}))
+    await server.client.ownerCreate('ann', {})
     const ann = createClient({ baseUrl: server.api, owner: 'ann' })
     await ann.files.write('/d/a', 'secret', { create: true, parents: true })
     await ann.files.cp('/d/a', '/copy')
@@ -200,7 +200,7 @@ it('lets only an admin set the period of a tree, keeps it in backups, and report
     const [first, second] = (await bootstrapCluster(2)) as [Daemon, Daemon]
     const { ctl, attempt } = mirrorAt(second)
     await ctl('owner', 'create', 'ann')
-    await until('the period can be set', () => ctl('files', 'keep', '--owner', 'ann', '7d'))
+    await ctl('files', 'keep', '--owner', 'ann', '7d')
     await ctl('--owner', 'ann', 'files', 'mkdir', '/a')
     for (const owner of [{}, { owner: 'ann' }]) {
       const { token } = await second.client.tokenCreate({ role: 'pin', ...owner })

@@ -18,7 +18,7 @@ let peers: readonly Daemon[] = []
 before(async () => {
   const copies = { CLUSTER_REPLICATIONFACTORMIN: '2', CLUSTER_REPLICATIONFACTORMAX: '2' }
   peers = await bootstrapCluster(3, { env: { CLUSTER_SECRET: secret(), ...copies } })
-  await until('trees can be used', () => peers[0]!.client.files.mkdir('/other'))
+  await until('two peers can hold the tree', () => peers[0]!.client.files.mkdir('/other'))
 })
 after(async () => {
   await cleanUp(peers)

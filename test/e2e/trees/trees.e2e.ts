@@ -20,7 +20,7 @@ before(async () => {
   client = await Daemon.init({ name: 'client', env: { ...env, CLUSTER_PINCONTENT: 'false' } })
   servers = await bootstrapCluster(3, { env })
   await client.start(['--client', '--bootstrap', servers[0]!.address]).ready()
-  await until('trees are on', () => client.client.files.mkdir('/first', { parents: true }))
+  await client.client.files.mkdir('/first', { parents: true })
 })
 after(() => cleanUp([client, ...servers]))
 

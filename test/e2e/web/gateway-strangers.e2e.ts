@@ -81,7 +81,7 @@ it('runs content inside a CID only after it is pinned', {
 
 it('leaves nothing that needs a token in the cache of nginx', { skip: withoutNginx }, async (t) => {
   const token = await ctl('token', 'create', '--role', 'read')
-  await until('names can be used', () => peer.client.names.create('www'))
+  await peer.client.names.create('www')
   const [name] = /\/ipns\/k51\w+/.exec(await ctl('publish', join(peer.folder, 'site'), '--name', 'www'))!
   const [port, apiPort] = [await freePort(), await freePort()]
   const server = (from: number, to: string): string =>

@@ -17,7 +17,7 @@ const tokens: Record<string, string> = {}
 before(async () => {
   peers = await bootstrapCluster(2)
   const { client } = peers[0]!
-  await until('owners are on', () => client.ownerCreate('ann', { quotaBytes: QUOTA }))
+  await client.ownerCreate('ann', { quotaBytes: QUOTA })
   await client.ownerCreate('bob', { quotaBytes: QUOTA })
   const wanted = {
     ann: { role: 'pin', owner: 'ann' },
@@ -26,7 +26,6 @@ before(async () => {
     operator: { role: 'pin' }
   } as const
   for (const [name, options] of Object.entries(wanted)) tokens[name] = (await client.tokenCreate(options)).token
-  await until('locks are on', async () => (await send('LOCK', '/dav/first', { body: LOCK })).status < 300)
 })
 after(() => cleanUp(peers))
 
