@@ -29,7 +29,6 @@ interface Database {
 
 /** By the native context of a database, or of one of its batches, iterators and snapshots. */
 const databases = new WeakMap<object, Database>()
-const patched = new WeakSet<object>()
 
 function newestLog(folder: string): { path: string; size: number } | undefined {
   const name = real.existsSync(folder) ? real.readdirSync(folder).findLast((it) => it.endsWith('.log')) : undefined
@@ -60,8 +59,6 @@ async function write({ folder }: Database, isSynced: boolean, run: () => Promise
 
 /** @param binding - the module `classic-level/binding` */
 export function replaceLevel(binding: Record<string, Call>): void {
-  if (patched.has(binding)) return
-  patched.add(binding)
   const native = { ...binding }
   const task = (name: string, work: () => Promise<unknown>, meanMs = CALL_MS, lane?: Lane) =>
     kernel.native(name, work, kernel.jitter(meanMs), lane)

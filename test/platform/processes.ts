@@ -6,11 +6,10 @@
 import childProcess from 'node:child_process'
 import { EventEmitter } from 'node:events'
 import { constants } from 'node:os'
-import { dirname } from 'node:path'
 import { PassThrough, Readable, Writable } from 'node:stream'
 import { inspect } from 'node:util'
 import { type Loose, patch, perSimulation, systemError } from './patch.ts'
-import { type Programs, releases, type Scope } from './programs.ts'
+import type { Programs, Scope } from './programs.ts'
 import { kernel, Thread } from './scheduler.ts'
 import { scopeOf } from './scope.ts'
 import { Timer } from './time.ts'
@@ -127,12 +126,7 @@ export function replaceProcesses(programs: Programs): void {
     spawn(command, words: string[], options = {}) {
       const at = words.findIndex((word) => !word.startsWith('--'))
       if (command !== process.execPath || programs.find(words[at] ?? '') === undefined) missing(command)
-      return new Child(
-        releases.get(dirname(words[at]!)) ?? programs,
-        words.slice(at),
-        { env: process.env, ...options },
-        false
-      )
+      return new Child(programs, words.slice(at), { env: process.env, ...options }, false)
     },
     fork: (file, options) => new Child(programs, [file], { env: {}, ...options }, true),
     ...{ execFile: missing, execFileSync: missing, spawnSync: missing }

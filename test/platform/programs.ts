@@ -75,8 +75,6 @@ async function bundle(dist: string, entry: string): Promise<string> {
 }
 
 let loaded: Promise<Programs> | undefined
-/** The builds of earlier releases, by their folders. */
-export const releases = new Map<string, Programs>()
 
 /** Uses the programs in `QUORATE_TEST_PROGRAMS`, or else builds them. */
 export function loadPrograms(): Promise<Programs> {
@@ -85,16 +83,11 @@ export function loadPrograms(): Promise<Programs> {
   return loaded
 }
 
-/** Lets later simulations run the programs of another build too. */
-export async function loadRelease(dist: string): Promise<void> {
-  releases.set(dist, await load(dist))
-}
-
 async function load(dist: string): Promise<Programs> {
   const fromDist = createRequire(join(dist, 'worker.js'))
   replaceLevel(fromDist('classic-level/binding'))
   const files = new Map<string, string>()
-  for (const entry of ENTRIES) if (existsSync(join(dist, `${entry}.js`))) files.set(entry, await bundle(dist, entry))
+  for (const entry of ENTRIES) files.set(entry, await bundle(dist, entry))
   return {
     require: fromDist,
     find(name) {
