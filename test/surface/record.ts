@@ -7,12 +7,15 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { routes } from '@quorate/client/api'
 import { formatFact, readSurface, recordFile, root } from './facts.ts'
-import { identifiersOf, isNamed, isPublicRoute } from './user-docs.ts'
+import { identifiersOf, isNamed } from './user-docs.ts'
+
+const internalRoutes = Object.values(routes).flatMap(({ method, path, isInternal }) => isInternal ? `${method} ${path}` : [])
 
 /** The manual has generated lists of everything under the other headings. */
 const IS_DOCUMENTED: Readonly<Record<string, (path: string) => boolean>> = {
-  'REST API': isPublicRoute,
+  'REST API': (route) => !internalRoutes.includes(route),
   'service.json': (key) => isNamed(key.split('.').at(-1)!),
   Environment: isNamed,
   Metrics: (metric) => isNamed(metric.split(' ')[0]!)

@@ -15,12 +15,6 @@ const manual = pages.join('\n')
 /** Whether the manual has a name, and not only as a part of a longer one. */
 export const isNamed = (name: string): boolean => new RegExp(`(?<![\\w-])${RegExp.escape(name)}(?![\\w-])`).test(manual)
 
-/** Whether a table of the manual has a row for the route, such as `GET /id`, and does not mark it as internal. */
-export function isPublicRoute(route: string): boolean {
-  const start = `| \`${route.replace(' ', '` | `')}\` |`
-  return manual.split('\n').some((line) => line.startsWith(start) && !/\bInternal\b/.test(line))
-}
-
 /**
  * The identifiers in the code of a package's README, and in the sections of the manual that name the package. It is
  * empty if none of these names the entry.

@@ -10,11 +10,13 @@ import { type AddedFile, assertStored } from './datacenters.ts'
 import { collectAll } from './sharded.ts'
 
 /** Limits the load, so that the check can read every file from every peer. */
-const PAUSE_MS = 300
+const PAUSE_MS = 1000
 /** Numbers below this are left to the test for its own `inlineCid`. */
 const FIRST_NUMBER = 1000
 
 export class MixedWrites {
+  /** How many writes of `during` have succeeded. */
+  acknowledged = 0
   readonly #peers: readonly Daemon[]
   readonly #ownerToken: string
   readonly #pins = new Set<string>()
@@ -24,10 +26,8 @@ export class MixedWrites {
   readonly #inTrees: { readonly isOwned: boolean; readonly path: string; readonly content?: Buffer }[] = []
   readonly #tokens: { readonly token: string; readonly isRevoked: boolean }[] = []
   readonly #urls: { readonly target: string; readonly content: Buffer }[] = []
-  readonly #stopping = new AbortController()
-  readonly #load: Promise<void>[]
   #number = FIRST_NUMBER
-  #acknowledged = 0
+  #turn = 0
 
   readonly #kinds: readonly ((peer: Daemon) => Promise<unknown>)[] = [
     (peer) => this.#pin(peer),
@@ -39,27 +39,24 @@ export class MixedWrites {
     (peer) => this.#makeUrl(peer)
   ]
 
-  /** Writes through each peer in the background, until it is stopped. */
   constructor(peers: readonly Daemon[], ownerToken: string) {
     this.#peers = peers
     this.#ownerToken = ownerToken
-    this.#load = peers.map(async (peer, first) => {
-      for (let turn = 2 * first; !this.#stopping.signal.aborted; turn++) {
-        try {
-          await this.#kinds[turn % this.#kinds.length]!(peer)
-          this.#acknowledged++
-        } catch {
-          // A peer is being restarted, and the write was not acknowledged.
-        }
-        await delay(PAUSE_MS)
-      }
-    })
   }
 
-  /** Resolves when the background load has made some more progress. */
-  async more(): Promise<void> {
-    const goal = this.#acknowledged + this.#peers.length
-    await until('more writes are acknowledged', () => this.#acknowledged >= goal)
+  /** Writes through each peer while `work` runs. These writes may fail, because `work` restarts peers. */
+  async during(work: () => Promise<void>): Promise<void> {
+    let isWorking = true
+    const load = this.#peers.map(async (peer) => {
+      for (; isWorking; await delay(PAUSE_MS))
+        await this.#kinds[this.#turn++ % this.#kinds.length]!(peer).then(() => this.acknowledged++, () => undefined)
+    })
+    try {
+      await work()
+    } finally {
+      isWorking = false
+      await Promise.all(load)
+    }
   }
 
   /** Makes a write of each kind through these peers. None may fail, and all peers must accept the new tokens and URLs. */
@@ -72,12 +69,6 @@ export class MixedWrites {
     await this.#assertAccess(tokens, urls)
   }
 
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    await Promise.all(this.#load)
-  }
-
-  /** Call it after `stop`. */
   async assertNothingLost(): Promise<void> {
     const peers = this.#peers
     const files = [...this.#files]

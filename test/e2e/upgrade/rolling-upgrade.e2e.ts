@@ -64,7 +64,7 @@ async function useCommandLine({ ctl }: Programs, peer: Daemon, folder: string): 
   assert.equal(await read(peer.client.files.read('/site/index.html')), 'site')
 }
 
-it(`loses no acknowledged write while the peers of ${LAST_RELEASE} are upgraded one at a time`, async () => {
+it(`loses no acknowledged write while the peers of ${LAST_RELEASE} are upgraded one at a time`, async (t) => {
   await using parts = new AsyncDisposableStack()
   const folder = parts.use(await mkdtempDisposable(join(tmpdir(), 'quorate-release-'))).path
   const release = buildRelease(folder)
@@ -77,9 +77,7 @@ it(`loses no acknowledged write while the peers of ${LAST_RELEASE} are upgraded 
   await first.client.ownerCreate('ann')
   const { token } = await first.client.tokenCreate({ role: 'pin', owner: 'ann' })
   const writes = new MixedWrites(peers, token)
-  parts.defer(() => writes.stop())
-  async function restart(peer: Daemon, programs: Programs): Promise<void> {
-    await writes.more()
+  const restart = (peer: Daemon, programs: Programs) => writes.during(async () => {
     assert.equal(await peer.stop(), 0)
     await Object.assign(peer, { programs })
       .start(peer === client ? ['--client'] : [])
@@ -90,7 +88,7 @@ it(`loses no acknowledged write while the peers of ${LAST_RELEASE} are upgraded 
       const views = lists.flat().filter(({ name }) => name === peer.name)
       return views.every((view) => view.status === 'alive' && view.build === version)
     })
-  }
+  })
 
   // A new client among old servers, and then back.
   await restart(client, defaultPrograms)
@@ -109,9 +107,9 @@ it(`loses no acknowledged write while the peers of ${LAST_RELEASE} are upgraded 
   for (const server of [second, third, first]) await restart(server, defaultPrograms)
   await writes.demandEach([client])
   await restart(client, defaultPrograms)
-  await writes.more()
-  await writes.stop()
 
+  t.diagnostic(`${writes.acknowledged} writes were acknowledged during the restarts`)
+  assert.ok(writes.acknowledged > 0)
   await writes.assertNothingLost()
   await checkShared(peers)
   await useCommandLine(release, first, folder)

@@ -28,10 +28,11 @@ async function assertHolds(peer: Daemon, cids: readonly string[]): Promise<void>
 /** Owners, trees and WebDAV locks need feature levels up to 15, which the cluster must reach without its absent server. */
 async function assertHasFeatures({ client, api }: Daemon): Promise<void> {
   await client.ownerCreate('bob')
-  const body = '<lockinfo xmlns="DAV:"><lockscope><exclusive/></lockscope><locktype><write/></locktype></lockinfo>'
-  const locked = await fetch(`${api}/dav/locked`, { method: 'LOCK', body })
-  assert.ok(locked.ok, await locked.text())
   const { token } = await client.tokenCreate({ role: 'pin', owner: 'bob' })
+  const headers = { authorization: `Basic ${btoa(`bob:${token}`)}` }
+  const body = '<lockinfo xmlns="DAV:"><lockscope><exclusive/></lockscope><locktype><write/></locktype></lockinfo>'
+  const locked = await fetch(`${api}/dav/locked`, { method: 'LOCK', headers, body })
+  assert.ok(locked.ok, await locked.text())
   for (const { files } of [client, createClient({ baseUrl: api, token })]) {
     await files.write('/after', 'the upgrade', { create: true })
     assert.equal(await read(files.read('/after')), 'the upgrade')
