@@ -11,7 +11,9 @@ import { routes } from '@quorate/client/api'
 import { formatFact, readSurface, recordFile, root } from './facts.ts'
 import { identifiersOf, isNamed } from './user-docs.ts'
 
-const internalRoutes = Object.values(routes).flatMap(({ method, path, isInternal }) => isInternal ? `${method} ${path}` : [])
+const internalRoutes = Object.values(routes).flatMap(({ method, path, isInternal }) =>
+  isInternal ? `${method} ${path}` : []
+)
 
 /** The manual has generated lists of everything under the other headings. */
 const IS_DOCUMENTED: Readonly<Record<string, (path: string) => boolean>> = {

@@ -49,7 +49,10 @@ export class MixedWrites {
     let isWorking = true
     const load = this.#peers.map(async (peer) => {
       for (; isWorking; await delay(PAUSE_MS))
-        await this.#kinds[this.#turn++ % this.#kinds.length]!(peer).then(() => this.acknowledged++, () => undefined)
+        await this.#kinds[this.#turn++ % this.#kinds.length]!(peer).then(
+          () => this.acknowledged++,
+          () => undefined
+        )
     })
     try {
       await work()

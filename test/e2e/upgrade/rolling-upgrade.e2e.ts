@@ -77,18 +77,19 @@ it(`loses no acknowledged write while the peers of ${LAST_RELEASE} are upgraded 
   await first.client.ownerCreate('ann')
   const { token } = await first.client.tokenCreate({ role: 'pin', owner: 'ann' })
   const writes = new MixedWrites(peers, token)
-  const restart = (peer: Daemon, programs: Programs) => writes.during(async () => {
-    assert.equal(await peer.stop(), 0)
-    await Object.assign(peer, { programs })
-      .start(peer === client ? ['--client'] : [])
-      .ready()
-    const { version } = await peer.client.id()
-    await until(`all peers know that ${peer.name} is back`, async () => {
-      const lists = await Promise.all(peers.map((other) => Array.fromAsync(other.client.members())))
-      const views = lists.flat().filter(({ name }) => name === peer.name)
-      return views.every((view) => view.status === 'alive' && view.build === version)
+  const restart = (peer: Daemon, programs: Programs) =>
+    writes.during(async () => {
+      assert.equal(await peer.stop(), 0)
+      await Object.assign(peer, { programs })
+        .start(peer === client ? ['--client'] : [])
+        .ready()
+      const { version } = await peer.client.id()
+      await until(`all peers know that ${peer.name} is back`, async () => {
+        const lists = await Promise.all(peers.map((other) => Array.fromAsync(other.client.members())))
+        const views = lists.flat().filter(({ name }) => name === peer.name)
+        return views.every((view) => view.status === 'alive' && view.build === version)
+      })
     })
-  })
 
   // A new client among old servers, and then back.
   await restart(client, defaultPrograms)
