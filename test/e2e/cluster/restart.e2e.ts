@@ -7,7 +7,7 @@ import { Agent, type IncomingMessage, request } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { after, before, describe, it } from 'node:test'
+import { after, before, describe, it } from '../../platform/suite.ts'
 import { absentCid, untilStatus } from '../support/content.ts'
 import { cleanUp, Daemon, freePort, READY, run, secret, until } from '../support/daemon.ts'
 import { invitedSettings } from '../support/invited.ts'
@@ -16,7 +16,7 @@ const CONTENT = 'readable without a majority\n'
 /** The empty file, which needs no block. */
 const EMPTY = 'bafkqaaa'
 
-const ports = { consul: 0, dns: 0, pinning: 0, proxy: 0, gateway: 0, clientGateway: 0 }
+const ports = { consul: 0, pinning: 0, proxy: 0, gateway: 0, clientGateway: 0 }
 const at = (port: number): string => `/ip4/127.0.0.1/tcp/${port}`
 const placeOf = (daemon: Daemon): string => `127.0.0.1:${daemon.swarmPort}`
 const ask = (port: number, path: string, method = 'GET'): Promise<Response> =>
@@ -24,7 +24,7 @@ const ask = (port: number, path: string, method = 'GET'): Promise<Response> =>
 const logged = (daemon: Daemon, part: string): Promise<boolean> =>
   until(`${daemon.name} logs "${part}"`, () => daemon.log.includes(part)).catch(() => assert.fail(daemon.log))
 
-/** `a` has every listener. */
+/** `a` has every HTTP listener. */
 let a: Daemon
 let b: Daemon
 let c: Daemon
@@ -39,7 +39,6 @@ before(async () => {
   ;[a, b, c, client] = await Promise.all([
     init('a', {
       CLUSTER_CONSUL_HTTPLISTENMULTIADDRESS: at(ports.consul),
-      CLUSTER_DNS_LISTENMULTIADDRESS: `/ip4/127.0.0.1/udp/${ports.dns}`,
       CLUSTER_PINSVCAPI_HTTPLISTENMULTIADDRESS: at(ports.pinning),
       CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: at(ports.proxy),
       CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: at(ports.gateway)

@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { after, before, describe, it } from 'node:test'
+import { setTimeout as delay } from 'node:timers/promises'
+import { after, before, describe, it } from '../../platform/suite.ts'
 import { absentCid } from '../support/content.ts'
 import { bootstrapCluster, cleanUp, Daemon, secret, until } from '../support/daemon.ts'
 import { FileLoad } from '../support/file-load.ts'
@@ -142,7 +143,8 @@ describe('five peers with three copies of each pin', () => {
     let rebalanced = false
     const watch = (async () => {
       // A peer that gives a copy away does not report it until its tracker has read the change. A copy that is lost stays away.
-      while (!rebalanced) await until('each file has a copy', async () => (await withoutCopy()).size === 0)
+      for (; !rebalanced; await delay(500))
+        await until('each file has a copy', async () => (await withoutCopy()).size === 0)
     })()
     const { code, stdout, stderr } = await living[1]!.ctl('peers', 'rebalance')
     rebalanced = true
