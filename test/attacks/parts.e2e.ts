@@ -5,13 +5,12 @@ import { randomBytes } from 'node:crypto'
 import { createClient, type DifferenceTarget, type QuorateClient, textFrame } from '@quorate/client'
 import { parseCid } from '@quorate/ipfs/dag'
 import { rawCid } from '../e2e/support/content.ts'
-import { bootstrapCluster, cleanUp, type Daemon, until } from '../e2e/support/daemon.ts'
+import { bootstrapCluster, cleanUp, type Daemon } from '../e2e/support/daemon.ts'
 import { after, before, it } from '../platform/suite.ts'
 
 let peers: readonly Daemon[] = []
 before(async () => {
   peers = await bootstrapCluster(2)
-  await until('the feature level has risen', () => peers[1]!.client.files.keep('default'))
 })
 after(() => cleanUp(peers))
 
