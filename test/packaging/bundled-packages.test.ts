@@ -109,10 +109,11 @@ it('reaches the IPFS package from ctl and from backups only by its narrow entry'
   )
 })
 
-it('keeps ctl at 15 outside packages, none of which belongs to an IPFS node', () => {
+it('keeps ctl at 16 outside packages, none of which belongs to an IPFS node', () => {
   assert.deepEqual(
     Object.keys(installedWith(ctl)).filter((name) => !name.startsWith('@quorate/')),
     [
+      '@aws-sdk/credential-provider-web-identity',
       '@chainsafe/libp2p-noise',
       '@ipld/dag-cbor',
       '@libp2p/tcp',

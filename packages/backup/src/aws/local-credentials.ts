@@ -1,10 +1,13 @@
-/** Reads AWS credentials from environment variables and from the shared files in `~/.aws`. */
+/**
+ * Reads AWS credentials from environment variables and from the shared files in `~/.aws`. The AWS SDK is not used here,
+ * because it cannot read a file in UTF-16, and every `s3://` target would have to load it for the profile's endpoint.
+ */
 
 import { readFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import { errorCode } from '@quorate/base'
-import { decodeText } from '@quorate/client/api'
+import { errorCode, errorMessage } from '@quorate/base'
+import { decodeText, InvalidTextError } from '@quorate/client/api'
 import type { Environment } from './request.ts'
 
 export interface AwsCredentials {
@@ -63,7 +66,9 @@ export async function readNamedFile(env: Environment, variable: string): Promise
   try {
     return (await readTextFile(file)).trim()
   } catch (error) {
-    throw new Error(`cannot read ${file}, which ${variable} names (${errorCode(error)})`, { cause: error })
+    throw new Error(`cannot read ${file}, which ${variable} names (${errorCode(error) ?? errorMessage(error)})`, {
+      cause: error
+    })
   }
 }
 
@@ -104,10 +109,14 @@ export async function withProfileEndpoint(env: Environment, service: 'S3' | 'EC2
 }
 
 /**
- * Reads a shared AWS file, and treats an unreadable file as empty. A service often runs without access to a home
+ * Reads a shared AWS file, and treats a file that cannot be opened as empty. A service often runs without access to a home
  * folder, and then uses its IAM role instead.
  */
-const readSharedFile = (path: string): Promise<string> => readTextFile(path).catch(() => '')
+const readSharedFile = (path: string): Promise<string> =>
+  readTextFile(path).catch((cause: unknown) => {
+    if (cause instanceof InvalidTextError) throw new Error(`cannot read ${path}: ${cause.message}`, { cause })
+    return ''
+  })
 
 /** Returns the key-value pairs in one section of an INI file. */
 function section(text: string, name: string): (readonly [string, string])[] {

@@ -10,6 +10,7 @@ import { listen, MockBucket } from './mock-bucket.ts'
 export const ROLE_ARN = 'arn:aws:iam::1:role/backups'
 const refusal = (code: string, message = ''): string =>
   `<Error><Code>${code}</Code><Message>${message}</Message></Error>`
+const stsRefusal = (code: string, message = ''): string => `<ErrorResponse>${refusal(code, message)}</ErrorResponse>`
 
 export class MockRoles {
   /** When each access key expires. Its name says which source has issued it. */
@@ -62,17 +63,18 @@ export class MockRoles {
   #issue({ method, url, headers }: IncomingMessage, body: string): readonly [number, string] {
     if (this.outage !== undefined) return this.outage
     if (this.busyCount-- > 0) return [503, '']
-    if (url === '/sts') {
+    if (url?.startsWith('/sts')) {
       const query = new URLSearchParams(body)
       if (query.get('Action') !== 'AssumeRoleWithWebIdentity' || !query.get('RoleSessionName'))
-        return [400, refusal('ValidationError')]
-      if (query.get('WebIdentityToken') !== this.webToken) return [400, refusal('InvalidIdentityToken', body)]
-      if (query.get('RoleArn') !== ROLE_ARN) return [403, refusal('AccessDenied')]
+        return [400, stsRefusal('ValidationError')]
+      if (query.get('WebIdentityToken') !== this.webToken)
+        return [400, stsRefusal('InvalidIdentityToken', body.replaceAll('&', '&amp;'))]
+      if (query.get('RoleArn') !== ROLE_ARN) return [403, stsRefusal('AccessDenied')]
       const { Token: SessionToken, ...others } = this.create('web')
       const fields = Object.entries({ ...others, SessionToken }).map(([name, value]) => `<${name}>${value}</${name}>`)
       return [
         200,
-        `<AssumeRoleWithWebIdentityResponse><Credentials>${fields.join('')}</Credentials></AssumeRoleWithWebIdentityResponse>`
+        `<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials>${fields.join('')}</Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`
       ]
     }
     if (url === '/container')

@@ -9,6 +9,7 @@ import { openTarget } from '../../src/targets/open-target.ts'
 import type { TargetOptions } from '../../src/targets/options.ts'
 import { stsUrl } from '../../src/targets/s3/web-identity.ts'
 import { MockRoles, ROLE_ARN } from '../support/mock-roles.ts'
+import { startProxy } from '../support/test-proxy.ts'
 import { signal, temporaryFolder } from './target-suite.ts'
 
 const MINUTE_MS = 60_000
@@ -117,6 +118,7 @@ describe('the credentials for a bucket', () => {
       [{ ...web, AWS_WEB_IDENTITY_TOKEN_FILE: await file('empty', '') }, /is empty/],
       [{ ...web, AWS_WEB_IDENTITY_TOKEN_FILE: await file('wrong', 'hidden-wrong') }, /InvalidIdentityToken: the token/],
       [{ ...web, AWS_ENDPOINT_URL_STS: aws.url.replace('http', 'ftp') }, /AWS_ENDPOINT_URL_STS must be/],
+      [{ AWS_CONFIG_FILE: await file('wide', '[\0d\0') }, /wide: .* UTF-16/],
       [{ AWS_PROFILE: 'mistyped' }, /the profile mistyped is in no shared file/],
       [{ AWS_CONFIG_FILE: await file('config', '[default]\nsso_session=a') }, /has sso_session/],
       [{ AWS_CONFIG_FILE: await file('login', '[default]\nlogin_session=a') }, /has login_session/],
@@ -127,7 +129,7 @@ describe('the credentials for a bucket', () => {
     ] as const)
       await assert.rejects(open(env), message)
     aws.outage = [200, '<html>hidden</html>']
-    await assert.rejects(open(web), /has no credentials/)
+    await assert.rejects(open(web), /Invalid response from STS/)
     await assert.rejects(open(container), /does not have the expected fields/)
     assert.equal(aws.issued.size, 0)
   })
@@ -146,6 +148,15 @@ describe('the credentials for a bucket', () => {
     assert.equal(await (await open({ ...unset, ...(await profile(`endpoint_url = ${aws.url}`)) }))(), 'instance1')
     assert.equal(await (await open(await profile('endpoint_url = http://127.0.0.1:1')))(), 'instance2')
     await assert.rejects(open({ ...unset, ...(await profile('services = own')) }), /has services.*AWS_ENDPOINT_URL_S3/)
+  })
+
+  it('are asked of STS through the proxy', async (t) => {
+    const { aws, web, open } = await setUp(t)
+    const proxy = await startProxy(t, Number(new URL(aws.url).port))
+    assert.equal(await (await open({ ...web, http_proxy: proxy.url, no_proxy: '' }))(), 'web1')
+    assert.match(proxy.seen[0] ?? '', /^POST http:.*\/sts/)
+    const tunnel = { AWS_ENDPOINT_URL_STS: aws.url.replace('http', 'https'), no_proxy: '' }
+    await assert.rejects(open({ ...web, ...tunnel, https_proxy: new URL(proxy.url).host }), /STS .* https_proxy.* 407/)
   })
 
   it('are asked of STS in the region of the machine', () => {

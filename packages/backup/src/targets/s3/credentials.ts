@@ -3,7 +3,8 @@
  *
  * The sources are checked in the same order as in the AWS CLI: a web identity, the profile, the container's role, and
  * the instance's role. The first source that is configured is used. If it fails, the next one is not tried, because
- * that would be a different identity with different permissions.
+ * that would be a different identity with different permissions. The provider chain of the AWS SDK has another order
+ * and does try the next source, so the source is chosen here.
  */
 
 import { errorMessage, untilAborted } from '@quorate/base'
@@ -18,7 +19,6 @@ import { containerCredentialsUrl, roleCredentials } from '../../aws/metadata.ts'
 import type { TargetOptions } from '../options.ts'
 import { TargetError } from '../target-error.ts'
 import { checkKeys, firstOf } from './settings.ts'
-import { webIdentityCredentials } from './web-identity.ts'
 
 /**
  * How long before their expiry credentials are renewed. The instance metadata service offers new credentials at least
@@ -95,8 +95,10 @@ export class RenewedCredentials implements Disposable {
 
 async function find(options: TargetOptions, signal: AbortSignal): Promise<FoundCredentials> {
   const { env = {} } = options
-  if (firstOf(env.AWS_WEB_IDENTITY_TOKEN_FILE))
+  if (firstOf(env.AWS_WEB_IDENTITY_TOKEN_FILE)) {
+    const { webIdentityCredentials } = await import('./web-identity.ts')
     return { ...(await webIdentityCredentials(options, signal)), origin: 'the role in AWS_ROLE_ARN' }
+  }
 
   const profile = await readProfile(env)
   const origin = `the profile ${profileName(env)}`

@@ -1,22 +1,18 @@
 /**
- * Exchanges a web identity token, such as that of a Kubernetes service account, for the credentials of a role.
- *
- * @see https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRoleWithWebIdentity.html
+ * Exchanges a web identity token, such as that of a Kubernetes service account, for the credentials of a role. The AWS
+ * SDK does the exchange, so `credentials.ts` loads this file only if there is such a token.
  */
 
-import { endpointUrl, errorMessage } from '@quorate/base'
+import { fromWebToken } from '@aws-sdk/credential-provider-web-identity'
+import { endpointUrl, errorMessage, untilAborted } from '@quorate/base'
 import { type AwsCredentials, readNamedFile } from '../../aws/local-credentials.ts'
 import type { TargetOptions } from '../options.ts'
 import { TargetError } from '../target-error.ts'
-import { Connections, TunnelError } from './connections.ts'
-import { exchange } from './exchange.ts'
-import { errorCodeOf } from './failures.ts'
+import { Connections } from './connections.ts'
 import { proxyFor } from './proxy.ts'
 import { firstOf, isRegion } from './settings.ts'
-import { documentOf, textOf } from './xml.ts'
 
-const SILENCE_MS = 15_000
-const MAX_ANSWER_BYTES = 1 << 20
+const TIMEOUT_MS = 15_000
 
 /** Explanations for the error codes of STS. The message that STS sends is not shown, because it may quote the token. */
 const CAUSES: Readonly<Record<string, string>> = {
@@ -47,49 +43,50 @@ export async function webIdentityCredentials(options: TargetOptions, signal: Abo
   if (role === undefined) throw new Error('AWS_WEB_IDENTITY_TOKEN_FILE is set, but AWS_ROLE_ARN is not')
   const token = await readNamedFile(env, 'AWS_WEB_IDENTITY_TOKEN_FILE')
   if (!token) throw new Error('the file that AWS_WEB_IDENTITY_TOKEN_FILE names is empty')
-  const query = new URLSearchParams({
-    Action: 'AssumeRoleWithWebIdentity',
-    Version: '2011-06-15',
-    RoleArn: role,
-    RoleSessionName: firstOf(env.AWS_ROLE_SESSION_NAME) ?? `quorate-${Date.now()}`,
-    WebIdentityToken: token
-  })
   const url = stsUrl(options)
   const proxy = proxyFor(url, env)
-  const service = `STS at ${url.host}${proxy === undefined ? '' : ` behind ${proxy.name}`}`
   using connections = new Connections()
-  const answer = await exchange({
-    method: 'POST',
-    url,
-    headers: { 'content-type': 'application/x-www-form-urlencoded' },
-    body: Buffer.from(query.toString()),
-    connections,
-    proxy,
-    silenceMs: SILENCE_MS,
-    maxAnswerBytes: MAX_ANSWER_BYTES,
-    signal
-  }).catch((error: unknown) => {
-    const detail = error instanceof TunnelError ? ` (${error.status ?? errorMessage(error.cause)})` : ''
-    throw new TargetError('unavailable', `cannot ask ${service}: ${errorMessage(error)}${detail}`)
+  const agent = connections.agentFor(url, proxy)
+  const provider = fromWebToken({
+    roleArn: role,
+    roleSessionName: firstOf(env.AWS_ROLE_SESSION_NAME) ?? `quorate-${Date.now()}`,
+    webIdentityToken: token,
+    clientConfig: {
+      endpoint: url.href,
+      // The request is not signed, so the region has no effect. The other settings keep the SDK from deriving its own
+      // from the machine: it would refuse the endpoint, or ask the instance metadata service.
+      region: 'us-east-1',
+      defaultsMode: 'standard',
+      useFipsEndpoint: false,
+      useDualstackEndpoint: false,
+      // The bucket's request is retried as a whole.
+      maxAttempts: 1,
+      requestHandler: { httpAgent: agent, httpsAgent: agent }
+    }
   })
-  if (answer.status !== 200) {
-    const code = /^\w{1,64}$/.exec(errorCodeOf(answer))?.[0] ?? ''
-    const isTemporary =
-      answer.status >= 500 || answer.status === 429 || /^(?:Throttling|IDPCommunicationError)/.test(code)
-    const cause = Object.hasOwn(CAUSES, code) ? `: ${CAUSES[code]}` : ''
-    throw new TargetError(
-      isTemporary ? 'unavailable' : 'denied',
-      `${service} answered ${`${answer.status} ${code}`.trim()}${cause}`
-    )
-  }
-  const xml = documentOf(answer.body)
-  const field = (name: string): string => textOf(xml, name).trim()
-  const credentials = {
-    accessKeyId: field('AccessKeyId'),
-    secretAccessKey: field('SecretAccessKey'),
-    sessionToken: field('SessionToken')
-  }
-  if (Object.values(credentials).includes(''))
-    throw new TargetError('failed', `the answer of ${service} has no credentials`)
-  return { ...credentials, expiresAtMs: Date.parse(field('Expiration')) || undefined }
+  const service = `STS at ${url.host}${proxy === undefined ? '' : ` behind ${proxy.name}`}`
+  const limited = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)])
+  const found = await untilAborted(provider(), limited).catch((error: SdkError) => {
+    throw explain(error, service)
+  })
+  const { accessKeyId, secretAccessKey, sessionToken, expiration } = found
+  return { accessKeyId, secretAccessKey, sessionToken, expiresAtMs: expiration?.getTime() }
+}
+
+interface SdkError extends Error {
+  readonly Code?: string
+  readonly $metadata?: { readonly httpStatusCode?: number }
+}
+
+function explain(error: SdkError, service: string): TargetError {
+  const status = error.$metadata?.httpStatusCode
+  if (status === undefined) return new TargetError('unavailable', `cannot ask ${service}: ${errorMessage(error)}`)
+  if (status === 200) return new TargetError('failed', `the answer of ${service} has no credentials`)
+  const code = /^\w{1,64}$/.exec(error.Code ?? '')?.[0] ?? ''
+  const isTemporary = status >= 500 || status === 429 || /^(?:Throttling|IDPCommunicationError)/.test(code)
+  const cause = Object.hasOwn(CAUSES, code) ? `: ${CAUSES[code]}` : ''
+  return new TargetError(
+    isTemporary ? 'unavailable' : 'denied',
+    `${service} answered ${`${status} ${code}`.trim()}${cause}`
+  )
 }
