@@ -6,11 +6,11 @@
  */
 
 import { ByteReader } from '@quorate/base'
+import { fieldsOf, readInteger } from '@quorate/base/protobuf'
 import type { CID } from 'multiformats/cid'
 import { IpfsRequestError } from '../errors.ts'
 import { DAG_PB, RAW } from './cids.ts'
 import { malformedBlock } from './links.ts'
-import { fieldsOf, readInteger } from '@quorate/base/protobuf'
 import { PbNode } from './pb-node.ts'
 
 /** The types of UnixFS, in the order of their numbers. */
