@@ -46,7 +46,6 @@ const forWriters = { role: 'pin', ownerRole: 'pin' } as const
 
 export const uploadRoutes = {
   beginUpload: route('POST', '/add/uploads', {
-    isInternal: true,
     ...forWriters,
     query: uploadQuery,
     parameters,
@@ -54,7 +53,6 @@ export const uploadRoutes = {
     meaning: 'Begins an [upload in parts](api-add.md#uploading-in-parts), and chooses the peers that will hold it.'
   }),
   uploadPart: route('POST', '/add/uploads/:id', {
-    isInternal: true,
     ...forWriters,
     params,
     query: queryOf({
@@ -67,7 +65,6 @@ export const uploadRoutes = {
       'Takes one part of an [upload in parts](api-add.md#uploading-in-parts). With `root`, it is the last part, and the peer answers when that root is pinned and has its copies.'
   }),
   cancelUpload: route('DELETE', '/add/uploads/:id', {
-    isInternal: true,
     ...forWriters,
     params,
     answer: nothing,

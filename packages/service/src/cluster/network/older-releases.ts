@@ -1,6 +1,6 @@
 /**
  * Finds the connected peers whose release is too old for this one (decision 0097). `peer-rpc.ts` and the Raft transport
- * refuse them. Their connections stay open, so that `members` still shows which peers are left to upgrade.
+ * refuse them. Their connections stay open, so that `members` and `peers ls` still show their versions.
  *
  * A peer names its release in libp2p's identify protocol. A peer that names another program there is too old as well.
  */

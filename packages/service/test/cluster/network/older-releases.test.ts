@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { it } from 'node:test'
+import { multiaddr } from '@multiformats/multiaddr'
 import { isTooOld, OlderReleases } from '../../../src/cluster/network/older-releases.ts'
+import { rpcMethods } from '../../../src/cluster/rpc/methods.ts'
+import { PeerRpc } from '../../../src/cluster/rpc/peer-rpc.ts'
+import { openHost } from '../rpc/hosts.ts'
 
 function watched() {
   const aborted: string[] = []
@@ -41,3 +46,26 @@ it("refuses a server below the cluster's feature level, whatever its release", (
   assert.equal(releases.refusalOf('a', { supported: 15, needed: 15 }), undefined)
   assert.match(releases.refusalOf('a', { supported: 15, needed: 16 })!, /level 15, .* needs level 16/)
 })
+
+for (const version of ['0.25.0', '0.26.0'])
+  it(`${isTooOld(version) ? 'refuses' : 'allows'} calls to and from a real host of ${version}`, async () => {
+    await using parts = new AsyncDisposableStack()
+    const [own, other] = [parts.use(await openHost()), parts.use(await openHost({ version }))]
+    const releases = new OlderReleases({ libp2p: own.libp2p, protocols: [], report() {} })
+    const ours = new PeerRpc({ libp2p: own.libp2p, isMember: () => true, refusalOf: (id) => releases.refusalOf(id) })
+    const theirs = new PeerRpc({ libp2p: other.libp2p, isMember: () => true })
+    for (const rpc of [ours, theirs]) {
+      rpc.handle(rpcMethods.peer.duplicates, async () => ({ duplicates: [] }))
+      await rpc.start()
+      parts.defer(() => rpc.stop())
+    }
+    await Promise.all([once(own.libp2p as never, 'peer:identify'), own.libp2p.dial(multiaddr(other.address))])
+    for (const [rpc, to] of [
+      [ours, other.id],
+      [theirs, own.id]
+    ] as const) {
+      const call = rpc.call(to, rpcMethods.peer.duplicates, { session: '0'.repeat(32) })
+      if (version === '0.26.0') assert.deepEqual(await call, { duplicates: [] })
+      else await assert.rejects(call, { code: 'not-ready', message: /runs release 0\.25\.0, .* Upgrade it too/ })
+    }
+  })

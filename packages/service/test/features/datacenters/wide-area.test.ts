@@ -22,3 +22,11 @@ it('a datacenter keeps its name while one of its servers is alive, and can be se
   filter.members = () => [server('a', 'old', 'failed'), server('b', 'old', 'left')]
   assert.equal(filter.refusal(server('a', 'new', 'alive')), undefined)
 })
+
+it('a server of a release before 0.26.0 is refused with the remedy', () => {
+  const filter = new DatacenterFilter('dc2', () => undefined)
+  filter.members = () => []
+  const refusalOf = (build: string) => filter.refusal({ ...server('a', 'c', 'alive'), tags: { cluster: 'c', build } })
+  assert.match(refusalOf('0.25.0')!, /runs release 0\.25\.0, .* Upgrade it too/)
+  assert.equal(refusalOf('0.26.0'), undefined)
+})
