@@ -109,8 +109,8 @@ export async function withProfileEndpoint(env: Environment, service: 'S3' | 'EC2
 }
 
 /**
- * Reads a shared AWS file, and treats a file that cannot be opened as empty. A service often runs without access to a home
- * folder, and then uses its IAM role instead.
+ * Reads a shared AWS file, and treats a file that cannot be opened as empty. A service often runs without access to a
+ * home folder, and then uses its IAM role instead.
  */
 const readSharedFile = (path: string): Promise<string> =>
   readTextFile(path).catch((cause: unknown) => {

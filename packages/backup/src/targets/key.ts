@@ -8,6 +8,7 @@ import { buffer } from 'node:stream/consumers'
 import { errorMessage } from '@quorate/base'
 import { decodeText } from '@quorate/client'
 import type { TargetOptions } from './options.ts'
+import { passwordLine } from './password-line.ts'
 import { TargetError } from './target-error.ts'
 
 export type Key =
@@ -26,7 +27,7 @@ export async function readKey({ passwordFile, identityFile, env }: TargetOptions
   if (passwordFile && identityFile)
     throw new TargetError('invalid', 'give a password file or an identity file, not both')
   if (identityFile) {
-    const lines = await readLines(identityFile, 'identity')
+    const lines = (await readText(identityFile, 'identity', decodeText)).split(/[\r\n]/)
     const identities = lines.map((line) => line.trim()).filter((line) => line.startsWith('AGE-SECRET-KEY-'))
     if (identities.length > 0) return { type: 'identity', identities, source: identityFile }
     throw new TargetError(
@@ -34,9 +35,10 @@ export async function readKey({ passwordFile, identityFile, env }: TargetOptions
       `the identity file ${identityFile} has no line that begins with AGE-SECRET-KEY-. age-keygen makes such a file`
     )
   }
-  const lines = passwordFile ? await readLines(passwordFile, 'password') : env?.[VARIABLE]?.split(/[\r\n]/)
-  if (lines === undefined) return undefined
-  const [password = ''] = lines
+  const password = passwordFile
+    ? await readText(passwordFile, 'password', passwordLine)
+    : env?.[VARIABLE]?.split(/[\r\n]/)[0]
+  if (password === undefined) return undefined
   const source = passwordFile || VARIABLE
   // An empty password is an error, so that a script whose secret is missing does not silently make an unencrypted
   // backup.
@@ -45,10 +47,10 @@ export async function readKey({ passwordFile, identityFile, env }: TargetOptions
   return { type: 'password', password, source }
 }
 
-async function readLines(path: string, kind: string): Promise<string[]> {
+async function readText(path: string, kind: string, decode: (bytes: Uint8Array) => string): Promise<string> {
   try {
     const bytes = await buffer(createReadStream(path, { end: MAX_FILE_BYTES }))
-    if (bytes.length <= MAX_FILE_BYTES) return decodeText(bytes).split(/\r\n?|\n/)
+    if (bytes.length <= MAX_FILE_BYTES) return decode(bytes)
   } catch (cause) {
     throw new TargetError('key', `cannot read the ${kind} file ${path}: ${errorMessage(cause)}`, { cause })
   }

@@ -86,7 +86,10 @@ describe('an encrypted target', () => {
     for (const [text, encoding] of [
       ['\ufeffä b \r\n', 'utf8'],
       ['\ufeffä b \r\n', 'utf16le'],
-      ['ä b ', 'latin1']
+      ['ä b ', 'latin1'],
+      ['ä b \n', 'utf16le'],
+      // UTF-8, followed by bytes that are no text.
+      ['\xc3\xa4 b \n\xff\0\x81', 'latin1']
     ] as const) {
       const source = await saved(t, Buffer.from(text, encoding))
       assert.deepEqual(await readKey({ passwordFile: source }), { type: 'password', password: 'ä b ', source })
