@@ -51,7 +51,7 @@ function setUp(answers: unknown[]) {
   return { rpc, pins, seen, writes, link }
 }
 
-const pinned = { pin: encodePin(testPin(1)), index: 7 }
+const pinned = { pin: encodePin(testPin(1)), warnings: [], index: 7 }
 const numbers = (writes: readonly (Write & { server: string })[]) =>
   writes.map(({ server, stamp, again }) => [server, stamp.session, stamp.sequence, again])
 

@@ -1,4 +1,6 @@
-/** Takes the fields that select a claim from the options of a write. Used by `raft-consensus.ts` and `pin-commits.ts`. */
+/**
+ * Takes the fields that select a claim from the options of a write. Used by `raft-consensus.ts` and `pin-commits.ts`.
+ */
 
 import type { ClaimScope } from '../../state/log/ops.ts'
 import { isOfOwner, OPERATORS } from '../../state/pins/claims.ts'

@@ -20,6 +20,7 @@ import { Forwarder } from './forwarder.ts'
 import { proposeHere } from './full-disk.ts'
 import type { LeaderCalls } from './leader-calls.ts'
 import { ProposalPace } from './proposal-pace.ts'
+import { isBelowFloor, reachFloor } from './reach-floor.ts'
 import { onClusterTime } from './removal-time.ts'
 import { WriteSession } from './write-session.ts'
 
@@ -45,6 +46,7 @@ export class ClientSessionExpiredError extends Error {
 
 export class Proposer {
   readonly #raft: Raft<OpResult>
+  readonly #rpc: PeerRpc
   readonly #leader: LeaderCalls
   readonly #id: PeerIdString
   readonly #session = new WriteSession()
@@ -53,6 +55,7 @@ export class Proposer {
 
   constructor(raft: Raft<OpResult>, rpc: PeerRpc, leader: LeaderCalls, id: PeerIdString) {
     this.#raft = raft
+    this.#rpc = rpc
     this.#leader = leader
     this.#id = id
     rpc.handle(rpcMethods.consensus.propose, async ({ ops }, { signal }) => ({
@@ -124,6 +127,7 @@ export class Proposer {
     signal: AbortSignal
   ): Promise<{ index: number; result: OpResult }> {
     if (leader === this.#id) return await this.#proposeHere(op, signal)
+    if (isBelowFloor(this.#raft)) await reachFloor(this.#raft, this.#rpc, leader, signal)
     const { index, result } = await this.#forwarder.propose(leader, op, signal)
     return { index, result: result as OpResult }
   }

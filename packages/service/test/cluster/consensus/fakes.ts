@@ -58,6 +58,8 @@ export class FakeRaft implements Raft<OpResult> {
     throw new Error('not used')
   }
 
+  level = 15
+
   readBarrier(options: { signal?: AbortSignal } = {}): Promise<number> {
     return this.onBarrier(options.signal)
   }
@@ -106,8 +108,8 @@ export class FakeRaft implements Raft<OpResult> {
       logBytes: 0,
       health: 'good',
       priority: 0,
-      level: 1,
-      supportedLevel: 2,
+      level: this.level,
+      supportedLevel: 16,
       peers: this.progress
     } as unknown as CoreStatus
   }

@@ -244,9 +244,9 @@ describe('the consensus status', () => {
           { id: 'b', state: 'replicate', matchIndex: 7, nextIndex: 10, inflightMessages: 1, lastContactMs: 12 },
           { id: 'd', state: 'replicate', matchIndex: 7, nextIndex: 10, inflightMessages: 1, lastContactMs: undefined }
         ],
-        notes: ['feature level: 1; its version knows 2'],
-        level: 1,
-        supportedLevel: 2,
+        notes: ['feature level: 15; its version knows 16'],
+        level: 15,
+        supportedLevel: 16,
         clockMs: 0,
         removalWaitMs: 0,
         commits: { count: 3, totalMs: 12 }
@@ -285,15 +285,18 @@ describe('the consensus status', () => {
 
 it('refuses a feature above the level of the cluster, and names the servers that are missing or old', async () => {
   const { rpc, leadership } = setUp('a')
-  await leadership.requireLevel(1, 'nothing is possible')
-  const statuses: Record<string, object> = { b: { level: 1, supportedLevel: 1 }, d: { level: 1, supportedLevel: 2 } }
+  await leadership.requireLevel(15, 'nothing is possible')
+  const statuses: Record<string, object> = {
+    b: { level: 15, supportedLevel: 15 },
+    d: { level: 15, supportedLevel: 16 }
+  }
   rpc.onCall = async (peer) => ({ peername: peer, error: '', ...(statuses[peer] ?? assert.fail('no answer')) })
-  await assert.rejects(leadership.requireLevel(2, 'notes cannot be written'), {
+  await assert.rejects(leadership.requireLevel(16, 'notes cannot be written'), {
     reason: 'feature-off',
     message:
-      'notes cannot be written until the cluster has feature level 2: b runs an older release, so upgrade it; c-name does not answer, so start it or remove it'
+      'notes cannot be written until the cluster has feature level 16: b runs an older release, so upgrade it; c-name does not answer, so start it or remove it'
   })
   // This server has not learned of the new level yet.
-  statuses.b = { level: 2, supportedLevel: 2 }
-  await leadership.requireLevel(2, 'notes cannot be written')
+  statuses.b = { level: 16, supportedLevel: 16 }
+  await leadership.requireLevel(16, 'notes cannot be written')
 })

@@ -90,6 +90,34 @@ describe('a write', () => {
     await assert.rejects(consensus.logPin(pin), { message: `Cannot pin ${cid}: too new` })
   })
 
+  it('is not sent to a leader below the floor of feature levels, from which this server takes over', async () => {
+    const { raft, rpc, consensus } = setUp({ leader: 'b' })
+    Object.assign(raft, { level: 13, lastIndex: 9 })
+    const asked: unknown[] = []
+    rpc.onCall = async (peer, name, request) => {
+      asked.push([peer, name, request])
+      if (asked.length === 1) throw new Error('it is a learner')
+      raft.level = 15
+      raft.setLeader('a')
+      return { leader: 'a' }
+    }
+    await consensus.logPin(pin)
+    assert.deepEqual(asked, Array(2).fill(['b', 'Consensus.transfer', { to: 'a' }]))
+    assert.deepEqual(raft.done, ['batch'])
+  })
+
+  it('is sent to the leader if this server has only not applied the floor yet', async () => {
+    const { raft, rpc, consensus } = setUp({ leader: 'b' })
+    Object.assign(raft, { level: 1, lastIndex: 9 })
+    raft.onBarrier = async () => Object.assign(raft, { level: 15 }).lastIndex
+    rpc.onCall = async (_peer, name) => {
+      assert.notEqual(name, 'Consensus.transfer')
+      return { index: 1, result: { ok: true, kind: 'pin' } }
+    }
+    await consensus.logPin(pin)
+    assert.deepEqual(raft.done, [])
+  })
+
   it('waits for a leader', async () => {
     const { raft, rpc, consensus } = setUp()
     rpc.onCall = async () => ({ index: 1, result: { ok: true, kind: 'pin' } })
