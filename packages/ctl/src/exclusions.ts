@@ -1,7 +1,7 @@
 /** The options with which `add`, `publish` and `sync` leave files out. */
 
 import { errorMessage, readUpTo } from '@quorate/base'
-import { decodeText } from '@quorate/client'
+import { decodeText, InvalidTextError } from '@quorate/client'
 import type { Options } from 'yargs'
 import type { Arguments } from './arguments.ts'
 import type { Context } from './context.ts'
@@ -28,7 +28,10 @@ async function readPatterns(path: string): Promise<string> {
   if (bytes === undefined)
     throw new CtlError(`the patterns in ${JSON.stringify(path)} have more than ${MAX_FILE_BYTES} bytes`)
   try {
-    return decodeText(bytes)
+    // A pattern that is misread would not match, and the file that it names would be uploaded.
+    return decodeText(bytes, () => {
+      throw new InvalidTextError('it is not valid UTF-8')
+    })
   } catch (cause) {
     throw new CtlError(`cannot read the patterns in ${JSON.stringify(path)}: ${errorMessage(cause)}`)
   }

@@ -85,3 +85,12 @@ describe('a pattern on the command line', () => {
       assert.notDeepEqual(peer.requests, [])
     })
 })
+
+it('refuses a file of patterns that is not Unicode, because a misread pattern would exclude nothing', async () => {
+  const patterns = join(top, 'patterns')
+  writeFileSync(patterns, Buffer.concat([Buffer.from('# Gerät\n', 'latin1'), Buffer.from('Gehälter/\n')]))
+  await using peer = await FakePeer.start({})
+  const { code, err } = await run(peer, ['add', '-r', '--exclude-from', patterns, source])
+  assert.deepEqual([code, peer.requests], [1, []])
+  assert.match(err, /cannot read the patterns in .*patterns": it is not valid UTF-8\. Save it as UTF-8/)
+})

@@ -149,7 +149,7 @@ export class ContentAnswer extends Responder {
       throw new Error(`could not parse _redirects: the redirects file size cannot exceed ${MAX_REDIRECTS_BYTES} bytes`)
     const parts = await Array.fromAsync(contentOf(file))
     return findRule(
-      decodeText(Buffer.concat(parts)),
+      decodeText(Buffer.concat(parts), undefined, { keepInvalid: true }),
       names.filter((name) => name !== '')
     )
   }

@@ -80,12 +80,17 @@ function joined(first: Uint8Array, second: Uint8Array): Uint8Array {
  * Decodes a whole text file.
  *
  * @param onGuess - called if the file is not Unicode, and is decoded as Windows-1252
+ * @param keepInvalid - whether to go on after invalid bytes, for a parser that skips the lines with U+FFFD or U+0000
  * @throws {InvalidTextError} if the bytes are not valid text
  */
-export function decodeText(bytes: Uint8Array, onGuess: () => void = () => undefined): string {
+export function decodeText(
+  bytes: Uint8Array,
+  onGuess: () => void = () => undefined,
+  { keepInvalid = false } = {}
+): string {
   const decoder = new FileDecoder(onGuess)
   const text = decoder.decode(bytes, true)
-  if (decoder.fault !== undefined) throw new InvalidTextError(decoder.fault)
+  if (decoder.fault !== undefined && !keepInvalid) throw new InvalidTextError(decoder.fault)
   return text
 }
 

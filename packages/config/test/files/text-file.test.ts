@@ -87,7 +87,9 @@ it('a peerstore keeps its line ends, and reports a line that was appended in ano
   await file.add(['/dnsaddr/one.example.org'])
   assert.equal(await readFile(file.path, 'utf8'), '# attic\r\n/dnsaddr/one.example.org\r\n')
   await writeFile(file.path, '/dnsaddr/two.example.org', { encoding: 'utf16le', flag: 'a' })
-  await assert.rejects(file.read(), /peerstore: it has a zero byte.* UTF-16/)
+  assert.deepEqual((await file.read()).problems, [
+    { line: 3, text: '/dnsaddr/two.example.org', reason: 'the file mixes encodings. Save it as UTF-8' }
+  ])
   await writeFile(file.path, '\ufeff# attic\r\n', 'utf16le')
   await writeFile(file.path, '/dnsaddr/two.example.org', { flag: 'a' })
   assert.match((await file.read()).problems[0]?.reason ?? '', /mixes encodings/)

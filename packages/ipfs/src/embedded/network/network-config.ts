@@ -96,7 +96,8 @@ export async function hostOptions(init: HostInit): Promise<Libp2pOptions> {
         })
       )
     ].map((transport) => limits.watch(transport)),
-    // TLS comes first because it is faster for large transfers. Noise is needed because some nodes support nothing else.
+    // TLS comes first because it is faster for large transfers. Noise is needed because some nodes support nothing
+    // else.
     connectionEncrypters: [tls(), fastNoise(noise())],
     streamMuxers: [boundedYamux(yamux())],
     connectionManager: {

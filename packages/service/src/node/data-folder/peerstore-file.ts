@@ -8,9 +8,11 @@
  * offline.
  */
 
+import { readFile } from 'node:fs/promises'
 import { errorCode, errorMessage, Lock } from '@quorate/base'
 import { replaceFile } from '@quorate/base/disk'
-import { lineEndOf, peerAddressFault, readTextFile } from '@quorate/config'
+import { decodeText } from '@quorate/client/api'
+import { lineEndOf, peerAddressFault } from '@quorate/config'
 
 /**
  * The first words of the marker line. The daemon recognizes the marker by these words alone, so a later version can
@@ -86,7 +88,8 @@ export class PeerstoreFile {
   /** Returns the text of the file, or undefined if the file does not exist. */
   async #text(): Promise<string | undefined> {
     try {
-      return await readTextFile(this.path)
+      // One damaged line must not keep the peer from starting.
+      return decodeText(await readFile(this.path), undefined, { keepInvalid: true })
     } catch (error) {
       if (errorCode(error) === 'ENOENT') return undefined
       throw new Error(`cannot read ${this.path}: ${errorMessage(error)}`, { cause: error })
@@ -104,12 +107,13 @@ export function parsePeerstore(text: string): PeerstoreContents {
   const problems: { line: number; text: string; reason: string }[] = []
   for (const [at, line] of linesOf(text).entries()) {
     const address = addressIn(line)
-    // An address that `>>` has appended to a file in UTF-16 decodes as Chinese characters, and would pass as a comment.
-    const isMixed = /\/(?:p2p|dnsaddr)\//.test(Buffer.from(address, 'utf16le').toString())
+    // A file can mix encodings: whatever its own encoding is, `>>` appends UTF-16 in PowerShell and UTF-8 in other
+    // shells.
+    const isMixed = address.includes('/\0') || /\/(?:p2p|dnsaddr)\//.test(Buffer.from(address, 'utf16le').toString())
     if (!isMixed && !/^(?:[-*•–]\s*|\d+[.)]\s*|["'`“„‘])?\/(?!\/)/.test(address)) continue
     const reason = isMixed ? 'the file mixes encodings. Save it as UTF-8' : peerAddressFault(address)
     if (reason === undefined) addresses.add(address)
-    else problems.push({ line: at + 1, text: address, reason })
+    else problems.push({ line: at + 1, text: address.replaceAll('\0', ''), reason })
   }
   return { addresses: [...addresses], problems }
 }

@@ -13,9 +13,9 @@
  *
  * The long form is sent to other peers only inside snapshots.
  *
- * Before claims existed, every pin was stored in the short form. When such a pin is read, its claims are derived from the
- * series that list it and from the marks in its metadata (`marks.ts`), so no migration is needed. For this reason, a
- * pin of the operators that happens to have a mark must be stored in the long form. `pins/shards/` derives the claims
+ * Before claims existed, every pin was stored in the short form. When such a pin is read, its claims are derived from
+ * the series that list it and from the marks in its metadata (`marks.ts`), so no migration is needed. For this reason,
+ * a pin of the operators that happens to have a mark must be stored in the long form. `pins/shards/` derives the claims
  * of sharded roots.
  */
 

@@ -141,7 +141,7 @@ describe('a denylist file', { concurrency: true }, () => {
     const { file, files, warnings, denied } = await setUp(t)
     const text = 'version: 1\n---\n/a\n/ä'
     const utf16 = Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}\r\n`, 'utf16le')
-    for (const bytes of [`\ufeff${text}`, text.replaceAll('\n', '\r'), Buffer.from(text, 'latin1'), utf16]) {
+    for (const bytes of [`\ufeff${text}`, text.replaceAll('\n', '\r'), utf16]) {
       await writeFile(file, bytes)
       await files.set([file])
       assert.deepEqual([denied(), warnings], ['aä', []])
@@ -150,5 +150,13 @@ describe('a denylist file', { concurrency: true }, () => {
     await files.set([file])
     assert.equal(denied(), 'aä')
     assert.match(warnings.join(), /line 5: .* mixes encodings/)
+  })
+
+  it('keeps its rules in UTF-8 after a comment in Windows-1252, and reports a rule in Windows-1252', async (t) => {
+    const { file, files, warnings, denied } = await setUp(t)
+    await writeFile(file, Buffer.concat([Buffer.from('# Gerät\n/ö\n', 'latin1'), Buffer.from('/ä\n')]))
+    await files.set([file])
+    assert.equal(denied(), 'ä')
+    assert.match(warnings.join(), /line 2: .* Save it as UTF-8/)
   })
 })

@@ -241,6 +241,9 @@ async function stampOf(path: string): Promise<string> {
   return `${found.dev} ${found.ino} ${found.size} ${found.mtimeNs} ${found.ctimeNs}`
 }
 
-/** The parser reports each line with invalid bytes, and the other lines still apply. */
+/**
+ * The parser reports each line with invalid bytes, and the other lines still apply. Windows-1252 is not tried, because
+ * a misread rule would deny nothing without an error.
+ */
 const textOf = (path: string): AsyncGenerator<string> =>
-  decodeWithLineFeeds(createReadStream(path), () => undefined, { keepInvalid: true })
+  decodeWithLineFeeds(createReadStream(path), undefined, { keepInvalid: true })
