@@ -9,6 +9,7 @@ import { absentCid, allocationsOf, readContent, untilStatus } from '../support/c
 import { bootstrapCluster, cleanUp, Daemon, secret, until } from '../support/daemon.ts'
 import { statusOf } from '../support/leader.ts'
 
+const STRANGER = '12D3KooWCryG7Mon9orvQxcS1rYZjotPgpwoJNHHKcLLfE4Hf5mV'
 const WRITES = 40
 /** The kill comes after so many answers, so that the others are at every stage of their way. */
 const ANSWERS_BEFORE_KILL = 10
@@ -172,8 +173,9 @@ describe('a client of three servers', () => {
 
   it('stays listed as a client after a refused start as a server', async () => {
     await client.stop()
-    // The address has the wrong peer ID, so the join fails while gossip reaches the nodes that it remembers.
-    const wrong = servers[1]!.address.replace(servers[1]!.id, servers[2]!.id)
+    // The address has the wrong peer ID, so the join fails while gossip reaches the nodes that it remembers. A member's
+    // ID would not do, because the join would use the connection that gossip has opened to that member.
+    const wrong = servers[1]!.address.replace(servers[1]!.id, STRANGER)
     assert.equal(await client.start(['--bootstrap', wrong]).exited(), 1, client.log)
     assert.match(client.log, /cannot join a cluster/)
     assert.match(await listed(client), / client$/)
