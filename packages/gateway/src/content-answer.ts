@@ -4,7 +4,7 @@
  */
 
 import { escapeName } from '@quorate/base/byte-names'
-import { ApiError, decodeText } from '@quorate/client/api'
+import { ApiError, decodeWithLineFeeds } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 import {
   type BlockSource,
@@ -147,9 +147,10 @@ export class ContentAnswer extends Responder {
     if (file.type !== 'file') return undefined
     if (file.size > MAX_REDIRECTS_BYTES)
       throw new Error(`could not parse _redirects: the redirects file size cannot exceed ${MAX_REDIRECTS_BYTES} bytes`)
-    const parts = await Array.fromAsync(contentOf(file))
+    // As in Kubo, bytes that are not UTF-8 affect only their own line.
+    const parts = await Array.fromAsync(decodeWithLineFeeds(contentOf(file), undefined, { keepInvalid: true }))
     return findRule(
-      decodeText(Buffer.concat(parts), undefined, { keepInvalid: true }),
+      parts.join(''),
       names.filter((name) => name !== '')
     )
   }
