@@ -42,7 +42,7 @@ function program(name: keyof Programs): readonly string[] {
   return [process.execPath, '--conditions=quorate-source', join(root, `packages/checkout/${name}.mjs`)]
 }
 
-/** The environment for a script that starts the programs of the checkout, so that it gets those of `defaultPrograms`. */
+/** Makes a script start `defaultPrograms` instead of the programs' sources in the checkout. */
 export const withBuiltPrograms: NodeJS.ProcessEnv = {
   NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import=${new URL('./built-programs.mjs', import.meta.url)}`.trim()
 }

@@ -2,9 +2,9 @@
  * Gets credentials and the region from the AWS metadata services: the container metadata service (ECS, EKS Pod
  * Identity) and version 2 of the instance metadata service (IMDSv2).
  *
- * The providers of the AWS SDK would change what the manual describes. That of the instance either falls back to
- * version 1 or hides why version 2 failed, and that of the container refuses most hosts in an `http://` address. Neither
- * can be aborted, or finds the region, which needs the same requests.
+ * The AWS SDK's providers would change what the manual describes. Its instance provider either falls back to version 1
+ * or hides why version 2 failed. Its container provider refuses most hosts in an `http://` address. Neither provider
+ * can be aborted, and finding the region would still need the requests in this file.
  */
 
 import { endpointUrl, orUndefined, pauseOrThrow } from '@quorate/base'

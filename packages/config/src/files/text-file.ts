@@ -11,7 +11,7 @@ import { type JSONPath, printParseErrorCode, visit } from 'jsonc-parser'
  * Reads a text file in UTF-8, UTF-16 with a byte order mark, or Windows-1252.
  *
  * @param onGuess - called if the file is not Unicode, and is therefore decoded as Windows-1252
- * @throws the error of `readFile` if the file cannot be read, and that of `decodeText` if it is not text
+ * @throws the error of `readFile` if the file cannot be read, or an `InvalidTextError` if it is not text
  */
 export const readTextFile = async (path: string, onGuess?: () => void): Promise<string> =>
   decodeText(await readFile(path), onGuess)

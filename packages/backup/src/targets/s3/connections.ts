@@ -27,7 +27,7 @@ export class TunnelError extends Error {
 
 /**
  * Adds two things to Node's agent while it opens a tunnel: the attempt ends with the agent or after the request's
- * timeout, and the errors of the proxy can be told from those of the server behind it.
+ * timeout, and a failure of the proxy becomes a `TunnelError`, unlike a failure of the server behind it.
  */
 class TunnelAgent extends https.Agent {
   readonly #opening = new Set<(error: Error) => void>()

@@ -131,7 +131,7 @@ const CRC_TABLE = Uint32Array.from({ length: 256 }, (_value, byte) => {
   return crc
 })
 
-/** LevelDB uses the Castagnoli polynomial, and `zlib` has only that of IEEE. */
+/** LevelDB uses the Castagnoli polynomial, and `zlib` has only the IEEE polynomial. */
 function crc32c(bytes: Uint8Array): number {
   let crc = -1
   for (const byte of bytes) crc = CRC_TABLE[(crc ^ byte) & 0xff]! ^ (crc >>> 8)
