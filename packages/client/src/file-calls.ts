@@ -178,6 +178,14 @@ export class FileCalls {
     return await this.#send.object(routes.filesKeep, {}, { ...options, period }, options)
   }
 
+  /** Makes the operators' tree or an owner's public or private, with its removed files. It needs the role `admin`. */
+  async setPublic(
+    isPublic: boolean,
+    options: AbortOptions & { readonly owner?: string | undefined } = {}
+  ): Promise<TreeStatus> {
+    return await this.#send.object(routes.filesPublic, {}, { ...options, isPublic }, options)
+  }
+
   /** Finds the last sync up to a time whose destination contains a path. */
   async synced(path: string, atMs: number, options: AbortOptions = {}): Promise<SyncedVersion> {
     return await this.#send.object(routes.filesSynced, {}, { path, atMs }, options)

@@ -171,7 +171,8 @@ export function layoutPin(pin: Pin): string {
     `Metadata: ${Object.keys(pin.metadata).length === 0 ? 'no' : 'yes'}`,
     `Exp: ${pin.expireAtMs === undefined ? '∞' : layoutTime(pin.expireAtMs)}`,
     `Added: ${pin.timestampMs === 0 ? 'unknown' : layoutTime(pin.timestampMs)}`,
-    ...(pin.protected === true ? ['Protected'] : [])
+    ...(pin.protected === true ? ['Protected'] : []),
+    ...(pin.private === true ? ['Private'] : [])
   ].join(' | ')
 }
 

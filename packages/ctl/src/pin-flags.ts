@@ -22,6 +22,18 @@ export const expiryFlag: Record<string, Options> = {
   'expire-in': { type: 'string', describe: 'Unpin after this time, such as 30m, 72h or 7d' }
 }
 
+export const privacyFlags: Record<string, Options> = {
+  public: { type: 'boolean', describe: 'Publish the content, even if the cluster holds it only privately' },
+  private: { type: 'boolean', describe: 'Withhold the content from strangers' }
+}
+
+/** @throws {CtlError} if both options of {@link privacyFlags} are given */
+export function readPrivacyFlags(args: Arguments): Pick<PinOptions, 'private'> {
+  const [isPublic, isPrivate] = [args.flag('public'), args.flag('private')]
+  if (isPublic && isPrivate) throw new CtlError('the options --public and --private exclude each other')
+  return isPublic || isPrivate ? { private: isPrivate } : {}
+}
+
 /** The options that `add` and `pin add` share. */
 export const pinFlags: Record<string, Options> = {
   name: { alias: 'n', type: 'string', default: '', describe: 'Name of the pin' },
@@ -40,6 +52,7 @@ export const pinFlags: Record<string, Options> = {
   ...expiryFlag,
   metadata: { type: 'string', describe: 'Store key=value with the pin. Can be repeated' },
   protect: { type: 'boolean', describe: 'Let nobody remove the pin until `pin unprotect`' },
+  ...privacyFlags,
   allocations: { alias: 'allocs', type: 'string', describe: 'IDs of preferred peers, separated by commas' }
 }
 
@@ -77,7 +90,8 @@ export function readPinFlags(args: Arguments): Partial<PinOptions> {
       .split(',')
       .filter((id) => id.trim() !== '')
       .map((id) => parseOption('--allocations', id.trim(), parsePeerId)),
-    ...(args.flag('protect') && { protected: true })
+    ...(args.flag('protect') && { protected: true }),
+    ...readPrivacyFlags(args)
   }
 }
 

@@ -48,6 +48,7 @@ export function wantedCopies(pin: Pick<Pin, 'replicationFactorMin' | 'replicatio
 
 const remarksOn = (pin: Pin): string[] => [
   ...(pin.protected === true ? ['protected'] : []),
+  ...(pin.private === true ? ['private'] : []),
   ...(pin.mode === 'direct' ? ['direct'] : []),
   ...(pin.type === 'pin' ? [] : [pin.type])
 ]

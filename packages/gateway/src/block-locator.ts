@@ -14,7 +14,7 @@ import { errorMessage, pause } from '@quorate/base'
 import { ApiError } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
 import { markShared, matchesCid } from '@quorate/ipfs/dag'
-import type { BlockReader } from '@quorate/ports'
+import type { BlockReader, ReadPurpose } from '@quorate/ports'
 import type { CID } from 'multiformats/cid'
 
 /**
@@ -46,11 +46,13 @@ const timedOut = (cid: CID, cause: unknown): ApiError =>
 export class BlockLocator {
   readonly #blocks: BlockReader
   readonly #stopping: AbortSignal
+  readonly #purpose: ReadPurpose
   /** The blocks for which the members have not been asked yet, by CID, oldest first. */
   readonly #waiting = new Map<string, PendingBlock>()
   #roundCount = 0
 
-  constructor(blocks: BlockReader, stopping: AbortSignal) {
+  constructor(blocks: BlockReader, stopping: AbortSignal, purpose: ReadPurpose = 'download') {
+    this.#purpose = purpose
     this.#blocks = blocks
     this.#stopping = stopping
   }
@@ -95,7 +97,7 @@ export class BlockLocator {
     try {
       this.#stopping.throwIfAborted()
       const cids = [...round.values()].map(({ cid }) => cid)
-      for await (const { cid, bytes } of this.#blocks.read('download', cids, this.#stopping)) {
+      for await (const { cid, bytes } of this.#blocks.read(this.#purpose, cids, this.#stopping)) {
         if (bytes === undefined || !matchesCid(cid, bytes)) continue
         const key = cid.toString()
         const pending = round.get(key)

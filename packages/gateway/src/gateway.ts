@@ -15,8 +15,10 @@ import {
   holdDuringStart,
   readBudget,
   readingAlong,
-  refuseName
+  refuseName,
+  senderOf
 } from '@quorate/http'
+import type { DenyList } from '@quorate/ipfs/dag'
 import { ByteCache, blockKey, ReadGuard, readableBlocks } from '@quorate/ipfs/dag'
 import type { AccessTokens, ClusterPeer, Names } from '@quorate/ports'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
@@ -26,9 +28,11 @@ import { BlockLocator } from './block-locator.ts'
 import { type Caches, ContentAnswer } from './content-answer.ts'
 import { sendRecord } from './downloads.ts'
 import { errorResponse } from './errors.ts'
+import type { HeldContentComponents } from './held-content.ts'
 import { heldBlocks, isOnThisNode, isStored } from './held-content.ts'
 import { Hosts } from './hosts.ts'
 import { KnownFiles } from './known-files.ts'
+import { publicView } from './public-view.ts'
 import { readAddress, refuseBelow, uriTarget } from './request.ts'
 import { type RoutingComponents, registerRouting } from './routing/routing-api.ts'
 import { ShareAnswer, sendShareFailure, shareRequest } from './share/share-answer.ts'
@@ -90,6 +94,37 @@ function publicHeaders(section: GatewaySection): Record<string, string> | undefi
   }
 }
 
+/**
+ * The content that one kind of caller can get. Callers with and without a token share no cache, because a cached block
+ * is not checked again for being public.
+ */
+class Audience {
+  readonly content: HeldContentComponents
+  readonly locator: BlockLocator
+  #caches: Caches = {
+    nodes: new ByteCache(NODE_CACHE_BYTES),
+    types: new ByteCache(TYPE_CACHE_BYTES),
+    files: new KnownFiles()
+  }
+  #filesList: DenyList | undefined
+
+  constructor(content: HeldContentComponents, locator: BlockLocator) {
+    this.content = content
+    this.locator = locator
+  }
+
+  /**
+   * Returns the caches. If the deny list has changed, the cache of known files is first replaced by an empty one,
+   * because the path to a known file is not checked against the list again.
+   *
+   * A request that is already running keeps the old cache, so it cannot add an outdated file to the new one.
+   */
+  caches(list: DenyList | undefined): Caches {
+    if (list !== this.#filesList) [this.#caches, this.#filesList] = [{ ...this.#caches, files: new KnownFiles() }, list]
+    return this.#caches
+  }
+}
+
 function register(
   app: FastifyInstance,
   context: EndpointContext,
@@ -98,30 +133,14 @@ function register(
 ): void {
   const { stopping, report } = context
   holdDuringStart(app, parts, () => 'content')
-  let caches: Caches = {
-    nodes: new ByteCache(NODE_CACHE_BYTES),
-    types: new ByteCache(TYPE_CACHE_BYTES),
-    files: new KnownFiles()
-  }
-  let filesList = parts.denyList?.get()
-  /**
-   * Returns the caches. If the deny list has changed, the cache of known files is first replaced by an empty one,
-   * because the path to a known file is not checked against the list again.
-   *
-   * A request that is already running keeps the old cache, so it cannot add an outdated file to the new one.
-   */
-  function currentCaches(): Caches {
-    const list = parts.denyList?.get()
-    if (list !== filesList) [caches, filesList] = [{ ...caches, files: new KnownFiles() }, list]
-    return caches
-  }
   const turns = new Turns(ANSWERS_PER_TURN)
   let waitingCount = 0
   const hosts = new Hosts(section)
   const resolver = new AddressResolver(parts.names, stopping, parts.denyList)
-  const locator = new BlockLocator(parts.peer.blocks, stopping)
+  const strangers = new Audience(publicView(parts), new BlockLocator(parts.peer.blocks, stopping, 'public'))
+  const entitled = new Audience(parts, new BlockLocator(parts.peer.blocks, stopping))
   const cors = publicHeaders(section)
-  registerRouting(app, context, parts, locator, section)
+  registerRouting(app, context, parts, strangers, section)
 
   async function answer(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     // `Accept` chooses the format of any content, so a cache must not give one format to a caller that wants another.
@@ -152,7 +171,10 @@ function register(
     // A rule in a denylist file can allow one path below a denied root. That exception does not apply to a CAR file,
     // because a CAR file also contains the blocks that lead to the path.
     const guard = address.form === 'car' ? plain : plain.along(path)
-    const source = guard === plain ? parts : { ...parts, connector: readingAlong(parts.connector, path) }
+    const audience = inShare !== undefined || senderOf(request.raw)?.name ? entitled : strangers
+    const { content: held, locator } = audience
+    const currentCaches = (): Caches => audience.caches(parts.denyList?.get())
+    const source = guard === plain ? held : { ...held, connector: readingAlong(held.connector, path) }
     // A known file has already passed the current deny list. If it is small, it also uses none of the read budget.
     const mustLook = readBudget.isShort || !guard.list().isEmpty
     const known = mustLook ? currentCaches().files.get(KnownFiles.keyOf(request.raw.url, wanted)) : undefined
@@ -175,11 +197,11 @@ function register(
     signal.throwIfAborted()
     if (/\bonly-if-cached\b/i.test(cacheControl) && !(await isOnThisNode(source, wanted.root, signal)))
       return reply.code(412).send()
-    const held = await heldBlocks(source, locator, wanted.root, signal)
-    const blocks = readableBlocks(held, signal, caches.nodes, share, guard)
+    const connector = await heldBlocks(source, locator, wanted.root, signal)
+    const blocks = readableBlocks(connector, signal, currentCaches().nodes, share, guard)
     if (inShare !== undefined) return new ShareAnswer(reply, inShare, blocks, signal).send(parts)
     const content = new ContentAnswer(currentCaches(), reply, wanted, blocks, signal)
-    return content.send(() => isStored(parts, wanted.root, signal))
+    return content.send(() => isStored(held, wanted.root, signal))
   }
 
   app.route({

@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { Deadline, orUndefined } from '@quorate/base'
 import { ApiError, type CidString } from '@quorate/client/api'
 import { codeOf } from '@quorate/http'
-import type { IpfsConnector } from '@quorate/ipfs'
+import type { ReadingConnector } from '@quorate/ipfs/dag'
 import { DAG_PB, inlineBytes, linksOf, SHA2_256 } from '@quorate/ipfs/dag'
 import type { Pins } from '@quorate/ports'
 import { CID } from 'multiformats/cid'
@@ -23,7 +23,7 @@ export interface HeldContentComponents {
   readonly pins: Pick<Pins, 'get' | 'refresh'>
   /** Whether reading `pins` sends a request to a server, which may be down. @default false */
   readonly asksServer?: () => boolean
-  readonly connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>
+  readonly connector: ReadingConnector
 }
 
 type Connector = HeldContentComponents['connector']

@@ -6,6 +6,7 @@
 import type { AbortOptions, Startable } from '@quorate/base'
 import type { BlockStream, PutBlocksOptions } from './connector/blocks.ts'
 import type { EmbeddedFeatures } from './connector/embedded-features.ts'
+import type { PinPrivacy, StoredReadOptions } from './connector/privacy.ts'
 import type { BlockSearch, RepoGcOptions, SearchTarget } from './connector/removal.ts'
 import type { HeldPins, PinMeasuring, PinSizes } from './connector/sizes.ts'
 import type { NamedPath } from './deny/deny-list.ts'
@@ -14,6 +15,7 @@ import type { CidString, IpfsId, MultiaddrString, PeerIdString, PinMode, PinRoot
 export * from './connector/blocks.ts'
 export type * from './connector/embedded-features.ts'
 export * from './connector/leases.ts'
+export * from './connector/privacy.ts'
 export type * from './connector/public-status.ts'
 export type * from './connector/removal.ts'
 export type * from './connector/sizes.ts'
@@ -39,7 +41,7 @@ export interface PinProgress {
   readonly isWaiting?: boolean
 }
 
-export interface IpfsPinOptions extends AbortOptions {
+export interface IpfsPinOptions extends AbortOptions, PinPrivacy {
   readonly mode: PinMode
   /**
    * Addresses of nodes that are expected to have the content. The node first connects to at most 10 of them, and
@@ -143,7 +145,7 @@ export interface IpfsConnector extends Startable {
    */
   getBlock(
     cid: CidString,
-    options?: AbortOptions & { readonly isLocal?: boolean; readonly along?: NamedPath }
+    options?: StoredReadOptions & { readonly isLocal?: boolean; readonly along?: NamedPath }
   ): Promise<Uint8Array>
   /**
    * Begins to fetch a DAG in the same way as a pin does, except that the caller requests each block.

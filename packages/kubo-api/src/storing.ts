@@ -83,9 +83,9 @@ export async function storeBlock(
   if (isPinned) packedLinksOf(cid, bytes)
   const { owned } = peer.content
   if (owned !== undefined) return await owned.putBlock({ cid: cid.toString(), bytes }, isPinned, { signal })
-  const stored = await connector.putBlocks(only({ cid: cid.toString(), bytes }), { signal })
+  const stored = await connector.putBlocks(only({ cid: cid.toString(), bytes }), { signal, isPublic: true })
   try {
-    if (isPinned) await peer.pins.pin(cid.toString(), defaultPinOptions, { signal })
+    if (isPinned) await peer.pins.pin(cid.toString(), { ...defaultPinOptions, private: false }, { signal })
     else connector.embedded?.spare?.({ cid: cid.toString(), mode: 'direct' })
   } finally {
     stored.release()

@@ -7,13 +7,14 @@ import type { CID } from 'multiformats/cid'
  * `service/src/content/blocks/read-policies.ts`.
  *
  * - `download`: a caller reads content through the gateway, the REST API or Kubo's API.
+ * - `public`: a caller without a token reads through the gateway. Blocks that are not public count as missing.
  * - `walk`: a command of Kubo's API, such as `pin ls` or `pin verify`, walks the DAGs of pins.
  * - `backup`: a backup copies the content.
  * - `restore`: a restore checks whether any member still has the blocks that the backup lists as erased.
  * - `takedown`: a denial or an erasure reads content to compute its other CIDs, or to list the blocks below it.
  * - `names`: a listing of IPNS names checks whether their content is pinned.
  */
-export type ReadPurpose = 'download' | 'walk' | 'backup' | 'restore' | 'takedown' | 'names'
+export type ReadPurpose = 'download' | 'public' | 'walk' | 'backup' | 'restore' | 'takedown' | 'names'
 
 /** The result for one CID. `bytes` is undefined if no member has the block. */
 export interface BlockAnswer {

@@ -35,6 +35,8 @@ export interface TreeState extends TreeVersion, TreeCopies {
   readonly bytes: number | undefined
   /** The retention period. */
   readonly keepMs: number
+  /** Whether strangers can get the tree and its past. */
+  readonly isPublic: boolean
 }
 
 /** A file or folder that was deleted or overwritten, and that the tree still keeps. */
@@ -228,6 +230,8 @@ export interface TreesApi {
   lost(call?: AbortOptions): AsyncIterable<LostTree>
   /** Sets the retention period for later removals. Undefined selects `cluster.keep_removed`. */
   setRetention(tree: string, keepMs: number | undefined, call: AbortOptions): Promise<TreeState>
+  /** Makes a tree public or private, with its past. */
+  setPublic(tree: string, isPublic: boolean, call: AbortOptions): Promise<TreeState>
   /** Whether strangers can fetch content from this peer, as far as it knows. */
   readonly isPublic: boolean
   /** Takes a tree that `lost` lists back to its older version, without the files that were purged or erased since. */

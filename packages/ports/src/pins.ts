@@ -240,6 +240,8 @@ export interface Pins extends PinsetReader {
   plan(options: PinOptions, call?: PlanCall): Promise<Pin>
   /** Returns the claims on a CID. */
   claims(cid: CidString, call?: AbortOptions): Promise<PinClaims>
+  /** Whether strangers may be asked for a block, because it is certain that it is no private content of the cluster. */
+  mayReveal(cid: CidString, call?: AbortOptions): Promise<boolean>
   /**
    * Removes the claim of `call.claimant` on a CID, or all claims if no claimant is given.
    *

@@ -67,7 +67,9 @@ const treeStatus = {
   /** The size of the distinct blocks, including those of removed files. Undefined if it has not been measured yet. */
   bytes: s.orUndefined(s.integer),
   /** How long removed files are kept. */
-  keepMs: s.integer
+  keepMs: s.integer,
+  /** Whether strangers can get the tree and its removed files. */
+  isPublic: s.named('public', s.boolean)
 }
 export interface TreeStatus extends s.Shape<typeof treeStatus> {}
 export const treeStatusCodec: Codec<TreeStatus> = s.object('tree', treeStatus)

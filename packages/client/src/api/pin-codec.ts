@@ -7,6 +7,7 @@
  */
 
 import { type Codec, DecodeError, encodeJson, type JsonObject, mapToJson, readObject, writeString } from './json.ts'
+import { isPrivate, isPrivateByDefault } from './privacy.ts'
 import * as s from './shape.ts'
 import { pinTypes } from './status.ts'
 import { formatTime } from './times.ts'
@@ -50,9 +51,20 @@ export const pinOptionFields = {
   /** Whether the pin is protected against removal. Pinning the CID again without this option keeps the protection. */
   protected: s.optional<boolean | undefined>(
     s.omitEmpty(s.converted(s.boolean, (isSet) => isSet || undefined, Boolean))
-  )
+  ),
+  /**
+   * Whether strangers are refused the content. In a request, `false` publishes it. Without this option, a pin keeps its
+   * privacy, and a new pin is private if the cluster holds its content only privately. Read it with `isPrivate`.
+   */
+  private: s.optional<boolean | undefined>(s.converted(s.boolean, (isSet): boolean | undefined => isSet, Boolean))
 }
-export interface PinOptions extends s.Shape<typeof pinOptionFields> {}
+export interface PinOptions extends s.Shape<typeof pinOptionFields> {
+  /**
+   * Set by a peer on a private pin of content that came from outside the cluster, for which strangers may be asked. It
+   * is no part of the JSON format.
+   */
+  readonly isForeign?: true | undefined
+}
 
 const pinFields = {
   cid: s.cid,
@@ -73,9 +85,18 @@ export interface Pin extends PinOptions, s.Shape<typeof pinFields> {
   readonly warning?: string
 }
 
-// `protected` is not part of IPFS Cluster's API, so it is written last, and only for protected pins.
-const { protected: protection, ...clusterOptions } = pinOptionFields
-const declared: Codec<Pin> = s.object('pin', { ...clusterOptions, ...pinFields, protected: protection })
+// `protected` and `private` are not part of IPFS Cluster's API, so they are written last, and only if they apply.
+const { protected: protection, private: privacy, ...clusterOptions } = pinOptionFields
+const allFields = { ...clusterOptions, ...pinFields, protected: protection, private: privacy }
+const declared: Codec<Pin> = s.object('pin', allFields)
+
+/** Returns the member `private`. An ordinary public pin has none. */
+const shownPrivacy = (pin: Pin): boolean | undefined => isPrivate(pin) || (isPrivateByDefault(pin) ? false : undefined)
+
+function withShownPrivacy(pin: Pin): Pin {
+  const shown = shownPrivacy(pin)
+  return shown === pin.private ? pin : { ...pin, private: shown }
+}
 
 /**
  * Reads `mode` and `max_depth`. They express the same thing, so a missing one is derived from the other. A missing
@@ -115,6 +136,7 @@ export function checkPinDepth(json: JsonObject): void {
 /** Writes the members of a pin as JSON text, several times as fast as the declared codec. */
 function writeMembers(pin: Pin): string {
   const { userAllocations, metadata: entries } = pin
+  const shown = shownPrivacy(pin)
   const metadataText = Object.keys(entries).length === 0 ? '{}' : encodeJson(mapToJson(entries, (value) => value))
   return (
     `"replication_factor_min":${pin.replicationFactorMin},"replication_factor_max":${pin.replicationFactorMax}` +
@@ -124,12 +146,14 @@ function writeMembers(pin: Pin): string {
     `,"pin_update":${encodeJson(pin.pinUpdate ?? null)},"origins":${encodeJson(pin.origins)}` +
     `,"cid":"${pin.cid}","type":"${pin.type}","allocations":${encodeJson(pin.allocations)},"max_depth":${pin.maxDepth}` +
     `,"reference":${encodeJson(pin.reference ?? null)},"timestamp":"${formatTime(pin.timestampMs)}"` +
-    (pin.protected ? ',"protected":true' : '')
+    (pin.protected ? ',"protected":true' : '') +
+    (shown === undefined ? '' : `,"private":${shown}`)
   )
 }
 
 export const pinCodec: Codec<Pin> = {
   ...declared,
+  encode: (pin) => declared.encode(withShownPrivacy(pin)),
 
   encodeLine: (pin) => `{${writeMembers(pin)}}`,
 
@@ -142,11 +166,11 @@ export const pinCodec: Codec<Pin> = {
   }
 }
 
-const warned = s.object('pin', { ...clusterOptions, ...pinFields, protected: protection, warning: s.optional(s.text) })
+const warned = s.object('pin', { ...allFields, warning: s.optional(s.text) })
 
 /** The codec for the response to a request that changes a pin. The pin may carry a `warning`. */
 export const changedPinCodec: Codec<Pin> = {
-  encode: warned.encode,
+  encode: (pin) => warned.encode(withShownPrivacy(pin)),
   encodeLine: (pin) =>
     `{${writeMembers(pin)}${pin.warning === undefined ? '' : `,"warning":${writeString(pin.warning)}`}}`,
   schema: warned.schema,

@@ -25,7 +25,7 @@ export interface PinRequest {
 }
 
 /** The name of an option that a line of `POST /pins` can set. */
-export type PinOptionName = Exclude<keyof PinOptions, 'pinUpdate'>
+export type PinOptionName = Exclude<keyof PinOptions, 'pinUpdate' | 'isForeign'>
 
 /**
  * The JSON members that a line may have: the members of a pin, and of an item from `GET /pins`. Other members are
@@ -34,7 +34,7 @@ export type PinOptionName = Exclude<keyof PinOptions, 'pinUpdate'>
 export const pinMembers: ReadonlySet<string> = new Set(
   (
     'cid name mode replication_factor_min replication_factor_max shard_size user_allocations expire_at metadata origins protected ' +
-    'type allocations max_depth reference timestamp pin_update created peer_map'
+    'private type allocations max_depth reference timestamp pin_update created peer_map'
   ).split(' ')
 )
 
@@ -49,7 +49,8 @@ const memberOf: Readonly<Record<PinOptionName, string>> = {
   expireAtMs: 'expire_at',
   metadata: 'metadata',
   origins: 'origins',
-  protected: 'protected'
+  protected: 'protected',
+  private: 'private'
 }
 
 export const pinOptionNames = Object.keys(memberOf) as readonly PinOptionName[]
@@ -85,7 +86,8 @@ export const pinRequestCodec: Codec<PinRequest> = {
       expire_at: written('expireAtMs', options.expireAtMs !== undefined, formatTime(options.expireAtMs)),
       metadata: written('metadata', metadata.size > 0, metadata),
       origins: written('origins', origins.length > 0, origins),
-      protected: written('protected', options.protected === true, options.protected === true)
+      protected: written('protected', options.protected === true, options.protected === true),
+      private: options.private
     }
   },
 

@@ -111,7 +111,8 @@ export function readPinOptions(query: URLSearchParams, nowMs = Date.now()): PinO
     metadata: readMetadataParameters(query),
     pinUpdate: update === '' ? undefined : parseParameter(update, 'error decoding update option parameter', parseCid),
     origins: listParameter(query, 'origins', 'error decoding origins', parseOrigin),
-    ...(booleanParameter(query, 'protected', false) && { protected: true })
+    ...(booleanParameter(query, 'protected', false) && { protected: true }),
+    ...(textParameter(query, 'private') !== '' && { private: booleanParameter(query, 'private', false) })
   }
   checkPinOptions(options)
   return options
@@ -141,6 +142,7 @@ export function writePinOptions(options: PinOptions): URLSearchParams {
   if (options.pinUpdate !== undefined) query.set('pin-update', options.pinUpdate)
   if (options.origins.length > 0) query.set('origins', options.origins.join(','))
   if (options.protected === true) query.set('protected', 'true')
+  if (options.private !== undefined) query.set('private', String(options.private))
   return query
 }
 

@@ -175,7 +175,7 @@ describe('the tuned encoders of long lists', () => {
   }
 
   it('write a pin as its declaration does', async () => {
-    const pins = valuesOf<Omit<Pin, 'warning'>>({
+    const pins = valuesOf<Omit<Pin, 'warning' | 'isForeign'>>({
       ...shared,
       replicationFactorMin: fc.integer(),
       replicationFactorMax: fc.integer(),
@@ -185,6 +185,7 @@ describe('the tuned encoders of long lists', () => {
       expireAtMs: maybe(timeMs),
       pinUpdate: maybe(shared.cid),
       protected: maybe(fc.boolean()),
+      private: maybe(fc.boolean()),
       type: fc.constantFrom(...pinTypes),
       maxDepth: fc.integer(),
       reference: maybe(shared.cid),

@@ -15,7 +15,14 @@ import { warnOfSecrets } from '../secrets.ts'
 import { SkippedFiles } from '../skipped-files.ts'
 import { listFolder, measureSources, type WalkOptions } from '../sources.ts'
 
-const { name: _name, 'expire-in': _expiry, protect: _protect, ...placementFlags } = pinFlags
+const {
+  name: _name,
+  'expire-in': _expiry,
+  protect: _protect,
+  public: _public,
+  private: _private,
+  ...placementFlags
+} = pinFlags
 
 export const command: Command = {
   examples: ['publish --name blog ./public', 'publish --name blog --hidden --keep 10 ./public'],

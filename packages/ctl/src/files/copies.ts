@@ -1,4 +1,4 @@
-/** The `files` commands that show, set and repair the copies of the tree, and set its retention period. */
+/** The `files` commands that show, set and repair the copies of the tree, and set its retention period and privacy. */
 
 import { formatBytes } from '@quorate/base/format-bytes'
 import {
@@ -27,6 +27,7 @@ const layoutStatus = (status: TreeStatus): string =>
     `Size:      ${status.bytes === undefined ? 'not measured yet' : formatBytes(status.bytes)}`,
     `Copies:    ${wantedCopies(status)}`,
     `History:   ${layoutPeriod(status.keepMs)}`,
+    `Access:    ${status.isPublic ? 'public, with its removed files' : 'private'}`,
     ...status.holders.map((peer, at) => `${at === 0 ? 'Holders:' : ''}`.padEnd(11) + peer)
   ].join('\n')
 
@@ -68,6 +69,19 @@ export const copiesCommands: readonly FilesCommand[] = [
       const period = parseOption('the retention period', args.operands[0]!, parseRetention)
       const owner = args.has('owner') ? args.parsed('owner', parseOwnerName) : undefined
       await print(treeStatusCodec, await client.files.keep(period, { owner, signal }), layoutStatus)
+    }
+  },
+  {
+    name: 'files public',
+    describe: 'Publish the whole tree with its removed files, or make it private again',
+    examples: ['files public on', 'files public --owner alice off'],
+    operands: { usage: '<on or off>', min: 1, max: 1 },
+    readsOwner: true,
+    run: async (args, { client, signal, print }) => {
+      const [word] = args.operands
+      if (word !== 'on' && word !== 'off') throw new CtlError(`say "on" or "off", not ${JSON.stringify(word)}`)
+      const owner = args.has('owner') ? args.parsed('owner', parseOwnerName) : undefined
+      await print(treeStatusCodec, await client.files.setPublic(word === 'on', { owner, signal }), layoutStatus)
     }
   },
   {

@@ -47,16 +47,22 @@ export interface RoutingComponents extends Gated, HeldContentComponents {
   readonly publicNodes?: () => readonly PublicNode[]
 }
 
+/** Only public content has providers, because no IPFS node would send any other. */
+interface PublicContent {
+  readonly content: HeldContentComponents
+  readonly locator: BlockLocator
+}
+
 export function registerRouting(
   app: FastifyInstance,
   { stopping }: EndpointContext,
   parts: RoutingComponents,
-  locator: BlockLocator,
+  strangers: PublicContent,
   section: Pick<HttpApiSection, 'anonymousRole'>
 ): void {
   const signalOf = (reply: FastifyReply): AbortSignal => requestSignal(reply, stopping, parts)
   app.get(`${PREFIX}/providers/:key`, async (request, reply) => {
-    const records = await providersOf(parts, locator, CID.parse(keyOf(request, parseCid)), request, signalOf(reply))
+    const records = await providersOf(parts, strangers, CID.parse(keyOf(request, parseCid)), request, signalOf(reply))
     return sendRecords(request, reply, 'Providers', records)
   })
   app.get(`${PREFIX}/peers/:key`, (request, reply) => {
@@ -118,14 +124,14 @@ function admitPut(
 /** Returns the provider records for a CID. The list is empty if the gateway would not serve the CID. */
 async function providersOf(
   parts: RoutingComponents,
-  locator: BlockLocator,
+  { content, locator }: PublicContent,
   cid: CID,
   { raw }: FastifyRequest,
   signal: AbortSignal
 ): Promise<PeerRecord[]> {
   if (new ReadGuard(parts.denyList).denies(cid)) return []
   try {
-    await heldBlocks(parts, locator, cid, signal)
+    await heldBlocks(content, locator, cid, signal)
   } catch (error) {
     if (codeOf(error) === 'content-not-found') return []
     throw error
@@ -133,8 +139,8 @@ async function providersOf(
   const nodes = parts.publicNodes?.() ?? []
   if (nodes.length === 0) return gatewayRecords(raw)
   // Undefined if the CID is not pinned, and empty if it is pinned on every member.
-  const allocations = (await pinOf(parts, cid))?.allocations
-  const isHere = allocations === undefined && (await isOnThisNode(parts, cid, signal))
+  const allocations = (await pinOf(content, cid))?.allocations
+  const isHere = allocations === undefined && (await isOnThisNode(content, cid, signal))
   const providers = nodes.filter(({ member, isOwn }) =>
     allocations === undefined ? isOwn && isHere : allocations.length === 0 || allocations.includes(member)
   )

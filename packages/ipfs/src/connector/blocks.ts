@@ -41,6 +41,8 @@ export const sizeOfBlocks = (blocks: readonly Pick<IpfsBlock, 'bytes'>[]): numbe
 export interface PutBlocksOptions extends AbortOptions {
   /** Other nodes that should receive the blocks too. The Kubo connector ignores this option. */
   readonly copyTo?: BlockCopies
+  /** Makes the blocks public on this node at once. Otherwise only a public pin does. @default false */
+  readonly isPublic?: boolean | undefined
   /**
    * What the embedded node does with a block for which it has no room. With `pass-on`, it only sends the block to the
    * nodes in `copyTo`, and fails if none of them takes it. With `reserve`, this node and those nodes store the block

@@ -6,6 +6,7 @@ import type { DenyList } from '../deny/deny-list.ts'
 import type { NetworkFeatures } from '../network-features.ts'
 import type { CidString, PeerIdString, PinMode, PinRoot } from '../types.ts'
 import type { LeaseFeatures } from './leases.ts'
+import type { PrivacyFeatures, StoredReadOptions } from './privacy.ts'
 import type { AnnounceStatus, PublicStatus } from './public-status.ts'
 import type { BlockRemoval, BlockSearch, Discard, SearchTarget, WipeOptions, WipeResult } from './removal.ts'
 import type { LinkCounts } from './sizes.ts'
@@ -33,12 +34,19 @@ export interface Embedder {
    * @returns the text for `StoredLease.pinnedFor`
    */
   onLease?(): Promise<string>
+  /**
+   * Whether strangers may be asked for a block that a read needs. The node repeats the question while the answer is no.
+   *
+   * @default always
+   */
+  mayReveal?(cid: CidString, signal: AbortSignal): Promise<boolean>
 }
 
 /** Operations that only the embedded node supports. */
 export interface EmbeddedFeatures {
   readonly network?: NetworkFeatures
   readonly leases?: LeaseFeatures
+  readonly privacy?: PrivacyFeatures
   /** Counts the stored blocks. This reads the whole index. */
   countBlocks?(options?: AbortOptions): Promise<number>
   /** Returns the state of each configured disk. */
@@ -58,12 +66,12 @@ export interface EmbeddedFeatures {
    * Whether a block is stored on this node. The block is not read. Resolves to false if the answer cannot be
    * determined.
    */
-  hasStored?(cid: CID, options?: AbortOptions): Promise<boolean>
+  hasStored?(cid: CID, options?: StoredReadOptions): Promise<boolean>
   /**
    * Returns each requested block that is stored intact on this node, in the order of `cids`. Neighbouring blocks may
    * share a buffer. For a block that is undefined in the result, the caller should fall back to `getBlock`.
    */
-  readStored(cids: readonly CID[], options?: AbortOptions): Promise<readonly (Uint8Array | undefined)[]>
+  readStored(cids: readonly CID[], options?: StoredReadOptions): Promise<readonly (Uint8Array | undefined)[]>
   /**
    * Requests blocks from one connected source. Yields the blocks that the source has, each with its position in `cids`.
    * The blocks are neither verified nor stored.
@@ -73,7 +81,7 @@ export interface EmbeddedFeatures {
   readFrom?(
     node: PeerIdString,
     cids: readonly CID[],
-    options?: AbortOptions
+    options?: StoredReadOptions
   ): AsyncIterable<{ at: number; bytes: Uint8Array }>
   /**
    * Deletes the given blocks, except for any that garbage collection would keep, and returns the outcome for each
@@ -126,8 +134,13 @@ export interface EmbeddedFeatures {
    * Pins many small DAGs recursively, with the same guarantees as `pin`. It asks only the sources, asks them only once,
    * and returns within seconds. The outcome is undefined for a DAG that it has not pinned, for example because the DAG
    * is large or a block is missing. It is `fetched` if every block was fetched or read, and `pinned` otherwise.
+   *
+   * @param options - `arePrivate` has `IpfsPinOptions.isPrivate` for each CID
    */
-  pinSmall?(cids: readonly CidString[], options?: AbortOptions): Promise<readonly ('fetched' | 'pinned' | undefined)[]>
+  pinSmall?(
+    cids: readonly CidString[],
+    options?: AbortOptions & { readonly arePrivate?: readonly boolean[] }
+  ): Promise<readonly ('fetched' | 'pinned' | undefined)[]>
   /** Returns the CIDs whose root block is stored on this node or on one of its sources. */
   findNear(cids: readonly CidString[], options?: AbortOptions): Promise<readonly CidString[]>
   /**

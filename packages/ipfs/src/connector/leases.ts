@@ -26,6 +26,8 @@ export interface StoredLease extends Lease {
   readonly pinnedFor: string
   /** False if the pin has been removed or has lost a block. */
   readonly isPinned: boolean
+  /** Whether that pin is public. */
+  readonly isPublic: boolean
 }
 
 export interface LeaseRequest {
@@ -36,6 +38,8 @@ export interface LeaseRequest {
   readonly nodes: readonly PeerIdString[]
   /** How many of them must answer. */
   readonly count: number
+  /** True if the roots are a version of a public tree. A root without a lineage is always public. */
+  readonly isPublic?: boolean | undefined
 }
 
 export interface Leased {

@@ -52,6 +52,11 @@ export class OpenLinks {
     return packedCid.length <= MAX_CID_BYTES
   }
 
+  /** The CIDs of the blocks and of their links, in the encoding of `packCid`. */
+  cids(): Iterable<string> {
+    return this.#nodes.keys()
+  }
+
   /** Whether every block below this root has arrived. */
   completes(root: CID): boolean {
     return this.#missing === 0 && this.#nodes.has(packCid(root))

@@ -5,7 +5,7 @@
  */
 
 import type { CID } from 'multiformats/cid'
-import type { IpfsConnector } from '../connector.ts'
+import type { EmbeddedFeatures, IpfsConnector } from '../connector.ts'
 import type { ReadGuard } from '../deny/read-guard.ts'
 import { IpfsRequestError } from '../errors.ts'
 import { BLOCK_WORK, unlimited } from './allowance.ts'
@@ -27,6 +27,11 @@ const DECODING_WORK = 4
  * The fast path is then skipped for this many blocks.
  */
 const SKIPS_AFTER_MISS = 32
+
+/** The part of a connector that reads blocks. */
+export interface ReadingConnector extends Pick<IpfsConnector, 'getBlock'> {
+  readonly embedded?: Pick<EmbeddedFeatures, 'hasStored' | 'readStored'> | undefined
+}
 
 /** A cache of decoded directories and of the decoded inner blocks of files. */
 export type NodeCache = ByteCache<UnixFsNode>
@@ -55,7 +60,7 @@ export async function localBlock(
  * @param guard - refuses denied blocks, even if they are in the cache
  */
 export function readableBlocks(
-  connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>,
+  connector: ReadingConnector,
   signal: AbortSignal,
   cache?: NodeCache,
   allowance = unlimited,
@@ -108,10 +113,10 @@ export const noting = (blocks: BlockSource, needed: CID[]): BlockSource => ({
 
 /** Returns a source of blocks that reads from the IPFS node's own store and then from `elsewhere`. */
 export function withoutFetching(
-  connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>,
+  connector: ReadingConnector,
   elsewhere: (cid: string, signal: AbortSignal) => Promise<Uint8Array | undefined>,
   signal: AbortSignal
-): Pick<IpfsConnector, 'getBlock' | 'embedded'> {
+): ReadingConnector {
   const { embedded } = connector
   return {
     ...(embedded && { embedded }),
@@ -130,11 +135,11 @@ export function withoutFetching(
  * @param whyHopeless - is called every `intervalMs` while a read waits, and returns the error with which it should end
  */
 export function givingUp(
-  connector: Pick<IpfsConnector, 'getBlock' | 'embedded'>,
+  connector: ReadingConnector,
   signal: AbortSignal,
   intervalMs: number,
   whyHopeless: (cid: string, waitedMs: number, call: { readonly signal: AbortSignal }) => Promise<Error | undefined>
-): Pick<IpfsConnector, 'getBlock' | 'embedded'> {
+): ReadingConnector {
   const { embedded } = connector
   async function getBlock(cid: string): Promise<Uint8Array> {
     const ended = new AbortController()

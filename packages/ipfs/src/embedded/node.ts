@@ -14,6 +14,8 @@ import { join } from 'node:path'
 import { errorMessage, InvariantWatch, type Logger, SendLimit, type WorkerStatus } from '@quorate/base'
 import { ballastFolderFor, FEW_MAPPED_TABLES, isDamage, keepReserve, spaceOf } from '@quorate/base/disk'
 import { LevelDatastore } from 'datastore-level'
+import type { CID } from 'multiformats/cid'
+import { blockKey } from '../dag/cids.ts'
 import { DenyList } from '../deny/deny-list.ts'
 import { releaseTables } from '../deny/rule-table.ts'
 import { erasedError, IpfsRequestError, IpfsUnavailableError } from '../errors.ts'
@@ -46,6 +48,7 @@ import { noteDamagedIndex, openIndex } from './store/open-index.ts'
 import { PackSealer } from './store/pack-sealer.ts'
 import { StoredSizes } from './store/pin-sizes.ts'
 import { PinStore } from './store/pin-store.ts'
+import { Publicity } from './store/publicity.ts'
 import { RepoLimit } from './store/repo-limit.ts'
 import { Scrubber } from './store/scrubber.ts'
 import { Upkeep } from './store/upkeep.ts'
@@ -73,7 +76,9 @@ export interface NodeEmbedder {
   onPinsLost(): void
   /** See `Embedder.onLease`. Resolves to undefined if the node must not grant leases now. */
   onLease?(): Promise<string | undefined>
-  /** Called when a block was deleted, lost or moved. */
+  /** See `Embedder.mayReveal`. */
+  mayReveal?(cid: string, signal: AbortSignal): Promise<boolean>
+  /** Called when a block was deleted, lost, moved or made private. */
   onRemoval?(): void
   /**
    * Called when this instance of the node cannot continue. The embedder can recover by starting a new node on the same
@@ -93,6 +98,7 @@ export class EmbeddedNode {
   readonly searches: Searches
   readonly blocks: BlockStore
   readonly pins: PinStore
+  readonly publicity: Publicity
   readonly tables: CountTables
   readonly gate: DeletionGate
   readonly garbage: Garbage
@@ -132,9 +138,13 @@ export class EmbeddedNode {
       onPackBack: () => this.#upkeep.checkAgain(),
       onLoss: () => this.#upkeep.audit()
     })
-    this.#served = new ServedBlocks(this.blocks)
     this.pins = new PinStore({ database: this.#database, blocks: this.blocks })
     const { blocks, pins } = this
+    const onWithdrawn = (): void => embedder.onRemoval?.()
+    const onPublished = (cid: CID): void => this.#network?.onPublished(cid)
+    const publicity = new Publicity({ blocks, pins, folder: init.folder, onPublished, onWithdrawn, logger })
+    this.publicity = publicity
+    this.#served = new ServedBlocks(blocks, publicity)
     const denyList = (): DenyList => this.#denyList
     const network = (): Network => this.network
     this.leases = new LeaseStore({ database: this.#database, pins, onLease: async () => await embedder.onLease?.() })
@@ -144,9 +154,11 @@ export class EmbeddedNode {
         blocks,
         pins,
         logger,
-        onIndexDamaged: () => {
+        onIndexDamaged: async () => {
           logger.warn('the index of the IPFS node has lost entries, and is completed from the packs')
-          return noteLostPins(init.folder)
+          await noteLostPins(init.folder)
+          await publicity.onIndexDamaged(this.#stopped.signal)
+          embedder.onPinsLost()
         },
         rebuild: this.#rebuild,
         onFound: (cid) => this.#network?.exchange.stored(cid, () => this.blocks.get(cid)),
@@ -177,6 +189,7 @@ export class EmbeddedNode {
         leases: this.leases,
         isErased: (cid) => this.writer.isErased(cid),
         beforeDeletion: () => this.tables.beforeDeletion(),
+        afterCollection: (signal) => publicity.afterCollection(signal),
         restore: (cid, signal) => this.loader.restore(cid, signal)
       },
       { folder: init.folder }
@@ -185,7 +198,16 @@ export class EmbeddedNode {
     this.collector = new Collector({ garbage: this.garbage, repoStat: () => this.writer.repoStat(), logger })
     this.#scrubber = new Scrubber({ blocks, logger, intervalMs: init.scrubIntervalMs ?? 0 })
     this.#sealer = new PackSealer({ blocks, repoStat: () => this.writer.repoStat() })
-    const shared = { blocks, pins, garbage: this.garbage, collector: this.collector, denyList, network, logger }
+    const shared = {
+      blocks,
+      pins,
+      publicity,
+      garbage: this.garbage,
+      collector: this.collector,
+      denyList,
+      network,
+      logger
+    }
     this.disks = new Disks(
       {
         blocks,
@@ -203,7 +225,7 @@ export class EmbeddedNode {
       onStored: (cid, bytes) => this.network.exchange.stored(cid, () => bytes)
     })
     this.loader = new BlockLoader({ ...shared, served: this.#served, writer: this.writer })
-    this.routing = new NodeRouting({ ...shared, database: this.#database }, init)
+    this.routing = new NodeRouting({ ...shared, database: this.#database, mayReveal: this.#mayReveal }, init)
     const fetcher = new PinFetcher({
       ...shared,
       read: this.loader.read,
@@ -233,10 +255,13 @@ export class EmbeddedNode {
     this.leasing = new Leasing({ uploads: this.uploads, pinner: this.pinner, network, stopped: this.#stopped.signal })
     this.fetches = new Fetches({
       holds: receipts,
-      supplyOf: (supply, signal) => this.network.supplyOf(supply, signal),
+      supplyOf: (supply, signal) => this.network.supplyOfFetch(supply, signal),
       read: this.loader.read
     })
   }
+
+  readonly #mayReveal = async (cid: CID, signal: AbortSignal): Promise<boolean> =>
+    (await this.#embedder.mayReveal?.(cid.toString(), signal).catch(() => false)) ?? true
 
   async start(): Promise<void> {
     const { folder, reserveFolder } = this.#init
@@ -249,6 +274,7 @@ export class EmbeddedNode {
       this.blocks.open()
       if (await this.#rebuild.open(this.blocks, this.#database)) await noteLostPins(folder)
       await this.pins.open()
+      await this.publicity.open(this.hasLostIndex)
       await this.leases.open()
       await this.disks.start(this.#init.disks ?? [])
       await this.tables.open()
@@ -258,12 +284,19 @@ export class EmbeddedNode {
       })
       this.collector.start()
       void this.#upkeep.settled().then(() => this.sizes.worker.start())
+      const isPublic = (cid: CID): boolean => this.publicity.isPublic(blockKey(cid))
       this.#network = await Network.start(
         {
           blocks: this.blocks,
+          publicBlocks: {
+            has: (cid) => isPublic(cid) && this.blocks.has(cid),
+            get: (cid) => (isPublic(cid) ? this.blocks.get(cid) : undefined)
+          },
+          labels: this.blocks.labels,
+          mayReveal: this.#mayReveal,
           served: this.#served,
           uploads: this.uploads,
-          answerLease: (request) => this.leasing.answer(request),
+          answerLease: (...request) => this.leasing.answer(...request),
           denyList: () => this.#denyList,
           sendLimit: new SendLimit(this.#init.sendLimit),
           logger: this.#logger
@@ -336,7 +369,7 @@ export class EmbeddedNode {
     await this.disks.ended()
     await this.sizes.worker.stop()
     await this.#upkeep.ended()
-    await Promise.all([this.#scrubber.stop(), this.#sealer.stop()])
+    await Promise.all([this.#scrubber.stop(), this.#sealer.stop(), this.publicity.stop()])
     await this.routing.announcer?.stop()
     await this.#network?.stop()
     this.#served.close()

@@ -35,6 +35,8 @@ export interface AddFilesInit extends ImportCall {
   readonly encoded?: { readonly blocks: BlockStream; root(): CidString } | undefined
   readonly connector: Pick<IpfsConnector, 'putBlocks'>
   readonly copyTo?: BlockCopies | undefined
+  /** See `PutBlocksOptions`. */
+  readonly isPublic?: boolean | undefined
   /**
    * Called with all blocks of a small upload that has one root, before any is stored. If it returns true, the
    * caller has stored them and their copies.
@@ -76,6 +78,7 @@ export async function* addFiles({
   encoded,
   connector,
   copyTo,
+  isPublic,
   copySmall,
   onBlock,
   denyList,
@@ -84,7 +87,11 @@ export async function* addFiles({
   const queue = new BlockQueue()
   let abandoned: AbortController | undefined
   const put = (putSignal: AbortSignal | undefined) => {
-    const stored = connector.putBlocks(queue, { ...(putSignal && { signal: putSignal }), ...(copyTo && { copyTo }) })
+    const stored = connector.putBlocks(queue, {
+      ...(putSignal && { signal: putSignal }),
+      ...(copyTo && { copyTo }),
+      isPublic
+    })
     // If storing fails, nothing empties the queue any more. Fail the queue, or `queue.push` below would wait forever.
     stored.catch((error) => queue.fail(error))
     return stored

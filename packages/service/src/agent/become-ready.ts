@@ -1,6 +1,7 @@
 /** Step 4 of a node's start: waits until the server or client can answer requests, and logs that it is READY. */
 
-import { saveCompiledCode } from '@quorate/base'
+import { pause, saveCompiledCode } from '@quorate/base'
+import type { IpfsConnector } from '@quorate/ipfs'
 import type { OpenNode } from './open-node.ts'
 import type { RunningRole } from './start-role.ts'
 
@@ -19,6 +20,7 @@ export async function becomeReady(
   try {
     const fields = await parts.waitReady(signal)
     await metrics.introduce(signal)
+    await awaitUpgrade(ipfs.connector, signal)
     signal.throwIfAborted()
     const failure = ipfs.swarm.failure()
     const pinsWait =
@@ -29,4 +31,10 @@ export async function becomeReady(
   } catch (error) {
     if (!signal.aborted) throw error
   }
+}
+
+/** Waits briefly until an upgraded IPFS node withholds the private content that it has from an earlier release. */
+async function awaitUpgrade({ embedded }: IpfsConnector, outer: AbortSignal): Promise<void> {
+  const signal = AbortSignal.any([outer, AbortSignal.timeout(5000)])
+  while ((await embedded?.privacy?.isUpgrading({ signal }).catch(() => false)) && (await pause(50, signal)));
 }

@@ -39,6 +39,7 @@ const FOLLOWED_INTERVAL_MS = 100
 
 export class RemotePins implements Pins {
   readonly claims: Pins['claims']
+  readonly mayReveal: Pins['mayReveal']
   readonly protect: Pins['protect']
   readonly fences: Fences
   /** The fence from the last plan of an upload. An earlier fence is safe, because the cluster only passes it sooner. */
@@ -52,6 +53,7 @@ export class RemotePins implements Pins {
     this.#changes = changes
     const relayed = relay(rpcMethods.claims, calls)
     this.claims = relayed.claims
+    this.mayReveal = relayed.mayReveal
     this.protect = relayed.protect
     this.fences = { ...relay(rpcMethods.fences, calls), next: async () => this.#fence }
   }

@@ -141,7 +141,11 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     if (asked.onlyHash === true) return yield* hashOnly(inTurns(entries), asked, call)
     this.#parts.refuseIfReadOnly()
     // The option `local` makes this peer the preferred holder.
-    const options = asked.local ? { ...asked, userAllocations: [this.#init.id, ...asked.userAllocations] } : asked
+    const userAllocations = asked.local ? [this.#init.id, ...asked.userAllocations] : asked.userAllocations
+    // An upload publishes its content, even if the cluster has held it only privately.
+    const isPublic = asked.private !== true
+    const options = { ...asked, userAllocations, private: !isPublic }
+    if (!isPublic && options.shard) throw new InvalidPinError('private=true: a sharded upload cannot be private')
     const { connector, copies, denyList } = this.#parts
     const hasNoName = asked.autoName === true && asked.name === '' && pinRoot === undefined
     const names = hasNoName ? new TopNames(encoded?.name) : undefined
@@ -167,7 +171,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     }
     let leased: Disposable | undefined
     const built = difference ?? encoded
-    const mayLease = plan && connector.embedded && options.format !== 'car' && built === undefined
+    const mayLease = plan && isPublic && connector.embedded && options.format !== 'car' && built === undefined
     const allocations = plan?.holders ?? [this.#init.id]
     const added = addFiles({
       entries: files,
@@ -175,6 +179,7 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
       encoded: built && { blocks: built.read(allocations), root: () => built.root },
       connector,
       copyTo: plan?.copyTo,
+      isPublic,
       copySmall: mayLease
         ? async (root, blocks) => {
             leased = await copies.lease(root, blocks, plan, call)

@@ -32,6 +32,7 @@ import type { Feed } from '../client-role/follow-stream.ts'
 import type { FeedReceiver } from '../client-role/follower.ts'
 import type { ServerCalls } from '../client-role/server-calls.ts'
 import type { FoundingIdRecorder } from '../cluster/consensus/founding-id.ts'
+import type { PrivacySwitch } from '../cluster/consensus/privacy-switch.ts'
 import type { RaftConsensus } from '../cluster/consensus/raft-consensus.ts'
 import type { Problem } from '../cluster/monitor/alerts.ts'
 import type { MetricStore } from '../cluster/monitor/metric-store.ts'
@@ -40,6 +41,7 @@ import type { PeerRpc } from '../cluster/rpc/peer-rpc.ts'
 import type { SwarmPeering } from '../cluster/swarm/swarm-peering.ts'
 import type { Copies } from '../content/upload/copies.ts'
 import type { AllocatePin, LocalPins } from '../pins/requests/local-pins.ts'
+import type { PinPrivacy } from '../pins/requests/pin-privacy.ts'
 import type { ShardClaims } from '../pins/shards/shard-claims.ts'
 import type { LocalPinTracker } from '../pins/tracker/tracker.ts'
 import type { KeptContent } from '../pins/trash/kept-content.ts'
@@ -187,6 +189,8 @@ export interface ServerParts {
   readonly state: PinsetState
   readonly pins: LocalPins
   readonly shards: ShardClaims
+  readonly privacy: PinPrivacy
+  readonly privacySwitch: PrivacySwitch
   readonly mayImport: MayImport
   readonly founding: FoundingIdRecorder
   /** `commonTime` returns the time on which the servers agree. Deletions at a deadline go by that time. */

@@ -12,8 +12,11 @@ import { ApiError } from '@quorate/client/api'
  */
 export const MIN_LEVEL = 15
 
+/** The level of private pins, public trees and the policy of the cluster. */
+export const PRIVACY_LEVEL = 16
+
 /** The highest feature level that this release supports. */
-export const SUPPORTED_LEVEL = 15
+export const SUPPORTED_LEVEL = 16
 
 /**
  * The request needs a feature that stays off until every server supports it. Another peer recognizes this error by the

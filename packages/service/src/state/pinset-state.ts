@@ -31,6 +31,7 @@ import type { OwnersState } from './owners/owners-state.ts'
 import type { ClaimedPin } from './pins/claims.ts'
 import { isOuterLineage } from './pins/marks.ts'
 import { type Entry, type PinAndEntry, PinReader } from './pins/pin-reader.ts'
+import type { StoredPolicy } from './policy/stored-policy.ts'
 import { StateTables } from './state-tables.ts'
 import { holdStore, type StateView, viewOf } from './state-view.ts'
 import { assertSpace } from './store/flush-space.ts'
@@ -162,6 +163,11 @@ class LevelPinsetState implements Required<StateMachine<OpResult>>, PinRecordRea
   /** See `log/fence.ts`. */
   fence(): number {
     return this.#tables.fence()
+  }
+
+  /** Undefined until the cluster has begun to keep content private. */
+  policy(): StoredPolicy | undefined {
+    return this.#tables.policy()
   }
 
   /** Returns the records of all trees by ID. The map is updated in place, and each change produces a new record. */

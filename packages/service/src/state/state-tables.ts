@@ -15,6 +15,7 @@ import { decodeSeries, type Series } from './names/series.ts'
 import { decodeName, type StoredNames } from './names/stored-name.ts'
 import { OwnersState } from './owners/owners-state.ts'
 import { lineageFor } from './pins/marks.ts'
+import { decodePolicy, POLICY_KEY, type StoredPolicy } from './policy/stored-policy.ts'
 import { readKey, scan } from './store/level-store.ts'
 import {
   NAME_PREFIX,
@@ -47,6 +48,7 @@ export class StateTables {
   #names: StoredNames = new Map()
   #series: ReadonlyMap<string, Series> = new Map()
   #fence: Uint8Array | undefined
+  #policy: Uint8Array | undefined
   #trees = new Map<string, StoredTree>()
   /** The ID of each tree, by the lineage of its root. */
   #lineages = new Map<string, string>()
@@ -82,6 +84,10 @@ export class StateTables {
     return decodeFence(this.#fence)
   }
 
+  policy(): StoredPolicy | undefined {
+    return this.#policy && decodePolicy(this.#policy)
+  }
+
   trees(): StoredTrees {
     return this.#trees
   }
@@ -113,6 +119,7 @@ export class StateTables {
     const series = await readAll(SERIES_PREFIX, decodeSeries)
     this.#series = new Map(series.map((one) => [one.id, one]))
     this.#fence = await readKey(store.store, FENCE_KEY)
+    this.#policy = await readKey(store.store, POLICY_KEY)
     const trees = await readAll(TREE_PREFIX, decodeTree)
     this.#trees = new Map(trees.map((tree) => [tree.id, tree]))
     this.#lineages = new Map(trees.map(({ id }) => [lineageFor(id, false), id]))
@@ -134,7 +141,8 @@ export class StateTables {
       this.owners.all,
       this.denials.all,
       this.#trees,
-      this.#fence
+      this.#fence,
+      this.#policy
     )
   }
 
@@ -143,6 +151,7 @@ export class StateTables {
     const { pins } = batch
     this.#peers = batch.peers
     this.#fence = batch.fence
+    this.#policy = batch.policy
     this.#setTokens(batch.tokens)
     this.#series = pins.series
     for (const [id, tree] of pins.trees.changed) {

@@ -24,6 +24,7 @@ const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
 /** A pinset in memory that belongs to this process alone. */
 class MemoryPins extends FakePinset implements Pins {
   readonly #listeners = new Set<PinsetListener>()
+  readonly mayReveal = async () => true
 
   async pin(cid: string, options: PinOptions): Promise<Pin> {
     const pin: Pin = {

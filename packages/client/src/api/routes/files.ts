@@ -334,6 +334,16 @@ export const fileRoutes = {
     meaning:
       'Sets how long a tree keeps the files that are [removed](../start/files.md#recover-a-removed-file) from now on. `period` is a duration such as `720h`, or `default` for `cluster.keep_removed`.'
   }),
+  filesPublic: route('POST', '/files/public', {
+    role: 'admin',
+    query: queryOf<{ readonly owner?: string | undefined; readonly isPublic: boolean }>({
+      owner: queryOptional('owner', parseOwnerName),
+      isPublic: queryText('public', 'parameter public invalid', parseTruth, String)
+    }),
+    answer: objectOf(treeStatusCodec),
+    meaning:
+      'Publishes a whole tree with its removed files, or makes it [private](../secure/privacy.md) again. `public` is `true` or `false`.'
+  }),
   filesSynced: route('GET', '/files/synced', {
     isInternal: true,
     ...reading,
@@ -379,4 +389,9 @@ export const fileRoutes = {
     meaning:
       'Permanently deletes the files that were removed from the tree at or below a path, so that they can no longer be restored. The response names the places where the same content stays.'
   })
+}
+
+function parseTruth(text: string): boolean {
+  if (text === 'true' || text === 'false') return text === 'true'
+  throw new SyntaxError(`${JSON.stringify(text.slice(0, 80))} is neither true nor false`)
 }

@@ -52,6 +52,7 @@ export interface LocalBlocks {
 
 export interface BitswapServerComponents {
   readonly libp2p: Libp2p
+  /** Only public blocks, even for sources. A source that speaks bitswap is a Kubo, which could not withhold a block. */
   readonly blocks: LocalBlocks
   readonly client: Pick<BitswapClient, 'interestIn' | 'onProgress' | 'onMessage'>
   /** Whether the requests of a node are answered. Call `closeOutdated` whenever the result may have changed. */
@@ -126,9 +127,9 @@ export class BitswapServer {
     await this.#broker?.stop?.()
   }
 
-  /** Sends a block that was just stored to the nodes that are waiting for it. */
+  /** Sends a block that was just stored or published to the nodes that are waiting for it. */
   onStored(cid: CID): void {
-    if (this.#wasAsked) this.#broker?.announce?.(cid).catch(() => undefined)
+    if (this.#wasAsked && this.#components.blocks.has(cid)) this.#broker?.announce?.(cid).catch(() => undefined)
   }
 
   /**

@@ -7,7 +7,7 @@
  *   block plus one (4 bytes, little endian), and the block. A value of 0 in the 4-byte field means that the sender does
  *   not have the block.
  * - A `get` is a list of CIDs. The first one is an identity CID that contains the *terms*: the limit in bytes (4 bytes,
- *   little endian), and 1 byte that is 1 if descendants are wanted.
+ *   little endian), and 1 byte that is 1 if descendants are wanted, or 2 if only public blocks are.
  */
 
 import { ByteWriter } from '@quorate/base'
@@ -66,10 +66,12 @@ export interface GetTerms {
   readonly limitBytes: number
   /** Whether the response may continue with blocks below the requested ones. */
   readonly withBelow: boolean
+  /** Whether blocks that are not public count as missing. It takes precedence over `withBelow`. */
+  readonly onlyPublic?: boolean
 }
 
-export function withTerms({ limitBytes, withBelow }: GetTerms, cids: readonly CID[]): CID[] {
-  const head = Buffer.from([1, RAW, IDENTITY, TERMS_BYTES, 0, 0, 0, 0, Number(withBelow)])
+export function withTerms({ limitBytes, withBelow, onlyPublic }: GetTerms, cids: readonly CID[]): CID[] {
+  const head = Buffer.from([1, RAW, IDENTITY, TERMS_BYTES, 0, 0, 0, 0, onlyPublic ? 2 : Number(withBelow)])
   head.writeUInt32LE(Math.ceil(limitBytes), 4)
   return [unpackCid(head.toString('latin1')), ...cids]
 }
@@ -81,7 +83,12 @@ export function decodeGet(request: Uint8Array): GetTerms & { readonly cids: CID[
   if (first === undefined) return { cids, limitBytes: 0, withBelow: false }
   const terms = inlineBytes(first)
   if (terms?.length !== TERMS_BYTES) throw malformed('a request without its terms')
-  return { cids, limitBytes: viewOf(terms).readUInt32LE(), withBelow: terms[4] === 1 }
+  return {
+    cids,
+    limitBytes: viewOf(terms).readUInt32LE(),
+    withBelow: terms[4] === 1,
+    ...(terms[4] === 2 && { onlyPublic: true })
+  }
 }
 
 /** The maximum number of nodes in a request that a relay passes on. */

@@ -75,7 +75,7 @@ export class BlockRequests {
   }
 
   /** Yields one record for each distinct CID, in as many requests as that takes. */
-  async *getAll(node: string, cids: readonly CID[], signal: AbortSignal): Batches {
+  async *getAll(node: string, cids: readonly CID[], signal: AbortSignal, onlyPublic = false): Batches {
     const open = new Map(cids.map((cid) => [packCid(cid), cid]))
     using held = new DisposableStack()
     held.defer(await this.#reads.acquire())
@@ -83,7 +83,7 @@ export class BlockRequests {
       const [before, isIndirect] = [open.size, hasDirectFailed || !this.#direct.isOpen(node)]
       try {
         const some = open.values().take(MAX_WANTED).toArray()
-        for await (const batch of this.get(node, some, { ...READ_TERMS, isIndirect, signal }))
+        for await (const batch of this.get(node, some, { ...READ_TERMS, onlyPublic, isIndirect, signal }))
           yield batch.filter(({ packedCid }) => open.delete(packedCid))
         if (open.size === before) throw new IpfsRequestError(`node ${node} has not answered for ${before} blocks`)
       } catch (error) {
@@ -94,9 +94,9 @@ export class BlockRequests {
   }
 
   /** Yields a copy of each block that the node has, with its position in `cids`. */
-  async *read(node: string, cids: readonly CID[], signal: AbortSignal) {
+  async *read(node: string, cids: readonly CID[], signal: AbortSignal, onlyPublic = false) {
     const positions = Map.groupBy(cids.keys(), (at) => packCid(cids[at]!))
-    for await (const batch of this.getAll(node, cids, signal))
+    for await (const batch of this.getAll(node, cids, signal, onlyPublic))
       for (const { packedCid, bytes } of batch)
         if (bytes !== undefined) for (const at of positions.get(packedCid)!) yield { at, bytes: copyOfBlock(bytes) }
   }

@@ -39,10 +39,11 @@ export function serveBlocks(
   uplink: Pick<Uplink, 'admit' | 'messageBytes'>
 ): AnswerGet {
   const isAllowed = (peer: string, cid: CID): boolean => deniedTo(peer).block(cid) === 'allowed'
-  const find = (peer: string, cid: CID): ServedBlock => (isAllowed(peer, cid) ? blocks.find(cid) : { cid })
+  const find = (peer: string, cid: CID, onlyPublic?: boolean): ServedBlock =>
+    isAllowed(peer, cid) ? blocks.find(cid, onlyPublic) : { cid }
 
   const get: AnswerGet = async function* (peer, request, signal) {
-    const plan = new AnswerPlan(request, (cid) => find(peer, cid))
+    const plan = new AnswerPlan(request, (cid, onlyPublic) => find(peer, cid, onlyPublic))
     while (!plan.isDone) {
       const parts: Uint8Array[] = []
       plan.beginBatch(Math.min(MAX_BLOCK_BYTES, uplink.messageBytes(peer)))
@@ -84,9 +85,9 @@ class AnswerPlan {
   #batch = { leftBytes: 0, isEmpty: true }
   #followedLinks = 0
 
-  constructor(request: Uint8Array, find: (cid: CID) => ServedBlock) {
-    const { cids, limitBytes, withBelow } = decodeGet(request)
-    this.#find = find
+  constructor(request: Uint8Array, find: (cid: CID, onlyPublic?: boolean) => ServedBlock) {
+    const { cids, limitBytes, withBelow, onlyPublic } = decodeGet(request)
+    this.#find = (cid) => find(cid, onlyPublic)
     this.#queue = cids
     this.#requested = cids.length
     this.#known = withBelow ? new Set(cids.map(packCid)) : undefined

@@ -4,9 +4,11 @@
  */
 
 import type { CID } from 'multiformats/cid'
+import { blockKey } from '../../dag/cids.ts'
 import type { BlockStore } from '../store/block-store.ts'
 import type { PlaceOnDisk } from '../store/pack-files.ts'
 import { PackReader } from '../store/pack-reader.ts'
+import type { Publicity } from '../store/publicity.ts'
 
 export interface ServedBlock {
   readonly cid: CID
@@ -19,13 +21,16 @@ export interface ServedBlock {
 export class ServedBlocks {
   readonly #blocks: BlockStore
   readonly #packs: PackReader
+  readonly #publicity: Pick<Publicity, 'isPublic'>
 
-  constructor(blocks: BlockStore) {
+  constructor(blocks: BlockStore, publicity: Pick<Publicity, 'isPublic'>) {
+    this.#publicity = publicity
     this.#blocks = blocks
     this.#packs = new PackReader(blocks.packs.folder)
   }
 
-  find(cid: CID): ServedBlock {
+  find(cid: CID, onlyPublic = false): ServedBlock {
+    if (onlyPublic && !this.#publicity.isPublic(blockKey(cid))) return { cid }
     const place = this.#blocks.locate(cid)
     return { cid, place, bytes: place?.bytes ?? this.#blocks.sizeOf(cid) }
   }

@@ -22,7 +22,7 @@ import { createRpc, type RpcEndpoint } from '@quorate/wire'
 import { connectedPeers, TlsIdentity } from '@quorate/wire/hosts'
 import { createLibp2p } from 'libp2p'
 import type { CID } from 'multiformats/cid'
-import type { PublicStatus, SwarmRoles } from '../../connector.ts'
+import type { PublicStatus, ReadPrivacy, SwarmRoles } from '../../connector.ts'
 import { returnBlock } from '../../dag/block-buffers.ts'
 import { MAX_BLOCK_BYTES } from '../../dag/cids.ts'
 import { DenyList } from '../../deny/deny-list.ts'
@@ -39,6 +39,7 @@ import { type AnswerGet, serveBlocks } from '../exchange/block-server.ts'
 import { CALL_BYTES } from '../exchange/block-source.ts'
 import { ANNOUNCE, DirectLinks, type DirectLinksComponents } from '../exchange/direct/direct-links.ts'
 import { SharedPort } from '../exchange/direct/shared-port.ts'
+import { DiscreetReads, type DiscreetReadsComponents } from '../exchange/discreet-reads.ts'
 import { type AskStrangers, Exchange } from '../exchange/exchange.ts'
 import { sourceAudience, strangerAudience } from '../exchange/private-audiences.ts'
 import type { ServedBlocks } from '../exchange/served-blocks.ts'
@@ -90,11 +91,12 @@ const BLOCKS_LIMITS = {
 /** The calls of the block protocol that readers may make. All other calls are reserved for trusted nodes. */
 const READING_CALLS = ['get', 'has', ANNOUNCE]
 
-export interface NetworkComponents {
+export interface NetworkComponents extends Omit<DiscreetReadsComponents, 'askSources'> {
   readonly blocks: LocalBlocks & { room(): Promise<void> }
+  readonly publicBlocks: LocalBlocks
   readonly served: ServedBlocks
   readonly uploads: Uploads
-  readonly answerLease: (request: Uint8Array) => Promise<Uint8Array>
+  readonly answerLease: (request: Uint8Array, isPublic: boolean) => Promise<Uint8Array>
   /** Returns the deny list. Blocks on that list are served only to trusted nodes and unfiltered readers. */
   readonly denyList: () => DenyList
   readonly sendLimit: SendLimit
@@ -133,6 +135,8 @@ export interface PinSupplyInit {
    * the origins, so that it does not reveal the CIDs.
    */
   readonly isStoredBefore: boolean
+  /** True for private content of this cluster, for which only the sources are asked. */
+  readonly isSecret?: boolean
   /** Receives a report that lists the providers that a public node has found, with the result of trying each one. */
   readonly onReport?: (text: string) => void
 }
@@ -153,6 +157,9 @@ export class Network {
   readonly #bitswapServer: BitswapServer
   readonly #pushed: PushedBlocks
   readonly #requests: BlockRequests
+  readonly #reads: DiscreetReads
+  /** Asks the sources that speak only bitswap, as far as `Exchange` does not do that by itself. */
+  readonly #askSources: AskStrangers
   readonly #heldForPeers = { bytes: 0 }
   readonly #components: NetworkComponents
   readonly #limits: ConnectionLimits
@@ -193,7 +200,8 @@ export class Network {
     this.#requests = new BlockRequests(this.#rpc, this.#direct)
     const pull: BlockRequests['getAll'] = (node, ...rest) => this.#requests.getAll(this.#ifSource(node), ...rest)
     this.#pushed = new PushedBlocks(this.#rpc, uploads, (node) => this.#direct.prepare(node), pull)
-    this.#rpc.handle('lease', components.answerLease)
+    this.#rpc.handle('lease', (request) => components.answerLease(request, false))
+    this.#rpc.handle('lease-public', (request) => components.answerLease(request, true))
     this.#client = new BlockClient({
       rpc: this.#rpc,
       requests: this.#requests,
@@ -211,12 +219,12 @@ export class Network {
       libp2p,
       isSource,
       isAskedOtherwise: (peer) => this.#client.answers(peer),
-      onBlock: (cid, bytes) => this.exchange.received(cid, bytes)
+      onBlock: this.#onOutsideBlock
     })
     this.#bitswap = bitswap
     this.#bitswapServer = new BitswapServer({
       libp2p,
-      blocks,
+      blocks: components.publicBlocks,
       client: bitswap,
       mayRead: (peer) => isPublic || mayRead(peer),
       deniedTo,
@@ -224,11 +232,14 @@ export class Network {
       limit: components.sendLimit
     })
     const needsBitswap = (peer: string): boolean => isSource(peer) && !this.#client.hasAnswered(peer)
+    const askSources: AskStrangers = (cid, signal) => bitswap.wantFrom(sourceAudience(needsBitswap), cid, signal)
+    this.#askSources = isPublic ? askSources : () => undefined
+    this.#reads = new DiscreetReads({ ...components, askSources: this.#askSources })
     this.exchange = new Exchange({
       askSources: (...request) => this.#client.ask(...request),
       // A public node needs nothing here: it asks the sources that speak only bitswap at the same time as the
       // strangers.
-      onMissed: (cid, signal) => isPublic || bitswap.wantFrom(sourceAudience(needsBitswap), cid, signal),
+      onMissed: (cid, signal) => isPublic || askSources(cid, signal),
       onStored: (cid) => this.#bitswapServer.onStored(cid)
     })
     libp2p.addEventListener('peer:connect', ({ detail }) => {
@@ -237,6 +248,16 @@ export class Network {
       this.exchange.askSourcesNow()
     })
     this.#own = publicParts && this.#watchAddresses(publicParts)
+  }
+
+  readonly #onOutsideBlock = (cid: CID, bytes: Uint8Array): void => {
+    this.#reads.onBlock(cid)
+    this.exchange.received(cid, bytes)
+  }
+
+  /** Sends a block that has just become public to the nodes that are waiting for it. */
+  onPublished(cid: CID): void {
+    this.#bitswapServer.onStored(cid)
   }
 
   #createDirect(parts: Omit<HostParts, 'limits'>, answerGet: AnswerGet): DirectLinks {
@@ -464,14 +485,24 @@ export class Network {
   /**
    * Implements `EmbeddedFeatures.readFrom`: reads blocks from one connected source, without verifying or storing them.
    */
-  readFrom(node: string, cids: readonly CID[], signal: AbortSignal): ReturnType<BlockRequests['read']> {
-    return this.#requests.read(this.#ifSource(node), cids, signal)
+  readFrom(
+    node: string,
+    cids: readonly CID[],
+    signal: AbortSignal,
+    onlyPublic = false
+  ): ReturnType<BlockRequests['read']> {
+    return this.#requests.read(this.#ifSource(node), cids, signal, onlyPublic)
   }
 
   /** Makes the call `lease` to a connected source (`pinning/leasing.ts`). */
-  async askLease(node: string, parts: readonly Uint8Array[], signal: AbortSignal): Promise<Uint8Array> {
+  async askLease(
+    node: string,
+    parts: readonly Uint8Array[],
+    signal: AbortSignal,
+    isPublic = false
+  ): Promise<Uint8Array> {
     await this.#uplink.admit(this.#ifSource(node), parts, signal)
-    return await this.#rpc.call(node, 'lease', parts, { signal })
+    return await this.#rpc.call(node, isPublic ? 'lease-public' : 'lease', parts, { signal })
   }
 
   messageBytes(node: string): number {
@@ -502,6 +533,7 @@ export class Network {
    * origins in the background.
    */
   supplyOf(init: PinSupplyInit, signal: AbortSignal): PinSupply {
+    if (init.isSecret === true) return { ask: this.#askSources, [Symbol.dispose]: () => undefined }
     const { root, origins: texts, originTrust = 'origin', isStoredBefore, onReport } = init
     const all = parseAll(texts)
     const origins = all.slice(0, MAX_ORIGINS)
@@ -528,23 +560,29 @@ export class Network {
       origins,
       originTrust,
       onReport,
-      onBlock: (cid, bytes) => this.exchange.received(cid, bytes)
+      onBlock: this.#onOutsideBlock
     })
     void fetch.connectToOrigins(signal)
     return { ...trusted, ask: (cid, asking) => fetch.ask(cid, asking) }
   }
 
+  /** Like `supplyOf`, for a DAG that may turn out to be private content of this cluster. */
+  supplyOfFetch(init: PinSupplyInit, signal: AbortSignal): PinSupply {
+    const supply = this.supplyOf(init, signal)
+    return { ...supply, ask: this.#reads.guarded(supply.ask) }
+  }
+
   /**
-   * The function that requests a block from strangers for a read, as opposed to a pin. Undefined on a private node,
-   * where a read asks only the sources.
+   * Returns the function that requests a block from strangers for a read, as opposed to a pin. Undefined on a private
+   * node, where a read asks only the sources.
    */
-  get supplyOfReads(): AskStrangers | undefined {
+  supplyOfReads(privacy?: ReadPrivacy): AskStrangers | undefined {
     const routing = this.#public?.routing
-    const onBlock = (cid: CID, bytes: Uint8Array): void => this.exchange.received(cid, bytes)
-    return (
-      routing &&
-      ((cid, signal) => routing.providerFetch({ bitswap: this.#bitswap, origins: [], onBlock }).ask(cid, signal))
-    )
+    if (routing === undefined) return undefined
+    if (privacy === 'private') return this.#askSources
+    const ask: AskStrangers = (cid, signal) =>
+      routing.providerFetch({ bitswap: this.#bitswap, origins: [], onBlock: this.#onOutsideBlock }).ask(cid, signal)
+    return privacy === 'published' ? ask : this.#reads.guarded(ask)
   }
 }
 

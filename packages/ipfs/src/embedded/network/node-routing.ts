@@ -7,8 +7,9 @@
 import { join } from 'node:path'
 import type { Logger, WorkerStatus } from '@quorate/base'
 import type { LevelDatastore } from 'datastore-level'
+import type { CID } from 'multiformats/cid'
 import type { PublicStatus } from '../../connector.ts'
-import { inlineBytes, parseCid } from '../../dag/cids.ts'
+import { blockKey, inlineBytes, parseCid } from '../../dag/cids.ts'
 import type { DenyList } from '../../deny/deny-list.ts'
 import { isDenied } from '../../deny/read-guard.ts'
 import { IpfsRequestError } from '../../errors.ts'
@@ -29,6 +30,8 @@ export interface NodeRoutingComponents {
   readonly pins: PinStore
   readonly denyList: () => DenyList
   readonly network: () => Network
+  /** See `Embedder.mayReveal`. Never rejects. */
+  readonly mayReveal: (cid: CID, signal: AbortSignal) => Promise<boolean>
   readonly logger: Logger
 }
 
@@ -80,14 +83,16 @@ export class NodeRouting {
   }
 
   /**
-   * Returns up to `count` providers of a block. This node is listed first if it has the block and the block is not
-   * denied.
+   * Returns up to `count` providers of a block. This node is listed first if it has the block and the block is
+   * public and not denied. A private block has no providers.
    */
   async findProviders(text: CidString, count: number, signal: AbortSignal): Promise<NodeAddresses[]> {
-    const { blocks, denyList, network } = this.#parts
+    const { blocks, denyList, network, mayReveal } = this.#parts
     const cid = parseCid(text)
     const { directory, peerId, routing } = network()
-    const own = blocks.has(cid) && !isDenied(denyList(), cid) ? [await directory.describe(peerId)] : []
+    const isPublic = blocks.labels.get(blockKey(cid)) === 'public'
+    if (!isPublic && !(await mayReveal(cid, signal))) return []
+    const own = isPublic && blocks.has(cid) && !isDenied(denyList(), cid) ? [await directory.describe(peerId)] : []
     return [...own, ...((await routing?.findProviders(cid, count - own.length, signal)) ?? [])]
   }
 

@@ -3,7 +3,8 @@
  * has both sides of the call `lease` of the block protocol.
  *
  * A request has the number of leases, the leases, and a batch of blocks. The response has a number for each lease: the
- * size of its content plus one, or 0 if it was not granted. Writes that wait for the same node share a request.
+ * size of its content plus one, or 0 if it was not granted. Writes that wait for the same node share a request. The
+ * call `lease-public` is the same for the versions of public trees.
  */
 
 import { ByteReader, ByteWriter, CallGroups, Deadline, Semaphore, untilAborted } from '@quorate/base'
@@ -49,7 +50,7 @@ export interface LeasingComponents {
 
 export class Leasing {
   readonly #parts: LeasingComponents
-  /** The nodes for which writes are waiting. */
+  /** The nodes for which writes are waiting, with the public writes apart. */
   readonly #targets = new Map<string, { readonly groups: CallGroups<Write, Map<Write, Sizes>>; bytes: number }>()
 
   constructor(components: LeasingComponents) {
@@ -57,17 +58,18 @@ export class Leasing {
   }
 
   /** Implements `LeaseFeatures.request`. */
-  async request({ leases, batches, nodes, count }: BatchedRequest, signal: AbortSignal): Promise<Leased | undefined> {
+  async request(request: BatchedRequest, signal: AbortSignal): Promise<Leased | undefined> {
+    const { leases, batches, nodes, count, isPublic = false } = request
     const records = batches.flatMap(recordsOf)
     const bytes = records.reduce((sum, { bytes }) => sum + bytes!.length + BLOCK_BYTES, BLOCK_BYTES)
     const isHashed = batches.every((batch) => batch.isHashed)
     // This node stores the blocks even if it is no holder, because the next change of a tree reads them.
-    const own = this.#grant(nodes.includes('') ? leases : [], records, isHashed)
+    const own = this.#grant(nodes.includes('') ? leases : [], records, isPublic, isHashed)
     const answered = Promise.withResolvers<Leased | undefined>()
     const granted: string[] = []
     let spare = nodes.length - count
     for (const node of nodes) {
-      void (node === '' ? own : this.#ask(node, { leases, records, bytes })).then((sizes) => {
+      void (node === '' ? own : this.#ask(node, isPublic, { leases, records, bytes })).then((sizes) => {
         if (sizes.length < leases.length || sizes.includes(undefined)) spare--
         else if (granted.push(node) === count) answered.resolve({ nodes: [...granted], bytes: sizes.at(-1)! })
         if (spare < 0) answered.resolve(undefined)
@@ -77,17 +79,26 @@ export class Leasing {
   }
 
   /** Answers the call `lease`. @throws if the request is malformed */
-  async answer(request: Uint8Array): Promise<Uint8Array> {
+  async answer(request: Uint8Array, isPublic = false): Promise<Uint8Array> {
     const reader = new ByteReader(request)
     const length = reader.varint()
     if (length > MAX_LEASES) throw new RangeError(`a request may have ${MAX_LEASES} leases, not ${length}`)
     const leases = Array.from({ length }, () => readLease(reader))
-    const sizes = await this.#grant(leases, decodeRecords(request.subarray(request.length - reader.remaining)))
+    const sizes = await this.#grant(
+      leases,
+      decodeRecords(request.subarray(request.length - reader.remaining)),
+      isPublic
+    )
     return sizes.reduce((writer, size) => writer.varint((size ?? -1) + 1), new ByteWriter()).finish()
   }
 
   /** Never rejects. The writer learns why a lease has failed when it waits for an ordinary pin instead. */
-  async #grant(leases: readonly Lease[], records: readonly ReceivedRecord[], isHashed = false): Promise<Sizes> {
+  async #grant(
+    leases: readonly Lease[],
+    records: readonly ReceivedRecord[],
+    isPublic: boolean,
+    isHashed = false
+  ): Promise<Sizes> {
     const { uploads, pinner, stopped } = this.#parts
     using deadline = new Deadline(GRANT_MS, stopped)
     const receipt = uploads.receipts.open()
@@ -95,7 +106,8 @@ export class Leasing {
     if (leases.every(({ lineage }) => lineage !== '')) uploads.receipts.distrust(receipt)
     try {
       await uploads.keep(records, receipt, { isHashed, ifFull: () => undefined })
-      return await Promise.all(leases.map((lease) => pinner.lease(lease, deadline.signal).catch(() => undefined)))
+      const grant = (lease: Lease) => pinner.lease(lease, !isPublic && lease.lineage !== '', deadline.signal)
+      return await Promise.all(leases.map((lease) => grant(lease).catch(() => undefined)))
     } catch {
       return leases.map(() => undefined)
     } finally {
@@ -104,26 +116,27 @@ export class Leasing {
   }
 
   /** Never rejects. */
-  async #ask(node: string, write: Write): Promise<Sizes> {
+  async #ask(node: string, isPublic: boolean, write: Write): Promise<Sizes> {
     const { network, stopped } = this.#parts
-    const target = this.#targets.getOrInsertComputed(node, () => ({ groups: this.#groupsFor(node), bytes: 0 }))
+    const key = `${node} ${isPublic}`
+    const target = this.#targets.getOrInsertComputed(key, () => ({ groups: this.#groupsFor(node, isPublic), bytes: 0 }))
     if (target.bytes >= MAX_WAITING_BYTES) return []
     target.bytes += write.bytes
     using deadline = new Deadline(ANSWER_MS + 4 * network().roundTripMs(node), stopped)
     const answers = await target.groups.add(write, deadline.signal).catch(() => undefined)
     target.bytes -= write.bytes
-    if (target.bytes === 0) this.#targets.delete(node)
+    if (target.bytes === 0) this.#targets.delete(key)
     return answers?.get(write) ?? []
   }
 
-  #groupsFor(node: string): CallGroups<Write, Map<Write, Sizes>> {
+  #groupsFor(node: string, isPublic: boolean): CallGroups<Write, Map<Write, Sizes>> {
     const calls = new Semaphore(CONCURRENT_CALLS)
     const send = async (writes: readonly Write[], signal: AbortSignal): Promise<Map<Write, Sizes>> => {
       signal.throwIfAborted()
       const leases = writes.flatMap((write) => write.leases)
       const head = leases.reduce(writeLease, new ByteWriter().varint(leases.length)).finish()
       const batch = writes.flatMap(({ records }) => records.flatMap(({ parts }) => parts))
-      const reader = new ByteReader(await this.#parts.network().askLease(node, [head, ...batch], signal))
+      const reader = new ByteReader(await this.#parts.network().askLease(node, [head, ...batch], signal, isPublic))
       const sizeOf = (plusOne: number): number | undefined => (plusOne === 0 ? undefined : plusOne - 1)
       return new Map(writes.map((write) => [write, write.leases.map(() => sizeOf(reader.varint()))]))
     }

@@ -46,6 +46,15 @@ const NOT_SMALL = new Error('the DAG needs an ordinary pin')
 
 export type FetchBlock = (cid: CID, signal: AbortSignal) => Promise<FetchedBlock>
 
+export interface WalkOptions {
+  /** The table that says which branches can be skipped. Its counts are changed to those of this pin. */
+  readonly move?: Pick<TableMove, 'counts' | 'from'> | undefined
+  /** Whether to throw `NOT_SMALL` as soon as the DAG exceeds the limits of a small one. */
+  readonly isSmall?: boolean
+  /** Called for each block that the walk does not skip, once the store has it. */
+  readonly onStored?: ((cid: CID) => void) | undefined
+}
+
 export interface FetchedDag {
   /** The size of the pin. */
   readonly bytes: number
@@ -87,16 +96,13 @@ export class PinFetcher {
    * durable yet.
    *
    * @param fetch - fetches one missing block and stores it
-   * @param move - the table that says which branches can be skipped. Its counts are changed to those of this pin.
-   * @param isSmall - whether to throw `NOT_SMALL` as soon as the DAG exceeds the limits of a small one
    */
   async fetchAll(
     { cid: root, mode }: StoredPin,
     fetch: FetchBlock,
     signal: AbortSignal,
     onProgress: (progress: PinProgress) => void,
-    move?: Pick<TableMove, 'counts' | 'from'>,
-    isSmall = false
+    { move, isSmall = false, onStored }: WalkOptions = {}
   ): Promise<FetchedDag> {
     const { blocks: store, bandwidth, logger } = this.#components
     const counts = move?.counts
@@ -124,6 +130,7 @@ export class PinFetcher {
     const visit = async (cid: CID, visitSignal: AbortSignal): Promise<Uint8Array | undefined> => {
       if (isSmall && (blocks >= SMALL.blocks || bytes > SMALL.bytes)) throw NOT_SMALL
       if (counts?.isFull === true) await counts.makeRoom()
+      if (store.labels.isFull) await store.commit()
       if (counts?.up(cid) === false) {
         // In a new table, only this walk can have counted the node. Otherwise the branch is skipped without a check.
         if (move?.from !== undefined) noteUnread()
@@ -147,6 +154,7 @@ export class PinFetcher {
         ;({ size: blockBytes, bytes: data } = await fetch(cid, visitSignal))
         bytes += blockBytes
       }
+      onStored?.(cid)
       size.add(cid, blockBytes!)
       blocks++
       if (!isSmall) reporting ??= setTimeout(report, PROGRESS_INTERVAL_MS)

@@ -11,8 +11,8 @@
 
 import { Deadline, invariant, limitGarbageInSteps } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
-import type { IpfsPinOptions, Lease, LeaseEnd, PinCheck, PinProgress } from '../../connector.ts'
-import { assertHashKnown, builtInBytes, parseCid } from '../../dag/cids.ts'
+import type { IpfsPinOptions, Lease, LeaseEnd, PinCheck, PinPrivacy, PinProgress } from '../../connector.ts'
+import { assertHashKnown, builtInBytes, parseCid, unpackCid } from '../../dag/cids.ts'
 import { checkDag, requirePin } from '../../dag/dag-check.ts'
 import { assertCodecKnown, isLeafCodec } from '../../dag/links.ts'
 import type { NodeSet } from '../../dag/multihash-set.ts'
@@ -32,6 +32,8 @@ import type { IndexRebuild } from '../store/index-rebuild.ts'
 import type { LeaseStore } from '../store/lease-store.ts'
 import { isComplete } from '../store/pin-audit.ts'
 import type { PinStore, StoredPin } from '../store/pin-store.ts'
+import { privacyChange } from '../store/pin-store.ts'
+import type { Publicity } from '../store/publicity.ts'
 import { type FetchControl, LineageTurns } from './lineage-turns.ts'
 import type { FetchBlock, FetchedDag, PinFetcher } from './pin-fetcher.ts'
 
@@ -39,7 +41,10 @@ import type { FetchBlock, FetchedDag, PinFetcher } from './pin-fetcher.ts'
 const SMALL_PINS_MS = 3000
 
 /** The fields of `IpfsPinOptions` that can be sent to the node's worker thread. */
-export interface NodePinOptions extends TableHint, Pick<IpfsPinOptions, 'mode' | 'isAtRemote' | 'pinnedAtMs'> {
+export interface NodePinOptions
+  extends TableHint,
+    PinPrivacy,
+    Pick<IpfsPinOptions, 'mode' | 'isAtRemote' | 'pinnedAtMs'> {
   readonly origins?: readonly MultiaddrString[] | undefined
   /** Set by `pinSmall`. The pin then fails if the DAG is large, or if the sources do not deliver a block at once. */
   readonly isSmall?: boolean
@@ -61,9 +66,10 @@ export interface PinnerComponents {
   readonly fetcher: PinFetcher
   readonly receipts: Receipts
   readonly rebuild: IndexRebuild
+  readonly publicity: Publicity
   readonly network: () => Network
   /**
-   * Called when all blocks of a pin are stored, just before the pin is written.
+   * Called when all blocks of a public pin are stored, just before the pin is written.
    *
    * @param added - the DAG nodes that the previous version did not have, if they are known
    */
@@ -92,18 +98,34 @@ export class Pinner {
     signal: AbortSignal,
     onProgress: (progress: PinProgress) => void
   ): Promise<void> {
-    const { blocks, pins } = this.#parts
+    const { pins, publicity } = this.#parts
     const cid = parseCid(cidString)
     assertHashKnown(cid)
     if (options.mode === 'recursive') assertCodecKnown(cid)
+    // A lease leaves a public pin public, because its write may fail.
+    if (options.isPrivate === true && options.withLease === undefined && pins.isPublic(cid)) {
+      await publicity.withhold(cid)
+      publicity.withdrawSoon()
+    }
+    await this.#pin(cid, options, signal, onProgress)
+  }
+
+  async #pin(
+    cid: CID,
+    options: PinRequest,
+    signal: AbortSignal,
+    onProgress: (progress: PinProgress) => void
+  ): Promise<void> {
+    const { blocks, pins } = this.#parts
+    const isPinned = (): boolean => pins.get(cid) === options.mode && (options.isPrivate === true || pins.isPublic(cid))
     // If the CID is already pinned, its DAG need not be walked again. The exception is when the store has lost blocks
     // and has not yet found out which pins needed them, because this pin could be one of those. A lease cannot rely
     // on a pin either, which may be about to end.
-    if (!blocks.hasLoss && options.withLease === undefined && pins.get(cid) === options.mode) {
+    if (!blocks.hasLoss && options.withLease === undefined && isPinned()) {
       // An earlier `unpin` of this CID may have been interrupted while its deletion was still waiting to be written.
       // Wait for all pending writes, and then check that the pin still exists.
       await blocks.commit().catch(() => undefined)
-      if (pins.get(cid) === options.mode) return
+      if (isPinned()) return
     }
     const pin = { cid, mode: options.mode }
     const nextReport = addingUp((progress) => signal.aborted || onProgress(progress))
@@ -120,14 +142,15 @@ export class Pinner {
   }
 
   /** Pins a root under a lease, and returns its size. It fails unless the sources deliver a missing block at once. */
-  async lease(lease: Lease, signal: AbortSignal): Promise<number | undefined> {
+  async lease(lease: Lease, isPrivate: boolean, signal: AbortSignal): Promise<number | undefined> {
     const begin = await this.#parts.leases.prepare(lease)
     let size: number | undefined
     const withLease = (bytes: number): Change => {
       size = bytes
       return begin()
     }
-    await this.pin(lease.cid, { mode: 'recursive', lineage: lease.lineage || undefined, withLease }, signal, () => {})
+    const options = { mode: 'recursive', lineage: lease.lineage || undefined, isPrivate, withLease } as const
+    await this.pin(lease.cid, options, signal, () => {})
     return size
   }
 
@@ -140,18 +163,27 @@ export class Pinner {
   }
 
   /** Implements `EmbeddedFeatures.pinSmall`. The pins share requests and syncs simply because they run together. */
-  async pinSmall(cids: readonly CidString[], signal: AbortSignal): Promise<('fetched' | 'pinned' | undefined)[]> {
+  async pinSmall(
+    cids: readonly CidString[],
+    arePrivate: readonly boolean[],
+    signal: AbortSignal
+  ): Promise<('fetched' | 'pinned' | undefined)[]> {
     // So many requests at once would exceed a limit on the rate.
     if (this.#parts.fetcher.isThrottled) return []
     limitGarbageInSteps()
     using deadline = new Deadline(SMALL_PINS_MS, signal)
     return await Promise.all(
-      cids.map((cid) => {
+      cids.map((cid, at) => {
         let isRead = false
         const onProgress = ({ unreadBlocks }: PinProgress): void => {
           isRead = unreadBlocks === 0
         }
-        return this.pin(cid, { mode: 'recursive', isSmall: true }, deadline.signal, onProgress).then(
+        return this.pin(
+          cid,
+          { mode: 'recursive', isSmall: true, isPrivate: arePrivate[at] },
+          deadline.signal,
+          onProgress
+        ).then(
           () => (isRead ? 'fetched' : 'pinned'),
           () => undefined
         )
@@ -191,12 +223,18 @@ export class Pinner {
     wanted: AbortSignal,
     move?: TableMove
   ): Promise<void> {
-    const { blocks, pins, garbage, loader, fetcher, receipts, rebuild } = this.#parts
+    const { blocks, pins, garbage, loader, fetcher, receipts, rebuild, publicity } = this.#parts
     const { cid } = pin
     const { signal, onRequest } = control
     const { mark: since, losses } = blocks
+    const isPublic = options.isPrivate !== true
+    const from = move?.from
+    // The branches that the walk skips are public only if the previous version is.
+    const skipsPrivate = isPublic && from !== undefined && !(pins.get(from) === 'recursive' && pins.isPublic(from))
+    const published = !isPublic ? [] : from === undefined || skipsPrivate ? [pin] : [pin, { ...pin, cid: from }]
+    const onStored = isPublic ? (block: CID): void => publicity.publish(block) : undefined
     let isWritten = false
-    await garbage.whilePinning(pin, async () => {
+    const work = async (): Promise<void> => {
       const { origins = [], isAtRemote = false, isSmall = false, withLease } = options
       const isRepair = pins.isIncomplete(cid)
       let progress: PinProgress = { blocks: 0, bytes: 0 }
@@ -205,7 +243,8 @@ export class Pinner {
         control.report(progress)
       }
       const onReport = (providerReport: string): void => report({ providerReport })
-      const wish = { root: cid, origins, isStoredBefore: isRepair || isAtRemote, onReport }
+      const isSecret = !isPublic && options.isForeign !== true
+      const wish = { root: cid, origins, isStoredBefore: isRepair || isAtRemote, isSecret, onReport }
       using supply = isSmall || withLease ? undefined : this.#parts.network().supplyOf(wish, signal)
       const waiting = { blocks, pinnedAtMs: options.pinnedAtMs, onWait: (isWaiting: boolean) => report({ isWaiting }) }
       const fetch: FetchBlock = async (block, fetchSignal) => {
@@ -223,7 +262,9 @@ export class Pinner {
       const received = move === undefined && pin.mode === 'recursive' ? receipts.totalsOf(cid) : undefined
       if (received !== undefined) report({ blocks: received.blocks, unreadBlocks: received.blocks })
       const { bytes, added }: FetchedDag = await (received ??
-        fetcher.fetchAll(pin, fetch, signal, report, move, isSmall))
+        fetcher.fetchAll(pin, fetch, signal, report, { move, isSmall, onStored }))
+      if (received !== undefined && isPublic) await this.#publishAll(received.links.cids())
+      if (skipsPrivate) await fetcher.fetchAll(pin, fetch, signal, report, { onStored })
       signal.throwIfAborted()
       const isRootHere = blocks.has(cid) || builtInBytes(cid) !== undefined
       const isExplained = blocks.losses !== losses || blocks.mark !== since
@@ -231,16 +272,19 @@ export class Pinner {
       const checkSynced = blocks.syncCheck('their copy is acknowledged')
       const write = (changes: readonly Change[]): Promise<void> => {
         // The blocks of a cancelled version are announced too, because the next version will skip them.
-        this.#parts.onFetched(pin, added)
+        if (isPublic) this.#parts.onFetched(pin, skipsPrivate ? undefined : added)
         isWritten = !wanted.aborted
         // A direct pin replaces a recursive one.
         if (pin.mode === 'direct') this.#beforeEnd(cid)
         if (!isWritten) return blocks.commit(changes, since)
-        return pins.put(cid, pin.mode, since, bytes, withLease ? [...changes, withLease(bytes)] : changes)
+        const others = [...changes, ...(withLease ? [withLease(bytes)] : [])]
+        if (isPublic || withLease === undefined) others.push(privacyChange(cid, isPublic))
+        return pins.put(cid, pin.mode, since, bytes, others)
       }
       await (move === undefined ? write([]) : move.finish(write))
       checkSynced()
-    })
+    }
+    await garbage.whilePinning(pin, () => publicity.whilePublishing(published, work))
     if (!isWritten) return
     // When the store loses a block, it checks all stored pins for completeness. A pin that is still being fetched is
     // not stored yet, so that check misses it. If a block was lost during the fetch, this pin is therefore checked
@@ -248,6 +292,15 @@ export class Pinner {
     if (blocks.losses !== losses && !(await isComplete(blocks, pin, this.#parts.stopped))) {
       await pins.markIncomplete(cid)
       throw new IpfsRequestError(`a block of ${cid} was lost on this disk while it was being pinned`, 'corrupt')
+    }
+  }
+
+  /** @param cids - in the encoding of `packCid` */
+  async #publishAll(cids: Iterable<string>): Promise<void> {
+    const { blocks, publicity } = this.#parts
+    for (const packed of cids) {
+      publicity.publish(unpackCid(packed))
+      if (blocks.labels.isFull) await blocks.commit()
     }
   }
 

@@ -5,8 +5,9 @@
 
 import { errorCode, type Logger } from '@quorate/base'
 import type { CID } from 'multiformats/cid'
+import type { ReadPrivacy } from '../../connector.ts'
 import { copyOfBlock, LARGE_BLOCK_BYTES } from '../../dag/block-buffers.ts'
-import { assertHashKnown, builtInBytes, parseCid, rawCidOf } from '../../dag/cids.ts'
+import { assertHashKnown, blockKey, builtInBytes, parseCid, rawCidOf } from '../../dag/cids.ts'
 import { isPlainLeaf } from '../../dag/links.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import type { CidString } from '../../types.ts'
@@ -16,7 +17,8 @@ import type { Network } from '../network/network.ts'
 import type { BlockWriter } from '../receiving/block-writer.ts'
 import type { BlockStore } from '../store/block-store.ts'
 import type { Garbage } from '../store/garbage.ts'
-import type { Place } from '../store/pack-format.ts'
+import type { Located } from '../store/pack-reader.ts'
+import type { Publicity } from '../store/publicity.ts'
 
 /** How long a garbage collection waits for a missing or damaged pinned block to be fetched. */
 const RESTORE_TIMEOUT_MS = 30_000
@@ -28,6 +30,7 @@ export interface BlockLoaderComponents {
   readonly served: ServedBlocks
   readonly garbage: Garbage
   readonly writer: BlockWriter
+  readonly publicity: Publicity
   readonly network: () => Network
   readonly logger: Logger
 }
@@ -46,12 +49,22 @@ export class BlockLoader {
   }
 
   /** Implements `IpfsConnector.getBlock`. With `isLocal`, a missing block is an error instead of being fetched. */
-  async getBlock(cidString: CidString, isLocal: boolean, signal: AbortSignal): Promise<Uint8Array> {
-    const { blocks } = this.#parts
+  async getBlock(
+    cidString: CidString,
+    isLocal: boolean,
+    signal: AbortSignal,
+    privacy?: ReadPrivacy
+  ): Promise<Uint8Array> {
+    const { blocks, publicity, network } = this.#parts
     const cid = parseCid(cidString)
-    if (!isLocal) return this.read(cid, signal)
+    if (!isLocal && privacy !== 'only-public') {
+      const bytes = await this.read(cid, signal, network().supplyOfReads(privacy))
+      if (privacy === 'published' && blocks.has(cid)) publicity.publish(cid)
+      return bytes
+    }
     blocks.pace.noteUse()
-    const bytes = builtInBytes(cid) ?? (await blocks.read(cid, signal))
+    const isWithheld = privacy === 'only-public' && !publicity.isPublic(blockKey(cid))
+    const bytes = builtInBytes(cid) ?? (isWithheld ? undefined : await blocks.read(cid, signal))
     if (bytes === undefined) throw new IpfsRequestError(`block ${cid} is not on this node`, 'not-found')
     return bytes
   }
@@ -59,9 +72,15 @@ export class BlockLoader {
   /**
    * Reads a block from disk. If the block is not there, fetches it from other nodes and stores it.
    *
-   * @param supply - requests the block from strangers (IPFS nodes that the cluster does not know) on behalf of a pin
+   * @param supply - requests the block if the sources do not send it
+   * @param mustStore - whether the read fails if there is no room for the block. Otherwise the copy is only a cache
    */
-  readonly read = async (cid: CID, signal: AbortSignal, supply?: AskStrangers): Promise<Uint8Array> => {
+  readonly read = async (
+    cid: CID,
+    signal: AbortSignal,
+    supply?: AskStrangers,
+    mustStore = false
+  ): Promise<Uint8Array> => {
     const { blocks, garbage, served } = this.#parts
     const known = builtInBytes(cid)
     if (known !== undefined) return known
@@ -74,7 +93,7 @@ export class BlockLoader {
       blocks.packs.listed.length > 0
         ? await served.readAll([served.find(cid)], signal)
         : [await blocks.read(cid, signal)]
-    return found ?? (await this.fetch(cid, signal, 'read', supply)).bytes!
+    return found ?? (await this.fetch(cid, signal, 'read', supply, mustStore)).bytes!
   }
 
   /**
@@ -88,13 +107,14 @@ export class BlockLoader {
     cid: CID,
     signal: AbortSignal,
     purpose: 'read' | 'pin' | 'repair',
-    supply?: Fallback
+    supply?: Fallback,
+    mustStore = true
   ): Promise<FetchedBlock> {
     const { blocks, writer } = this.#parts
     const isRepair = purpose === 'repair'
     writer.assertNotErased(cid)
     const network = this.#parts.network()
-    const ask = supply ?? network.supplyOfReads
+    const ask = supply ?? network.supplyOfReads()
     let isStored = false
     const isCold = (size: number): boolean => purpose !== 'read' || size >= LARGE_BLOCK_BYTES
     // The block goes from its batch straight into the store, unless it must wait for a collection to make room.
@@ -112,8 +132,7 @@ export class BlockLoader {
       if (isStored) await blocks.room()
       else await (known ? writer.storeAnyway(cid, known) : writer.store(cid, block.bytes!, isCold(block.size)))
     } catch (error) {
-      // A plain read stores the block only as a cache, so it also works on a full node.
-      if (purpose !== 'read' || supply !== undefined || errorCode(error) !== 'no-space') throw error
+      if (mustStore || errorCode(error) !== 'no-space') throw error
     }
     return block
   }
@@ -124,8 +143,10 @@ export class BlockLoader {
     const timeout = AbortSignal.timeout(
       this.#parts.network().peers().length === 0 ? RESTORE_ALONE_TIMEOUT_MS : RESTORE_TIMEOUT_MS
     )
+    const isPublic = this.#parts.publicity.isPublic(blockKey(cid))
+    const supply = this.#parts.network().supplyOfReads(isPublic ? 'published' : 'private')
     try {
-      return (await this.fetch(cid, AbortSignal.any([signal, timeout]), 'repair')).bytes!
+      return (await this.fetch(cid, AbortSignal.any([signal, timeout]), 'repair', supply)).bytes!
     } catch (cause) {
       signal.throwIfAborted()
       throw new IpfsRequestError(`pinned block ${cid} is missing here, and no other node sends it`, 'corrupt', {
@@ -140,13 +161,14 @@ export class BlockLoader {
    *
    * @param keys - the results of `blockKey`
    */
-  locate(keys: readonly string[]): (Place | undefined)[] {
-    const { blocks, garbage } = this.#parts
+  locate(keys: readonly string[]): (Located | undefined)[] {
+    const { blocks, garbage, publicity } = this.#parts
     blocks.pace.noteUse()
     return keys.map((key) => {
       const cid = rawCidOf(Buffer.from(key, 'latin1'))
       garbage.touchForRead(cid)
-      return blocks.locate(cid)
+      const place = blocks.locate(cid)
+      return place && { ...place, isPublic: publicity.isPublic(key) }
     })
   }
 

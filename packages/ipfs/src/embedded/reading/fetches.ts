@@ -16,7 +16,7 @@ export interface FetchesComponents {
   readonly holds: Pick<Receipts, 'open' | 'close'>
   readonly supplyOf: (init: PinSupplyInit, signal: AbortSignal) => PinSupply
   /** Reads a block from disk. If the block is not there, fetches it from other nodes and stores it. */
-  readonly read: (cid: CID, signal: AbortSignal, ask: AskStrangers) => Promise<Uint8Array>
+  readonly read: (cid: CID, signal: AbortSignal, ask: AskStrangers, mustStore: true) => Promise<Uint8Array>
 }
 
 export class Fetches {
@@ -38,7 +38,7 @@ export class Fetches {
     if (fetch === undefined) throw new IpfsUnavailableError('the IPFS node has restarted')
     const cid = parseCid(text)
     fetch.hold.blocks.add(cid)
-    return await this.#parts.read(cid, signal, fetch.supply.ask)
+    return await this.#parts.read(cid, signal, fetch.supply.ask, true)
   }
 
   end(id: string): void {

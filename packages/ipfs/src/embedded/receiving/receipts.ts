@@ -89,13 +89,13 @@ export class Receipts {
    * Returns the totals of a DAG if an upload proves that all its blocks are stored. The caller must already protect the
    * root with `Garbage.whilePinning`, because the upload may end at any time.
    */
-  totalsOf(root: CID): DagTotals | undefined {
+  totalsOf(root: CID): (DagTotals & { readonly links: OpenLinks }) | undefined {
     const { blocks, garbage, denyList } = this.#parts
     // A running collection does not know the new pin. Only a walk, which touches each block, protects them from it.
     if (garbage.isCollecting) return undefined
     for (const { links, batches, began, totals } of this.#open) {
       const isCurrent = began.mark === blocks.mark && began.losses === blocks.losses && began.denyList === denyList()
-      if (isCurrent && batches === 0 && links?.isDagOf(root) === true) return { ...totals }
+      if (isCurrent && batches === 0 && links?.isDagOf(root) === true) return { ...totals, links }
     }
     return undefined
   }

@@ -14,6 +14,7 @@ import type { BlockPusher } from '../exchange/block-pusher.ts'
 import { verifyBlock } from '../exchange/verify-block.ts'
 import type { BlockStore } from '../store/block-store.ts'
 import { despiteBusyDisks } from '../store/disk-io.ts'
+import type { Publicity } from '../store/publicity.ts'
 import { type BlockBatch, recordsOf } from './block-batches.ts'
 import type { BlockWriter } from './block-writer.ts'
 import type { Receipt, Receipts } from './receipts.ts'
@@ -21,7 +22,9 @@ import type { Receipt, Receipts } from './receipts.ts'
 /** The number of batches of an upload that are verified and stored concurrently. */
 const CONCURRENT_BATCHES = 4
 
-export type UploadOptions = Pick<PutBlocksOptions, 'whenFull'> & { readonly copyTo?: BlockCopies | undefined }
+export type UploadOptions = Pick<PutBlocksOptions, 'whenFull' | 'isPublic'> & {
+  readonly copyTo?: BlockCopies | undefined
+}
 
 export interface KeepOptions {
   /** True if this process computed the CIDs from the bytes. */
@@ -39,6 +42,7 @@ export interface UploadsComponents {
   readonly writer: BlockWriter
   readonly receipts: Receipts
   readonly pushTo: (nodes: readonly string[], uploadId: number, usesReserve: boolean) => BlockPusher
+  readonly publicity: Publicity
 }
 
 export class Uploads {
@@ -60,13 +64,14 @@ export class Uploads {
     source: AsyncIterable<BlockBatch>,
     uploadId: number,
     signal: AbortSignal,
-    { copyTo = { nodes: [], count: 0 }, whenFull }: UploadOptions = {}
+    { copyTo = { nodes: [], count: 0 }, whenFull, isPublic }: UploadOptions = {}
   ): Promise<void> {
-    const { blocks, pushTo } = this.#parts
+    const { blocks, pushTo, publicity } = this.#parts
     const usesReserve = whenFull === 'reserve'
     const receipt = this.receipts.open()
     const pusher = pushTo(copyTo.nodes, uploadId, usesReserve)
     this.#uploads.set(uploadId, { receipt, pusher })
+    if (isPublic === true) publicity.uploads.add(receipt)
     let since = blocks.mark
     const reserved: CID[] = []
     const putBatch = async (batch: BlockBatch): Promise<void> => {
@@ -124,7 +129,8 @@ export class Uploads {
     receipt: Receipt,
     { isHashed, usesReserve = false, isCopy = false, ifFull }: KeepOptions = {}
   ): Promise<void> {
-    const { blocks, writer } = this.#parts
+    const { blocks, writer, publicity } = this.#parts
+    const isPublic = publicity.uploads.has(receipt)
     receipt.batches++
     try {
       for (let at = 0; at < records.length; at++) {
@@ -139,12 +145,15 @@ export class Uploads {
           throw new IpfsRequestError(`the bytes that were given for block ${cid} do not hash to it`, 'corrupt')
         this.receipts.note(receipt, cid, bytes, packedCid)
         const isCold = isCopy && bytes.length >= LARGE_BLOCK_BYTES
-        if (!usesReserve && writer.hasRoomFor(bytes) && writer.add(cid, bytes, isCold)) continue
-        await this.#storeOrRepair(cid, bytes, usesReserve).catch((error: unknown) => {
+        try {
+          const isAdded = !usesReserve && writer.hasRoomFor(bytes) && writer.add(cid, bytes, isCold)
+          if (!isAdded) await this.#storeOrRepair(cid, bytes, usesReserve)
+          if (isPublic) publicity.publish(cid)
+        } catch (error) {
           if (ifFull === undefined || errorCode(error) !== 'no-space') throw error
           this.receipts.distrust(receipt)
           ifFull(at, error)
-        })
+        }
       }
     } catch (error) {
       this.receipts.distrust(receipt)
@@ -170,6 +179,7 @@ export class Uploads {
     if (upload === undefined) return
     this.#uploads.delete(uploadId)
     upload.pusher.end()
+    this.#parts.publicity.uploads.delete(upload.receipt)
     this.receipts.close(upload.receipt)
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import type { CID } from 'multiformats/cid'
-import { DAG_PB, inlineBytes, packCid, rawCidOf, unpackCid } from '../../dag/cids.ts'
+import { blockKey, DAG_PB, inlineBytes, packCid, rawCidOf, unpackCid } from '../../dag/cids.ts'
 import { walkDag } from '../../dag/dag-walk.ts'
 import { isLeafCodec } from '../../dag/links.ts'
 import { NodeSet } from '../../dag/multihash-set.ts'
@@ -12,6 +12,7 @@ import { readNode } from '../../dag/unixfs-node.ts'
 import { DenyList } from '../../deny/deny-list.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import type { AnnounceStrategy } from '../init.ts'
+import type { BlockLabels } from '../store/block-labels.ts'
 import type { BlockStore } from '../store/block-store.ts'
 import type { PinStore, StoredPin } from '../store/pin-store.ts'
 
@@ -36,8 +37,8 @@ interface ListingScope {
 
 export interface AnnouncedContentInit {
   readonly strategy: Exclude<AnnounceStrategy, 'none'>
-  readonly blocks: Pick<BlockStore, 'multihashes' | 'read'>
-  readonly pins: Pick<PinStore, 'list'>
+  readonly blocks: Pick<BlockStore, 'multihashes' | 'read'> & { readonly labels: Pick<BlockLabels, 'get'> }
+  readonly pins: Pick<PinStore, 'list' | 'isPublic'>
   /**
    * Returns the deny list, whose blocks are not listed.
    *
@@ -64,14 +65,18 @@ export class AnnouncedContent {
   }
 
   /**
-   * Whether a block may be announced. False for a denied block, and for an inline block, whose bytes are contained in
-   * its CID.
+   * Whether a block may be announced. False for a private or denied block, and for an inline block, whose bytes are
+   * contained in its CID.
    */
   isOffered(cid: CID): boolean {
-    if (inlineBytes(cid) !== undefined) return false
+    if (inlineBytes(cid) !== undefined || !this.isPublic(cid)) return false
     if ((this.#init.denyList?.().block(cid) ?? 'allowed') === 'allowed') return true
     if (this.#withheld.size < MAX_WITHHELD) this.#withheld.add(packCid(cid))
     return false
+  }
+
+  isPublic(cid: CID): boolean {
+    return this.#init.blocks.labels.get(blockKey(cid)) === 'public'
   }
 
   /** Whether a block that was left out because it was denied has been allowed again since the last call. */
@@ -89,13 +94,14 @@ export class AnnouncedContent {
     if (strategy === 'all') {
       for await (const multihash of blocks.multihashes()) {
         signal.throwIfAborted()
-        if (this.#init.denyList?.().isEmpty !== false || this.isOffered(rawCidOf(multihash))) await onBlock(multihash)
+        if (this.isOffered(rawCidOf(multihash))) await onBlock(multihash)
       }
       return
     }
     let seen = new NodeSet()
     for await (const pin of pins.list()) {
       signal.throwIfAborted()
+      if (!pins.isPublic(pin.cid)) continue
       if (this.isOffered(pin.cid)) await onBlock(pin.cid.multihash.bytes)
       if (seen.size > MAX_SHARED_NODES) seen = new NodeSet()
       await this.listInside(pin, onBlock, signal, { seen })

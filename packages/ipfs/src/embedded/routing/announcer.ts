@@ -17,6 +17,7 @@ import { setMaxListeners } from 'node:events'
 import type { BackgroundWorker, Logger, WorkerStatus } from '@quorate/base'
 import { Activity, Backoff, errorMessage, pause, Tasks } from '@quorate/base'
 import type { AnnounceHealth, AnnounceStatus } from '../../connector.ts'
+import { rawCidOf } from '../../dag/cids.ts'
 import type { NodeSet } from '../../dag/multihash-set.ts'
 import type { StoredPin } from '../store/pin-store.ts'
 import { AddressUpkeep, type AddressUpkeepComponents } from './address-upkeep.ts'
@@ -71,7 +72,7 @@ export interface AnnouncerComponents extends AddressUpkeepComponents {
   readonly dht: AnnouncerDht
   readonly content: Pick<
     AnnouncedContent,
-    'strategy' | 'listAll' | 'mayHaveInside' | 'listInside' | 'isOffered' | 'takeAllowed'
+    'strategy' | 'listAll' | 'mayHaveInside' | 'listInside' | 'isOffered' | 'isPublic' | 'takeAllowed'
   >
   readonly loadState: () => SweepState | undefined
   /** Saves the state. Writes must take effect in the order of the calls. */
@@ -417,7 +418,11 @@ export class Announcer implements BackgroundWorker {
       // After the addresses were published, the check waits for the next tick, because a server needs a moment to read
       // the addresses from a new connection.
       if (!this.#hasAddress || (await this.#addresses.publishIfDue(this.#tasks.signal))) continue
-      if (this.#state.sample.length === 0 || performance.now() < this.#checkAtMs) continue
+      if (performance.now() < this.#checkAtMs) continue
+      // A lookup tells the servers its key, and the block may have become private since it was announced.
+      const sample = this.#state.sample.filter((multihash) => this.#components.content.isPublic(rawCidOf(multihash)))
+      this.#state = { ...this.#state, sample }
+      if (sample.length === 0) continue
       const { startedAtMs } = this.#state
       const before = this.#fault
       this.#checkAtMs = Number.POSITIVE_INFINITY

@@ -20,13 +20,13 @@ const MAX_BLOCKS = 1000
 const LOOKUPS_AT_ONCE = 8
 
 export interface ProvideComponents extends Omit<AnnouncedContentInit, 'strategy'> {
-  readonly blocks: Pick<BlockStore, 'multihashes' | 'read' | 'has'>
+  readonly blocks: Pick<BlockStore, 'multihashes' | 'read' | 'labels' | 'has'>
   readonly dht: Pick<DhtClient, 'addresses' | 'closestPeers' | 'addProvider'>
 }
 
 /**
- * Announces a block, and with `isRecursive` also the blocks below it. Denied and missing blocks below the root are
- * skipped.
+ * Announces a block, and with `isRecursive` also the blocks below it. Private, denied and missing blocks below the
+ * root are skipped.
  *
  * @throws {IpfsRequestError} if the blocks cannot be announced
  */
@@ -37,6 +37,8 @@ export async function provide(
   signal: AbortSignal
 ): Promise<void> {
   const content = new AnnouncedContent({ ...store, strategy: 'all' })
+  if (!content.isPublic(cid))
+    throw new IpfsRequestError(`cannot provide ${cid}: it is private. Publish it with quorate-ctl pin add --public`)
   if (!content.isOffered(cid)) throw new DeniedBlockError(cid)
   if (dht.addresses().length === 0) throw new IpfsRequestError('cannot provide: this node has no public address')
   const keys: Uint8Array[] = [cid.multihash.bytes]

@@ -27,8 +27,8 @@ const PAGE_ENTRIES = 512
 const FEW_KEYS = 64
 /** Work on many small blocks fills the heap with garbage. The heap is checked after this many changes. */
 const CHANGES_PER_GARBAGE_CHECK = 4096
-/** The limit of `#absent`. It is more than the number of new blocks that usually wait to be written. */
-const MAX_ABSENT_KEYS = 16_384
+/** The limit of `#absent`. It is more than the number of new entries that usually wait to be written. */
+const MAX_ABSENT_KEYS = 32_768
 /** No supported hash function has a longer multihash. Longer keys come from requests, and are not remembered. */
 const MAX_HASH_BYTES = 72
 const BINARY = { keyEncoding: 'view' } as const
@@ -84,7 +84,7 @@ export class BlockIndex {
   /** The value of `lastPack` that was read from disk when the index was opened. */
   lastPackAtStart = 0
   readonly #database: LevelDatastore['db']
-  /** Keys of locations that were not found. A new block is looked up once, and not again to store and to write it. */
+  /** Keys that `find` has not found. A new block is looked up once, and not again to store and to write it. */
   readonly #absent = new Set<string>()
   #sum = 0
   #uncheckedChanges = 0
@@ -110,11 +110,17 @@ export class BlockIndex {
    * @param key - the `blockKey` of the block
    */
   place(key: string): Place | undefined {
-    const placeKey = PLACE_PREFIX + key
-    const value = this.#absent.has(placeKey) ? undefined : this.get(placeKey)
-    if (value !== undefined) return decodePlace(value)
+    const value = this.find(PLACE_PREFIX, key)
+    return value && decodePlace(value)
+  }
+
+  /** Like `get`, for an entry about the block with the given `blockKey`. It remembers that an entry is absent. */
+  find(prefix: string, key: string): Uint8Array | undefined {
+    const whole = prefix + key
+    const value = this.#absent.has(whole) ? undefined : this.get(whole)
+    if (value !== undefined) return value
     if (this.#absent.size >= MAX_ABSENT_KEYS) this.#absent.clear()
-    if (key.length <= MAX_HASH_BYTES) this.#absent.add(placeKey)
+    if (key.length <= MAX_HASH_BYTES) this.#absent.add(whole)
     return undefined
   }
 
@@ -216,6 +222,18 @@ export class BlockIndex {
       const page = await iterator.nextv(PAGE_ENTRIES)
       if (page.length === 0) return
       yield page.map(([key, value]) => [textOf(key).slice(1), decodePlace(value)])
+    }
+  }
+
+  /** Lists the keys that begin with a prefix, without it, page by page from a snapshot. The prefix must end in `/`. */
+  async *keysAfter(prefix: string, signal: AbortSignal): AsyncGenerator<string[]> {
+    const range = { gt: bytesOf(prefix), lt: bytesOf(`${prefix.slice(0, -1)}0`) }
+    await using iterator = this.#database.keys<Uint8Array>({ ...BINARY, ...range })
+    for (;;) {
+      signal.throwIfAborted()
+      const page = await iterator.nextv(PAGE_ENTRIES)
+      if (page.length === 0) return
+      yield page.map((key) => textOf(key).slice(prefix.length))
     }
   }
 

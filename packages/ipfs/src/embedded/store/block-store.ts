@@ -31,6 +31,7 @@ import type { CID } from 'multiformats/cid'
 import { blockKey, matchesCid, rawCidOf } from '../../dag/cids.ts'
 import { IpfsRequestError } from '../../errors.ts'
 import { BlockIndex, type Change, PLACE_PREFIX, packChange, placeChange } from './block-index.ts'
+import { BlockLabels } from './block-labels.ts'
 import { COPY_SHARE, type SweptStore } from './compaction.ts'
 import type { DeletionPermit } from './deletion-permit.ts'
 import { isReadFailure } from './disk-faults.ts'
@@ -143,6 +144,7 @@ export class BlockStore {
   readonly index: BlockIndex
   readonly packs: PackFiles
   readonly leaves: LeafNotes
+  readonly labels: BlockLabels
   readonly tables: PackTables
   readonly origin: PackOrigin
   readonly pace = new Pace()
@@ -191,6 +193,7 @@ export class BlockStore {
       this.#lose()
     })
     this.leaves = new LeafNotes(this.index, () => this.#gather())
+    this.labels = new BlockLabels(this.index, () => this.#gather())
     this.tables = new PackTables(init.folder, this.packs, this.index)
     this.origin = new PackOrigin(init.folder)
     this.#init = init
@@ -433,6 +436,7 @@ export class BlockStore {
     if (this.#unwritten(key) !== undefined || this.#isDeleted(key) || !isSamePlace(this.index.place(key), place))
       return false
     this.#next.deleted.add(key)
+    this.labels.add(key, 'lost')
     // Delete the index's record of how much of this pack is indexed, so that the next start scans the whole pack. If
     // the operator restores the pack from a backup, that scan finds the lost block again.
     this.#next.notes.push(packChange(place.pack))
@@ -535,6 +539,7 @@ export class BlockStore {
     permit.assertValid()
     if (this.#unwritten(key) !== undefined || this.#find(key) === undefined) return false
     this.#next.deleted.add(key)
+    this.labels.set(key, undefined)
     this.#init.onRemoval?.()
     this.#gather()
     return true
@@ -644,9 +649,11 @@ export class BlockStore {
       try {
         await this.#write(group)
         this.#writing = undefined
+        this.labels.settle(true)
         for (const { resolve } of group.commits) resolve()
       } catch (error) {
         this.#writing = undefined
+        this.labels.settle(false)
         // Retry the deletions with the next group. A sweep removes packs on the assumption that the index no longer
         // lists the deleted blocks.
         for (const key of group.deleted) this.#next.deleted.add(key)
@@ -665,6 +672,7 @@ export class BlockStore {
 
   async #write(group: Group): Promise<void> {
     const leaves = this.leaves.take(group.deleted, group.blocks.places)
+    const labels = this.labels.take()
     // If an earlier write left LevelDB's log unusable, repair the log before appending to the pack. Otherwise the pack
     // would get blocks whose locations cannot be written to the index.
     await repairLog(this.#database).catch((error: unknown) => this.#failed(error))
@@ -676,6 +684,7 @@ export class BlockStore {
     const changes = batch.concat(
       appended,
       leaves,
+      labels,
       group.notes,
       group.commits.flatMap(({ changes }) => changes)
     )

@@ -1,7 +1,7 @@
 /**
- * Small files in the node's folder that tell `deletion-gate.ts` why deleting blocks may be unsafe. Both the embedded
- * node and its embedder (the program that embeds it) write them. This module is separate so that the embedder does not
- * have to load the store.
+ * Small files in the node's folder that must outlast its index. Most tell `deletion-gate.ts` why deleting blocks may be
+ * unsafe. Both the embedded node and its embedder (the program that embeds it) write them. This module is separate so
+ * that the embedder does not have to load the store.
  */
 
 import { readFile } from 'node:fs/promises'
@@ -27,6 +27,12 @@ export const clustersFileIn = (folder: string): string => join(folder, 'clusters
 /** Reads a text file. Resolves to undefined if the file is missing. */
 export const readNote = (path: string): Promise<string | undefined> =>
   readFile(path, 'utf8').catch(fallbackOn('ENOENT'))
+
+/** The file `labels` shows that a release with private blocks has run in this folder (`publicity.ts`). */
+export const noteLabels = (folder: string): Promise<void> => replaceFile(join(folder, 'labels'), '', { mode: 0o600 })
+
+export const hasLabelsNote = async (folder: string): Promise<boolean> =>
+  (await readNote(join(folder, 'labels'))) !== undefined
 
 export const readClusters = async (folder: string): Promise<readonly string[]> =>
   ((await readNote(clustersFileIn(folder))) ?? '').split('\n').filter((line) => line !== '')

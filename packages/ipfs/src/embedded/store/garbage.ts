@@ -79,6 +79,8 @@ export interface GarbageComponents {
   readonly isErased: (cid: CID) => boolean
   /** Called when a pass begins. Returns further roots whose stored blocks the pass must keep. */
   readonly beforeDeletion?: () => readonly StoredPin[]
+  /** The last step of `collect`. */
+  readonly afterCollection?: (signal: AbortSignal) => Promise<void>
 }
 
 /**
@@ -198,6 +200,7 @@ export class Garbage {
         this.#activity.advance()
         yield rawCidOf(multihash)
       }
+      await this.#components.afterCollection?.(signal)
       this.#activity.finish()
     } catch (error) {
       if (!signal.aborted) this.#activity.fail(error)

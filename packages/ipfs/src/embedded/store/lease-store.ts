@@ -21,7 +21,7 @@ const MAX_LINEAGE_LENGTH = 64
 /** How long a deletion waits for the leases to end. After that, it keeps their content. */
 const END_MS = 5000
 
-type Held = Omit<StoredLease, 'isPinned'>
+type Held = Omit<StoredLease, 'isPinned' | 'isPublic'>
 
 export const writeLease = (writer: ByteWriter, { cid, fence, lineage, timestampMs }: Lease): ByteWriter =>
   writer.string(cid).varint(fence).string(lineage).varint(Math.floor(timestampMs))
@@ -98,7 +98,11 @@ export class LeaseStore {
   list(cids?: readonly CidString[]): StoredLease[] {
     if (cids === undefined && this.#leases.size === 0) this.#watched = undefined
     const leases = cids?.flatMap((cid) => this.#leases.get(cid) ?? []) ?? [...this.#leases.values()]
-    return leases.map((lease) => ({ ...lease, isPinned: this.#parts.pins.get(parseCid(lease.cid)) === 'recursive' }))
+    const { pins } = this.#parts
+    return leases.map((lease) => {
+      const root = parseCid(lease.cid)
+      return { ...lease, isPinned: pins.get(root) === 'recursive', isPublic: pins.isPublic(root) }
+    })
   }
 
   /** The content that a garbage collection must keep. */

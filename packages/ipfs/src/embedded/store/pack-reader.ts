@@ -51,7 +51,12 @@ const closing = new Map<string, Lock>()
  * Asks the node for the locations of blocks. A CID is given as its `blockKey`. The result is undefined for each
  * block that is not on disk.
  */
-export type Locate = (cids: readonly string[]) => Promise<readonly (Place | undefined)[]>
+export type Locate = (cids: readonly string[]) => Promise<readonly (Located | undefined)[]>
+
+export interface Located extends Place {
+  /** Whether strangers may get the block. */
+  readonly isPublic?: boolean
+}
 
 /** A byte range of a pack that covers neighbouring blocks. */
 type Run = Omit<Place, 'checksum'>
@@ -70,7 +75,7 @@ export class PackReader {
    * Asks the node for a block's location. Resolves to undefined if the block is not on disk or the node does not
    * respond.
    */
-  readonly #locate: (cid: string) => Promise<Place | undefined>
+  readonly #locate: (cid: string) => Promise<Located | undefined>
   readonly #removals: Int32Array | undefined
   readonly #open = new Map<number, OpenPack>()
   /**
@@ -80,7 +85,7 @@ export class PackReader {
   readonly #queued: ((mayRead: boolean) => void)[] = []
   /** The folder of each running read that has exceeded `OVERDUE_MS`. */
   readonly #overdue: string[] = []
-  #places = new ByteCache<Place>(PLACE_CACHE_BYTES)
+  #places = new ByteCache<Located>(PLACE_CACHE_BYTES)
   /**
    * The value of `#removals`, which changes whenever the node removes a block, when the cache `#places` was created.
    */
@@ -91,8 +96,8 @@ export class PackReader {
   /**
    * @param folder - the folder of the packs, for locations that do not name a folder
    * @param locate - finds the locations of blocks. It can be omitted if only `readAll` is used.
-   * @param removals - a shared counter that changes whenever a block is deleted, lost or moved. Without it, locations
-   *   are not cached.
+   * @param removals - a shared counter that changes whenever a block is deleted, lost, moved or made private.
+   *   Without it, locations are not cached.
    */
   constructor(folder: string, locate: Locate = async () => [], removals?: Int32Array) {
     this.#folder = folder
@@ -104,21 +109,27 @@ export class PackReader {
   }
 
   /** Whether a block is on disk. Resolves to false if that cannot be determined, or if the signal aborts. */
-  async has(cid: string, signal: AbortSignal | undefined): Promise<boolean> {
-    return (this.#knownPlaces()?.get(cid) ?? (await this.#waitFor(() => this.#find(cid), signal))) !== undefined
+  async has(cid: string, signal: AbortSignal | undefined, onlyPublic = false): Promise<boolean> {
+    const known = ifAllowed(this.#knownPlaces()?.get(cid), onlyPublic)
+    return (known ?? (await this.#waitFor(() => this.#find(cid, onlyPublic), signal))) !== undefined
   }
 
   /**
    * Reads blocks, as `readAll` does, but at most `MAX_READ_BYTES` of them. The caller decides when a buffer that they
    * share may be reused. The result is empty if the signal aborts.
    */
-  async read(cids: readonly string[], signal: AbortSignal | undefined): Promise<readonly (Uint8Array | undefined)[]> {
+  async read(
+    cids: readonly string[],
+    signal: AbortSignal | undefined,
+    onlyPublic = false
+  ): Promise<readonly (Uint8Array | undefined)[]> {
     const load = async (): Promise<(Uint8Array | undefined)[]> => {
       const known = this.#knownPlaces()
-      let places = cids.map((cid) => known?.get(cid))
-      if (places.includes(undefined)) places = await Promise.all(cids.map((cid, at) => places[at] ?? this.#find(cid)))
+      let places = cids.map((cid) => ifAllowed(known?.get(cid), onlyPublic))
+      if (places.includes(undefined))
+        places = await Promise.all(cids.map((cid, at) => places[at] ?? this.#find(cid, onlyPublic)))
       let bytes = 0
-      const wanted = places.filter((place): place is Place => {
+      const wanted = places.filter((place): place is Located => {
         bytes += place?.bytes ?? 0
         return place !== undefined && bytes <= MAX_READ_BYTES
       })
@@ -141,7 +152,7 @@ export class PackReader {
     for (const pack of this.#open.keys()) this.#retire(pack)
   }
 
-  #knownPlaces(): ByteCache<Place> | undefined {
+  #knownPlaces(): ByteCache<Located> | undefined {
     if (this.#removals === undefined) return undefined
     const count = Atomics.load(this.#removals, 0)
     if (count !== this.#removalCount) this.#places = new ByteCache(PLACE_CACHE_BYTES)
@@ -168,13 +179,16 @@ export class PackReader {
     })
   }
 
-  async #find(cid: string): Promise<Place | undefined> {
+  async #find(cid: string, onlyPublic: boolean): Promise<Located | undefined> {
     // Get the cache before asking the node for the location. If the node removes a block in the meantime, the answer
     // may be outdated. It is then added to the old cache, which is discarded, and never reaches the new cache.
     const places = this.#knownPlaces()
     const place = await this.#locate(cid)
-    if (place !== undefined) places?.add(cid, place, PLACE_BYTES)
-    return place
+    if (place !== undefined) {
+      places?.take(cid)
+      places?.add(cid, place, PLACE_BYTES)
+    }
+    return ifAllowed(place, onlyPublic)
   }
 
   async #readRuns(places: readonly Place[], signal?: AbortSignal): Promise<Map<Place, Uint8Array | undefined>> {
@@ -258,6 +272,10 @@ export class PackReader {
     release(pack)
   }
 }
+
+/** A cached block may have become public since, so a caller that gets undefined for it must ask the node. */
+const ifAllowed = (place: Located | undefined, onlyPublic: boolean): Located | undefined =>
+  onlyPublic && place?.isPublic !== true ? undefined : place
 
 /** Returns the block at the beginning of `data`, or undefined if it does not match its checksum. */
 function checked(data: Uint8Array | undefined, { bytes, checksum }: Place): Uint8Array | undefined {

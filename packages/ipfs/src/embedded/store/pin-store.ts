@@ -13,7 +13,9 @@
  * The size of a pin is stored under a separate key (`size-table.ts`), which is written and deleted in the same batch as
  * the pin.
  *
- * A pin that has lost a block is *incomplete*, which is recorded by a second key with the prefix `/incomplete/`. An
+ * A *public* pin has a further key with the prefix `/public/`, which is written after the labels of its blocks.
+ *
+ * A pin that has lost a block is *incomplete*, which is recorded by a key with the prefix `/incomplete/`. An
  * incomplete pin is reported as not pinned until it is pinned again, but it still protects its remaining blocks from
  * garbage collection.
  */
@@ -32,6 +34,7 @@ const PREFIX = '/pin/'
 const PREFIX_END = '/pin0'
 const INCOMPLETE = '/incomplete/'
 const INCOMPLETE_END = '/incomplete0'
+const PUBLIC = '/public/'
 const RECURSIVE = 0x72
 const DIRECT = 0x64
 const PAGE_PINS = 256
@@ -111,15 +114,29 @@ export class PinStore {
   }
 
   async getMany(cids: readonly CidString[]): Promise<readonly (PinMode | undefined)[]> {
-    // A CID that starts with `b` is already in base32. Parsing and encoding it again would take longer than the rest of
-    // this method.
-    const keys = cids.map((cid) => PREFIX + (cid.startsWith('b') ? cid : base32.encode(parseCid(cid).bytes)))
+    const keys = cids.map((cid) => PREFIX + nameOf(cid))
     const values = await this.#database.getMany(keys)
     // Only comparisons of many pins ask about this many at once.
     if (cids.length >= PAGE_PINS / 2) limitGarbageInSteps()
     return values.map((value, at) =>
       value === undefined || this.#isIncomplete(keys[at]!.slice(PREFIX.length)) ? undefined : modeOf(value)
     )
+  }
+
+  /** Whether a CID has a public pin, which may have lost blocks. */
+  isPublic(cid: CID): boolean {
+    return this.#database.getSync(PUBLIC + base32.encode(cid.bytes)) !== undefined
+  }
+
+  async arePublic(cids: readonly CidString[]): Promise<boolean[]> {
+    const values = await this.#database.getMany(cids.map((cid) => PUBLIC + nameOf(cid)))
+    return values.map((value) => value !== undefined)
+  }
+
+  /** Makes all pins private. */
+  async withholdAll(signal: AbortSignal): Promise<void> {
+    for await (const names of this.#blocks.index.keysAfter(PUBLIC, signal))
+      await this.#blocks.commit(names.map((name) => ({ type: 'del', key: PUBLIC + name })))
   }
 
   /**
@@ -144,7 +161,7 @@ export class PinStore {
   async delete(cid: CID, others: readonly Change[] = []): Promise<void> {
     const name = base32.encode(cid.bytes)
     const sizes = [deleteSize(sizeId(name, 'recursive')), deleteSize(sizeId(name, 'direct'))]
-    await this.#commit(name, [{ type: 'del', key: PREFIX + name }, ...sizes, ...others])
+    await this.#commit(name, [{ type: 'del', key: PREFIX + name }, privacyChange(cid, false), ...sizes, ...others])
   }
 
   async #commit(name: string, changes: readonly Change[], since?: number): Promise<void> {
@@ -176,6 +193,15 @@ export class PinStore {
 }
 
 const keyOf = (cid: CID): string => PREFIX + base32.encode(cid.bytes)
+
+/** A CID that starts with `b` is already in base32. Encoding it again would take longer than looking it up. */
+const nameOf = (cid: CidString): string => (cid.startsWith('b') ? cid : base32.encode(parseCid(cid).bytes))
+
+/** Returns the change that makes a pin public or private. */
+export function privacyChange(cid: CID, isPublic: boolean): Change {
+  const key = PUBLIC + base32.encode(cid.bytes)
+  return isPublic ? { type: 'put', key, value: Uint8Array.of(1) } : { type: 'del', key }
+}
 
 /**
  * Whether an index entry is a damaged pin: it has the key prefix of pins, but its mode is invalid or its key does not

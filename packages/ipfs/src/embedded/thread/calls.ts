@@ -10,6 +10,7 @@ import type {
   LargestQuery,
   LeaseEnd,
   PinProgress,
+  ReadPrivacy,
   SearchTarget,
   SwarmRoles
 } from '../../connector.ts'
@@ -29,6 +30,7 @@ import type { Handler, ServedCall } from './channel.ts'
 export interface EmbedderCalls {
   missingPins(call: ServedCall): AsyncIterable<PinRoot>
   onLease(call: ServedCall): Promise<string | undefined>
+  mayReveal(call: ServedCall, cid: CidString): Promise<boolean>
 }
 
 /** The context of a call, which each row receives as its first argument. */
@@ -63,6 +65,12 @@ export const directCalls = {
   linkCounts: async ({ node }, root: CidString, nodes: readonly CidString[]) =>
     node.tables.linkCounts(parseCid(root), nodes.map(parseCid)),
   publicStatus: async ({ node }) => node.routing.publicStatus(),
+  visibilityOf: async ({ node }, cids: readonly CidString[]) =>
+    cids.map((cid) => node.publicity.visibilityOf(parseCid(cid))),
+  arePublic: ({ node }, cids: readonly CidString[]) => node.pins.arePublic(cids),
+  withhold: ({ node }, cid: CidString) => node.publicity.withhold(parseCid(cid)),
+  isUpgrading: async ({ node }) => node.publicity.isUpgrading,
+  endUpgrade: ({ node }) => node.publicity.endUpgrade(),
   swarmPeers: async ({ node }) => node.network.peers()
 } satisfies Record<string, Row>
 
@@ -74,7 +82,8 @@ export const calls = {
   ...directCalls,
   pin: ({ node, signal, progress }: NodeCall<never, PinProgress>, cid: CidString, options: NodePinOptions) =>
     node.pinner.pin(cid, options, signal, progress),
-  pinSmall: ({ node, signal }, cids: readonly CidString[]) => node.pinner.pinSmall(cids, signal),
+  pinSmall: ({ node, signal }, cids: readonly CidString[], arePrivate: readonly boolean[]) =>
+    node.pinner.pinSmall(cids, arePrivate, signal),
   requestLeases: ({ node, signal }, request: BatchedRequest) => node.leasing.request(request, signal),
   listLeases: async ({ node }, cids: readonly CidString[] | undefined) => node.leases.list(cids),
   endLeases: ({ node }, ends: readonly LeaseEnd[]) => node.pinner.endLeases(ends),
@@ -92,14 +101,15 @@ export const calls = {
   putBlocks: ({ node, upload, id, signal }: NodeCall<BlockBatch>, options: UploadOptions) =>
     node.uploads.put(upload, id, signal, options),
   release: async ({ node }, id: number) => node.uploads.end(id),
-  getBlock: ({ node, signal }, cid: CidString, isLocal: boolean) => node.loader.getBlock(cid, isLocal, signal),
+  getBlock: ({ node, signal }, cid: CidString, isLocal: boolean, privacy: ReadPrivacy | undefined) =>
+    node.loader.getBlock(cid, isLocal, signal, privacy),
   openFetch: async ({ node }, id: string, root: CidString, origins: readonly MultiaddrString[]) =>
     node.fetches.open(id, root, origins),
   fetchBlock: ({ node, signal }, id: string, cid: CidString) => node.fetches.getBlock(id, cid, signal),
   endFetch: async ({ node }, id: string) => node.fetches.end(id),
   locate: async ({ node }, cids: readonly string[]) => node.loader.locate(cids),
-  readFrom: ({ node, signal }, peer: PeerIdString, cids: readonly string[]) =>
-    node.network.readFrom(peer, cids.map(unpackCid), signal),
+  readFrom: ({ node, signal }, peer: PeerIdString, cids: readonly string[], onlyPublic: boolean) =>
+    node.network.readFrom(peer, cids.map(unpackCid), signal, onlyPublic),
   cat: ({ node, signal }, cid: CidString) => readFile(parseCid(cid), node.loader.read, signal),
   repoGc: ({ node, signal }, collectsUnknown: boolean) => node.collector.collect(signal, collectsUnknown),
   removeBlocks: ({ node, signal }, cids: readonly CidString[]) =>

@@ -5,7 +5,13 @@
 
 import { randomUUID } from 'node:crypto'
 import { type AbortOptions, BoundedMap, errorMessage, type Logger, type WorkerStatus } from '@quorate/base'
-import type { BlockStream, EmbeddedFeatures, IpfsConnector, PutBlocksOptions } from '../../connector.ts'
+import type {
+  BlockStream,
+  EmbeddedFeatures,
+  IpfsConnector,
+  PutBlocksOptions,
+  StoredReadOptions
+} from '../../connector.ts'
 import { adoptBlock } from '../../dag/block-buffers.ts'
 import { blockKey, multihashKey, packCid } from '../../dag/cids.ts'
 import { assertMayUnpin, type ConnectorLimits, DEFAULT_LIMITS } from '../../limits.ts'
@@ -53,6 +59,7 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
   const connector: IpfsConnector & EmbeddedFeatures = {
     ...direct,
     network: direct,
+    privacy: direct,
     get embedded() {
       return connector
     },
@@ -67,9 +74,9 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
     setEmbedder(embedder) {
       thread.embedder = embedder
     },
-    pin: (cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom, signal, onProgress }) =>
-      thread.call('pin', [cid, { mode, origins, isAtRemote, pinnedAtMs, lineage, updateFrom }], { signal, onProgress }),
-    pinSmall: (cids, options) => thread.ask('pinSmall', [cids], options, SMALL_PINS_TIMEOUT_MS),
+    pin: (cid, { signal, onProgress, ...options }) => thread.call('pin', [cid, options], { signal, onProgress }),
+    pinSmall: (cids, options) =>
+      thread.ask('pinSmall', [cids, options?.arePrivate ?? []], options, SMALL_PINS_TIMEOUT_MS),
     leases: {
       request: ({ blocks, ...request }, options) =>
         thread.ask('requestLeases', [{ ...request, batches: joinBlocks(blocks) }], options),
@@ -94,7 +101,8 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
       return near === '' ? [] : near.split(' ')
     },
     putBlocks: (blocks, options) => putBlocks(thread, blocks, options),
-    getBlock: (cid, options) => thread.ask('getBlock', [cid, options?.isLocal === true], options).then(adoptBlock),
+    getBlock: (cid, options) =>
+      thread.ask('getBlock', [cid, options?.isLocal === true, options?.privacy], options).then(adoptBlock),
     async openFetch({ cid: root }, origins) {
       const id = randomUUID()
       // This call cannot be aborted, because an abort could leave a fetch open in the node that nobody would release.
@@ -107,10 +115,14 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
         release: () => void thread.call('endFetch', [id]).catch(() => undefined)
       }
     },
-    hasStored: (cid, options) => thread.packs.has(blockKey(cid), options?.signal),
-    readStored: (cids, options) => thread.packs.read(cids.map(blockKey), options?.signal),
+    hasStored: (cid, options) => thread.packs.has(blockKey(cid), options?.signal, onlyPublic(options)),
+    readStored: (cids, options) => thread.packs.read(cids.map(blockKey), options?.signal, onlyPublic(options)),
     async *readFrom(node, cids, options) {
-      for await (const { at, bytes } of thread.read('readFrom', [node, cids.map(packCid)], options))
+      for await (const { at, bytes } of thread.read(
+        'readFrom',
+        [node, cids.map(packCid), onlyPublic(options)],
+        options
+      ))
         yield { at, bytes: adoptBlock(bytes) }
     },
     cat: (cid, options) => thread.read('cat', [cid], options),
@@ -139,6 +151,8 @@ export function createEmbeddedConnector({ logger, limits: given, ...init }: Embe
   return connector
 }
 
+const onlyPublic = (options: StoredReadOptions | undefined): boolean => options?.privacy === 'only-public'
+
 type DirectMethods = {
   [Name in keyof typeof directCalls]: (
     ...args: [...ArgumentsOf<Calls[Name]>, options?: AbortOptions]
@@ -159,8 +173,11 @@ async function putBlocks(
   options?: PutBlocksOptions
 ): Promise<{ release(): void }> {
   const { caller } = thread
-  const { copyTo, whenFull, signal } = options ?? {}
-  const { id, result } = caller.call('putBlocks', [{ copyTo, whenFull }], { signal, upload: batchesOf(blocks) })
+  const { copyTo, whenFull, isPublic, signal } = options ?? {}
+  const { id, result } = caller.call('putBlocks', [{ copyTo, whenFull, isPublic }], {
+    signal,
+    upload: batchesOf(blocks)
+  })
   const release = () => caller.tell('release', [id])
   try {
     await result

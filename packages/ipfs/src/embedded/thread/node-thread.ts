@@ -121,7 +121,8 @@ export class NodeThread {
     const port = new GatheringPort(worker)
     const handlers: Record<keyof EmbedderCalls, Handler> = {
       missingPins: (_args, { signal }) => this.#missingPins(running, signal),
-      onLease: async () => await this.embedder?.onLease?.().catch(() => undefined)
+      onLease: async () => await this.embedder?.onLease?.().catch(() => undefined),
+      mayReveal: async ([cid], { signal }) => (await this.embedder?.mayReveal?.(cid as string, signal)) ?? true
     }
     const running: Running = {
       worker,

@@ -50,6 +50,7 @@ const [{ init, removals }] = (await once(port, 'message')) as [WorkerData]
 const node = new EmbeddedNode(init, logger, {
   missingPins: (signal) => embedder.stream('missingPins', [], { signal }),
   onLease: () => embedder.call('onLease', []).result,
+  mayReveal: (cid, signal) => embedder.call('mayReveal', [cid], { signal }).result,
   onRemoval: () => Atomics.add(removals, 0, 1),
   onPinsLost: () => post({ type: 'pins-lost' }),
   // Throw an uncaught error to end the thread. The connector then starts a new thread, which reopens the index.

@@ -14,6 +14,7 @@ import type { StoredPin } from '../../../src/embedded/store/pin-store.ts'
 import { streamOf } from '../../blocks.ts'
 import { textOf } from './simulated-dht.ts'
 
+const allPublic = { get: () => 'public' as const }
 const stored = new Map<string, { name: string; bytes: Uint8Array }>()
 
 async function store(name: string, bytes: Uint8Array = Buffer.from(name), codec = 0x55): Promise<CID> {
@@ -43,8 +44,13 @@ async function listed(
 ) {
   const content = new AnnouncedContent({
     strategy,
-    blocks: { read: async (cid) => stored.get(textOf(cid.multihash.bytes))?.bytes, multihashes: () => assert.fail() },
+    blocks: {
+      read: async (cid) => stored.get(textOf(cid.multihash.bytes))?.bytes,
+      multihashes: () => assert.fail(),
+      labels: allPublic
+    },
     pins: {
+      isPublic: () => true,
       async *list() {
         yield* pins
       }
@@ -82,8 +88,12 @@ it('leaves a denied block out, and tells once that it is allowed again', async (
   let list = denying(large)
   const content = new AnnouncedContent({
     strategy: 'all',
-    blocks: { read: () => assert.fail(), multihashes: () => streamOf([large.multihash.bytes, root.multihash.bytes]) },
-    pins: { list: () => assert.fail() },
+    blocks: {
+      read: () => assert.fail(),
+      multihashes: () => streamOf([large.multihash.bytes, root.multihash.bytes]),
+      labels: allPublic
+    },
+    pins: { list: () => assert.fail(), isPublic: () => true },
     denyList: () => list
   })
   const offered: Uint8Array[] = []

@@ -56,6 +56,7 @@ function start(t: TestContext, dht: AnnouncerDht, disk: Disk, init: Partial<Anno
         },
         mayHaveInside: () => disk.inside !== undefined,
         isOffered: () => true,
+        isPublic: () => true,
         takeAllowed: () => disk.contents.length < disk.contents.push(...(disk.allowed?.splice(0) ?? [])),
         listInside: async (_pin, onBlock) => {
           for (const multihash of disk.inside ?? []) await onBlock(multihash)

@@ -16,6 +16,7 @@ import { createFences } from '../../cluster/consensus/fences.ts'
 import { FoundingIdRecorder } from '../../cluster/consensus/founding-id.ts'
 import { Leadership } from '../../cluster/consensus/leadership.ts'
 import { Membership } from '../../cluster/consensus/membership.ts'
+import { PrivacySwitch } from '../../cluster/consensus/privacy-switch.ts'
 import { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { Admissions, rightsInState } from '../../cluster/members/admissions.ts'
 import { answerNonMembers } from '../../cluster/members/introductions.ts'
@@ -29,7 +30,9 @@ import type { ServerParts } from '../../features/feature.ts'
 import { writeFoundingId } from '../../node/data-folder/founding-file.ts'
 import { nameIn } from '../../node/data-folder/group-file.ts'
 import { folderLayout } from '../../node/data-folder/paths.ts'
+import { VisibilitySurvey, type VisibilitySurveyComponents } from '../../pins/copies/visibility-survey.ts'
 import { type AllocatePin, LocalPins } from '../../pins/requests/local-pins.ts'
+import { PinPrivacy } from '../../pins/requests/pin-privacy.ts'
 import { ShardClaims, type ShardClaimsComponents } from '../../pins/shards/shard-claims.ts'
 import type { OpResult } from '../../state/log/ops.ts'
 import { ChangeFeed } from '../../state/pins/change-feed.ts'
@@ -58,15 +61,15 @@ export interface ReplicatedStateInit extends RaftNodeInit {
   readonly agent: HttpAgent
   /** Chooses the holders of a pin that is not replicated to all peers. */
   readonly allocate: AllocatePin
-  /** The IPFS node, which is used to read the shard lists of content that IPFS Cluster has sharded. */
-  readonly connector: ShardClaimsComponents['connector']
+  /** The IPFS node, which reads the shard lists of IPFS Cluster's sharded content, and knows its private blocks. */
+  readonly connector: ShardClaimsComponents['connector'] & VisibilitySurveyComponents['connector']
 }
 
 type OfferedToFeatures = 'raft' | 'consensus' | 'state' | 'pins' | 'shards' | 'founding' | 'tokens' | 'checks'
 
 export interface ReplicatedState
   extends AsyncDisposable,
-    Pick<ServerParts, OfferedToFeatures | 'isLeader' | 'mayImport'> {
+    Pick<ServerParts, OfferedToFeatures | 'isLeader' | 'mayImport' | 'privacy' | 'privacySwitch'> {
   readonly members: RaftMembers
   readonly servers: Leadership
   readonly pinset: ReplicatedPinset
@@ -116,8 +119,13 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
   const shards = new ShardClaims({ state, consensus, connector: init.connector })
   parts.defer(changes.follow((change) => shards.onChange(change)))
   const mayImport = pendingImports(network, consensus, folderLayout(config.folder).imports)
+  const privacySwitch = parts.use(new PrivacySwitch({ ...core, servers, logger: logger('cluster') }))
+  const slackMs = (): number => consensus.slackMs()
+  const survey = new VisibilitySurvey({ id, members, rpc: network.rpc, connector: init.connector, slackMs })
+  const privacy = new PinPrivacy({ state, survey, privacySwitch })
+  const fences = createFences(state, consensus)
   const pins = new LocalPins(
-    { consensus, state, shards, changes, allocate: init.allocate, mayImport, fences: createFences(state, consensus) },
+    { consensus, state, shards, changes, allocate: init.allocate, mayImport, fences, privacy },
     { replication: config.cluster, readTimeoutMs: config.consensus.raft.readTimeoutMs }
   )
   const readiness = new Readiness(
@@ -137,6 +145,8 @@ export async function openReplicatedState(init: ReplicatedStateInit): Promise<Re
     ...common,
     checks,
     shards,
+    privacy,
+    privacySwitch,
     mayImport,
     pinset: { view: () => state.view(), reaches: (index, { signal } = {}) => reaches(raft, index, signal) },
     tokens: tokensIn(state, consensus, pins),

@@ -12,6 +12,7 @@ import { rpcMethods } from '../../cluster/rpc/methods.ts'
 import { MAX_ROOTS } from '../../cluster/rpc/schemas.ts'
 import type { PeerParts } from '../../features/feature.ts'
 import { contentAt, pinLetters, pinnedAt, retryHere, statusAt } from '../../pins/copies/ask.ts'
+import { visibilityHere } from '../../pins/copies/visibility-survey.ts'
 import type { HandOverComponents } from '../../pins/placement/hand-over.ts'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import { checkContent } from '../../pins/trash/check-content.ts'
@@ -43,6 +44,7 @@ export function connectCopyCalls(parts: CopyCallsComponents): AllCopyCalls {
   rpc.handle(rpcMethods.ipfs.checkContent, async ({ roots }, { signal }) => ({
     states: await checkContent(connector, roots, { signal })
   }))
+  rpc.handle(rpcMethods.ipfs.visibility, ({ cids }, { signal }) => visibilityHere(connector, cids, { signal }))
   rpc.handle(rpcMethods.ipfs.pinned, async ({ cids, retry }, { signal }) => {
     const letters = await pinLetters(connector, cids, { signal })
     const lacking = cids.filter((_cid, at) => letters[at] === '-')

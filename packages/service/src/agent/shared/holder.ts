@@ -89,6 +89,8 @@ export function createHolder(
       keptPins: keptPinsOf(pins, connector, calls, () => tracker)
     }),
     onPinsLost: () => tracker.compare(),
+    // A storing member may not ask a server about a block.
+    mayReveal: async (cid, signal) => storingOf(id) !== undefined || (await pins.mayReveal(cid, { signal })),
     async onLease() {
       if (!holdsPins || storingOf(id) !== undefined) throw new Error('this peer holds no leases')
       marking ??= noteLeases(config.folder).catch((error: unknown) => {

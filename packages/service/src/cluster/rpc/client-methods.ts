@@ -168,6 +168,7 @@ export const clientMethods = {
   },
   claims: {
     claims: value('Pins.claims', 'read the claims', [{ cid }], { after }, { json: json(pinClaimsCodec) }),
+    mayReveal: value('Pins.mayReveal', 'ask whether a block is private', [{ cid }], { after }, { may: z.boolean() }),
     protect: value('Pins.protect', 'protect', [{ cid }, { protected: z.boolean() }], { stamp, after }, { pin, index })
   },
   /** `Fences` */

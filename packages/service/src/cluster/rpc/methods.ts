@@ -13,6 +13,7 @@
  * Storing members may make only the calls in `allow-lists.ts`.
  */
 
+import { visibilities } from '@quorate/ipfs'
 import * as z from 'zod'
 import { proposalSchema } from '../../node/data-folder/group-file.ts'
 import { clientMethods } from './client-methods.ts'
@@ -334,7 +335,19 @@ export const rpcMethods = {
      * Returns the requested blocks that the called peer's IPFS node has. Each row is the block's position in the
      * request, followed by its bytes.
      */
-    blocks: stream('Ipfs.blocks', 'member', { cids: z.array(encoded).max(MAX_CIDS) }, z.tuple([count, encoded])),
+    blocks: stream(
+      'Ipfs.blocks',
+      'member',
+      { cids: z.array(encoded).max(MAX_CIDS), onlyPublic: z.boolean().optional() },
+      z.tuple([count, encoded])
+    ),
+    /** Says how the called peer's IPFS node holds each block. The list is empty if the node is a Kubo. */
+    visibility: unary(
+      'Ipfs.visibility',
+      'member',
+      { cids: z.array(cid).max(MAX_CIDS) },
+      z.array(z.enum(visibilities)).max(MAX_CIDS)
+    ),
     /**
      * Reports which of the CIDs are completely pinned on the IPFS node. The response has one character for each CID:
      * `r` for a recursive pin, `d` for a direct pin, and `-` for not pinned. With `retry`, the peer immediately retries

@@ -287,7 +287,8 @@ export const pinOptions = z
     metadata: z.record(z.string(), z.string()),
     pinUpdate: cid.optional(),
     origins: z.array(z.string()),
-    protected: z.boolean().optional()
+    protected: z.boolean().optional(),
+    private: z.boolean().optional()
   })
   .transform((options): PinOptions => ({ ...options, expireAtMs: options.expireAtMs, pinUpdate: options.pinUpdate }))
 

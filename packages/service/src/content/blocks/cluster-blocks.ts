@@ -114,14 +114,15 @@ export class ClusterBlocks implements BlockReader {
     this.#absenceMs = absenceMs
     const [forDownloads, forOthers] = [new Semaphore(DIRECT_READS), new Semaphore(DIRECT_READS)]
     for (const [purpose, policy] of Object.entries(readPolicies)) {
-      const local = new LocalBlocks(components.connector, policy.readAhead)
-      const directReads = purpose === 'download' ? forDownloads : forOthers
+      const local = new LocalBlocks(components.connector, policy.readAhead, policy.onlyPublic)
+      const directReads = purpose === 'download' || purpose === 'public' ? forDownloads : forOthers
       this.#lanes.set(purpose, { ...policy, local, directReads, readCount: 0 })
     }
-    const forMembers = new LocalBlocks(components.connector, MEMBERS_READ_AHEAD)
+    const forMembers = new LocalBlocks(components.connector, MEMBERS_READ_AHEAD / 2)
+    const forGateways = new LocalBlocks(components.connector, MEMBERS_READ_AHEAD / 2, true)
     components.rpc.handleStream(rpcMethods.ipfs.blocks, (request, { signal }) => {
       const cids = request.cids.map((bytes) => CID.decode(bytes))
-      return forMembers.read(cids, true, signal)
+      return (request.onlyPublic === true ? forGateways : forMembers).read(cids, true, signal)
     })
   }
 
@@ -324,7 +325,8 @@ export class ClusterBlocks implements BlockReader {
   async *#readThere(peer: PeerIdString, cids: readonly CID[], lane: Lane, signal: AbortSignal): AsyncGenerator<Found> {
     const { connector, ipfsNodeOf, rpc } = this.#parts
     const node = (this.#indirectUntilMs.get(peer) ?? 0) <= performance.now() ? ipfsNodeOf(peer) : undefined
-    const direct = node === undefined ? undefined : connector.embedded?.readFrom?.(node, cids, { signal })
+    const privacy = lane.onlyPublic && 'only-public'
+    const direct = node === undefined ? undefined : connector.embedded?.readFrom?.(node, cids, { signal, privacy })
     if (direct !== undefined) {
       const release = await lane.directReads.acquire()
       try {
@@ -337,7 +339,7 @@ export class ClusterBlocks implements BlockReader {
         release()
       }
     }
-    const request = { cids: cids.map(({ bytes }) => bytes) }
+    const request = { cids: cids.map(({ bytes }) => bytes), onlyPublic: lane.onlyPublic }
     yield* rpc.stream(peer, rpcMethods.ipfs.blocks, request, { signal, timeoutMs: this.#absenceMs })
   }
 }

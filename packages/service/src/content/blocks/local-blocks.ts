@@ -4,6 +4,7 @@
  */
 
 import { threadTurns } from '@quorate/base'
+import type { ReadPrivacy } from '@quorate/ipfs'
 import { type IpfsConnector, IpfsRequestError, isKuboRefusal } from '@quorate/ipfs'
 import type { CID } from 'multiformats/cid'
 
@@ -24,10 +25,13 @@ export type LocalNode = Pick<IpfsConnector, 'embedded' | 'getBlock'>
  */
 export class LocalBlocks {
   readonly #node: LocalNode
+  readonly #privacy: ReadPrivacy | undefined
   /** Number of additional blocks that may still be read ahead. */
   #spare: number
 
-  constructor(node: LocalNode, readAhead: number) {
+  /** @param onlyPublic - whether blocks that are not public count as missing */
+  constructor(node: LocalNode, readAhead: number, onlyPublic = false) {
+    this.#privacy = onlyPublic ? 'only-public' : undefined
     this.#node = node
     this.#spare = readAhead
   }
@@ -44,7 +48,9 @@ export class LocalBlocks {
       signal.throwIfAborted()
       const page = cids.slice(from, from + CHECKS_AT_ONCE)
       // These calls also cache the location of each block, which `readStored` then uses.
-      const isStored = await Promise.all(page.map((cid) => this.#node.embedded?.hasStored?.(cid)))
+      const isStored = await Promise.all(
+        page.map((cid) => this.#node.embedded?.hasStored?.(cid, { privacy: this.#privacy }))
+      )
       const positions = [...page.keys()].filter((at) => isThorough || isStored[at])
       // The blocks that are being loaded. The first one is always allowed. Each further one is read ahead, and is
       // subtracted from `#spare`.
@@ -70,9 +76,10 @@ export class LocalBlocks {
   }
 
   async #load(cid: CID, isStored: boolean, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    const stored = isStored ? (await this.#node.embedded?.readStored([cid]))?.[0] : undefined
+    const privacy = this.#privacy
+    const stored = isStored ? (await this.#node.embedded?.readStored([cid], { privacy }))?.[0] : undefined
     try {
-      return stored ?? (await this.#node.getBlock(cid.toString(), { signal, isLocal: true }))
+      return stored ?? (await this.#node.getBlock(cid.toString(), { signal, isLocal: true, privacy }))
     } catch (error) {
       // These errors mean that the node works, but the block is missing or damaged. Kubo has no error code for that, so
       // the text of its error message is checked.

@@ -31,11 +31,16 @@ export interface ReadPolicy {
    *   block
    */
   readonly stallTimeoutMs?: number
+  /** Whether blocks that are not public count as missing. */
+  readonly onlyPublic?: true
 }
 
+const download = { caller: 'a download', maxReads: 16, readAhead: 16, waitsForDownMembers: true, stallTimeoutMs: 5000 }
+
 export const readPolicies: Readonly<Record<ReadPurpose, ReadPolicy>> = {
-  download: { caller: 'a download', maxReads: 16, readAhead: 32, waitsForDownMembers: true, stallTimeoutMs: 5000 },
-  walk: { caller: 'a walk through pins', maxReads: 16, readAhead: 32, waitsForDownMembers: true },
+  download,
+  public: { ...download, onlyPublic: true },
+  walk: { caller: 'a walk through pins', maxReads: 16, readAhead: 16, waitsForDownMembers: true },
   backup: { caller: 'a backup', maxReads: 16, readAhead: 64, waitsForDownMembers: true },
   restore: { caller: 'a restore', maxReads: 8, readAhead: 8, waitsForDownMembers: true },
   takedown: { caller: 'a takedown', maxReads: 16, readAhead: 16, waitsForDownMembers: false },

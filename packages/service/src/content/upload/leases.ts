@@ -23,6 +23,8 @@ export interface LeasedWrite {
   readonly blocks: readonly IpfsBlock[]
   readonly holders: readonly PeerIdString[]
   readonly minimum: number
+  /** See `LeaseRequest`. */
+  readonly isPublic?: boolean | undefined
 }
 
 export interface LeasedCopies {
@@ -36,7 +38,7 @@ export interface LeasedCopies {
 /** Returns undefined unless the minimum number of holders have synced all roots. */
 export async function leaseCopies(
   { id, members, pins, connector, ipfsNodeOf }: LeaseComponents,
-  { roots, blocks, holders, minimum }: LeasedWrite,
+  { roots, blocks, holders, minimum, isPublic }: LeasedWrite,
   call: AbortOptions
 ): Promise<LeasedCopies | undefined> {
   const peers = new Map<string, PeerIdString>()
@@ -49,6 +51,6 @@ export async function leaseCopies(
   const fence = features && peers.size >= minimum ? await pins.fences?.next(call) : undefined
   if (fence === undefined) return undefined
   const leases = roots.map((root) => ({ ...root, fence }))
-  const leased = await features?.request({ leases, blocks, nodes: [...peers.keys()], count: minimum }, call)
+  const leased = await features?.request({ leases, blocks, nodes: [...peers.keys()], count: minimum, isPublic }, call)
   return leased && { fence, peers: leased.nodes.map((node) => peers.get(node)!), bytes: leased.bytes }
 }

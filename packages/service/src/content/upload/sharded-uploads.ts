@@ -307,7 +307,7 @@ class Upload {
 
   #begin(): OpenShard {
     const queue = new BlockQueue()
-    const storing = this.#parts.connector.putBlocks(queue, { signal: this.#init.signal })
+    const storing = this.#parts.connector.putBlocks(queue, { signal: this.#init.signal, isPublic: true })
     storing.catch((error) => queue.fail(error))
     return { blocks: new Map(), queue, storing, bytes: 0 }
   }

@@ -24,24 +24,36 @@ const record = z.object({
   revision: count,
   bytes: count,
   ...factors,
-  keepMs: count
+  keepMs: count,
+  isPublic: z.boolean().optional()
 })
-const placement = z.object({ holders: peers, minimum: count })
+const placement = z.object({ holders: peers, minimum: count, isPublic: z.boolean().optional() })
 /** Describes a part of a sync or publish. See `TreeUploadOptions` and `TreeUpload.keep`. */
 const part = z.object({
   spareBytes: count,
   merged: z.array(cid).max(syncLimits.parts).readonly(),
   name: z.string().max(256).optional()
 })
-const claim = z.object({ tree, cid, bytes: count, durationMs: count, placed: peers, part: part.optional() })
+const claim = z.object({
+  tree,
+  cid,
+  bytes: count,
+  durationMs: count,
+  placed: peers,
+  part: part.optional(),
+  isForeign: z.boolean().optional()
+})
 
 export const claimNameFor = (name: string | undefined): string => (name === undefined ? 'upload' : `upload for ${name}`)
 
 /** What a server knows about the current version of a tree. */
 export type TreeRecord = z.infer<typeof record>
-/** The peers that are to hold some content, and how many of their copies an acknowledgement needs. */
+/** The peers that are to hold some content, how many copies an acknowledgement needs, and whether it is public. */
 export type Placement = z.infer<typeof placement>
-/** A request for a temporary claim on the holders of a tree. `bytes` is what it counts for the quota of an owner. */
+/**
+ * A request for a temporary claim on the holders of a tree. `bytes` is what it counts for the quota of an owner.
+ * `isForeign` lets the holders ask strangers for the content.
+ */
 export type TemporaryClaim = z.infer<typeof claim>
 
 /** A search for damaged files ends after this many, which is about as many as one change can remove. */
@@ -94,7 +106,14 @@ const keepMs = count.max(1e13).optional()
 export const treeWrites = {
   claim: value('Trees.claim', 'keep an upload', [{ claim }], { after }, { placement, index }),
   release: value('Trees.release', 'release an upload', [{ tree }, { cid }], { after }, nothing),
-  keep: value('Trees.keep', 'set a retention period', [{ tree }, { keepMs }], { after }, nothing)
+  keep: value('Trees.keep', 'set a retention period', [{ tree }, { keepMs }], { after }, nothing),
+  setPublic: value(
+    'Trees.setPublic',
+    'change the privacy of a tree',
+    [{ tree }, { isPublic: z.boolean() }],
+    { after },
+    nothing
+  )
 }
 
 export const treeMethods = {

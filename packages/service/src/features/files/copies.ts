@@ -42,7 +42,7 @@ export async function sendBlocks(
   { id, members, ipfsNodeOf }: Pick<PeerParts, 'id' | 'members' | 'ipfsNodeOf'>,
   connector: Pick<IpfsConnector, 'putBlocks'>,
   blocks: BlockStream,
-  { holders, minimum }: Placement,
+  { holders, minimum, isPublic }: Placement,
   { isRemoval = false, ...call }: AbortOptions & { readonly isRemoval?: boolean }
 ): Promise<{ release(): void }> {
   const others = members.list().filter((one) => one.id !== id && one.status === 'alive' && holders.includes(one.id))
@@ -50,7 +50,7 @@ export async function sendBlocks(
   // A removal waits for every holder, because a full holder cannot fetch the blocks later.
   const copyTo: BlockCopies = { nodes, count: isRemoval ? nodes.length : Math.min(nodes.length, minimum - 1) }
   try {
-    return await connector.putBlocks(blocks, { ...call, copyTo, whenFull: isRemoval ? 'reserve' : 'pass-on' })
+    return await connector.putBlocks(blocks, { ...call, copyTo, isPublic, whenFull: isRemoval ? 'reserve' : 'pass-on' })
   } catch (cause) {
     if (errorCode(cause) !== 'no-space') throw cause
     const more = others.length === 0 ? '' : ', and no other holder has taken the content'

@@ -84,6 +84,14 @@ export class TreeHolders {
    * @throws {NotEnoughAllocationsError} or `disk-full` if only room is lacking
    */
   async place(
+    tree: StoredTree,
+    copies: TreeCopies,
+    choice: HolderChoice
+  ): Promise<Placement & { readonly from: readonly PeerIdString[] }> {
+    return { ...(await this.#choose(tree, copies, choice)), ...(tree.isPublic && { isPublic: true }) }
+  }
+
+  async #choose(
     { current }: StoredTree,
     copies: TreeCopies,
     { placed = [], failed }: HolderChoice

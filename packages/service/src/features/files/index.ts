@@ -129,6 +129,11 @@ function onEveryPeer(peer: Peer, link: TreeLink, answer: () => void): FeaturePar
           await link.keep(tree, keepMs, call)
           return await new TreeFiles(parts, tree).state(call)
         },
+        async setPublic(tree, isPublic, call) {
+          peer.refuseIfReadOnly()
+          await link.setPublic(tree, isPublic, call)
+          return await new TreeFiles(parts, tree).state(call)
+        },
         restore(saved, signal) {
           const tree = new TreeFiles(parts, saved.tree)
           const repair = () => tree.repair({ signal })

@@ -16,6 +16,7 @@ export interface TreeLink {
   claim(claim: TemporaryClaim, call: AbortOptions): Promise<Placement>
   /** Sets the retention period. */
   keep(tree: string, keepMs: number | undefined, call: AbortOptions): Promise<void>
+  setPublic(tree: string, isPublic: boolean, call: AbortOptions): Promise<void>
   /** Ends a temporary claim, if it exists. */
   release(tree: string, cid: CidString, call: AbortOptions): Promise<void>
   /** Returns the list of the tree's purged files (`purged-files.ts`), if it has one. */

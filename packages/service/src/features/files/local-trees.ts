@@ -38,7 +38,7 @@ const BARRIER_MS = 15_000
 
 export interface LocalTreesComponents
   extends Pick<PeerParts, 'id' | 'rpc' | 'connector' | 'config'>,
-    Pick<ServerParts, 'raft' | 'consensus' | 'state' | 'checks'> {
+    Pick<ServerParts, 'raft' | 'consensus' | 'state' | 'checks' | 'privacySwitch'> {
   readonly holders: TreeHolders
   readonly queue: TreeQueue
 }
@@ -106,18 +106,20 @@ export class LocalTrees implements TreeLink {
     const stored = treeIn(state.trees(), tree)
     const { current, revision, bytes, keepMs = Math.ceil(this.#parts.config.cluster.keepRemovedMs) } = stored
     const roots = { root: current?.root ?? EMPTY_ROOT, outerRoot: current?.outer }
-    return { tree, ...roots, revision, bytes, keepMs, ...holders.copiesOf(stored) }
+    return { tree, ...roots, revision, bytes, keepMs, isPublic: stored.isPublic, ...holders.copiesOf(stored) }
   }
 
   async plan(tree: string): Promise<Placement> {
     const { state, holders } = this.#parts
     const stored = treeIn(state.trees(), tree)
     const { holders: peers, minimum } = await holders.place(stored, holders.copiesOf(stored), {})
-    return { holders: peers, minimum }
+    return { holders: peers, minimum, isPublic: stored.isPublic }
   }
 
-  async claim({ tree, cid, bytes, durationMs, placed, part }: TemporaryClaim, call: AbortOptions): Promise<Placement> {
-    const { state, holders, consensus } = this.#parts
+  async claim(asked: TemporaryClaim, call: AbortOptions): Promise<Placement> {
+    const { tree, cid, bytes, durationMs, placed, part, isForeign } = asked
+    const { state, holders, consensus, privacySwitch } = this.#parts
+    const hasPrivacy = await privacySwitch.tryOn(call)
     const stored = treeIn(state.trees(), tree)
     const copies = holders.copiesOf(stored)
     const { holders: peers, minimum } = await holders.place(stored, copies, { placed })
@@ -133,7 +135,8 @@ export class LocalTrees implements TreeLink {
     const allocations = [...new Set([...((await state.get(cid))?.allocations ?? []), ...peers])]
     const pin = {
       ...preparePin(cid, options, undefined, copies, clusterClock.now()),
-      allocations: isEverywhere(copies) ? [] : allocations
+      allocations: isEverywhere(copies) ? [] : allocations,
+      ...(hasPrivacy && { private: stored.isPublic !== true, isForeign: isForeign || undefined })
     }
     if (tree === '') await consensus.logPins([encodePin(pin)], { ...call, claimant: UPLOAD })
     else {
@@ -145,7 +148,7 @@ export class LocalTrees implements TreeLink {
       const [refusal] = await new OwnerLog(this.#parts).claim(tree, [claim], call)
       if (refusal !== undefined) throw refusal
     }
-    return { holders: peers, minimum }
+    return { holders: peers, minimum, isPublic: stored.isPublic }
   }
 
   release(tree: string, cid: CidString, call: AbortOptions): Promise<void> {
@@ -155,6 +158,12 @@ export class LocalTrees implements TreeLink {
 
   async keep(tree: string, keepMs: number | undefined, call: AbortOptions): Promise<void> {
     await this.#parts.consensus.logTree({ kind: 'tree-keep', tree, revision: 0, keepMs }, call)
+  }
+
+  async setPublic(tree: string, isPublic: boolean, call: AbortOptions): Promise<void> {
+    const { consensus, privacySwitch } = this.#parts
+    await privacySwitch.require('the privacy of a tree cannot be changed', call)
+    await consensus.logTree({ kind: 'tree-public', tree, revision: 0, isPublic }, call)
   }
 
   async purged(tree: string): Promise<Uint8Array | undefined> {

@@ -23,5 +23,5 @@ export type Peer = Pick<
 >
 export type Server = Pick<
   ServerParts,
-  'raft' | 'consensus' | 'state' | 'servers' | 'allocate' | 'isLeader' | 'isAlive' | 'checks'
+  'raft' | 'consensus' | 'state' | 'servers' | 'allocate' | 'isLeader' | 'isAlive' | 'checks' | 'privacySwitch'
 >

@@ -167,6 +167,10 @@ export function fileRoutes(
     if (owner !== '') await parts.peer.owners.get(owner, { signal })
     return await parts.peer.trees.setRetention(owner, period === 'default' ? undefined : period, { signal })
   })
+  server.object(routes.filesPublic, async ({ query: { owner = '', isPublic }, signal }) => {
+    if (owner !== '') await parts.peer.owners.get(owner, { signal })
+    return await parts.peer.trees.setPublic(owner, isPublic, { signal })
+  })
   server.object(routes.filesSynced, (call) =>
     filesOf(call).syncedAt(call.query.path, call.query.atMs, { signal: call.signal })
   )

@@ -104,7 +104,8 @@ export class TreeFiles implements FilesApi {
 
   async state(call: AbortOptions = {}): Promise<TreeState> {
     const { link, pins, members, api } = this.#parts
-    const { tree, outerRoot, ...record } = await link.read(this.#tree, true, call)
+    const { tree, outerRoot, isPublic = false, ...stored } = await link.read(this.#tree, true, call)
+    const record = { ...stored, isPublic }
     if (record.revision === 0) return { ...record, holders: [] }
     const pin = await pins.get(record.root)
     // If the root has been replaced meanwhile, its pin is gone. The holders of the next version are then the best
@@ -224,7 +225,8 @@ export class TreeFiles implements FilesApi {
     refuseDenied(denyList, cid)
     const edits = editsFor(cid)
     await using open = new AsyncDisposableStack()
-    const claim = async (bytes: number) => open.use(await upload.claim([cid], bytes)).list
+    const isForeign = await this.#parts.pins.mayReveal(cid, call)
+    const claim = async (bytes: number) => open.use(await upload.claim([cid], bytes, isForeign)).list
     // What an owner has added without a pin counts for its quota already. That claim ends with the copy.
     const isCounted = owned !== undefined && (await upload.isKept(cid))
     if (owned === undefined) await this.#checkSource(cid, signalOf(call))

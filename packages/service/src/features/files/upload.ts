@@ -102,9 +102,15 @@ export class Upload implements TreeUpload {
     await this.release(merged.filter((cid) => cid !== root))
   }
 
-  async #claim(cid: CidString, bytes: number, durationMs: number, part?: TemporaryClaim['part']): Promise<void> {
+  async #claim(
+    cid: CidString,
+    bytes: number,
+    durationMs: number,
+    part?: TemporaryClaim['part'],
+    isForeign?: boolean
+  ): Promise<void> {
     const { tree, signal } = this.#init
-    const claim = { tree, cid, bytes, durationMs, placed: this.#placement.holders, part }
+    const claim = { tree, cid, bytes, durationMs, placed: this.#placement.holders, part, isForeign }
     this.#placement = await this.#parts.link.claim(claim, { signal })
   }
 
@@ -150,9 +156,14 @@ export class Upload implements TreeUpload {
    * Gives DAGs a temporary claim that ends when the result is disposed of, unless a change has ended it already.
    *
    * @param bytes - what the claim counts for the quota of an owner
+   * @param isForeign - whether the holders may ask strangers for the content
    */
-  async claim(roots: readonly CidString[], bytes: number): Promise<AsyncDisposable & { readonly list: CidString }> {
-    return await this.#claimList(await this.#listOf(roots), bytes)
+  async claim(
+    roots: readonly CidString[],
+    bytes: number,
+    isForeign = false
+  ): Promise<AsyncDisposable & { readonly list: CidString }> {
+    return await this.#claimList(await this.#listOf(roots), bytes, isForeign)
   }
 
   /** Waits for the copies of a list that `claim` has returned, and then commits the edits. */
@@ -178,13 +189,17 @@ export class Upload implements TreeUpload {
     return block.cid
   }
 
-  async #claimList(list: CidString, bytes: number): Promise<AsyncDisposable & { readonly list: CidString }> {
+  async #claimList(
+    list: CidString,
+    bytes: number,
+    isForeign = false
+  ): Promise<AsyncDisposable & { readonly list: CidString }> {
     const { ms, bytesPerMs } = OWNER_CLAIM
     const release = (): Promise<void> => this.release(this.#ended.has(list) ? [] : [list])
     const { tree, spareBytes } = this.#init
     const part = spareBytes > 0 ? { spareBytes, merged: [] } : undefined
     try {
-      await this.#claim(list, bytes, tree === '' ? DAY_MS : ms + Math.ceil(bytes / bytesPerMs), part)
+      await this.#claim(list, bytes, tree === '' ? DAY_MS : ms + Math.ceil(bytes / bytesPerMs), part, isForeign)
     } catch (error) {
       if (this.#init.signal.aborted) await release()
       throw error

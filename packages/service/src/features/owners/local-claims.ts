@@ -27,6 +27,7 @@ import type {
 } from '@quorate/ports'
 import type { WriteOptions } from '../../cluster/consensus/raft-consensus.ts'
 import { isExpired } from '../../pins/requests/local-pins.ts'
+import { privacyWarning } from '../../pins/requests/pin-privacy.ts'
 import { weakening } from '../../pins/requests/pin-request.ts'
 import { whyNotReplaced } from '../../pins/requests/why.ts'
 import { failure, isSelected, renewed } from '../../pins/trash/local-trash.ts'
@@ -64,7 +65,9 @@ const MAX_READ_BYTES = 2 * 1024 * 1024
 /** Calls that process more bytes of names, metadata and origins than this run one at a time. */
 const HEAVY_BYTES = 256 * 1024
 
-export interface LocalOwnerClaimsComponents extends Pick<ServerParts, 'state' | 'consensus' | 'pins' | 'keptContent'> {
+export interface LocalOwnerClaimsComponents
+  extends Pick<ServerParts, 'state' | 'consensus' | 'pins' | 'keptContent'>,
+    Partial<Pick<ServerParts, 'privacy'>> {
   readonly log: OwnerLog
   readonly owners: Pick<OwnersApi, 'get'>
   readonly requests: OwnerRequests
@@ -127,7 +130,13 @@ export class LocalOwnerClaims implements OwnerClaims {
     const asked = new Map<CidString, Pin>()
     let copiedBytes = 0
     const staying = requests.map(({ replaces }) => replaces && whyNotReplaced(state, replaces, name))
-    const prepared = requests.map((given, at): NewClaim | Error | undefined => {
+    const decided = await Promise.all(
+      requests.map((request, at) =>
+        at < count ? this.#withPrivacy(name, request, found, call).catch(asError) : request
+      )
+    )
+    const prepared = decided.map((given, at): NewClaim | Error | undefined => {
+      if (given instanceof Error) return given
       const request = staying[at] === undefined ? given : { ...given, replaces: undefined }
       const { cid, options } = request
       if (at >= count || copiedBytes > MAX_READ_BYTES) return tooMuchToRead(cid)
@@ -158,10 +167,29 @@ export class LocalOwnerClaims implements OwnerClaims {
       if (claim === undefined || claim instanceof Error || claim.isUnpinned === true) continue
       const [content] = found.get(claim.pin.cid)!
       const own = content && ownClaim(content, ownerClaimant(name))
-      const warnings = [weakening(own, claim.pin), staying[at]].filter(Boolean)
+      const privacy = privacyWarning(requests[at]!.options, own, claim.pin)
+      const warnings = [weakening(own, claim.pin), privacy, staying[at]].filter(Boolean)
       if (warnings.length > 0) warn?.(warnings.join('. '), claim.pin.cid)
     }
     return await Promise.all(outcomes.map((outcome, at) => this.#resultOf(name, requests[at]!.cid, outcome, found)))
+  }
+
+  /** Decides whether a claim is private. An upload without a pin is private only if it says so. */
+  async #withPrivacy(
+    owner: string,
+    request: OwnerRequest,
+    found: ReadonlyMap<CidString, readonly [OwnedContent | undefined, unknown]>,
+    call: AbortOptions
+  ): Promise<OwnerRequest> {
+    const { privacy, state } = this.#parts
+    const { cid, options, replaces, isUnpinned } = request
+    if (privacy === undefined || (isUnpinned === true && options.private !== true)) return request
+    const [content] = found.get(cid)!
+    const own =
+      isUnpinned === true ? undefined : content && (content.request?.pin ?? ownClaim(content, ownerClaimant(owner)))
+    const earlier = options.pinUpdate ?? replaces
+    const source = earlier === undefined ? undefined : (await state.owners.pin(owner, earlier))?.pin
+    return await privacy.decide(request, { own, source }, call)
   }
 
   /**

@@ -21,5 +21,5 @@ export type Peer = Pick<
 >
 export type Server = Pick<
   ServerParts,
-  'consensus' | 'state' | 'pins' | 'allocate' | 'holderCount' | 'keptContent' | 'isLeader' | 'checks'
+  'consensus' | 'state' | 'pins' | 'allocate' | 'holderCount' | 'keptContent' | 'isLeader' | 'checks' | 'privacy'
 >

@@ -58,6 +58,7 @@ import { erasedMessage } from '../../state/takedown/erase-ops.ts'
 import { NoRoomError } from '../allocation/allocate.ts'
 import type { AllocationRequest } from '../allocation/candidates.ts'
 import type { ShardClaims } from '../shards/shard-claims.ts'
+import { type PinPrivacy, privacyWarning } from './pin-privacy.ts'
 import {
   hasSameFactors,
   isEverywhere,
@@ -87,6 +88,8 @@ export interface LocalPinsComponents {
   readonly changes: Pick<ChangeFeed, 'follow'>
   readonly allocate: AllocatePin
   readonly fences?: Fences
+  /** @default a pin is private only if its request says so */
+  readonly privacy?: Pick<PinPrivacy, 'decide' | 'mayReveal'>
   /** @default no server has a staged import */
   readonly mayImport?: MayImport
 }
@@ -187,17 +190,35 @@ export class LocalPins implements Pins {
     if ((pinUpdate ?? replaces) !== undefined) await this.refresh('default', call)
     const existing = await state.claims(cid)
     const source = pinUpdate === undefined ? undefined : await state.listed(pinUpdate)
-    const pin = this.#prepare({ cid, options }, existing, source)
     const old = replaces === cid ? undefined : replaces
+    const earlier = source ?? (old === undefined ? undefined : await state.listed(old))
+    const pin = this.#prepare(await this.#withPrivacy({ cid, options }, existing, earlier, call), existing, source)
     const staying = old && whyNotReplaced(state, old)
     if (old === undefined || staying !== undefined) {
       await consensus.logPin(pin, call).catch(unlessErased)
       this.#refuseErased(cid)
     } else await logReplace(consensus, old, pin, call)
-    const warnings = [weakening(claimOf(existing, OPERATORS), pin), staying].filter(Boolean)
-    if (warnings.length > 0) warn?.(warnings.join('. '), cid)
     const isShared = existing?.claims.some(({ claimant }) => claimant !== OPERATORS) === true
-    return (isShared ? await state.listed(cid) : undefined) ?? pin
+    const merged = (isShared ? await state.listed(cid) : undefined) ?? pin
+    const own = claimOf(existing, OPERATORS)
+    const warnings = [weakening(own, pin), privacyWarning(options, own, pin, merged), staying].filter(Boolean)
+    if (warnings.length > 0) warn?.(warnings.join('. '), cid)
+    return merged
+  }
+
+  /** Decides whether the operators' claim is private. */
+  async #withPrivacy(
+    request: PinsetRequest,
+    all: ClaimedPin | undefined,
+    source: Pin | undefined,
+    call: AbortOptions
+  ): Promise<PinsetRequest> {
+    const own = claimOf(all, OPERATORS)
+    return (await this.#parts.privacy?.decide(request, { own, source }, call)) ?? request
+  }
+
+  async mayReveal(cid: CidString, call: AbortOptions = {}): Promise<boolean> {
+    return (await this.#parts.privacy?.mayReveal(cid, call)) ?? true
   }
 
   async pinIfNew(cid: CidString, options: PinOptions, call: AbortOptions = {}): Promise<Pin | undefined> {
@@ -205,7 +226,11 @@ export class LocalPins implements Pins {
     this.#refuseErased(cid)
     const before = await state.withEntry(cid)
     if ((before.pin ?? before.entry) !== undefined) return undefined
-    const pin = this.#prepare({ cid, options }, undefined, undefined)
+    const pin = this.#prepare(
+      await this.#withPrivacy({ cid, options }, undefined, undefined, call),
+      undefined,
+      undefined
+    )
     await consensus.logNewPin(pin, call).catch(unlessErased)
     this.#refuseErased(cid)
     // This server has now applied all earlier commands, so it can tell whether one of them pinned the CID.
@@ -232,27 +257,35 @@ export class LocalPins implements Pins {
     const roots = new Map<CidString, Pin | undefined>()
     const warnings = new Map<CidString, string>()
     let onlyNew = true
-    const refusals = requests.map((request) => {
-      const { cid, options } = request
+    const sourceOf = ({ options }: PinsetRequest) =>
+      (options.pinUpdate && unlessHidden(pins.get(options.pinUpdate))) || undefined
+    const decide = (request: PinsetRequest) =>
+      this.#withPrivacy(request, pins.get(request.cid), sourceOf(request), call).catch(asError)
+    const decided = claimant === OPERATORS ? await Promise.all(requests.map(decide)) : requests
+    call.signal?.throwIfAborted()
+    const refusals = decided.map((request, at) => {
+      if (request instanceof Error) return request
+      const { cid, options: asked, stated } = requests[at]!
       try {
         this.#refuseErased(cid)
         if (scopeOf(request, named).claimant !== claimant)
           throw new InvalidPinError(`${cid} belongs to other sharded content than ${requests[0]!.cid}`)
-        const source = options.pinUpdate === undefined ? undefined : unlessHidden(pins.get(options.pinUpdate))
+        const source = sourceOf(request)
         const existing = pins.get(cid)
         const prepared =
           claimant === OPERATORS ? this.#prepare(request, existing, source) : this.#claimOfOther(request, existing?.pin)
         // A request that changes no option keeps the pin's timestamp, unless a staged import would then remove the pin.
         const pin = renews === true ? { ...prepared, timestampMs: clusterClock.now() } : prepared
         if (pin === claimOf(existing, OPERATORS)) return undefined
-        onlyNew &&= existing === undefined && request.stated?.length === 0
+        onlyNew &&= existing === undefined && stated?.length === 0
         checkPin(pin)
         records.set(cid, encodePin(pin))
-        const warning = claimant === OPERATORS ? weakening(claimOf(existing, claimant), pin) : undefined
-        if (warning !== undefined) warnings.set(cid, warning)
+        const [own, after] = [claimOf(existing, claimant), withClaim(existing, { claimant, pin })]
+        const warning = [weakening(own, pin), privacyWarning(asked, own, pin, after.pin)].filter(Boolean).join('. ')
+        if (claimant === OPERATORS && warning !== '') warnings.set(cid, warning)
         if (pin.type === 'meta-pin' && !roots.has(cid)) roots.set(cid, existing?.pin)
         // A later request for the same CID in this batch must see this pin.
-        pins.set(cid, withClaim(existing, { claimant, pin }))
+        pins.set(cid, after)
         return undefined
       } catch (error) {
         return asError(error)

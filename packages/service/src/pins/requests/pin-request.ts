@@ -9,13 +9,14 @@
 import {
   type CidString,
   InvalidPinError,
+  isPrivateByDefault,
   type Pin,
   type PinOptionName,
   type PinOptions,
   type PinType
 } from '@quorate/client/api'
 import type { PinPart } from '@quorate/ports'
-import { merge } from '../../state/pins/claims.ts'
+import { merge, withoutPrivacy } from '../../state/pins/claims.ts'
 import { inheritedMetadata, unmanaged, userMetadata } from '../../state/pins/marks.ts'
 import { checkFactors } from '../../state/pins/replication-factors.ts'
 
@@ -74,7 +75,14 @@ export function preparePin(
     reference: part?.reference,
     timestampMs: nowMs
   }
-  return options.protected === true || existing?.protected === true ? { ...pin, protected: true } : pin
+  const isProtected = options.protected === true || existing?.protected === true
+  return withPrivacyOf(options, isProtected ? { ...pin, protected: true } : pin)
+}
+
+/** Gives a pin without privacy the privacy of the options. An ordinary public pin keeps its shape. */
+function withPrivacyOf(options: PinOptions, pin: Pin): Pin {
+  if (options.private === true) return { ...pin, private: true, ...(options.isForeign && { isForeign: true }) }
+  return options.private === false && isPrivateByDefault(pin) ? { ...pin, private: false } : pin
 }
 
 /**
@@ -100,8 +108,8 @@ export function prepareUpdate(
   checkExpiry(options, nowMs)
   const depth = options.mode === 'direct' ? { mode: options.mode, maxDepth: DIRECT_DEPTH } : source
   if (existing !== undefined) checkRepin(depth, existing, source.type)
-  const copied = own === undefined ? source : merge([source, own])
-  return {
+  const copied = withoutPrivacy(own === undefined ? source : merge([source, own]))
+  return withPrivacyOf(options, {
     ...copied,
     ...factorsOf(options, copied),
     cid,
@@ -115,7 +123,7 @@ export function prepareUpdate(
     expireAtMs: options.expireAtMs ?? copied.expireAtMs,
     timestampMs: nowMs,
     ...(options.protected === true && { protected: true })
-  }
+  })
 }
 
 /**
@@ -172,6 +180,7 @@ export function mergeOptions(existing: Pin, options: PinOptions, stated: readonl
   const merged: PinOptions = {
     ...existing,
     ...Object.fromEntries(stated.map((name) => [name, options[name]])),
+    ...(stated.includes('private') && { isForeign: options.isForeign }),
     metadata: { ...existing.metadata, ...options.metadata }
   }
   const { replicationFactorMin: min, replicationFactorMax: max } = merged

@@ -33,6 +33,8 @@ const PASS_MS = 24 * 3_600_000
  * other pins have to be read too. For a client, its server reads them.
  */
 const LEAST_SLICE_HELD = 1_000
+/** The pause between comparisons while the node is upgrading, and how it grows with the number of pins. */
+const UPGRADE_PAUSE = { ms: 250, msPerPin: 0.05 } as const
 
 export interface ComparisonsComponents
   extends TrackerParts<'peerId' | 'pinset' | 'connector' | 'listings' | 'store' | 'clock' | 'logger' | 'stopping'> {
@@ -55,6 +57,8 @@ export class Comparisons {
   readonly #intervalMs: number
   #compareAgain = false
   #hasFailed = false
+  /** See `PrivacyFeatures.isUpgrading`. */
+  #isUpgrading = false
   /** The ID after which the next slice begins. */
   #position: string | undefined
   /**
@@ -127,6 +131,7 @@ export class Comparisons {
     const { pinset, store, connector } = this.#components
     const intervalMs = this.#intervalMs
     if (this.#hasFailed) return { delayMs: Math.min(CHECK_MS, intervalMs) }
+    if (this.#isUpgrading) return { delayMs: UPGRADE_PAUSE.ms + Math.round(UPGRADE_PAUSE.msPerPin * store.heldCount) }
     const share = Math.max(PINS_PER_INTERVAL / pinset.count(), intervalMs / PASS_MS)
     const isValid = this.isCompared && this.#comparedRun === connector.embedded?.run()
     if (share >= 1 || !isValid) return { delayMs: intervalMs }
@@ -185,6 +190,14 @@ export class Comparisons {
     return false
   }
 
+  /** Ends the upgrade of the node as soon as it has made all public pins public. */
+  async #continueUpgrade(unpublished: number): Promise<void> {
+    const { connector, stopping: signal } = this.#components
+    const privacy = connector.embedded?.privacy
+    if (unpublished === 0) await privacy?.endUpgrade({ signal })
+    this.#isUpgrading = unpublished > 0 && (await privacy?.isUpgrading({ signal })) === true
+  }
+
   /** Runs one comparison, of a slice or else of all pins. */
   async #compareOnce(slice: Slice | undefined): Promise<void> {
     const { store, runner, logger, connector, stopping: signal } = this.#components
@@ -193,7 +206,8 @@ export class Comparisons {
     try {
       const hasLostIndex =
         run !== this.#reconciledRun && (await connector.embedded?.hasLostIndex?.({ signal })) === true
-      const { queued, lost, last } = await reconcile({ ...this.#components, hasLostIndex }, signal, slice)
+      const { queued, lost, unpublished, last } = await reconcile({ ...this.#components, hasLostIndex }, signal, slice)
+      if (slice === undefined) await this.#continueUpgrade(unpublished)
       this.#hasFailed = false
       this.#position = last
       // A node that has lost one pin may have lost many, for example because it was restored from an old backup.

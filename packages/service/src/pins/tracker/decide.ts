@@ -8,6 +8,7 @@
  */
 
 import type { PeerIdString, Pin, PinMode } from '@quorate/client/api'
+import { isPrivate } from '@quorate/client/api'
 import type { PinsetChange } from '@quorate/ports'
 import { queuedOperation } from './operation.ts'
 import type { Entry } from './operation-store.ts'
@@ -41,6 +42,10 @@ export function covers(state: IpfsPinState, pin: Pick<Pin, 'mode'>): boolean {
   return state === 'recursive' || state === pin.mode
 }
 
+/** True if the IPFS node has the pin, and must only make it public or private. */
+export const hasOtherPrivacy = (pin: Pin, state: IpfsPinState, isPublic: boolean | undefined): boolean =>
+  state === pin.mode && isPublic === isPrivate(pin)
+
 /** A pinset change that adds, updates or removes a single pin. */
 export type PinChange = Exclude<PinsetChange, { type: 'restored' }>
 
@@ -58,7 +63,8 @@ export function decideOnChange(entry: Entry, change: PinChange, peerId: PeerIdSt
     // Protecting a pin, or moving one of its copies between two other peers, changes the pin but not its timestamp. If
     // this peer's copy is already complete, queue nothing for such a change. A queued operation would make the copy
     // appear incomplete.
-    const isSameRequest = before?.timestampMs === pin.timestampMs && before.mode === pin.mode
+    const isSameRequest =
+      before?.timestampMs === pin.timestampMs && before.mode === pin.mode && isPrivate(before) === isPrivate(pin)
     if (isSameRequest && concerns(before, peerId) && entry.held && entry.operation === undefined) return entry
     // Queue the pin even if it was pinned before, because the IPFS node may have lost it. If the node still has the
     // pin, the operation completes immediately.
@@ -80,6 +86,7 @@ export function decideOnChange(entry: Entry, change: PinChange, peerId: PeerIdSt
  * @param placeholder - creates a stand-in pin for an unpin operation whose original pin is no longer known
  * @param hasLostIndex - true if the node has lost its index, so that its pins are missing although it probably still
  *   has their content
+ * @param isPublic - whether the node's pin is public. Undefined for Kubo
  */
 export function decideOnCompare(
   entry: Entry,
@@ -88,13 +95,15 @@ export function decideOnCompare(
   peerId: PeerIdString,
   nowMs: number,
   placeholder: () => Pin,
-  hasLostIndex = false
+  hasLostIndex = false,
+  isPublic?: boolean
 ): Entry {
   const { operation, held } = entry
   if (pin !== undefined && concerns(pin, peerId)) {
     if (operation?.kind === 'pin') return entry
     if (operation === undefined && ipfs === 'unknown') return entry
-    if (operation === undefined && covers(ipfs, pin)) return held ? entry : { operation: undefined, held: true }
+    if (operation === undefined && covers(ipfs, pin) && !hasOtherPrivacy(pin, ipfs, isPublic))
+      return held ? entry : { operation: undefined, held: true }
     if (operation === undefined && held && ipfs === 'absent' && !hasLostIndex) {
       // The IPFS node has lost a pin that it had. Queue the pin again, but mark the operation as failed, so that the
       // status, the alerts and `doctor` show the loss until it is repaired.

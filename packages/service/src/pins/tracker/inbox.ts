@@ -7,6 +7,7 @@
 
 import { limitGarbageInSteps, Wakeup } from '@quorate/base'
 import type { CidString } from '@quorate/client/api'
+import { isPrivate } from '@quorate/client/api'
 import type { StoredLease } from '@quorate/ipfs'
 import type { PinsetChange } from '@quorate/ports'
 import { lineageOf } from '../../state/pins/marks.ts'
@@ -213,7 +214,13 @@ async function decideBatch(
     const lease = before.operation === undefined ? leased.get(pin.cid) : undefined
     // A version that was replaced before the tracker saw it ends with its lease.
     if (lease?.lineage && type === 'unpin' && !before.held && !newest.has(lease)) continue
-    if (lease && type === 'pin' && pin.mode === 'recursive' && concerns(pin, peerId)) {
+    if (
+      lease &&
+      type === 'pin' &&
+      pin.mode === 'recursive' &&
+      concerns(pin, peerId) &&
+      lease.isPublic !== isPrivate(pin)
+    ) {
       updates.push({ id, before, after: { operation: undefined, held: true }, leased: pin })
       continue
     }

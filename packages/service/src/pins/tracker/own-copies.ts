@@ -103,7 +103,7 @@ async function keep(parts: OwnCopiesComponents, root: PinRoot, signal: AbortSign
     }
     if (isRepair) await repairInKubo({ cid, mode }, deadline.signal, onProgress)
     if (!covers((await connector.pinLsCid(cid, { signal })) ?? 'absent', kept))
-      await connector.pin(cid, { mode, signal: deadline.signal, onProgress })
+      await connector.pin(cid, { mode, isPrivate: true, signal: deadline.signal, onProgress })
     await store.exclusive(async () => {
       const [entry] = await store.entries([id])
       // Read the trash again, because the pin may have been purged or restored during the fetch. In that case, record a

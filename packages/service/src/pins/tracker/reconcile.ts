@@ -10,7 +10,7 @@
 import { defaultPinOptions, type Pin } from '@quorate/client/api'
 import { lineageOf } from '../../state/pins/marks.ts'
 import { cidFromBytes, decodePin, readPinHead } from '../../state/pins/pin-codec.ts'
-import { decideOnCompare } from './decide.ts'
+import { concerns, decideOnCompare, hasOtherPrivacy } from './decide.ts'
 import type { LastVersions } from './last-versions.ts'
 import type { IpfsPins } from './listing.ts'
 import { mergePages } from './merge.ts'
@@ -18,7 +18,8 @@ import type { Entry, Update } from './operation-store.ts'
 import type { TrackerParts } from './parts.ts'
 import type { Runner } from './runner.ts'
 
-export interface ReconcileComponents extends TrackerParts<'peerId' | 'pinset' | 'listings' | 'store' | 'clock'> {
+export interface ReconcileComponents
+  extends TrackerParts<'peerId' | 'pinset' | 'listings' | 'store' | 'clock' | 'connector'> {
   /**
    * True if the IPFS node has lost its index since the last comparison. A missing pin then does not mean that its
    * content was lost.
@@ -41,6 +42,8 @@ interface Reconciled {
   queued: number
   /** How many of these operations replace a pin that the IPFS node has lost. */
   lost: number
+  /** The number of public pins that the node has not made public yet, apart from those that have failed. */
+  unpublished: number
   /** The ID at which a slice has ended. Undefined if the comparison has reached the end of the pinset. */
   last: string | undefined
 }
@@ -59,7 +62,7 @@ export async function reconcile(
   const peer = Buffer.from(peerId)
   const after = slice?.after
   using ipfs = await (slice === undefined ? listings.open(signal) : listings.openPartial(signal))
-  const result: Reconciled = { queued: 0, lost: 0, last: undefined }
+  const result: Reconciled = { queued: 0, lost: 0, unpublished: 0, last: undefined }
   let heldLeft = slice?.heldCount ?? Number.POSITIVE_INFINITY
   for await (const page of mergePages([pinset.pages({ signal, after }), store.held(signal, after)])) {
     // There is nothing to compare for a pin that this peer neither holds nor should hold.
@@ -67,7 +70,7 @@ export async function reconcile(
       .filter(([stored, held]) => held !== undefined || readPinHead(stored!.record, peer).isHeld)
       .map(([stored, held]) => ({ id: (stored ?? held)!.id, pin: stored && decodePin(stored.record).pin }))
     if (rows.length === 0) continue
-    const queued = await settle(components, ipfs, rows, signal)
+    const queued = await settle(components, ipfs, rows, result, signal)
     result.queued += queued.length
     result.lost += queued.filter(({ after }) => after.operation?.phase === 'error').length
     heldLeft -= page.filter(([, held]) => held !== undefined).length
@@ -81,9 +84,10 @@ async function settle(
   components: ReconcileComponents,
   ipfs: IpfsPins,
   rows: readonly { id: string; pin: Pin | undefined }[],
+  counts: Pick<Reconciled, 'unpublished'>,
   signal: AbortSignal
 ): Promise<readonly Update[]> {
-  const { peerId, pinset, store, runner, clock, hasLostIndex } = components
+  const { peerId, pinset, store, runner, clock, connector, hasLostIndex } = components
   const asked = rows.map(({ id, pin }) => {
     const { cid, mode } = pin ?? placeholderPin(id)
     return { id, cid, mode }
@@ -95,15 +99,23 @@ async function settle(
     // Query the node only now, with the store locked and the entries read. Each pin then either still has its operation
     // in `entries`, or is already pinned on the node. If the node were queried earlier, a pin that completed in between
     // would show up in neither place, and would appear lost.
-    const states = await ipfs.states(asked)
+    const cids = asked.map(({ cid }) => cid)
+    const [states, arePublic] = await Promise.all([
+      ipfs.states(asked),
+      connector.embedded?.privacy?.arePublic(cids, { signal })
+    ])
     const updates: Update[] = []
     for (const [position, { id, pin: listed }] of rows.entries()) {
       const before = entries[position]
       if (before === undefined) continue
       if (listed && states[position] === 'recursive' && lineageOf(listed) !== undefined) versions.push(listed)
       const placeholder = (): Pin => placeholderPin(id)
+      const [state, isPublic] = [states[position] ?? 'unknown', arePublic?.[position]]
+      const isWithheld =
+        isPublic === false && listed && concerns(listed, peerId) && hasOtherPrivacy(listed, state, false)
+      if (isWithheld && before.operation?.phase !== 'error') counts.unpublished++
       const decide = (pin: Pin | undefined): Entry =>
-        decideOnCompare(before, pin, states[position] ?? 'unknown', peerId, clock.now(), placeholder, hasLostIndex)
+        decideOnCompare(before, pin, state, peerId, clock.now(), placeholder, hasLostIndex, isPublic)
       if (decide(listed) === before) continue
       // The pin from the list may be out of date, so decide again with the current pin.
       const after = decide(await pinset.get(listed?.cid ?? placeholder().cid))

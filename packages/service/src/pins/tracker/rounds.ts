@@ -11,6 +11,7 @@
  * quickly, and shrink otherwise. So no round runs if no member has the content of the waiting pins.
  */
 
+import { isPrivate } from '@quorate/client/api'
 import { lineageOf, MIRRORED_FROM } from '../../state/pins/marks.ts'
 import { isDue, type Operation, type StoredOperation, type TrackerConfig } from './operation.ts'
 import type { OperationStore } from './operation-store.ts'
@@ -104,8 +105,9 @@ export class Rounds {
     if (beforePin) await beforePin()
     const beganMs = clock.elapsed()
     const cids = pins.map(({ operation }) => operation.pin.cid)
+    const options = { signal: this.#stopping.signal, arePrivate: pins.map(({ operation }) => isPrivate(operation.pin)) }
     // An error needs no report, because the ordinary attempts for these pins meet it too.
-    const outcomes = await connector.embedded!.pinSmall!(cids, { signal: this.#stopping.signal }).catch(() => [])
+    const outcomes = await connector.embedded!.pinSmall!(cids, options).catch(() => [])
     const done = pins.filter(({ id, operation }, at) => {
       if (outcomes[at] === 'fetched') onFetched(operation.pin)
       if (outcomes[at] === undefined && this.#running.get(id) === true) this.#passedOver.add(id)

@@ -5,10 +5,11 @@
 
 import { errorMessage } from '@quorate/base'
 import type { CidString, Pin } from '@quorate/client/api'
+import { isPrivate } from '@quorate/client/api'
 import { IpfsRequestError, type PinProgress, type PinRoot } from '@quorate/ipfs'
 import type { Retention } from '@quorate/ports'
 import { clusterClock } from '@quorate/rules'
-import { awaitsParts, lineageOf, MIRRORED_FROM } from '../../state/pins/marks.ts'
+import { awaitsParts, isTreeUpload, lineageOf, MIRRORED_FROM } from '../../state/pins/marks.ts'
 import type { KuboRepair } from './kubo-repair.ts'
 import type { LastVersions } from './last-versions.ts'
 import { failedOperation, formatSeconds, type Operation, postponedOperation, type TrackerConfig } from './operation.ts'
@@ -284,6 +285,9 @@ export class Run {
       mode: pin.mode,
       origins: pin.origins.slice(0, MAX_ORIGINS),
       isAtRemote: MIRRORED_FROM in pin.metadata,
+      isPrivate: isPrivate(pin),
+      // For 0.26.0: until the cluster has privacy, the claim for a copy from elsewhere into a tree cannot say so.
+      isForeign: pin.isForeign ?? (pin.private === undefined && isTreeUpload(pin)),
       updateFrom,
       // The tree of a mirrored datacenter has the same mark as this cluster's tree, but is unrelated to it.
       lineage: lineage === undefined || source === undefined ? lineage : `${lineage} from ${source}`,
@@ -304,7 +308,7 @@ export class Run {
     )
     if (typeof reason === 'string') throw new CopyNeededError(reason)
     this.kept = reason
-    if (reason !== undefined) return
+    if (reason !== undefined) return await this.#components.connector.embedded?.privacy?.withhold(cid, { signal })
     await this.#components.connector.unpin(cid, { signal })
     await this.#components.versions.unpinned(cid)
   }
@@ -321,7 +325,9 @@ export class Run {
     if (connector.embedded === undefined || (await connector.pinLsCid(cid, { signal })) !== 'recursive') return false
     const { pin, kept } = await lookUp(cid, { signal })
     this.kept = kept?.mode === 'recursive' ? kept : undefined
-    if (this.kept !== undefined || pin?.mode === 'recursive') return true
+    if (pin?.mode === 'recursive') return true
+    await connector.embedded.privacy?.withhold(cid, { signal })
+    if (this.kept !== undefined) return true
     if (versions.has(cid)) throw new CopyNeededError('this peer still needs it whole, as its last version of a tree')
     return false
   }

@@ -59,7 +59,8 @@ export const OUTCOME = {
   owned: 15,
   denial: 16,
   tree: 17,
-  fence: 18
+  fence: 18,
+  policy: 19
 } as const
 
 /** @param record - the encoded pin that was removed, if the result is that of a successful unpin */

@@ -28,6 +28,7 @@ import { type NameErrorCode, nameCommands } from '../names/stored-name.ts'
 import { type OwnerErrorCode, type OwnerOperation, ownerCommands } from '../owners/owner-ops.ts'
 import { cidToBytes, encodePin } from '../pins/pin-codec.ts'
 import { writeRemoval } from '../pins/removed-pin.ts'
+import { policyCommands } from '../policy/stored-policy.ts'
 import { eraseCommands } from '../takedown/erase-ops.ts'
 import { type DenialErrorCode, denialCommands } from '../takedown/stored-denial.ts'
 import { treeCommands } from '../trees/tree-ops.ts'
@@ -114,6 +115,7 @@ export const COMMANDS = {
   ...denialCommands,
   ...eraseCommands,
   ...treeCommands,
+  ...policyCommands,
   /** See `fence.ts`. */
   fence: codec.struct({ to: codec.varint })
 }
@@ -335,7 +337,9 @@ export const KIND = {
   withSpareScope: 57,
   fence: 58,
   'tree-commit': 59,
-  'owner-count': 60
+  'owner-count': 60,
+  'privacy-begin': 61,
+  'tree-public': 62
 } as const
 
 /**

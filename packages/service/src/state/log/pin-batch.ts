@@ -29,6 +29,7 @@ import {
 } from '../names/stored-name.ts'
 import type { StoredOwner } from '../owners/stored-owner.ts'
 import { linkedKeys, PinWrites } from '../pins/pin-writes.ts'
+import { POLICY_KEY } from '../policy/stored-policy.ts'
 import {
   NAME_PREFIX,
   PEER_PREFIX,
@@ -90,8 +91,10 @@ export class PinBatch {
     owners: ReadonlyMap<string, StoredOwner> = new Map(),
     denials: StoredDenials = new Map(),
     trees: StoredTrees = new Map(),
-    fence?: Uint8Array
+    fence?: Uint8Array,
+    policy?: Uint8Array
   ) {
+    if (policy !== undefined) this.#values.set(POLICY_KEY, policy)
     if (fence !== undefined) this.#values.set(FENCE_KEY, fence)
     const access: BatchAccess = {
       get: (key) => this.#values.get(key),
@@ -115,6 +118,10 @@ export class PinBatch {
 
   get fence(): Uint8Array | undefined {
     return this.#values.get(FENCE_KEY)
+  }
+
+  get policy(): Uint8Array | undefined {
+    return this.#values.get(POLICY_KEY)
   }
 
   async load(store: StateStore, operations: readonly DecodedOperation[]): Promise<void> {
@@ -225,7 +232,11 @@ export class PinBatch {
       case 'tree-remove':
       case 'tree-purged':
       case 'tree-keep':
+      case 'tree-public':
         return this.pins.trees.perform(index, operation)
+      case 'privacy-begin':
+        this.pins.trees.beginPrivacy(index)
+        return this.#done(index, { ok: true, kind: 'batch' }, NOTHING)
       case 'fence':
         moveFence(this.#access, index, operation.to)
         return { result: { ok: true, kind: 'batch' } }

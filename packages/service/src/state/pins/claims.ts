@@ -10,6 +10,7 @@
  */
 
 import type { CidString, PeerIdString, Pin, PinOptions } from '@quorate/client/api'
+import { isPrivate } from '@quorate/client/api'
 import type { Claim, Claimant } from '@quorate/ports'
 import { withoutMarks } from './marks.ts'
 import { isPart, keepsAllOf } from './removed-pin.ts'
@@ -134,9 +135,18 @@ const most = (a: number, b: number): number => (a === -1 || b === -1 ? -1 : Math
 /**
  * Merges the options of several claims into one pin that satisfies all of them. The pin is recursive if any claim is,
  * and has the highest replication factors and the latest expiry. The remaining options, such as the name, come from the
- * first claim.
+ * first claim. The pin is public if a public claim covers all of its content.
  */
-export const merge = (pins: readonly Pin[]): Pin => pins.reduce(mergeTwo)
+export function merge(pins: readonly Pin[]): Pin {
+  const merged = pins.reduce(mergeTwo)
+  // Commands from before `privacy-begin` must give the same record as in earlier releases.
+  if (pins.length === 1 || pins.every((pin) => pin.private === undefined)) return merged
+  const isPublic = pins.some((pin) => !isPrivate(pin) && pin.mode === merged.mode)
+  const isForeign = !isPublic && pins.some((pin) => pin.isForeign === true)
+  return { ...withoutPrivacy(merged), private: !isPublic, ...(isForeign && { isForeign }) }
+}
+
+export const withoutPrivacy = ({ private: _private, isForeign: _isForeign, ...pin }: Pin): Pin => pin
 
 const mergeTwo = (first: Pin, second: Pin): Pin => ({
   ...first,

@@ -12,6 +12,7 @@ import { ByteReader, ByteWriter, MalformedError } from '@quorate/base'
 import {
   cidToBytes as bytesOfCid,
   type CidString,
+  isPrivateByDefault,
   type Pin,
   type PinMode,
   type PinType,
@@ -30,6 +31,23 @@ const PIN_TYPES: readonly PinType[] = ['pin', 'meta-pin', 'clusterdag-pin', 'sha
 
 /** The bit in the type byte that marks a protected pin. */
 const PROTECTED = 0x80
+/** The bits in the type byte for `private` and `isForeign`. They need `PRIVACY_LEVEL`. */
+const [PRIVATE, PUBLIC, FOREIGN] = [0x40, 0x20, 0x10]
+const TYPE_BITS = 0x0f
+
+/** An ordinary public pin has no bits, so that it has the same record in every release. */
+export function privacyBits(pin: Pin): number {
+  if (pin.private === true) return PRIVATE | (pin.isForeign === true ? FOREIGN : 0)
+  return pin.private === false && isPrivateByDefault(pin) ? PUBLIC : 0
+}
+
+/** @throws {MalformedError} if `privacyBits` cannot have returned the bits */
+export function privacyOfBits(bits: number): Pick<Pin, 'private' | 'isForeign'> {
+  if (bits === 0) return {}
+  if (bits === PRIVATE || bits === PUBLIC) return { private: bits === PRIVATE }
+  if (bits === (PRIVATE | FOREIGN)) return { private: true, isForeign: true }
+  throw new MalformedError(`a pin has the unknown flags ${bits}`)
+}
 
 /**
  * All decoded pins share these empty values. Thousands of recent pins stay in memory, and V8 copies each of their
@@ -78,7 +96,7 @@ export function encodePin(pin: Pin): Uint8Array {
   if (type < 0) throw new TypeError(`cannot encode a pin of type ${JSON.stringify(pin.type)}`)
   const writer = new ByteWriter()
   writer.u8(PIN_RECORD_VERSION)
-  writer.u8(type | (pin.protected === true ? PROTECTED : 0))
+  writer.u8(type | (pin.protected === true ? PROTECTED : 0) | privacyBits(pin))
   writer.bytes(cidToBytes(pin.cid))
   writer.varint(pin.replicationFactorMin + 1)
   writer.varint(pin.replicationFactorMax + 1)
@@ -116,7 +134,7 @@ export function decodePin(record: Uint8Array): { pin: Pin; cidBytes: Uint8Array 
       `a pin record has version ${version}, and this release reads version ${PIN_RECORD_VERSION}`
     )
   const typeByte = reader.u8()
-  const type = PIN_TYPES[typeByte & ~PROTECTED]
+  const type = PIN_TYPES[typeByte & TYPE_BITS]
   if (type === undefined) throw new MalformedError(`a pin has the unknown type ${typeByte}`)
   const cidBytes = reader.bytes()
   const cid = cidFromBytes(cidBytes)
@@ -151,7 +169,9 @@ export function decodePin(record: Uint8Array): { pin: Pin; cidBytes: Uint8Array 
     reference,
     timestampMs: timestampSeconds * 1000
   }
-  return { pin: (typeByte & PROTECTED) === 0 ? pin : { ...pin, protected: true }, cidBytes }
+  if (typeByte <= TYPE_BITS) return { pin, cidBytes }
+  const protection = (typeByte & PROTECTED) !== 0 && { protected: true }
+  return { pin: { ...pin, ...protection, ...privacyOfBits(typeByte & ~(PROTECTED | TYPE_BITS)) }, cidBytes }
 }
 
 /**
@@ -188,7 +208,7 @@ export interface PinHead {
 export function readPinHead(record: Uint8Array, peer: Buffer): PinHead {
   const reader = new ByteReader(record)
   reader.u8()
-  const type = PIN_TYPES[reader.u8() & ~PROTECTED] ?? 'pin'
+  const type = PIN_TYPES[reader.u8() & TYPE_BITS] ?? 'pin'
   const cid = cidFromBytes(reader.bytes())
   reader.varint()
   reader.varint()

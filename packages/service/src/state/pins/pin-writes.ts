@@ -9,6 +9,7 @@
  */
 
 import type { CidString, Pin } from '@quorate/client/api'
+import { isPrivate } from '@quorate/client/api'
 import type { Claim, Claimant, PinsetChange } from '@quorate/ports'
 import type { BatchAccess, CommandContext, StoredPin } from '../log/batch-access.ts'
 import { type CommandOutcome, OUTCOME, refusal } from '../log/op-results.ts'
@@ -20,6 +21,7 @@ import { decodeOwned, ownedKey } from '../owners/owned-content.ts'
 import { claimsIn } from '../owners/owner-ops.ts'
 import { OwnerWrites, type SharedChange } from '../owners/owner-writes.ts'
 import type { StoredOwner } from '../owners/stored-owner.ts'
+import { policyIn, putPolicy } from '../policy/stored-policy.ts'
 import { OWNED_PREFIX, PIN_PREFIX, SUPERSEDED_PREFIX, TRASH_PREFIX } from '../store/state-store.ts'
 import { type ClaimRemoval, erasedMessage } from '../takedown/erase-ops.ts'
 import { isEmptyVersion, rootsOf, type StoredTrees } from '../trees/stored-tree.ts'
@@ -175,6 +177,7 @@ export class PinWrites {
 
   #treeCidsIn(operation: DecodedOperation): readonly CidString[] {
     if (operation.kind === 'erase') return this.trees.withStaged().flatMap((id) => this.trees.claimed(id))
+    if (operation.kind === 'privacy-begin') return this.trees.ids().flatMap((id) => this.trees.claimed(id))
     if (operation.kind === 'owner-remove') return this.trees.claimed(operation.owner)
     if (!('tree' in operation)) return []
     const staged = 'staged' in operation ? rootsOf(operation.staged) : []
@@ -479,6 +482,8 @@ export class PinWrites {
     const key = pinKey(cidBytes)
     const before = this.#batch.get(key)
     this.#batch.set(key, value)
+    const policy = isPrivate(change.pin) ? policyIn(this.#batch) : undefined
+    if (policy?.hasPrivateContent === false) putPolicy(this.#batch, index, { ...policy, hasPrivateContent: true })
     if (hasSuperseded(before) !== hasSuperseded(value))
       this.#batch.set(supersededKey(cidBytes), hasSuperseded(value) ? NOTHING : undefined)
     const staysHidden = isHidden(before) && (value === undefined || isHidden(value))

@@ -8,8 +8,8 @@
  * The first byte of the long form is 3 if a claim is superseded. It is 4 if the pin is hidden
  * from the API because it has only superseded claims.
  *
- * The claim of an owner is stored with only its replication factors, depth and times, because thousands of owners may
- * claim the same CID.
+ * The claim of an owner is stored with only its replication factors, depth, times and privacy, because thousands of
+ * owners may claim the same CID.
  *
  * The long form is sent to other peers only inside snapshots.
  *
@@ -40,10 +40,11 @@ import {
   treeClaimant,
   UPLOAD,
   unlessHidden,
-  withOnly
+  withOnly,
+  withoutPrivacy
 } from './claims.ts'
 import { isManaged, MIRRORED_FROM, PART_OF } from './marks.ts'
-import { cidToBytes, decodePin, encodePin } from './pin-codec.ts'
+import { cidToBytes, decodePin, encodePin, privacyBits, privacyOfBits } from './pin-codec.ts'
 
 const WITH_CLAIMS = 2
 const WITH_SUPERSEDED = 3
@@ -91,7 +92,8 @@ function encodeBare(pin: Pin): Uint8Array {
   const writer = new ByteWriter(32)
   for (const number of [pin.replicationFactorMin, pin.replicationFactorMax, pin.maxDepth]) writer.varint(number + 1)
   for (const ms of [pin.expireAtMs ?? 0, pin.timestampMs]) writer.varint(Math.floor(ms / 1000))
-  return writer.finish()
+  const bits = privacyBits(pin)
+  return (bits === 0 ? writer : writer.u8(bits)).finish()
 }
 
 function decodeBare(record: Uint8Array, shared: Pin): Pin {
@@ -99,9 +101,18 @@ function decodeBare(record: Uint8Array, shared: Pin): Pin {
   const [replicationFactorMin, replicationFactorMax] = [reader.varint() - 1, reader.varint() - 1]
   const maxDepth = reader.varint() - 1
   const times = { expireAtMs: reader.varint() * 1000 || undefined, timestampMs: reader.varint() * 1000 }
+  const privacy = privacyOfBits(reader.remaining > 0 ? reader.u8() : 0)
   reader.end()
   const mode = maxDepth === 0 ? 'direct' : 'recursive'
-  return { ...bare(shared), replicationFactorMin, replicationFactorMax, maxDepth, mode, ...times }
+  return {
+    ...withoutPrivacy(bare(shared)),
+    replicationFactorMin,
+    replicationFactorMax,
+    maxDepth,
+    mode,
+    ...times,
+    ...privacy
+  }
 }
 
 /**

@@ -17,6 +17,7 @@ import { decodePin } from '../pins/pin-codec.ts'
 import { pinKey, supersededKey, trashKey } from '../pins/pin-writes.ts'
 import { decodeEntry } from '../pins/removed-pin.ts'
 import { decodeClaims, hasClaims, hasSuperseded, recordIn } from '../pins/stored-claims.ts'
+import { decodePolicy, POLICY_KEY } from '../policy/stored-policy.ts'
 import { chunkKey, decodeChunk } from '../takedown/erase-ops.ts'
 import { decodeDenial, hashOfCid } from '../takedown/stored-denial.ts'
 import { decodePurged, decodeTree, purgedKey, treeKey } from '../trees/stored-tree.ts'
@@ -31,6 +32,7 @@ import {
   OWNER_PREFIX,
   PEER_PREFIX,
   PIN_PREFIX,
+  POLICY_PREFIX,
   PURGED_PREFIX,
   REVOKED_PREFIX,
   SERIES_PREFIX,
@@ -100,6 +102,13 @@ const STORAGE: Record<Exclude<StoredRecord['kind'], 'session'>, Storage> = {
     keysOf: (value) => {
       decodeFence(value)
       return [FENCE_KEY]
+    }
+  },
+  policy: {
+    prefix: POLICY_PREFIX,
+    keysOf: (value) => {
+      decodePolicy(value)
+      return [POLICY_KEY]
     }
   }
 }

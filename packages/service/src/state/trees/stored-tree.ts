@@ -86,6 +86,8 @@ const storedTree = codec.struct({
 export interface StoredTree extends codec.Value<typeof storedTree> {
   /** How long removed files are kept. @default `cluster.keep_removed` */
   readonly keepMs?: number | undefined
+  /** Whether strangers may get the tree and its past. */
+  readonly isPublic?: true | undefined
 }
 
 export type StoredTrees = ReadonlyMap<string, StoredTree>
@@ -93,6 +95,8 @@ export type StoredTrees = ReadonlyMap<string, StoredTree>
 const RECORD_VERSION = 1
 /** The version of a record that ends with `keepMs`. */
 const WITH_RETENTION = 2
+/** The version of the record of a public tree, which ends with an optional `keepMs`. */
+const PUBLIC = 3
 /** An entry of `edits` is the beginning of the hash of the edit's ID, followed by the revision that it produced. */
 const HASH_BYTES = 10
 const REVISION_BYTES = 6
@@ -136,7 +140,15 @@ export function wasApplied(tree: StoredTree, editId: string, sinceRevision: numb
   return isFull && edits.readUIntBE(HASH_BYTES, REVISION_BYTES) > sinceRevision ? undefined : false
 }
 
+const publicRetention = codec.optional(codec.varint, strictFlag)
+
 export function encodeTree(tree: StoredTree): Uint8Array {
+  if (tree.isPublic === true) {
+    const writer = new ByteWriter().u8(PUBLIC)
+    storedTree.write(writer, tree)
+    publicRetention.write(writer, tree.keepMs)
+    return writer.finish()
+  }
   const writer = new ByteWriter().u8(tree.keepMs === undefined ? RECORD_VERSION : WITH_RETENTION)
   storedTree.write(writer, tree)
   return (tree.keepMs === undefined ? writer : writer.varint(tree.keepMs)).finish()
@@ -145,12 +157,13 @@ export function encodeTree(tree: StoredTree): Uint8Array {
 /** @throws {MalformedError} if the bytes are not exactly one record */
 export function decodeTree(record: Uint8Array): StoredTree {
   const reader = new ByteReader(record)
-  const version = codec.readVersion(reader, 'a tree', WITH_RETENTION)
+  const version = codec.readVersion(reader, 'a tree', PUBLIC)
   const { edits, ...head } = storedTree.read(reader)
-  const keepMs = version === WITH_RETENTION ? reader.varint() : undefined
+  const isPublic = version === PUBLIC
+  const keepMs = isPublic ? publicRetention.read(reader) : version === WITH_RETENTION ? reader.varint() : undefined
   reader.end()
   if (edits.length % EDIT_BYTES !== 0) throw new MalformedError(`the edits of a tree have ${edits.length} bytes`)
-  return { ...head, edits, keepMs }
+  return { ...head, edits, keepMs, ...(isPublic && { isPublic }) }
 }
 
 /**

@@ -52,6 +52,8 @@ export const treeCommands = {
   /** Replaces the list of the files that were purged from a tree. It precedes the switch that purges them. */
   'tree-purged': codec.struct({ ...head, purged: purgedFiles }),
   /** Sets the retention period. It does not depend on the revision. */
-  'tree-keep': codec.struct({ ...head, keepMs: codec.optionalVarint })
+  'tree-keep': codec.struct({ ...head, keepMs: codec.optionalVarint }),
+  /** Makes a tree public or private, with its past. It does not depend on the revision, and needs `privacy-begin`. */
+  'tree-public': codec.struct({ ...head, isPublic: strictFlag })
 }
 export type TreeOperation = codec.Commands<typeof treeCommands>

@@ -24,6 +24,7 @@ import {
 } from '../pins/claims.ts'
 import { LINEAGE, lineageFor } from '../pins/marks.ts'
 import { keepsAllOf } from '../pins/removed-pin.ts'
+import { policyIn, putPolicy } from '../policy/stored-policy.ts'
 import { erasedMessage } from '../takedown/erase-ops.ts'
 import {
   encodePurged,
@@ -92,9 +93,24 @@ export class TreeWrites {
     return [...rootsOf(current), ...rootsOf(staged)]
   }
 
+  ids(): string[] {
+    return [...new Set([...this.#stored.keys(), ...this.changed.keys()])].sort()
+  }
+
   /** Returns the IDs of the trees that have a staged version. */
   withStaged(): string[] {
-    return [...new Set([...this.#stored.keys(), ...this.changed.keys()])].filter((id) => this.get(id).staged).sort()
+    return this.ids().filter((id) => this.get(id).staged)
+  }
+
+  /** Applies `privacy-begin`. The claims of trees must say that they are private, because others can inherit them. */
+  beginPrivacy(index: number): void {
+    if (policyIn(this.#batch) !== undefined) return
+    putPolicy(this.#batch, index, { hasPrivateContent: false })
+    for (const id of this.ids()) this.#claimAgain(index, this.get(id))
+  }
+
+  #claimAgain(index: number, tree: StoredTree): void {
+    for (const cid of new Set(this.claimed(tree.id))) this.#claim(index, tree, cid, [])
   }
 
   perform(index: number, command: TreeOperation): CommandOutcome {
@@ -108,6 +124,10 @@ export class TreeWrites {
     const tree = this.get(command.tree)
     if (tree.id !== '' && this.#owners.get(tree.id) === undefined) return missing(tree.id)
     if (command.kind === 'tree-keep') return void this.#put(index, { ...tree, keepMs: command.keepMs })
+    if (command.kind === 'tree-public') {
+      this.#put(index, { ...tree, isPublic: command.isPublic || undefined })
+      return void this.#claimAgain(index, this.get(tree.id))
+    }
     if (command.revision !== tree.revision)
       return { code: 'TREE_CHANGED', message: `the tree has the revision ${tree.revision}, not ${command.revision}` }
     if (command.kind === 'tree-remove') return void this.remove(index, tree.id)
@@ -189,7 +209,8 @@ export class TreeWrites {
     } else for (const cid of releases) this.#release(index, UPLOAD, cid)
     const revision = before.revision + 1
     const edits = withEdits(before.edits, command.editIds, revision)
-    const tree = { id, revision, current, bytes, expiresAtMs: command.expiresAtMs, edits, keepMs: before.keepMs }
+    const settings = { keepMs: before.keepMs, ...(before.isPublic && { isPublic: before.isPublic }) }
+    const tree = { id, revision, current, bytes, expiresAtMs: command.expiresAtMs, edits, ...settings }
     const moved = this.#movedTo(old, staged)
     if (before.staged === undefined) this.#claimStaged(index, before, staged)
     for (const cid of rootsOf(current))
@@ -232,11 +253,14 @@ export class TreeWrites {
    *
    * @param holders - the new allocations. If the CID has other claims, their holders are kept too
    */
-  #claim(index: number, { id, current, staged }: StoredTree, cid: CidString, holders: readonly PeerIdString[]): void {
+  #claim(index: number, tree: StoredTree, cid: CidString, holders: readonly PeerIdString[]): void {
+    const { id, current, staged } = tree
     const claimant = treeClaimant(id)
     const versions = [current, staged].flatMap((version) => (rootsOf(version).includes(cid) ? version! : []))
     const before = this.#pins.read(cid)
-    const { pin, claims } = withClaim(before, { claimant, pin: merge(versions.map((one) => pinOfTree(id, one, cid))) })
+    const own = merge(versions.map((one) => pinOfTree(id, one, cid)))
+    const privacy = policyIn(this.#batch) && { private: tree.isPublic !== true }
+    const { pin, claims } = withClaim(before, { claimant, pin: { ...own, ...privacy } })
     const present = before?.pin.allocations ?? []
     const peers = [...new Set([...(claims.length > 1 || holders.length === 0 ? present : []), ...holders])]
     // No allocations mean that every peer holds the pin. It stays that way while too few holders are known.
@@ -255,7 +279,8 @@ export class TreeWrites {
   }
 
   #put(index: number, tree: StoredTree): void {
-    const isGone = tree.current === undefined && tree.staged === undefined && tree.keepMs === undefined
+    const isGone =
+      tree.current === undefined && tree.staged === undefined && (tree.keepMs ?? tree.isPublic) === undefined
     const record = isGone ? undefined : encodeTree(tree)
     this.changed.set(tree.id, isGone ? undefined : tree)
     this.#batch.set(treeKey(tree.id), record)

@@ -93,7 +93,7 @@ export function ownerContent(
         using room = await rooms.open(owner, call)
         const upload = new OwnerUpload(parts, room, { noPin: !isPinned, format: 'unixfs' }, call)
         await upload.admit(block)
-        const stored = await connector.putBlocks(ReadableStream.from([block]), call)
+        const stored = await connector.putBlocks(ReadableStream.from([block]), { ...call, isPublic: true })
         try {
           await upload.keepBlock(block.cid)
         } finally {

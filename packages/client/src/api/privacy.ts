@@ -1,0 +1,20 @@
+/** Tells private pins from public pins (decision 0108). Strangers get only the content of public pins. */
+
+import type { Pin } from './pin-codec.ts'
+import { readShareId } from './share-id.ts'
+import { resemblesTreePin } from './tree-mark.ts'
+
+type Described = Pick<Pin, 'cid' | 'name' | 'metadata' | 'private'>
+
+/** Every ID of a share begins with this, so other CIDs need not be decoded. */
+const INLINE_CBOR = 'bafyqa'
+
+/**
+ * Whether a pin is private if it does not say: the pins of trees and of shares are. The pins that were made before the
+ * cluster had private content do not say.
+ */
+export const isPrivateByDefault = (pin: Described): boolean =>
+  resemblesTreePin(pin) || (pin.cid.startsWith(INLINE_CBOR) && readShareId(pin.cid) !== undefined)
+
+/** Whether the content of a pin or of a claim is withheld from strangers, unless a public pin contains it too. */
+export const isPrivate = (pin: Described): boolean => pin.private ?? isPrivateByDefault(pin)

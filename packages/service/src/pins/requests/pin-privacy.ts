@@ -1,0 +1,155 @@
+/**
+ * Decides on a server whether a requested pin is private, and whether strangers may be asked for a block (decision
+ * 0108). Both depend on whether the cluster holds the content only privately. Used for the pins of operators and owners.
+ */
+
+import type { AbortOptions } from '@quorate/base'
+import {
+  ApiError,
+  type CidString,
+  isPrivate,
+  isPrivateByDefault,
+  type PeerIdString,
+  type Pin,
+  type PinOptions,
+  type PinRequest,
+  readShareId
+} from '@quorate/client/api'
+import type { PrivacySwitch } from '../../cluster/consensus/privacy-switch.ts'
+import type { PinsetState } from '../../state/pinset-state.ts'
+import type { Turnout, VisibilitySurvey } from '../copies/visibility-survey.ts'
+import { concerns } from '../tracker/decide.ts'
+
+export interface PinPrivacyComponents {
+  readonly state: Pick<PinsetState, 'policy' | 'trees' | 'get' | 'list'>
+  readonly survey: Pick<VisibilitySurvey, 'of'>
+  readonly privacySwitch: Pick<PrivacySwitch, 'tryOn' | 'require'>
+}
+
+/** The claims that a request builds on. */
+export interface EarlierClaims {
+  /** The requester's present claim on the CID. */
+  readonly own: Pin | undefined
+  /** The pin that the request updates or replaces. */
+  readonly source: Pin | undefined
+}
+
+type Privacy = Pick<PinOptions, 'private' | 'isForeign'>
+
+/** How the cluster holds a block. It is `unknown` if no member that has answered has it, but another one may. */
+type Holding = 'public' | 'private' | 'elsewhere' | 'unknown'
+
+export class PinPrivacy {
+  readonly #parts: PinPrivacyComponents
+  /** The last search for a private pin of which only silent members have a copy. */
+  #search: { readonly turnout: string; readonly found: Promise<Pin | undefined> } | undefined
+
+  constructor(components: PinPrivacyComponents) {
+    this.#parts = components
+  }
+
+  /** Implements `Pins.mayReveal`. */
+  async mayReveal(cid: CidString, call: AbortOptions): Promise<boolean> {
+    const holding = await this.#holdingOf(cid, call)
+    return holding === 'public' || holding === 'elsewhere'
+  }
+
+  /**
+   * Returns the request with the privacy that its pin gets.
+   *
+   * @throws {ApiError} `not-ready` if the content may be private, but its holders do not answer
+   * @throws {FeatureOffError} if the pin would be private, and a server cannot keep it so
+   */
+  async decide<R extends PinRequest>(request: R, earlier: EarlierClaims, call: AbortOptions): Promise<R> {
+    const { own } = earlier
+    const privacy = await this.#privacyOf(request, earlier, call)
+    const options = { ...request.options, isForeign: undefined, ...privacy }
+    // For 0.26.0: a pin with the marks of a tree cannot say yet that it is public.
+    const hasMarks = [{ ...options, cid: request.cid }, own].some((pin) => pin && isPrivateByDefault(pin))
+    if (hasMarks && !(await this.#parts.privacySwitch.tryOn(call))) options.private = undefined
+    const isSame = own !== undefined && isPrivate(own) === (privacy.private ?? true)
+    const others = request.stated?.filter((name) => name !== 'private')
+    return { ...request, options, stated: others && (isSame ? others : [...others, 'private']) }
+  }
+
+  async #privacyOf({ cid, options }: PinRequest, { own, source }: EarlierClaims, call: AbortOptions): Promise<Privacy> {
+    const { privacySwitch } = this.#parts
+    const isShare = readShareId(cid) !== undefined
+    if (isShare && options.private === false)
+      throw new ApiError('bad-request', `${cid} is a share, which is never public`)
+    if (options.private === false) return { private: false }
+    if (own !== undefined && (isPrivate(own) || options.private === undefined))
+      return { private: own.private ?? (isPrivate(own) ? undefined : false), isForeign: own.isForeign }
+    const isAsked = isShare || (options.private ?? (source !== undefined && isPrivate(source)))
+    const holding = await this.#holdingOf(cid, call)
+    if (holding === 'unknown' && !isAsked) throw unknownPrivacy(cid)
+    if (holding !== 'private' && !isAsked) return { private: false }
+    // For 0.26.0: a share is private without saying so.
+    if (isShare && !(await privacySwitch.tryOn(call))) return { private: undefined }
+    await privacySwitch.require(`${cid} cannot get a private pin`, call)
+    return { private: true, isForeign: holding === 'elsewhere' || undefined }
+  }
+
+  async #holdingOf(cid: CidString, call: AbortOptions): Promise<Holding> {
+    const { state, survey } = this.#parts
+    const pin = await state.get(cid)
+    if (pin?.mode === 'recursive' && !isPrivate(pin)) return 'public'
+    if (pin !== undefined && pin.isForeign !== true && isPrivate(pin)) {
+      const { visibility } = await survey.of(cid, call)
+      return visibility === 'public' ? 'public' : 'private'
+    }
+    if (!(state.policy()?.hasPrivateContent ?? state.trees().size > 0)) return 'elsewhere'
+    const { visibility, ...turnout } = await survey.of(cid, call)
+    if (visibility === 'public' || visibility === 'private') return visibility
+    return visibility === 'absent' && (await this.#hasUnreachablePin(turnout)) ? 'unknown' : 'elsewhere'
+  }
+
+  /**
+   * Whether a private pin has silent holders, and none that has answered. New pins go to members that answer, so the
+   * pinset is searched only once for each turnout.
+   */
+  async #hasUnreachablePin({ answered, silent }: Turnout): Promise<boolean> {
+    if (silent.size === 0) return false
+    const { state } = this.#parts
+    const holds = (peers: ReadonlySet<PeerIdString>, pin: Pin): boolean =>
+      peers.values().some((id) => concerns(pin, id))
+    const isUnreachable = (pin: Pin | undefined): boolean =>
+      pin !== undefined && isPrivate(pin) && holds(silent, pin) && !holds(answered, pin)
+    const search = async (): Promise<Pin | undefined> => {
+      for await (const pin of state.list()) if (isUnreachable(pin)) return pin
+      return undefined
+    }
+    const turnout = `${[...answered].sort()} without ${[...silent].sort()}`
+    for (;;) {
+      const last = this.#search?.turnout === turnout ? this.#search : { turnout, found: search() }
+      this.#search = last
+      const found = await last.found.catch((error: unknown) => {
+        this.#search = undefined
+        throw error
+      })
+      if (found === undefined) return false
+      if (isUnreachable(await state.get(found.cid))) return true
+      if (this.#search === last) this.#search = undefined
+    }
+  }
+}
+
+const unknownPrivacy = (cid: CidString): ApiError =>
+  new ApiError(
+    'not-ready',
+    `cannot tell whether ${cid} is private, because peers that hold private content do not answer. Try again later, or pin it with --public or --private`
+  )
+
+/** Explains the privacy of a pin that a request has made, if the request has not asked for it or has not got it. */
+export function privacyWarning(
+  asked: PinOptions,
+  before: Pin | undefined,
+  claim: Pin,
+  merged?: Pin
+): string | undefined {
+  if (asked.private === true && merged !== undefined && !isPrivate(merged))
+    return `${claim.cid} stays public, because it has another claim. See quorate-ctl pin why`
+  const isSurprise = asked.private === undefined && before === undefined && readShareId(claim.cid) === undefined
+  if (!isSurprise || !isPrivate(claim)) return undefined
+  return `${claim.cid} is pinned privately, so strangers cannot get it. To publish it, pin it with --public`
+}
