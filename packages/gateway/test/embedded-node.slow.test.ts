@@ -8,12 +8,13 @@ import { join } from 'node:path'
 import { it } from 'node:test'
 import { createEmbeddedConnector } from '@quorate/ipfs/embedded'
 import { importer } from 'ipfs-unixfs-importer'
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
+import { sha256 } from 'multiformats/hashes/sha2'
 import { section } from '../../service/test/api/rest/api-server.ts'
 import { silent } from '../../service/test/cluster/consensus/fakes.ts'
 import { createGateway } from '../src/gateway.ts'
 
-it('sends the right bytes while another reader pauses, and nothing after unpin and a collection', async (t) => {
+it('sends the right bytes while another reader pauses, nothing private, and nothing after a collection', async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'quorate-gateway-'))
   const connector = createEmbeddedConnector({
     folder,
@@ -80,6 +81,17 @@ it('sends the right bytes while another reader pauses, and nothing after unpin a
   for (const answer of [read, fromMemory]) await check(answer, 0, 100)
   await check(await fetch(small, { headers: { Range: 'bytes=5-9' } }), 5, 10)
   assert.equal((await fetch(small, { headers: { 'If-None-Match': read.headers.get('etag')! } })).status, 304)
+
+  const secret = { cid: CID.createV1(0x55, await sha256.digest(Uint8Array.of(1))).toString(), bytes: Uint8Array.of(1) }
+  const unknown = CID.createV1(0x55, await sha256.digest(Uint8Array.of(2))).toString()
+  await connector.putBlocks(ReadableStream.from([secret]))
+  await connector.pin(secret.cid, { mode: 'recursive', isPrivate: true })
+  const answersFor = (cid: string) =>
+    Array.fromAsync([`ipfs/${cid}`, `ipfs/${cid}?format=car`, `routing/v1/providers/${cid}`], async (path) => {
+      const answer = await fetch(new URL(`/${path}`, url))
+      return [answer.status, (await answer.text()).replaceAll(cid, 'CID')]
+    })
+  assert.deepEqual(await answersFor(secret.cid), await answersFor(unknown), 'a private block looks like an unknown one')
 
   await connector.unpin(root)
   for await (const _ of connector.repoGc());

@@ -109,6 +109,7 @@ describe('the reference of the HTTP API', () => {
       const isOfTree = /^\/(?:files|sync)/.test(path)
       const required = name === 'listing' ? { path: samples.path! } : isOfTree ? { ...requiredInTree } : {}
       if (name === 'filesChmod') Object.assign(required, { mode: '644' })
+      if (name === 'filesPublic') Object.assign(required, { public: 'false' })
       if (name === 'filesRollback') Object.assign(required, { to: 'bafkqaaa' })
       // An upload into the tree refuses the options of a pin unless it is pinned too.
       if (name === 'filesAdd') Object.assign(required, { 'no-pin': 'false' })

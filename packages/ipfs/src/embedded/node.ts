@@ -281,6 +281,7 @@ export class EmbeddedNode {
       this.#upkeep.start(() => {
         this.#scrubber.start()
         this.#sealer.start()
+        this.publicity.resume()
       })
       this.collector.start()
       void this.#upkeep.settled().then(() => this.sizes.worker.start())

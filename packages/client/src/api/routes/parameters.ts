@@ -108,7 +108,8 @@ export const pinParameters: readonly string[] = [
   'origins',
   'pin-update',
   'meta-<key>',
-  'protected'
+  'protected',
+  'private'
 ]
 
 /** The names of the query parameters of `/add`. */

@@ -96,7 +96,7 @@ export const syncRoutes = {
     parameters: [
       'base',
       'keep',
-      ...pinParameters.filter((name) => !/^(?:expire-|protected|mode|pin-update)/.test(name))
+      ...pinParameters.filter((name) => !/^(?:expire-|protected|private|mode|pin-update)/.test(name))
     ],
     answer: stored,
     meaning:

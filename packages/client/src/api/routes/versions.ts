@@ -41,7 +41,7 @@ export const versionRoutes = {
     params: nameParams,
     query: addOptionsQuery,
     parameters: addParameters.filter(
-      (name) => !/^(?:auto-name|expire-|protected|no-pin|only-hash|shard|format)/.test(name)
+      (name) => !/^(?:auto-name|expire-|protected|private|no-pin|only-hash|shard|format)/.test(name)
     ),
     body: 'multipart',
     answer: addedEntries,
@@ -54,7 +54,10 @@ export const versionRoutes = {
     forNames: true,
     params: versionParams,
     query: publishVersionQuery,
-    parameters: ['keep', ...pinParameters.filter((name) => !/^(?:expire-|protected|mode|pin-update)/.test(name))],
+    parameters: [
+      'keep',
+      ...pinParameters.filter((name) => !/^(?:expire-|protected|private|mode|pin-update)/.test(name))
+    ],
     answer: objectOf(nameVersionsCodec),
     meaning:
       'Publishes a CID as the new version of an IPNS name. The peer pins the CID, waits for its copies, and points the name to it. If the name then has more than `keep` versions, the oldest are unpinned.'
@@ -81,7 +84,7 @@ export const versionRoutes = {
     ownerRole: 'pin',
     params: pathParams('ipns'),
     query: pinOptionsQuery,
-    parameters: pinParameters.filter((name) => name !== 'protected' && name !== 'pin-update'),
+    parameters: pinParameters.filter((name) => !/^(?:protected|private|pin-update)/.test(name)),
     answer: objectOf(pinCodec),
     meaning:
       'Follows an `/ipns/` path: pins the content that the path points to, and moves the pin whenever the path points to new content.'

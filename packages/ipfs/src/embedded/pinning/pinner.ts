@@ -103,10 +103,8 @@ export class Pinner {
     assertHashKnown(cid)
     if (options.mode === 'recursive') assertCodecKnown(cid)
     // A lease leaves a public pin public, because its write may fail.
-    if (options.isPrivate === true && options.withLease === undefined && pins.isPublic(cid)) {
-      await publicity.withhold(cid)
-      publicity.withdrawSoon()
-    }
+    if (options.isPrivate === true && options.withLease === undefined && pins.isPublic(cid))
+      await publicity.withdraw(cid)
     await this.#pin(cid, options, signal, onProgress)
   }
 

@@ -21,6 +21,8 @@ import { SpillingStack } from './spilling-stack.ts'
 
 /** The index key whose value is `#upgradedPack`. */
 const UPGRADE_KEY = '/upgraded-pack'
+/** The index has this key while a withdrawal is owed, so that a restart repeats it. */
+const OWED_KEY = '/withdrawing'
 /** Memory for the set of public blocks, beyond which it continues in temporary files. */
 const MARK_BYTES = 32 * 1024 * 1024
 
@@ -85,10 +87,11 @@ export class Publicity {
     return this.#parts.blocks.commit([{ type: 'put', key: UPGRADE_KEY, value: Buffer.from(String(pack)) }])
   }
 
-  /** The index may have lost labels, so every public pin must be walked again. */
+  /** The index may have lost a label or its removal. So all blocks are private until their pins are walked again. */
   async onIndexDamaged(signal: AbortSignal): Promise<void> {
     await this.endUpgrade()
     await this.#parts.pins.withholdAll(signal)
+    await this.#withdraw(signal)
   }
 
   /** Whether strangers may get a block, provided that it is stored. @param key - its `blockKey` */
@@ -127,8 +130,22 @@ export class Publicity {
     if (this.#parts.pins.isPublic(cid)) await this.#parts.blocks.commit([privacyChange(cid, false)])
   }
 
-  /** Runs a withdrawal in the background. Requests that arrive before it has begun share it. */
-  withdrawSoon(): void {
+  /** Makes a pin private, and withdraws its blocks in the background. */
+  async withdraw(cid: CID): Promise<void> {
+    await this.#parts.blocks.commit([
+      privacyChange(cid, false),
+      { type: 'put', key: OWED_KEY, value: Uint8Array.of(1) }
+    ])
+    this.#withdrawSoon()
+  }
+
+  /** Repeats a withdrawal that a restart has interrupted. */
+  resume(): void {
+    if (this.#parts.blocks.index.get(OWED_KEY) !== undefined) this.#withdrawSoon()
+  }
+
+  /** Requests that arrive before the withdrawal has begun share it. */
+  #withdrawSoon(): void {
     if (this.#isRequested) return
     this.#isRequested = true
     this.#tasks.run(async (signal) => {
@@ -156,6 +173,7 @@ export class Publicity {
       try {
         await this.#markPublic(marks, scratch, salt, signal)
         await this.#removeLabels(marks, signal)
+        await this.#parts.blocks.commit(this.#isRequested ? [] : [{ type: 'del', key: OWED_KEY }])
       } finally {
         this.#marks = undefined
       }
@@ -194,6 +212,5 @@ export class Publicity {
       if (blocks.labels.isFull) await blocks.commit()
       if (turn.isOver) await turn.pause()
     }
-    await blocks.commit()
   }
 }

@@ -41,7 +41,7 @@ describe('a stream with requests for blocks', { timeout: 20_000 }, () => {
       await rm(folder, { recursive: true, force: true })
     })
     const blocks = [randomBlock(), randomBlock()] as const
-    await node.uploads.put(streamOf(blocks), 1, new AbortController().signal)
+    await node.uploads.put(streamOf(blocks), 1, new AbortController().signal, { isPublic: true })
     let answered = Promise.withResolvers<void>()
     await other.handle(BITSWAP, () => answered.resolve())
     await other.dial(multiaddr(node.id().addresses[0]))

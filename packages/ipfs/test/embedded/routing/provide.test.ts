@@ -12,7 +12,7 @@ it('does not announce a raw leaf that the node lacks', async () => {
   const root = await cidOf(dagPb.code, bytes)
   const announced: Uint8Array[] = []
   const components = {
-    blocks: { read: async () => bytes, has: (cid: CID) => !cid.equals(missing) },
+    blocks: { read: async () => bytes, has: (cid: CID) => !cid.equals(missing), labels: { get: () => 'public' } },
     dht: {
       addresses: () => ['an address'],
       closestPeers: async () => ({ servers: ['a server'] }),

@@ -106,14 +106,22 @@ export class LocalTrees implements TreeLink {
     const stored = treeIn(state.trees(), tree)
     const { current, revision, bytes, keepMs = Math.ceil(this.#parts.config.cluster.keepRemovedMs) } = stored
     const roots = { root: current?.root ?? EMPTY_ROOT, outerRoot: current?.outer }
-    return { tree, ...roots, revision, bytes, keepMs, isPublic: stored.isPublic, ...holders.copiesOf(stored) }
+    return {
+      tree,
+      ...roots,
+      revision,
+      bytes,
+      keepMs,
+      ...(stored.isPublic && { isPublic: true }),
+      ...holders.copiesOf(stored)
+    }
   }
 
   async plan(tree: string): Promise<Placement> {
     const { state, holders } = this.#parts
     const stored = treeIn(state.trees(), tree)
     const { holders: peers, minimum } = await holders.place(stored, holders.copiesOf(stored), {})
-    return { holders: peers, minimum, isPublic: stored.isPublic }
+    return { holders: peers, minimum, ...(stored.isPublic && { isPublic: true }) }
   }
 
   async claim(asked: TemporaryClaim, call: AbortOptions): Promise<Placement> {
@@ -148,7 +156,7 @@ export class LocalTrees implements TreeLink {
       const [refusal] = await new OwnerLog(this.#parts).claim(tree, [claim], call)
       if (refusal !== undefined) throw refusal
     }
-    return { holders: peers, minimum, isPublic: stored.isPublic }
+    return { holders: peers, minimum, ...(stored.isPublic && { isPublic: true }) }
   }
 
   release(tree: string, cid: CidString, call: AbortOptions): Promise<void> {

@@ -33,6 +33,7 @@ async function open(t: TestContext) {
   const trees = new LocalTrees({
     ...server,
     id: 'a',
+    privacySwitch: { tryOn: async () => false },
     config: { cluster: { keepRemovedMs: HOUR_MS } },
     holders: { copiesOf: () => copies, place: async () => ({ holders: [PEERS[3]], minimum: 1 }) },
     queue: { submit: (request: typeof REQUEST, signal: AbortSignal) => attempt('a', request, signal) },
