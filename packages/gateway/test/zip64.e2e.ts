@@ -1,3 +1,5 @@
+// The library needs more than a minute for so many entries, so this test has a process and a time limit of its own.
+
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { closeSync, mkdtempDisposableSync, openSync, writeSync } from 'node:fs'
