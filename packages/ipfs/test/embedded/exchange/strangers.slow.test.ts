@@ -45,7 +45,7 @@ async function start(t: TestContext, blocks: readonly IpfsBlock[] = []): Promise
     await node.stop()
     await rm(folder, { recursive: true, force: true })
   })
-  await node.uploads.put(streamOf(blocks), 1, never)
+  await node.uploads.put(streamOf(blocks), 1, never, { isPublic: true })
   return node
 }
 
@@ -119,7 +119,7 @@ describe('a denied block', { timeout: 60_000 }, () => {
     await until(() => others.every((other) => other.wasAskedFor(last.cid)))
     node.setDenyList(denying(large, late))
     for (const other of others) await other.want(large.cid, 'have')
-    await node.uploads.put(streamOf([late]), 2, never)
+    await node.uploads.put(streamOf([late]), 2, never, { isPublic: true })
     await until(() => others.every((other) => other.wasAskedFor(large.cid)))
     await until(() => unfiltered.got(late) && trusted.got(late) && reader.wasAskedFor(late.cid))
     const isOffered = ({ heard }: typeof reader): boolean => {
@@ -178,7 +178,7 @@ it('a node that does not know its deny list yet waits for a block, and does not 
   const pinned = pin(node, block.cid, [])
   await assert.rejects(node.loader.getBlock(block.cid, false, AbortSignal.timeout(1500)), { name: 'TimeoutError' })
   node.setDenyList(DenyList.empty)
-  await node.uploads.put(streamOf([block]), 2, never)
+  await node.uploads.put(streamOf([block]), 2, never, { isPublic: true })
   await pinned
 })
 
@@ -202,7 +202,7 @@ describe('a private node', { timeout: 60_000 }, () => {
     await trusted.want(later.cid)
     await node.network.connectSwarm([], never, roles)
     await trusted.want(second.cid).catch(() => undefined)
-    await node.uploads.put(streamOf([later]), 2, never)
+    await node.uploads.put(streamOf([later]), 2, never, { isPublic: true })
     await reader.want(later.cid)
     await until(() => reader.got(later))
     assert.deepEqual([trusted.got(second), trusted.got(later)], [false, false])

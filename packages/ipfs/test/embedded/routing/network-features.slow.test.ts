@@ -29,7 +29,7 @@ it('connects to an address that it is given, and counts the bytes of both direct
     [target.publicKey, target.addresses[0], 'outbound']
   )
   const block = randomBlock(200_000)
-  await other.putBlocks(streamOf([block]))
+  await other.putBlocks(streamOf([block]), { isPublic: true })
   await one.pin(block.cid, { mode: 'direct' })
   assert.equal(await one.embedded!.countBlocks!(), 1)
   const { sentBytes } = await other.embedded!.network!.traffic()
@@ -66,7 +66,7 @@ it('finds what another node has provided, and what a router names', async (t) =>
     await until('it is in the DHT', async () => (await node.embedded!.publicStatus!())?.state !== 'no-dht')
   const found = async (cid: string) => (await seeker.embedded!.network!.findProviders(cid, 20)).map(({ id }) => id)
   const { id } = await provider.id()
-  await provider.putBlocks(streamOf([leaf, root]))
+  await provider.putBlocks(streamOf([leaf, root]), { isPublic: true })
   await provider.embedded!.network!.provide(root.cid, false)
   assert.deepEqual([await found(root.cid), await found(leaf.cid)], [[id], []])
   await provider.embedded!.network!.provide(root.cid, true)
@@ -79,7 +79,7 @@ it('dials, asks and announces nothing if it is private', async (t) => {
   const outside = await serve(t, (_request, response) => response.end())
   const node = await publicNode(t, { network: 'private', announce: 'all', routers: [outside.url] })
   const [block, absent] = [randomBlock(), randomBlock()]
-  await node.putBlocks(streamOf([block]))
+  await node.putBlocks(streamOf([block]), { isPublic: true })
   const id = '12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA'
   const stranger = { id, addresses: [`/ip4/127.0.0.1/tcp/${outside.port}`] }
   await assert.rejects(node.embedded!.network!.connectNode(stranger), /the network is private/)

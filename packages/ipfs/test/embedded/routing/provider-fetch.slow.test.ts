@@ -170,7 +170,7 @@ describe('a fetch of a public node', { timeout: 120_000, concurrency: 3 }, () =>
   it('pins from another public node, also content that arrives there later', async (t) => {
     const { root, blocks } = randomDag(500)
     const [origin, node] = await Promise.all([publicNode(t), publicNode(t)])
-    await origin.putBlocks(streamOf(blocks.slice(100)))
+    await origin.putBlocks(streamOf(blocks.slice(100)), { isPublic: true })
     let count = 0
     const pinning = node.pin(root, {
       mode: 'recursive',
@@ -180,7 +180,7 @@ describe('a fetch of a public node', { timeout: 120_000, concurrency: 3 }, () =>
       }
     })
     await until(() => count > 0)
-    await origin.putBlocks(streamOf(blocks.slice(0, 100)))
+    await origin.putBlocks(streamOf(blocks.slice(0, 100)), { isPublic: true })
     await pinning
   })
 
@@ -190,7 +190,7 @@ describe('a fetch of a public node', { timeout: 120_000, concurrency: 3 }, () =>
       publicNode(t),
       ...Array.from({ length: 4 }, () => bitswapNode(t, []))
     ] as [Promise<IpfsConnector>, Promise<BitswapNode>, ...Promise<BitswapNode>[]])
-    await node.putBlocks(streamOf([block]))
+    await node.putBlocks(streamOf([block]), { isPublic: true })
     const address = multiaddr((await node.id()).addresses[0])
     const send = async ({ libp2p }: BitswapNode, bytes: Uint8Array) =>
       (await libp2p.dialProtocol(address, BITSWAP_PROTOCOL)).send(bytes)

@@ -120,11 +120,7 @@ describe('a public node', { timeout: 120_000 }, () => {
     socket.send(Buffer.alloc(2 * 1024 * 1024))
     await new Promise((resolve) => socket.on('close', resolve))
     const block = randomBlock(2_000_000)
-    await origin.putBlocks(
-      (async function* () {
-        yield block
-      })()
-    )
+    await origin.putBlocks(ReadableStream.from([block]), { isPublic: true })
     await node.pin(block.cid, { mode: 'direct', origins: addresses })
     assert.equal(await node.pinLsCid(block.cid), 'direct')
   })
