@@ -5,10 +5,12 @@
 
 import { createReadStream } from 'node:fs'
 import { defaultPinOptions, encodeJson, pinAnswerCodec, pinRequestCodec } from '@quorate/client'
+import { isPrivateByDefault } from '@quorate/client/api'
 import type { Command } from '../command.ts'
 import { CtlError, exitCodes } from '../io.ts'
 import { printable } from '../layout.ts'
 import { pinFlags, readPinFlags } from '../pin-flags.ts'
+import type { PinFields } from '../pin-list/entry.ts'
 import { type ListEntry, readPinList } from '../pin-list/read-pin-list.ts'
 
 /**
@@ -61,12 +63,12 @@ interface Correction {
 class ListRequest {
   /** Maps each note for the user to its number of occurrences, or to 0 if its occurrences are not counted. */
   readonly notes = new Map<string, number>()
-  readonly #defaults: object
+  readonly #defaults: PinFields
   /** The corrections, keyed by line number in the request. Each is removed when the response to its line arrives. */
   readonly #corrections = new Map<number, Correction>()
 
   /** @param defaults - the pin options from the command-line flags. A line's own fields override them */
-  constructor(defaults: object) {
+  constructor(defaults: PinFields) {
     this.#defaults = defaults
   }
 
@@ -102,7 +104,22 @@ class ListRequest {
       return '{}'
     }
     if (sent !== entry.line) this.#corrections.set(sent, { line: entry.line })
-    return 'pin' in entry ? JSON.stringify({ ...this.#defaults, ...entry.pin }) : entry.invalidJson
+    return 'pin' in entry ? JSON.stringify(this.#withFlags(entry.pin)) : entry.invalidJson
+  }
+
+  /**
+   * `--private` applies to every line. `--public` applies to a private pin too, unless that stands for a tree or a
+   * share, which `pin ls` lists along with the others.
+   */
+  #withFlags(fields: PinFields): object {
+    const line = { ...this.#defaults, ...fields }
+    const { private: isPrivate } = this.#defaults
+    if (isPrivate === undefined) return line
+    const { cid, name, metadata } = fields
+    const described = { cid: String(cid), name: String(name), metadata: { ...(metadata as Record<string, string>) } }
+    const stays = !isPrivate && fields.private === true && isPrivateByDefault(described)
+    if (stays) this.#note('pins of trees and shares, which stay private', true)
+    return { ...line, private: isPrivate || stays }
   }
 
   takeCorrection(sent: number): Correction | undefined {

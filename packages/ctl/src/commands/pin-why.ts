@@ -39,7 +39,8 @@ function layoutClaim(claim: PinClaim): string {
     ...(name === '' ? [] : [`Name: ${printable(name)}`]),
     mode === 'direct' ? 'Direct' : 'Recursive',
     ...(claim.holder === 'trash' ? [] : [`Copies: ${copies}`]),
-    ...(expireAtMs === undefined ? [] : [`Until: ${layoutSecond(expireAtMs)}`])
+    ...(expireAtMs === undefined ? [] : [`Until: ${layoutSecond(expireAtMs)}`]),
+    ...(claim.pin.private === true ? ['Private'] : [])
   ]
   return `    > ${cells.join(' | ')}`
 }

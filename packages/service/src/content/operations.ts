@@ -322,6 +322,9 @@ export class ContentOperations implements Pick<ContentApi, 'add' | 'cat'> {
     const { pins, connector } = this.#parts
     const parts = this.#carParts
     let hasParts = (await parts.findGap(roots, blocks, call)) !== undefined
+    // The holders of an incomplete DAG ask strangers for the rest.
+    if (hasParts && options.private === true)
+      throw new InvalidPinError('private=true: the CAR file lacks blocks, and a private upload cannot come in parts')
     if (hasParts) {
       const ofPart = await parts.keep(roots, blocks, plan, call)
       await this.#pinAll(roots, awaitingParts(options), call)

@@ -13,6 +13,7 @@ import {
   type CidString,
   defaultPinOptions,
   type GlobalPinInfo,
+  isPrivate,
   type MultiaddrString,
   type Pin,
   type PinInfoShort,
@@ -94,10 +95,15 @@ export const withNanoseconds = (ms: number, digits: string): string =>
 
 /** Builds the `PinStatus` object of the specification. `created` must be in the format that `createdOf` returns. */
 export function pinStatus(
-  pin: Pick<Pin, 'cid' | 'name' | 'origins' | 'metadata'>,
+  pin: Pick<Pin, 'cid' | 'name' | 'origins' | 'metadata' | 'private'>,
   { created, status, details = '', warning }: RequestState & { readonly warning?: string | undefined },
   delegates: readonly MultiaddrString[]
 ): object {
+  const info = {
+    ...(details && { status_details: details }),
+    ...(warning && { warning }),
+    ...(isPrivate(pin) && { private: 'true' })
+  }
   return {
     requestid: pin.cid,
     status,
@@ -109,7 +115,7 @@ export function pinStatus(
       ...(Object.keys(pin.metadata).length === 0 ? {} : { meta: pin.metadata })
     },
     delegates,
-    ...((details || warning) && { info: { ...(details && { status_details: details }), ...(warning && { warning }) } })
+    ...(Object.keys(info).length > 0 && { info })
   }
 }
 

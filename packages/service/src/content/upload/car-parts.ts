@@ -240,7 +240,7 @@ export class CarParts {
     const metadata = { [PART_OF]: root ?? UNKNOWN_ROOT }
     const list = blocks.takeList(name)
     const { cid } = list.at(-1)!
-    const stored = await connector.putBlocks(ReadableStream.from(list), { ...call, copyTo })
+    const stored = await connector.putBlocks(ReadableStream.from(list), { ...call, copyTo, isPublic: true })
     try {
       const options = { ...pinOptions, name, metadata, protected: false, expireAtMs: clusterClock.after(KEEP_PART_MS) }
       const [refusal] = await pins.pinMany([{ cid, options }], { ...call, claimant: UPLOAD })

@@ -157,7 +157,8 @@ export class ShardedUploads {
     const root = await pins.get(cid)
     if (root?.type !== 'meta-pin' || !(await this.#isLost(root, call))) return
     const { replicationFactorMin, replicationFactorMax, shardSizeBytes } = root
-    const options = { ...defaultAddOptions, replicationFactorMin, replicationFactorMax, shardSizeBytes }
+    const copies = { replicationFactorMin, replicationFactorMax }
+    const options = { ...defaultAddOptions, ...copies, shardSizeBytes, private: root.private === true }
     // Only a claim of the operators can switch a root to other shards. If they have none, they get one that expires
     // soon. Unpinning it instead would also end the claims of versions, follows and mirrors.
     const claimOfOperators = async (): Promise<PinOptions> => {
@@ -307,7 +308,8 @@ class Upload {
 
   #begin(): OpenShard {
     const queue = new BlockQueue()
-    const storing = this.#parts.connector.putBlocks(queue, { signal: this.#init.signal, isPublic: true })
+    const { signal, options } = this.#init
+    const storing = this.#parts.connector.putBlocks(queue, { signal, isPublic: options.private !== true })
     storing.catch((error) => queue.fail(error))
     return { blocks: new Map(), queue, storing, bytes: 0 }
   }

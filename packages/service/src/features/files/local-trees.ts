@@ -128,7 +128,8 @@ export class LocalTrees implements TreeLink {
     const { tree, cid, bytes, durationMs, placed, part, isForeign } = asked
     const { state, holders, consensus, privacySwitch } = this.#parts
     const hasPrivacy = await privacySwitch.tryOn(call)
-    const stored = treeIn(state.trees(), tree)
+    // The parts of a name's version are public, whatever the tree is.
+    const stored = { ...treeIn(state.trees(), tree), ...(part?.name !== undefined && { isPublic: true as const }) }
     const copies = holders.copiesOf(stored)
     const { holders: peers, minimum } = await holders.place(stored, copies, { placed })
     await clusterClock.whenKnown(call.signal)

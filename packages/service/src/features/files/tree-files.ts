@@ -153,7 +153,9 @@ export class TreeFiles implements FilesApi {
     const { replacedBytes = 0, isPart = false, name } = call
     const [tree, signal] = [this.#tree, signalOf(call)]
     this.#parts.refuseIfReadOnly()
-    const placement = await this.#parts.link.plan(tree, { signal })
+    const planned = await this.#parts.link.plan(tree, { signal })
+    // The parts of a name's version are public, like the version.
+    const placement = name === undefined ? planned : { ...planned, isPublic: true }
     const send = (change: Change): Promise<Changed> => this.send(change, { signal })
     // A small upload may overwrite as much as it adds, so only the switch can tell whether it fits the quota.
     const treeBytes = owned === undefined ? 0 : (await this.#parts.link.read(tree, false, { signal })).bytes

@@ -25,6 +25,7 @@ import type {
   ClaimOptions,
   Fences,
   PinCall,
+  PinPart,
   Pins,
   PinsetListener,
   PinsetRequest,
@@ -89,7 +90,7 @@ export interface LocalPinsComponents {
   readonly allocate: AllocatePin
   readonly fences?: Fences
   /** @default a pin is private only if its request says so */
-  readonly privacy?: Pick<PinPrivacy, 'decide' | 'mayReveal'>
+  readonly privacy?: Pick<PinPrivacy, 'decide' | 'admit' | 'mayReveal'>
   /** @default no server has a staged import */
   readonly mayImport?: MayImport
 }
@@ -113,6 +114,23 @@ function scopeOf(request: PinsetRequest | undefined, claimant: ClaimOptions['cla
   if (request?.part?.type !== 'shard-pin') return { claimant }
   const root = request.options.metadata[SHARD_OF]
   return root === undefined ? { claimant: UPLOAD } : { claimant: rootClaimant(root), replaces: UPLOAD }
+}
+
+/** A request that withholds or publishes sharded content leaves it in its shards, instead of being refused. */
+function keepingShards(request: PinsetRequest, all: ClaimedPin | undefined): PinsetRequest {
+  const { options, part } = request
+  const root = withoutOwners(all)?.pin
+  if (root?.type !== 'meta-pin' || part !== undefined || options.private === undefined) return request
+  if (!options.private && claimOf(all, OPERATORS)?.private !== true && root.private !== true) return request
+  return {
+    ...request,
+    options: {
+      ...withCopiesOfRoot(options, root),
+      name: options.name || root.name,
+      shardSizeBytes: root.shardSizeBytes
+    },
+    part: { type: 'meta-pin', reference: root.reference }
+  }
 }
 
 /**
@@ -198,6 +216,7 @@ export class LocalPins implements Pins {
       await consensus.logPin(pin, call).catch(unlessErased)
       this.#refuseErased(cid)
     } else await logReplace(consensus, old, pin, call)
+    if (existing?.pin.type === 'meta-pin') await this.#parts.shards.finish(cid, [], ownCall(call))
     const isShared = existing?.claims.some(({ claimant }) => claimant !== OPERATORS) === true
     const merged = (isShared ? await state.listed(cid) : undefined) ?? pin
     const own = claimOf(existing, OPERATORS)
@@ -214,7 +233,7 @@ export class LocalPins implements Pins {
     call: AbortOptions
   ): Promise<PinsetRequest> {
     const own = claimOf(all, OPERATORS)
-    return (await this.#parts.privacy?.decide(request, { own, source }, call)) ?? request
+    return (await this.#parts.privacy?.decide(keepingShards(request, all), { own, source }, call)) ?? request
   }
 
   async mayReveal(cid: CidString, call: AbortOptions = {}): Promise<boolean> {
@@ -261,7 +280,11 @@ export class LocalPins implements Pins {
       (options.pinUpdate && unlessHidden(pins.get(options.pinUpdate))) || undefined
     const decide = (request: PinsetRequest) =>
       this.#withPrivacy(request, pins.get(request.cid), sourceOf(request), call).catch(asError)
-    const decided = claimant === OPERATORS ? await Promise.all(requests.map(decide)) : requests
+    const admit = async (request: PinsetRequest): Promise<PinsetRequest | Error> => {
+      const options = await this.#parts.privacy?.admit(request.cid, request.options, call).catch(asError)
+      return options instanceof Error ? options : { ...request, options: options ?? request.options }
+    }
+    const decided = await Promise.all(requests.map(claimant === OPERATORS ? decide : admit))
     call.signal?.throwIfAborted()
     const refusals = decided.map((request, at) => {
       if (request instanceof Error) return request
@@ -323,7 +346,7 @@ export class LocalPins implements Pins {
   }
 
   #requested(request: PinsetRequest, all: ClaimedPin | undefined, source: Pin | undefined): Pin {
-    const { cid, options, stated } = request
+    const { cid, options, stated, part } = request
     // Ignore the claims of owners. Their options neither conflict with the operators' options nor serve as defaults for
     // them.
     const claimed = withoutOwners(all)
@@ -332,12 +355,12 @@ export class LocalPins implements Pins {
     if (stated !== undefined && existing !== undefined && !isExpired(existing)) {
       const own = claimOf(claimed, OPERATORS)
       if (own !== undefined && !isExpired(own))
-        return stated.length === 0 ? own : this.#merged(own, mergeOptions(own, options, stated))
+        return stated.length === 0 ? own : this.#merged(own, mergeOptions(own, options, stated), part)
       // The CID is pinned only for other claimants, such as a version, a mirror or an upload. Use the options of that
       // pin as the starting point for the operators' claim. Leave out the expiry, because the operators' claim must not
       // expire together with the other claims.
       const taken = { ...existing, metadata: inheritedMetadata(existing), expireAtMs: undefined }
-      return stated.length === 0 ? taken : this.#merged(taken, mergeOptions(taken, options, stated))
+      return stated.length === 0 ? taken : this.#merged(taken, mergeOptions(taken, options, stated), part)
     }
     if (source !== undefined) {
       const own = claimOf(claimed, OPERATORS)
@@ -355,7 +378,7 @@ export class LocalPins implements Pins {
     // IPFS Cluster, this is an error unless `pinUpdate` is the same CID that is being pinned.
     if (options.pinUpdate !== undefined && options.pinUpdate !== cid) throw new PinNotFoundError()
     return this.#allocated(
-      preparePin(cid, options, existing, this.#init.replication, clusterClock.now(), request.part),
+      preparePin(cid, options, existing, this.#init.replication, clusterClock.now(), part),
       all?.pin
     )
   }
@@ -371,9 +394,9 @@ export class LocalPins implements Pins {
     )
   }
 
-  #merged(existing: Pin, options: PinOptions): Pin {
+  #merged(existing: Pin, options: PinOptions, part: PinPart | undefined): Pin {
     const { cid, allocations, timestampMs } = existing
-    const pin = preparePin(cid, options, existing, this.#init.replication, clusterClock.now())
+    const pin = preparePin(cid, options, existing, this.#init.replication, clusterClock.now(), part)
     if (!hasSameFactors(pin, existing) || options.userAllocations.length > 0) return this.#allocated(pin, existing)
     const isSame = Buffer.compare(encodePin({ ...pin, allocations, timestampMs }), encodePin(existing)) === 0
     return isSame ? existing : { ...pin, allocations }
@@ -383,7 +406,9 @@ export class LocalPins implements Pins {
     return this.#parts.state.scan(query, call)
   }
 
-  async plan(options: PinOptions, { receiver }: PlanCall = {}): Promise<Pin> {
+  async plan(options: PinOptions, { receiver, ...call }: PlanCall = {}): Promise<Pin> {
+    // A private upload is refused before it stores a block.
+    if (options.private === true) await this.#parts.privacy?.admit('', options, call)
     const pin = preparePin('', options, undefined, this.#init.replication, clusterClock.now())
     try {
       return this.#allocated(pin, undefined, receiver)

@@ -72,6 +72,22 @@ export class PinPrivacy {
     return { ...request, options, stated: others && (isSame ? others : [...others, 'private']) }
   }
 
+  /**
+   * Prepares a request whose privacy is settled, such as a mirror's copy or a pin from an export.
+   *
+   * @throws {FeatureOffError} if the pin is private, and a server cannot keep it so
+   */
+  async admit<O extends PinOptions>(cid: CidString, options: O, call: AbortOptions): Promise<O> {
+    const { privacySwitch } = this.#parts
+    const isByDefault = isPrivateByDefault({ ...options, cid })
+    if (options.private === undefined || !(options.private || isByDefault)) return options
+    if (await privacySwitch.tryOn(call)) return options
+    // For 0.26.0: such a pin is private without saying so.
+    if (isByDefault) return { ...options, private: undefined }
+    await privacySwitch.require(`${cid || 'content'} cannot get a private pin`, call)
+    return options
+  }
+
   async #privacyOf({ cid, options }: PinRequest, { own, source }: EarlierClaims, call: AbortOptions): Promise<Privacy> {
     const { privacySwitch } = this.#parts
     const isShare = readShareId(cid) !== undefined

@@ -12,7 +12,7 @@ import { type CidString, InvalidPinError, type Pin } from '@quorate/client/api'
 import type { Claimant, PinsetChange, RemovalOptions } from '@quorate/ports'
 import type { RaftConsensus } from '../../cluster/consensus/raft-consensus.ts'
 import { batchLimits } from '../../state/log/ops.ts'
-import { type ClaimedPin, claimOf, idIn, OPERATORS, rootClaimant } from '../../state/pins/claims.ts'
+import { type ClaimedPin, claimOf, idIn, OPERATORS, rootClaimant, withoutPrivacy } from '../../state/pins/claims.ts'
 import { SHARD_OF } from '../../state/pins/marks.ts'
 import { encodePin } from '../../state/pins/pin-codec.ts'
 import { isPart } from '../../state/pins/removed-pin.ts'
@@ -189,8 +189,8 @@ export class ShardClaims {
   /**
    * Commits the claims of a root on its shards.
    *
-   * If `replaces` is undefined, it writes each claim that is missing or whose replication factors differ from the
-   * root's. Otherwise it takes over the claims that the claimant `replaces` has on these shards.
+   * If `replaces` is undefined, it writes each claim that is missing or whose replication factors or privacy differ
+   * from the root's. Otherwise it takes over the claims that the claimant `replaces` has on these shards.
    */
   async #claim(root: Pin, shards: readonly Pin[], replaces: Claimant | undefined, call: AbortOptions): Promise<void> {
     const { state, consensus } = this.#parts
@@ -200,10 +200,11 @@ export class ShardClaims {
         const claimed = await state.claims(shard.cid)
         const own = claimOf(claimed, claimant)
         const wanted = claimOfRoot(root, own ?? claimOf(claimed, OPERATORS) ?? shard)
-        const hasCopies =
+        const isCurrent =
           own?.replicationFactorMin === wanted.replicationFactorMin &&
-          own.replicationFactorMax === wanted.replicationFactorMax
-        return (replaces === undefined ? hasCopies : !claimOf(claimed, replaces)) ? [] : [encodePin(wanted)]
+          own.replicationFactorMax === wanted.replicationFactorMax &&
+          own.private === wanted.private
+        return (replaces === undefined ? isCurrent : !claimOf(claimed, replaces)) ? [] : [encodePin(wanted)]
       })
       const records = (await Promise.all(some)).flat()
       // The root may have been removed in the meantime, and its shards must then not be pinned again.
@@ -215,9 +216,11 @@ export class ShardClaims {
 
 /**
  * Builds the claim of a root on one of its shards. The claim has no expiry, because it is removed together with the
- * root. It gets the root's replication factors, except that shards created by IPFS Cluster keep their own.
+ * root. It gets the root's privacy and replication factors, except that shards created by IPFS Cluster keep their own
+ * factors.
  */
-export function claimOfRoot(root: Pin, shard: Pin): Pin {
+export function claimOfRoot(root: Pin, former: Pin): Pin {
+  const shard = { ...withoutPrivacy(former), ...(root.private === true && { private: true }) }
   if (!(SHARD_OF in shard.metadata)) return { ...shard, expireAtMs: undefined }
   const { replicationFactorMin, replicationFactorMax } = root
   return {

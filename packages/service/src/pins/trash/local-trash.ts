@@ -248,8 +248,11 @@ export class LocalTrash implements Trash {
 export function renewed(removed: Pin): Pin {
   const timestampMs = clusterClock.now()
   const expireAtMs = (removed.expireAtMs ?? 0) > clusterClock.latest() ? removed.expireAtMs : undefined
-  // The roots of trees never enter the trash, but content that was being uploaded into a tree can.
-  const metadata = (isTreeUpload(removed) ? withoutMarks : userMetadata)(removed.metadata)
+  // The roots of trees never enter the trash, but content that was being uploaded into a tree can. If its claim
+  // does not say whether it is private, only the mark keeps it private.
+  const metadata = (isTreeUpload(removed) && removed.private !== undefined ? withoutMarks : userMetadata)(
+    removed.metadata
+  )
   return { ...removed, metadata, expireAtMs, timestampMs }
 }
 

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { defaultPinOptions, type Pin } from '@quorate/client/api'
+import { defaultPinOptions, isPrivate, type Pin } from '@quorate/client/api'
 import { latestRoot } from '../../../src/pins/placement/latest-root.ts'
 import { prepareUpdate } from '../../../src/pins/requests/pin-request.ts'
 import { renewed } from '../../../src/pins/trash/local-trash.ts'
@@ -37,5 +37,6 @@ it('keeps the key in an update and in the trash, and takes none from a tree', ()
   assert.deepEqual(update(likeTree(1)), {})
   assert.deepEqual(renewed(likeTree(1)).metadata, metadata)
   const upload = testPin(1, { name: 'upload', metadata: { [LINEAGE]: 'upload' }, expireAtMs: 1000 })
-  assert.deepEqual(renewed(upload).metadata, {})
+  assert.deepEqual(renewed({ ...upload, private: true }).metadata, {})
+  assert.ok(isPrivate(renewed(upload)), 'an upload from before the cluster had private pins stays private too')
 })

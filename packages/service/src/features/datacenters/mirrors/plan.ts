@@ -7,7 +7,7 @@
  * copy is never mirrored again. Therefore mirrors cannot form a loop, whatever the rules are.
  */
 
-import { type CidString, hasTreeMark, type Pin, type PinOptions } from '@quorate/client/api'
+import { type CidString, hasTreeMark, isPrivate, type Pin, type PinOptions } from '@quorate/client/api'
 import type { MirrorRule } from '@quorate/config'
 import type { Claim } from '@quorate/ports'
 import { idIn } from '../../../state/pins/claims.ts'
@@ -64,7 +64,8 @@ export function copyOf(
     expireAtMs: showsExpiry ? pin.expireAtMs : undefined,
     metadata: { ...unmanaged(pin.metadata), [MIRRORED_FROM]: source.name, [MIRRORED_CLUSTER]: source.clusterId },
     pinUpdate: undefined,
-    origins: pin.origins
+    origins: pin.origins,
+    ...(isPrivate(pin) && { private: true })
   }
 }
 
@@ -123,6 +124,7 @@ export function planSteps(
 const isSame = (wanted: PinOptions, held: Pin): boolean =>
   wanted.name === held.name &&
   wanted.mode === held.mode &&
+  (wanted.private === true) === isPrivate(held) &&
   wanted.expireAtMs === held.expireAtMs &&
   Object.keys(wanted.metadata).length === Object.keys(held.metadata).length &&
   contains(held.metadata, wanted.metadata)
