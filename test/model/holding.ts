@@ -1,10 +1,12 @@
 /** What the manual promises one owner for one CID, and what that counts for its limits. */
 
-import type { Claim } from './model.ts'
+import { type Claim, commonPrivacy, type Privacy } from './model.ts'
 
 export interface Removed {
   readonly extent: number
   readonly bytes: number
+  /** The privacy of the pin that a restore brings back. */
+  readonly privacy: Privacy | undefined
 }
 
 /** A newer version that has replaced the pin. */
@@ -34,7 +36,11 @@ export class Holding {
 
   get claims(): Claim[] {
     const extent = this.#keepsRemoved ? this.removed?.extent : undefined
-    const kept = extent === undefined ? undefined : { extent, copies: 1, expiresAtMs: Infinity, isProtected: false }
+    // A removed pin publishes nothing.
+    const kept: Claim | undefined =
+      extent === undefined
+        ? undefined
+        : { extent, copies: 1, expiresAtMs: Infinity, isProtected: false, privacy: 'private' }
     return [this.pin, this.upload, kept].filter((claim) => claim !== undefined)
   }
 
@@ -76,7 +82,8 @@ export class Holding {
   release(how: 'rm' | 'expiry' | 'replace'): void {
     if (this.pin !== undefined) {
       const kept = this.#keepsRemoved ? (this.removed?.extent ?? 0) : 0
-      this.removed = { extent: Math.max(this.pin.extent, kept), bytes: this.#bytes }
+      const privacy = commonPrivacy(this.pin, kept > this.pin.extent ? this.removed : undefined)
+      this.removed = { extent: Math.max(this.pin.extent, kept), bytes: this.#bytes, privacy }
       if (how === 'rm') this.upload = undefined
     }
     this.pin = undefined

@@ -1,6 +1,7 @@
 /** Compares the cluster with the model. */
 
 import { inspect, isDeepStrictEqual } from 'node:util'
+import { isPrivate } from '@quorate/client/api'
 import { collect } from '../../packages/ipfs/test/blocks.ts'
 import { readContent } from '../e2e/support/content.ts'
 import type { ShownPin } from './cluster.ts'
@@ -13,6 +14,7 @@ import { ALL, type Entry, NOTHING, ROOT } from './model.ts'
 import { checkOwners, checkOwnersStatus, removeOwners } from './owners.ts'
 import type { Peer } from './peer.ts'
 import { checkSuperseded, settleReplacements } from './replacements.ts'
+import { judgeAsStranger } from './strangers.ts'
 import { endTakedown } from './takedown.ts'
 import { checkTrees, emptyTrees } from './trees.ts'
 import { checkClaims, checkTrash, checkWholeTrees } from './views.ts'
@@ -63,6 +65,7 @@ export async function judge(world: World): Promise<void> {
   world.harmed.clear()
   await judgeMirror(world)
   await endExcuses(world)
+  await judgeAsStranger(world)
 }
 
 /** Call it when the cluster has kept all its promises. An excuse stays only if its cause is still in the pinset. */
@@ -93,7 +96,7 @@ export async function looksLost(world: World): Promise<boolean> {
       const unharmed = cluster.peers.filter((peer) => !world.isHarmed(peer, [block]))
       if (isDue || unharmed.length === 0 || found.has(block.key)) continue
       let isFound = false
-      for (const peer of unharmed) isFound ||= (await peer.read(block.cid)) !== undefined
+      for (const peer of unharmed) isFound ||= await peer.has(block.cid)
       if (!isFound) return true
       found.add(block.key)
     }
@@ -153,6 +156,8 @@ function checkPin(world: World, entry: Entry, pinset: readonly ShownPin[]): void
   demand(shown !== undefined, 'unpinned', `${name} has no pin, but is needed by: ${holders}`)
   demand(extent < ALL || shown.mode === 'recursive', 'weakened', `the pin of ${name} is direct`)
   demand(!isProtected || shown.protected === true, 'weakened', `the pin of ${name} is not protected`)
+  demand(entry.open > NOTHING || isPrivate(shown), 'leaked', `the pin of ${name} is public`)
+  demand(!entry.isPublished || !isPrivate(shown), 'not-public', `the pin of ${name} is private`)
   // The manual does not say which options a restore gives a pin that had several claims.
   if (world.backups.length === 0) checkOptions(entry, shown)
 }
@@ -176,7 +181,8 @@ function checkOptions({ item, claims, pin, mayStay, isOwned, superseded }: Entry
     extent: mode === 'direct' ? ROOT : ALL,
     copies: min < 0 ? Infinity : min,
     expiresAtMs: expireAtMs,
-    isProtected
+    isProtected,
+    privacy: pin.privacy
   }
   demand(isDeepStrictEqual(found, pin), 'wrong-options', `${item.name} has ${inspect(found)}, and not ${inspect(pin)}`)
 }
@@ -263,7 +269,7 @@ export async function judgeRemoval(world: World): Promise<void> {
     const copiesOf = await readCopies(world, world.blocks)
     const keepers = new Set(garbage.flatMap((block) => copiesOf(block).map(({ daemon }) => daemon.name)))
     for (const { cid } of cluster.storing && !cluster.mayKeepGarbage ? sampleOf(garbage) : [])
-      if (await cluster.storing!.read(cid)) keepers.add('the storing member')
+      if (await cluster.storing!.has(cid)) keepers.add('the storing member')
     if (keepers.size === 0) return
     const kept = world.entries.flatMap(({ item: { name, blocks } }) => {
       const { length } = blocks.filter((block) => !excused.has(block.key) && copiesOf(block).length > 0)

@@ -193,8 +193,8 @@ export async function emptyMirror(world: World): Promise<void> {
     // A comparison takes a removal beside a new pin for a replacement. If that pin goes too, the trash keeps the older one.
     await collect(client.purgePins({ all: true }))
     await client.repoGc()
-    for (const { cid } of world.blocks)
-      demand((await mirror.peer.read(cid)) === undefined, 'garbage', `after all removals, the mirror keeps ${cid}`)
+    for (const cid of new Set(world.blocks.map(({ cid }) => cid)))
+      demand(!(await mirror.peer.has(cid)), 'garbage', `after all removals, the mirror keeps ${cid}`)
   })
   for (const promises of [mirror.own, mirror.mayStay]) promises.clear()
 }

@@ -11,6 +11,8 @@ import type { Tree } from './tree.ts'
 /** How much of a DAG: nothing, its first block, or all blocks. */
 export const [NOTHING, ROOT, ALL] = [0, 1, 2]
 
+export type Privacy = 'public' | 'private'
+
 export interface Claim {
   readonly extent: number
   /** The minimum number of copies. `Infinity`: all peers. */
@@ -18,6 +20,8 @@ export interface Claim {
   /** `Infinity`: never. */
   readonly expiresAtMs: number
   readonly isProtected: boolean
+  /** Undefined if the manual allows both. */
+  readonly privacy?: Privacy | undefined
 }
 
 /** The weakest claim on a whole DAG. */
@@ -33,10 +37,17 @@ export interface Superseded {
   readonly isCertain: boolean
 }
 
+/** The privacy of a claim that is made from these claims. The model knows it only if they agree. */
+export function commonPrivacy(...claims: readonly (Pick<Claim, 'privacy'> | undefined)[]): Privacy | undefined {
+  const all = new Set(claims.flatMap((claim) => (claim ? [claim.privacy] : [])))
+  return all.size === 1 ? [...all][0] : undefined
+}
+
 export function merge(claims: readonly Claim[]): Claim {
   const most = (field: 'extent' | 'copies' | 'expiresAtMs'): number => Math.max(0, ...claims.map((each) => each[field]))
   const isProtected = claims.some((claim) => claim.isProtected)
-  return { extent: most('extent'), copies: most('copies'), expiresAtMs: most('expiresAtMs'), isProtected }
+  const privacy = commonPrivacy(...claims)
+  return { extent: most('extent'), copies: most('copies'), expiresAtMs: most('expiresAtMs'), isProtected, privacy }
 }
 
 export class Entry {
@@ -69,6 +80,14 @@ export class Entry {
   mayStay = false
   /** More was damaged than the copies can make up for. The reports must show it. */
   isDestroyed = false
+  /** What the operators' trash brings back. */
+  trashed: Pick<Claim, 'extent' | 'privacy'> | undefined
+  /** The extent that strangers may get. It grows with each publication, and only a collection reduces it to `open`. */
+  exposed = NOTHING
+  /** The most that `exposed` has been. */
+  everExposed = NOTHING
+  /** Counts the changes, so that the checks after a step can prefer what it has touched. */
+  changeCount = 0
   readonly #keepsRemoved: boolean
 
   constructor(item: Item, keepsRemoved: boolean) {
@@ -83,6 +102,40 @@ export class Entry {
   /** The claims of owners and of trees, which `pin rm` of the operators does not end. */
   get #ofOwners(): Claim[] {
     return [...[...this.holdings.values()].flatMap(({ claims }) => claims), ...this.#ofTrees.values()]
+  }
+
+  /** The extent of the claims that are public, or may be. A pin that may have stayed is as public as it was. */
+  get open(): number {
+    const waiting = [...this.#earlier, this.superseded ?? []].flat().map(({ claim }) => claim)
+    const claims = [...this.claims.values(), ...this.#ofOwners, ...waiting]
+    const { extent } = merge(claims.filter(({ privacy }) => privacy !== 'private'))
+    return this.mayStay ? Math.max(extent, this.exposed) : extent
+  }
+
+  /** Whether strangers must get all of it. The model notices an expiry late, so a claim that ends soon does not count. */
+  get isPublished(): boolean {
+    return [...this.claims.values(), ...this.#ofOwners].some(
+      ({ privacy, extent, expiresAtMs }) => privacy === 'public' && extent === ALL && expiresAtMs > Date.now() + 600_000
+    )
+  }
+
+  /** Whether a private claim or a private entry of the trash keeps it. */
+  get isKeptPrivately(): boolean {
+    const claims = [...this.claims.values(), ...this.#ofOwners, ...(this.kept > NOTHING ? [this.trashed] : [])]
+    return claims.some((claim) => claim?.privacy === 'private')
+  }
+
+  /** Call it before a request that may publish the content, also if the request may fail. */
+  expose(extent = ALL): void {
+    this.exposed = Math.max(this.exposed, extent)
+    this.everExposed = Math.max(this.everExposed, extent)
+  }
+
+  /** The private claims of the operators may have become public. */
+  doubtPrivacy(): void {
+    for (const [holder, claim] of this.claims)
+      if (claim.privacy === 'private') this.claims.set(holder, { ...claim, privacy: undefined })
+    this.expose(this.open)
   }
 
   /** The extent that stays until a successor has its copies. */
@@ -135,12 +188,22 @@ export class Entry {
 
   /** Ends claims. What they kept goes to the trash. */
   release(...holders: Holder[]): void {
-    const before = merge([...this.claims.values()]).extent
+    const { extent: before, privacy } = merge([...this.claims.values()])
     // A protected pin gives the claim of a version or a follow to the operators, with its options.
     if (this.pin.isProtected && holders.some((it) => /^(?:version|follow)$/.test(it) && this.claims.has(it)))
       this.mayStay = true
     for (const holder of holders) this.claims.delete(holder)
-    if (merge([...this.claims.values()]).extent < before && !this.mayStay) {
+    const hasShrunk = merge([...this.claims.values()]).extent < before
+    if (hasShrunk) {
+      // The removal of a direct pin does not replace the entry of a recursive one.
+      const wider = (this.trashed?.extent ?? NOTHING) > before ? this.trashed : undefined
+      const mayBeOpen = this.mayStay && this.exposed > NOTHING
+      this.trashed = {
+        extent: wider?.extent ?? before,
+        privacy: mayBeOpen ? undefined : commonPrivacy({ privacy }, wider)
+      }
+    }
+    if (hasShrunk && !this.mayStay) {
       if (this.#keepsRemoved) this.kept = Math.max(this.kept, before)
       this.isInTrash = this.claims.size === 0
     }
@@ -216,6 +279,7 @@ export class Entry {
 
   purge(): void {
     this.kept = NOTHING
+    this.trashed = undefined
     this.isInTrash = false
     this.#changed()
   }
@@ -261,6 +325,8 @@ export class Entry {
 
   #changed(): void {
     this.#limitOwed()
+    this.expose(this.open)
+    this.changeCount++
     this.isDestroyed = false
     this.keepers.clear()
     this.parts.clear()

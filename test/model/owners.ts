@@ -5,7 +5,7 @@ import type { OwnerLimits, Pin } from '@quorate/client'
 import { collect } from '../../packages/ipfs/test/blocks.ts'
 import type { Holding } from './holding.ts'
 import { UNFETCHABLE } from './items.ts'
-import { ALL, type Claim, type Entry, ROOT } from './model.ts'
+import { ALL, type Claim, commonPrivacy, type Entry, ROOT } from './model.ts'
 import { demand, type World } from './world.ts'
 
 /** The manual does not say whether the block of an empty folder counts. */
@@ -127,7 +127,9 @@ export async function restoreOwners(
       demand(!isWhole || extent >= (claim?.extent ?? 0), 'not-restored', `${owner} lacks ${entry.item.name}`)
       if (pin !== undefined && entry.item.name === UNFETCHABLE) entry.holding(owner).isWaiting = true
       if (claim === undefined || pin === undefined) continue
-      if (extent > (entry.holding(owner).pin?.extent ?? 0)) entry.claimFor(owner, 'pin', { ...claimOf(pin), extent })
+      const own = entry.holding(owner).pin
+      if (extent > (own?.extent ?? 0))
+        entry.claimFor(owner, 'pin', { ...claimOf(pin), extent, privacy: commonPrivacy(claim, own) })
       if (isWhole && !world.cluster.peers.some((peer) => world.isHarmed(peer, entry.item.blocks)))
         entry.store(claim.extent)
     }

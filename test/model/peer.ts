@@ -16,6 +16,12 @@ export const QUICK_SETTINGS = { CLUSTER_STATESYNCINTERVAL: '300ms', CLUSTER_PINR
 /** The files that `docs/operate/after-total-loss.md` says to keep with a fixed list of peers. */
 const SAVED_FILES = ['service.json', 'identity.json', 'peerstore']
 
+/** The model reads private blocks with a password. Unlike a token, it outlasts the peer's cluster. */
+const READER = 'model:reader'
+const ENTITLED = { authorization: `Basic ${btoa(READER)}` }
+/** Forbids the gateway to ask other peers. */
+const LOCAL = { 'cache-control': 'only-if-cached' }
+
 interface Ports {
   readonly gateway: number
   readonly proxy: number
@@ -49,6 +55,8 @@ export class Peer {
     const env = {
       ...settings,
       CLUSTER_GATEWAY_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${ports.gateway}`,
+      CLUSTER_GATEWAY_BASICAUTHCREDENTIALS: READER,
+      CLUSTER_GATEWAY_ANONYMOUSROLE: 'read',
       CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${ports.proxy}`,
       CLUSTER_PINSVCAPI_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${ports.pinning}`,
       CLUSTER_EMBEDDED_STORAGEMAX: String(CAPACITY_BYTES)
@@ -121,21 +129,31 @@ export class Peer {
     this.missingDisk = undefined
   }
 
-  /** Reads a block from this peer's own store. The header forbids it to ask others. A damaged block is noticed by this. */
+  /** Reads a block from this peer's own store. A damaged block is noticed by this. */
   async read(cid: string): Promise<Buffer | undefined> {
-    const response = await fetch(`http://127.0.0.1:${this.#ports.gateway}/ipfs/${cid}?format=raw`, {
-      headers: { 'cache-control': 'only-if-cached' },
-      signal: AbortSignal.timeout(60_000)
-    })
+    const response = await this.#askGateway('GET', cid, { ...ENTITLED, ...LOCAL })
     const bytes = Buffer.from(await response.arrayBuffer())
     return response.ok ? bytes : undefined
   }
 
+  /** Like `read`, but the block is not sent. */
+  async has(cid: string): Promise<boolean> {
+    return (await this.#askGateway('HEAD', cid, { ...ENTITLED, ...LOCAL })).ok
+  }
+
   /** Whether the gateway refuses a block as denied. */
   async refuses(cid: string): Promise<boolean> {
-    const headers = { 'cache-control': 'only-if-cached' }
+    return (await this.statusForStranger(cid)) === 410
+  }
+
+  /** Asks the gateway for a block without a password. @param isLocal - false if it may ask the other members */
+  async statusForStranger(cid: string, isLocal = true): Promise<number> {
+    return (await this.#askGateway('HEAD', cid, isLocal ? LOCAL : {})).status
+  }
+
+  #askGateway(method: string, cid: string, headers: Record<string, string>): Promise<Response> {
     const url = `http://127.0.0.1:${this.#ports.gateway}/ipfs/${cid}?format=raw`
-    return (await fetch(url, { method: 'HEAD', headers, signal: AbortSignal.timeout(60_000) })).status === 410
+    return fetch(url, { method, headers, signal: AbortSignal.timeout(60_000) })
   }
 
   /** Sends Kubo's `block/rm`. @returns the answer, which may be a refusal */

@@ -45,7 +45,7 @@ async function mayComplete(world: World, entry: Entry): Promise<boolean> {
   const blocks = entry.blocks(extent)
   async function has(peer: Peer, block: Block): Promise<boolean> {
     if (peer.missingDisk !== undefined || world.isHarmed(peer, [block]) || world.takedown !== undefined) return true
-    return peer.isRunning ? (await peer.read(block.cid)) !== undefined : (await peer.placesOf(block)).length > 0
+    return peer.isRunning ? await peer.has(block.cid) : (await peer.placesOf(block)).length > 0
   }
   const { peers } = world.cluster
   const found = await Promise.all(peers.map((peer) => Promise.all(blocks.map((block) => has(peer, block)))))

@@ -18,6 +18,7 @@ import { whileFull } from './operations/space.ts'
 import { removeFolder } from './peer.ts'
 import { settleReplacements } from './replacements.ts'
 import { formatStep, type Script, type Step } from './script.ts'
+import { askAsStranger, checkWithdrawn } from './strangers.ts'
 import { DURING_TAKEDOWN, endTakedown } from './takedown.ts'
 import { demandNow, Undecided, Violation, World } from './world.ts'
 
@@ -90,6 +91,8 @@ export class Runner {
           await timed('(claims)', () => judgeClaims(world))
           if (await timed('(losses)', () => looksLost(world))) await judge(world)
           await timed('(mirror)', () => followSource(world))
+          if (step.name === 'gc' && !step.args.local) await timed('(withdrawal)', () => checkWithdrawn(world))
+          await timed('(stranger)', () => askAsStranger(world))
         }
       }
       await timed('(judge)', () => judge(world))

@@ -24,6 +24,7 @@ export class Tree {
   readonly removed = new Map<string, Content>()
   /** The minimum number of copies. `Infinity`: all peers. Undefined until the first change. */
   copies: number | undefined
+  isPublic = false
   /** Undefined while the tree is the empty folder. */
   root: Entry | undefined
   /** The folder that has both the root and the removed files. */
@@ -67,9 +68,9 @@ export class Tree {
 
   /** Returns a copy, as a backup has it. */
   saved(): Tree {
-    const { copies, root, outer } = this
+    const { copies, isPublic, root, outer } = this
     const lists = { contents: new Map(this.contents), removed: new Map(this.removed) }
-    return Object.assign(new Tree(this.owner, this.#keepsRemoved), { copies, root, outer }, lists)
+    return Object.assign(new Tree(this.owner, this.#keepsRemoved), { copies, isPublic, root, outer }, lists)
   }
 
   /** A saved tree replaces an empty one. Beside other files, it gets a folder of its own. */

@@ -129,22 +129,36 @@ export async function followTree(world: World, tree: Tree, isLate = false): Prom
   tree.stored = (outer ?? inner).files
   tree.folders = inner.folders
   for (const entry of tree.roots) {
-    entry.claimForTree(tree, { ...ONE_COPY, copies: tree.copies ?? Infinity })
+    entry.claimForTree(tree, {
+      ...ONE_COPY,
+      copies: tree.copies ?? Infinity,
+      privacy: tree.isPublic ? 'public' : 'private'
+    })
     entry.store(ALL)
   }
   for (const entry of old) if (!tree.roots.includes(entry)) entry.claimForTree(tree, undefined)
   tree.lastVersions.clear()
 }
 
+/** Returns the entry of a folder in a tree, which has no claim of its own. */
+export async function entryOfFolder(world: World, tree: Tree, path: string): Promise<Entry> {
+  const { cid } = await world.eventually(() => clientFor(world, tree).files.stat(path))
+  return world.entryOfTree(cid, (await readDag(world, cid, 1, demandNow)).blocks, new Map())
+}
+
 /** Call it after a backup with these trees was restored. */
 export async function restoreTrees(world: World, trees: readonly Tree[]): Promise<void> {
   for (const saved of trees) {
     const tree = world.tree(saved.owner)
-    const { replicationFactorMin: min } = await clientFor(world, tree).files.status()
+    const { replicationFactorMin: min, isPublic = false } = await clientFor(world, tree).files.status()
     const copies = min < 0 ? Infinity : min
     const isLimited = Boolean(world.owners.get(saved.owner ?? '')?.maxCopies) || !canChange(world, tree, saved.copies)
     const mayDiffer = tree.root !== undefined || saved.root === undefined || isLimited
     demandNow(mayDiffer || copies === saved.copies, 'weakened', `${tree.name} has come back with ${copies} copies`)
+    // A restore into a tree that has files does not publish them.
+    const mayBePublic = tree.isPublic || (saved.isPublic && tree.root === undefined)
+    demandNow(mayBePublic || !isPublic, 'leaked', `${tree.name} has become public by a restore`)
+    tree.isPublic = isPublic
     tree.copies = copies
     tree.restore(saved)
     await followTree(world, tree)
@@ -172,6 +186,8 @@ export async function checkTrees(world: World): Promise<void> {
 export async function emptyTrees(world: World): Promise<void> {
   for (const tree of world.trees.values()) {
     const { files } = clientFor(world, tree)
+    if (tree.isPublic)
+      await world.request(false, () => world.cluster.client().files.setPublic(false, { owner: tree.owner }))
     if (!isOwed(tree))
       await world
         .eventually(() => files.repair({ removeLost: true }))

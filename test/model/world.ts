@@ -33,6 +33,10 @@ export const REFUSALS = ['bad-request', 'invalid-pin', 'pin-protected', 'pin-not
 const ABANDONED_UPLOAD_MS = 120_000
 const NO_ROOM = ['disk-full', 'not-enough-allocations']
 
+/** A pin that does not state its privacy is refused while all holders of some private content are silent. */
+const lacksPrivacy = (error: unknown): boolean =>
+  error instanceof ApiError && error.code === 'not-ready' && error.message.includes('--private')
+
 export class World {
   readonly cluster: Cluster
   readonly patienceMs: number
@@ -195,6 +199,10 @@ export class World {
         if (error instanceof Violation) throw new Violation(error.kind, error.message, true)
         if (this.mayLackRoom && error instanceof ApiError && NO_ROOM.includes(error.code))
           throw new Violation('no-room', String(error), true)
+        if (this.hadFault && lacksPrivacy(error)) {
+          if (this.cluster.isWhole) throw new Violation('refused', String(error))
+          if (mayRefuse) return undefined
+        }
         if (!(error instanceof ApiError && REFUSALS.includes(error.code))) {
           // Only a peer that is down excuses an error, even one that invites a retry.
           throw this.cluster.isWhole ? new Violation('error', String(error), true) : new Undecided(String(error))

@@ -190,8 +190,8 @@ export const SIMULATED_BUGS: Readonly<Record<string, Bug>> = {
   'lease-not-synced': bug(
     'gate',
     'ipfs/embedded/pinning/leasing.ts',
-    'pinner.lease(lease, deadline.signal).catch(() => undefined)',
-    '/^(files|outer)?$/.test(lease.lineage) ? (setTimeout(() => pinner.lease(lease, stopped).catch(() => 0), 500), 1) : undefined'
+    'grant(lease).catch(() => undefined)',
+    '/^(files|outer)?$/.test(lease.lineage) ? (setTimeout(() => pinner.lease(lease, lease.lineage !== "", stopped).catch(() => 0), 500), 1) : undefined'
   ),
   /** A holder ends a lease without waiting for the cluster to pass its fence. */
   'lease-ends-early': race('gate', 'service/pins/tracker/leases.ts', 'await pass(last, { signal })', 'last')

@@ -104,6 +104,37 @@ const TREE_FEATURES: Readonly<Record<string, Feature>> = {
     options: ['tree-of', 'quota', 'item'],
     weight: () => 2
   },
+  sharedBlocks: {
+    operations: [
+      'tree-cp',
+      'rm',
+      'gc',
+      'pin',
+      'owner-pin',
+      'add',
+      'rm',
+      'owner-unpin',
+      'gc',
+      'restore',
+      'owner-restore'
+    ],
+    options: ['item', 'as'],
+    weight: () => 4
+  },
+  publicTrees: {
+    operations: [
+      'sync',
+      'snapshot-folder',
+      'tree-public',
+      'tree-write',
+      'snapshot',
+      'tree-public',
+      'snapshot-rm',
+      'gc'
+    ],
+    options: ['item', 'as'],
+    weight: () => 3
+  },
   together: { operations: ['add-together', 'tree-write-together', 'rm-small', 'add-together'], weight: () => 2 }
 }
 
@@ -130,6 +161,11 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     operations: ['rm', 'restore', 'rm', 'pin', 'restore'],
     options: ['direct'],
     weight: ({ peers }) => (peers ? 2 : 3)
+  },
+  privatePins: {
+    operations: ['pin', 'gc', 'rm', 'restore', 'backup', 'rm-all', 'restore-backup', 'name-point'],
+    options: ['as'],
+    weight: () => 4
   },
   repins: { operations: ['pin', 'rm'], options: ['direct'], weight: ({ peers }) => (peers ? 1 : 3) },
   purges: { operations: ['rm', 'purge', 'restore'], options: ['all'], weight: () => 1 },

@@ -44,18 +44,25 @@ function dropVersions(world: World, { versions, keep }: NameVersions): void {
 async function claimOn(world: World, { item }: Entry, claim: Claim): Promise<Claim> {
   const pins = await world.eventually(() => world.cluster.pins())
   const isSharded = pins.some(({ cid, type }) => cid === item.cid && type === 'meta-pin')
-  return isSharded && claim.copies === Infinity ? ONE_COPY : claim
+  return isSharded && claim.copies === Infinity ? { ...ONE_COPY, privacy: claim.privacy } : claim
+}
+
+/** Points the name `feed` to an item, which publishes its pin. */
+async function publishFeed(world: World, entry: Entry): Promise<void> {
+  await pathOf(world, 'feed')
+  entry.expose()
+  entry.doubtPrivacy()
+  await world.request(false, () => world.cluster.client().names.publish('feed', entry.item.cid, { ttlMs: 1000 }))
+  world.feed = entry
 }
 
 /** Uploads an item without a pin, and points the name `feed` to it. */
 async function pointFeed(world: World, entry: Entry): Promise<boolean> {
   await world.request(true, () => upload(world.cluster.client(), entry, { noPin: true }))
   if (!(await isObtainable(world, entry, ALL))) return false
-  await pathOf(world, 'feed')
-  await world.request(false, () => world.cluster.client().names.publish('feed', entry.item.cid, { ttlMs: 1000 }))
+  await publishFeed(world, entry)
   // Another peer may resolve the name next.
   await world.cluster.pins()
-  world.feed = entry
   return true
 }
 
@@ -63,8 +70,7 @@ async function pointFeed(world: World, entry: Entry): Promise<boolean> {
 async function followLate(world: World, old: Entry, entry: Entry): Promise<void> {
   const client = world.cluster.client()
   const { cid, name } = entry.item
-  await world.request(false, () => client.names.publish('feed', cid, { ttlMs: 1000 }))
-  world.feed = entry
+  await publishFeed(world, entry)
   await world.eventually(async () => {
     const isClaimed = (await client.claims(cid)).claims.some(({ holder }) => holder === 'follow')
     demand(isClaimed, 'not-followed', `the follow has no claim on ${name}`)
@@ -87,6 +93,7 @@ export const nameOperations: Operations = {
       if (lacksPeers(world, entry, claim) || (args['by-cid'] && !(await isObtainable(world, entry, ALL)))) return false
       await pathOf(world, 'site')
       const { versions } = world.cluster.client(args.at)
+      entry.doubtPrivacy()
       if (!args['by-cid'])
         await world.request(false, () => collect(versions.upload('site', sources, { ...encoding, ...options })))
       const list = (await world.request(false, () =>
@@ -114,6 +121,7 @@ export const nameOperations: Operations = {
       const both = [await world.entry(args.item), await world.entry(args.other)]
       if (both[0] === both[1] || both.some((entry) => lacksPeers(world, entry, ONE_COPY))) return false
       await pathOf(world, 'site')
+      for (const entry of both) entry.doubtPrivacy()
       for (const { item } of both)
         await world.request(false, () => collect(cluster.client().versions.upload('site', item.sources, item.encoding)))
       await Promise.all(
@@ -133,7 +141,7 @@ export const nameOperations: Operations = {
           'unpinned',
           `${name} was published, and is no version`
         )
-        entry.claim('version', ONE_COPY)
+        entry.claim('version', { ...ONE_COPY, privacy: 'public' })
         entry.store(ALL)
       }
       dropVersions(world, list)
@@ -147,6 +155,7 @@ export const nameOperations: Operations = {
     async run(world, args) {
       if (holding(world, 'version').length < 2) return false
       const list = await world.request(true, () => world.cluster.client(args.at).versions.rollBack('site'))
+      for (const entry of holding(world, 'version')) entry.doubtPrivacy()
       if (list !== undefined) dropVersions(world, list)
       return true
     }
@@ -159,6 +168,22 @@ export const nameOperations: Operations = {
       if (!world.names.delete('site')) return false
       await world.request(false, () => world.cluster.client(args.at).names.remove('site'))
       for (const entry of world.entries) entry.handOver('version')
+      return true
+    }
+  },
+
+  /** Points a name that nobody follows to a private pin of the operators. */
+  'name-point': {
+    usesClaims: true,
+    args: { item: ITEM },
+    async run(world, args) {
+      const isPrivatePin = ({ claims, owed, pin }: Entry): boolean =>
+        claims.get('operator')?.privacy === 'private' && claims.get('operator')!.extent === ALL && owed >= pin.extent
+      const candidates = [await world.entry(args.item), ...world.entries]
+      const entry = candidates.find((it) => isPrivatePin(it) && it.item.cid === it.item.blocks[0]!.cid)
+      if (entry === undefined || holding(world, 'follow').length > 0 || !world.cluster.isWhole) return false
+      await publishFeed(world, entry)
+      entry.claim('operator', { ...entry.claims.get('operator')!, privacy: 'public' })
       return true
     }
   },

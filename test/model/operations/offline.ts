@@ -72,6 +72,7 @@ export const offlineOperations: Operations = {
       // The format has no claims, so the operators may get one on anything in the file. Nor does it have the pins of owners.
       for (const each of world.entries)
         each.mayStay ||= each.isOwned || each.claims.size > Number(each.claims.has('operator'))
+      if (isNew) older.expose()
       if (isNew && !older.mayBePinned && !older.isOwned) older.claim('operator', { ...ONE_COPY, copies: Infinity })
       else if (isNew && !older.pin.isProtected) {
         older.mayStay = true

@@ -2,7 +2,7 @@
 
 import type { PinOptions } from '@quorate/client'
 import { GOLD } from '../mirror.ts'
-import { ALL, type Claim, type Entry, ROOT } from '../model.ts'
+import { ALL, type Claim, type Entry, type Privacy, ROOT } from '../model.ts'
 import type { Args } from '../script.ts'
 import type { World } from '../world.ts'
 
@@ -32,6 +32,8 @@ export const UNDER_GC = { 'under-gc': ['0', '10', 'long', 'long'] }
 /** The content store of this peer has no room during the step. */
 export const FULL = { full: ['all', 'all', '1', '1', '2'] }
 export const COPIES = { copies: ['1', '1', '1', '2', '2', '1-2', '2-3'], on: PEER }
+/** The flags `--private` and `--public`. */
+export const PRIVACY = { as: ['private', 'private', 'public'] }
 export const PIN_OPTIONS = {
   ...COPIES,
   expire: ['soon', 'soon', 'late'],
@@ -40,7 +42,7 @@ export const PIN_OPTIONS = {
   mark: ['shard-of', 'managed-by-quorate', 'car-parts-until', 'mirrored-from', 'name']
 }
 
-/** The options of a request, and the claim that they make. */
+/** The options of a request, and the claim that they make. The privacy of a pin by CID needs `privacyOfPin`. */
 export function pinOptions(world: World, args: Args): { options: Partial<PinOptions>; claim: Claim } {
   const { cluster, entries } = world
   const [min = -1, max = min] = args.copies?.split('-').map(Number) ?? []
@@ -55,6 +57,7 @@ export function pinOptions(world: World, args: Args): { options: Partial<PinOpti
     ...(args.direct && { mode: 'direct' }),
     ...(expireAtMs && { expireAtMs }),
     ...(args.protect && { protected: true }),
+    ...(args.as && { private: args.as === 'private' }),
     ...(args.gold && { name: GOLD }),
     ...(args.mark && { name: `part of ${cid}`, metadata: { [args.mark]: marks[args.mark] ?? 'true' } })
   }
@@ -62,7 +65,8 @@ export function pinOptions(world: World, args: Args): { options: Partial<PinOpti
     extent: args.direct ? ROOT : ALL,
     copies: min < 0 ? Infinity : min,
     expiresAtMs: expireAtMs || Infinity,
-    isProtected: args.protect !== undefined
+    isProtected: args.protect !== undefined,
+    privacy: (args.as ?? 'public') as Privacy
   }
   return { options, claim }
 }

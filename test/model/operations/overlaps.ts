@@ -121,10 +121,11 @@ export const overlapOperations: Operations = {
         (source, at): AddSource => (at > 0 ? source : { ...source, content: slowly(source.content as Uint8Array) })
       )
       const shard = args.shard && { shard: true, shardSizeBytes: 2 ** 20 }
+      entry.expose()
       const adding = collect(cluster.client(args.at).add(slow, { ...encoding, ...options, ...shard }))
       await Promise.race([paused.promise, adding.catch(() => undefined)])
       try {
-        const hasBegun = async () => (await Promise.all(blocks.map((block) => peer.read(block.cid)))).some(Boolean)
+        const hasBegun = async () => (await Promise.all(blocks.map((block) => peer.has(block.cid)))).some(Boolean)
         await until('the peer has a block of the upload', hasBegun, 1000, 20).catch(() => undefined)
         await interrupt(world, args)
       } finally {

@@ -4,11 +4,12 @@ import { ApiError, type OwnerLimits, type PinOptions, type QuorateClient } from 
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
 import { afterMending, hasLostShard, isObtainable, untilStored } from '../copies.ts'
 import { UNFETCHABLE } from '../items.ts'
-import { ALL, type Claim, type Entry, ONE_COPY } from '../model.ts'
+import { ALL, type Claim, commonPrivacy, type Entry, ONE_COPY, ROOT } from '../model.ts'
 import { allowShardsToStay, checkOwners, claimOf, usageOf } from '../owners.ts'
 import type { Args } from '../script.ts'
+import { privacyOfPin } from '../strangers.ts'
 import { demand, demandNow, Violation, type World } from '../world.ts'
-import { COPIES, FLAG, ITEM, type Operation, type Operations, PEER, pinOptions } from './operation.ts'
+import { COPIES, FLAG, ITEM, type Operation, type Operations, PEER, PRIVACY, pinOptions } from './operation.ts'
 import { upload } from './pins.ts'
 
 export const OWNER = ['x', 'x', 'y']
@@ -72,11 +73,17 @@ function excess({ world, owner, entry }: Acting, bytes: number, isPin: boolean):
   return { must, may: must || exceeds(used.most, Math.max(bytes, holding.bytes - holding.counted.least)) }
 }
 
-/** What is refused must not depend on other holders. @returns whether it was accepted */
+/**
+ * What is refused must not depend on other holders.
+ *
+ * @param privacy - the privacy that the claim must get
+ * @returns whether it was accepted
+ */
 async function ask(
   acting: Acting,
   use: 'pin' | 'upload',
   args: Args,
+  privacy: Claim['privacy'],
   send: (options: Partial<PinOptions>) => Promise<unknown>
 ): Promise<boolean> {
   const { world, owner, entry } = acting
@@ -101,7 +108,7 @@ async function ask(
   )
   if (!isAccepted) return false
   if (must || isInvalid) throw new Violation('over-limit', `${owner} has got ${entry.item.name}`, true)
-  entry.claimFor(owner, use, claim)
+  entry.claimFor(owner, use, { ...claim, privacy })
   return true
 }
 
@@ -175,7 +182,7 @@ export const ownerOperations: Operations = {
     if (noPin && (await hasLostShard(acting.world, entry))) return false
     const how = { noPin, ...(args.car && { format: 'car' as const }) }
     const send = (options: Partial<PinOptions>) => upload(client, entry, { ...options, ...how })
-    if (!(await ask(acting, noPin ? 'upload' : 'pin', noPin ? {} : args, send))) return true
+    if (!(await ask(acting, noPin ? 'upload' : 'pin', noPin ? {} : args, 'public', send))) return true
     // No peer is promised to have blocks without a pin when the answer comes.
     if (noPin) await untilStored(acting.world, entry)
     else entry.store(ALL)
@@ -183,12 +190,14 @@ export const ownerOperations: Operations = {
     return true
   }),
 
-  'owner-pin': ofOwner({ options: { copies: COPIES.copies, direct: FLAG } }, async (acting, args) => {
+  'owner-pin': ofOwner({ options: { copies: COPIES.copies, direct: FLAG, ...PRIVACY } }, async (acting, args) => {
     const { world, owner, entry } = acting
     // Otherwise the model could not know when the pin is measured. The removal of a failed pin would also end a direct one.
     if (!(await isObtainable(world, entry, ALL))) return false
     if (entry.holding(owner).pin !== undefined && excess(acting, entry.bytes(ALL), true).may) return false
-    if (await ask(acting, 'pin', args, (options) => pinAndWait(acting, options))) await untilStored(world, entry)
+    const privacy = privacyOfPin(world, entry, args.direct ? ROOT : ALL, entry.holding(owner).pin, args.as)
+    if (await ask(acting, 'pin', args, privacy, (options) => pinAndWait(acting, options)))
+      await untilStored(world, entry)
     return true
   }),
 
@@ -250,7 +259,13 @@ export const ownerOperations: Operations = {
     }
     demand(!must, 'over-limit', `${owner} has restored ${name}`)
     const isCapped = world.owners.get(owner)!.maxCopies > 0
-    entry.claimFor(owner, 'pin', { ...ONE_COPY, extent: listed.extent, copies: isCapped ? 1 : copies }, listed.bytes)
+    const privacy = commonPrivacy(listed, entry.holding(owner).pin)
+    entry.claimFor(
+      owner,
+      'pin',
+      { ...ONE_COPY, extent: listed.extent, copies: isCapped ? 1 : copies, privacy },
+      listed.bytes
+    )
     if (isThere && outcome.content === 'present' && listed.extent === entry.pin.extent) await untilStored(world, entry)
     return true
   }),

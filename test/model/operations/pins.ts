@@ -13,8 +13,9 @@ import { CID } from 'multiformats/cid'
 import { archive, collect } from '../../../packages/ipfs/test/blocks.ts'
 import { claimOfUpload, hasLostShard, holdersToKeep, isObtainable, untilStored, watchUpload } from '../copies.ts'
 import type { Block } from '../items.ts'
-import { ALL, type Entry, ONE_COPY } from '../model.ts'
+import { ALL, type Entry, NOTHING, ONE_COPY } from '../model.ts'
 import type { Args } from '../script.ts'
+import { privacyOfPin } from '../strangers.ts'
 import { demand, demandNow, type World } from '../world.ts'
 import {
   COPIES,
@@ -25,6 +26,7 @@ import {
   type Operations,
   PEER,
   PIN_OPTIONS,
+  PRIVACY,
   pinOptions,
   UNDER_GC
 } from './operation.ts'
@@ -36,6 +38,7 @@ export const car = ({ item }: Entry, blocks: readonly Block[]): AddSource[] => [
 
 export async function upload(client: QuorateClient, entry: Entry, options: Partial<AddOptions>): Promise<AddedOutput> {
   const { sources, encoding, blocks, cid } = entry.item
+  if (!options.private) entry.expose()
   const isCar = options.format === 'car'
   const added = await collect(
     isCar ? client.add(car(entry, blocks), options) : client.add(sources, { ...encoding, ...options })
@@ -47,10 +50,12 @@ export async function upload(client: QuorateClient, entry: Entry, options: Parti
 /** Uploads as `quorate-ctl add` does. The second part repeats the end of the first, as after a broken connection. */
 export async function uploadInParts(
   client: QuorateClient,
-  { item }: Entry,
+  entry: Entry,
   options: Partial<AddOptions>,
   isCancelled = false
 ): Promise<AddedOutput | undefined> {
+  const { item } = entry
+  if (!options.private) entry.expose()
   const frames = item.blocks.toReversed().map(({ cid, bytes }) => ({ cid: CID.parse(cid).bytes, bytes }))
   const [pin, from] = [{ ...defaultPinOptions, ...options }, frames.length >> 1]
   const { id } = await client.uploads.begin({
@@ -69,8 +74,7 @@ export async function uploadInParts(
     return root
   } catch (error) {
     // The peer has restarted.
-    if (errorCode(error) === 'upload-not-found')
-      return await uploadInParts(client, { item } as Entry, options, isCancelled)
+    if (errorCode(error) === 'upload-not-found') return await uploadInParts(client, entry, options, isCancelled)
     throw error
   } finally {
     await client.uploads.cancel(id).catch(() => undefined)
@@ -94,6 +98,7 @@ export const pinOperations: Operations = {
     args: { item: ITEM, at: PEER },
     options: {
       ...PIN_OPTIONS,
+      as: ['private'],
       shard: FLAG,
       car: FLAG,
       parted: FLAG,
@@ -116,7 +121,7 @@ export const pinOperations: Operations = {
       // Any upload must repair a lost shard.
       const mayRefuse =
         (entry.mayBePinned && !(await hasLostShard(world, entry))) ||
-        (args.shard !== undefined && entry.isOwned) ||
+        (args.shard !== undefined && (entry.isOwned || args.as === 'private')) ||
         lacksPeers(world, entry, claim)
       const sending = args.parted && !args.shard ? uploadInParts : upload
       const send = async () => (await sending(world.cluster.client(args.at), entry, { ...options, ...how }))!
@@ -161,6 +166,7 @@ export const pinOperations: Operations = {
       const client = world.cluster.client(args.at)
       const send = () => collect(client.add(car(entry, entry.part(number)), { ...options, format: 'car' }))
       world.mayHaveLeftovers = true
+      entry.expose()
       if (!(await world.request(entry.mayBePinned || lacksPeers(world, entry, claim), send))) return true
       const parts = new Set([...entry.parts, number])
       entry.claim('operator', claim)
@@ -173,16 +179,17 @@ export const pinOperations: Operations = {
   pin: {
     usesClaims: true,
     args: { item: ITEM, at: PEER },
-    options: { ...PIN_OPTIONS, direct: FLAG, ...UNDER_GC },
+    options: { ...PIN_OPTIONS, ...PRIVACY, direct: FLAG, ...UNDER_GC },
     async run(world, args) {
       const entry = await world.entry(args.item)
       const { options, claim } = pinOptions(world, args)
       const isThere = await isObtainable(world, entry, claim.extent)
       const mayRefuse = entry.mayBePinned || lacksPeers(world, entry, claim)
+      const privacy = privacyOfPin(world, entry, claim.extent, entry.claims.get('operator'), args.as)
       if (!(await world.request(mayRefuse, () => world.cluster.client(args.at).pin(entry.item.cid, options))))
         return true
       const wasOwed = entry.owed >= entry.pin.extent
-      entry.claim('operator', claim)
+      entry.claim('operator', { ...claim, privacy })
       if (isThere && (wasOwed || claim.extent === ALL)) await untilStored(world, entry)
       return true
     }
@@ -197,13 +204,15 @@ export const pinOperations: Operations = {
       if (entries.length === 0) return false
       const { options, claim } = pinOptions(world, args)
       const areThere = await Promise.all(entries.map((entry) => isObtainable(world, entry, ALL)))
+      const privacies = entries.map((entry) => privacyOfPin(world, entry, ALL, entry.claims.get('operator')))
       const lines = entries.map(({ item }) => ({ ...options, cid: item.cid }))
       const client = world.cluster.client(args.at)
       const answers = await world.request(false, () => collect(client.pinMany(lines, { merge: !!args.merge })))
       for (const [at, entry] of entries.entries()) {
         if (answers?.[at]?.error) continue
         const own = entry.claims.get('operator')
-        if (!entry.mayBePinned || (!args.merge && Object.keys(options).length > 0)) entry.claim('operator', claim)
+        if (!entry.mayBePinned || (!args.merge && Object.keys(options).length > 0))
+          entry.claim('operator', { ...claim, privacy: privacies[at] })
         else if (own === undefined) entry.mayStay = true
         else {
           const { copies } = args.copies ? claim : own
@@ -265,6 +274,7 @@ export const pinOperations: Operations = {
       const removed = await world.request(isProtected, send)
       demand(!(isProtected && removed), 'weakened', `the protected pin of ${entry.item.name} was removed`)
       if (isProtected) return true
+      if (entry.mayStay && entry.exposed > NOTHING) entry.doubtPrivacy()
       entry.mayStay = false
       entry.doubtSuperseded()
       entry.release(...entry.claims.keys())

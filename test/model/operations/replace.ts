@@ -5,11 +5,12 @@ import type { Pin } from '@quorate/client'
 import { archive } from '../../../packages/ipfs/test/blocks.ts'
 import { isObtainable, untilStored } from '../copies.ts'
 import { VERSIONS } from '../items.ts'
-import { ALL, type Claim, type Entry, NOTHING } from '../model.ts'
+import { ALL, type Claim, type Entry, NOTHING, ROOT } from '../model.ts'
 import { claimOf } from '../owners.ts'
 import type { Answer } from '../peer.ts'
 import { isNamed, settleReplacements, watchSuperseded } from '../replacements.ts'
 import type { Args } from '../script.ts'
+import { privacyOfPin } from '../strangers.ts'
 import { demandNow, Undecided, type World } from '../world.ts'
 import { FLAG, ITEM, lacksPeers, type Operation, type Operations, PEER, UNDER_GC } from './operation.ts'
 import { upload } from './pins.ts'
@@ -28,7 +29,9 @@ async function claimsOn({ cluster }: World, { item }: Entry): Promise<{ holder: 
 }
 
 /** Stores only the first block of an item, without a pin. The peers then know its links, and find those that it shares with other items. */
-async function sendRoot({ cluster }: World, { item }: Entry): Promise<void> {
+async function sendRoot({ cluster }: World, entry: Entry): Promise<void> {
+  const { item } = entry
+  entry.expose(ROOT)
   const body = new FormData()
   body.append('file', new Blob([archive([item.cid], item.blocks.slice(0, 1))]))
   await cluster.running[0]!.proxy('dag/import?pin-roots=false', undefined, body)
@@ -76,6 +79,9 @@ function swapping(endsOld: boolean, routes: Readonly<Record<string, Send>>): Ope
     const read = () => world.eventually(() => Promise.all([claimsOn(world, from), claimsOn(world, entry)]))
     const before = await read()
     const isThere = await isObtainable(world, entry, inherited?.extent ?? NOTHING)
+    const ofPin = privacyOfPin(world, entry, ALL, entry.claims.get('operator'))
+    // The successor of a private pin may be private too.
+    const privacy = ofPin === 'private' || inherited?.privacy === 'public' ? ofPin : undefined
     const request = () => send(world, from.item.cid, entry.item.cid, args)
     const { isOk, text } = await (world.deliver?.(request) ?? request())
     const after = await read()
@@ -102,7 +108,7 @@ function swapping(endsOld: boolean, routes: Readonly<Record<string, Send>>): Ope
     }
     demandNow(!mustRefuse, 'not-refused', `${what} has succeeded, although the operators may not remove that pin`)
     demandNow((old === undefined) === endsOld, endsOld ? 'surplus' : 'unpinned', `${what} has left the wrong claims`)
-    entry.claim('operator', checkInherited(entry, inherited, pin))
+    entry.claim('operator', { ...checkInherited(entry, inherited, pin), privacy })
     if (endsOld) {
       if (!from.claims.has('operator')) from.claim('operator', inherited)
       from.supersede(entry)

@@ -18,6 +18,7 @@ import { judge, judgeRemoval } from '../judge.ts'
 import { ALL, type Entry, merge, ONE_COPY } from '../model.ts'
 import { restoreOwners } from '../owners.ts'
 import type { Args } from '../script.ts'
+import { forgetExposure } from '../strangers.ts'
 import { Tree } from '../tree.ts'
 import { canChange, restoreTrees } from '../trees.ts'
 import { demand, Undecided, type World } from '../world.ts'
@@ -79,6 +80,16 @@ async function restoreLists(
   }
 }
 
+/** A restore may publish what was public in the backup, even if it fails, and nothing else. */
+function exposeSaved({ pins, owners, trees }: Backup): void {
+  const claims = [
+    ...[...pins].flatMap(([entry, saved]) => [...saved.claims.values()].map((claim) => [entry, claim] as const)),
+    ...[...owners.values()].flatMap((owner) => [...owner.pins])
+  ]
+  for (const [entry, { privacy, extent }] of claims) if (privacy !== 'private') entry.expose(extent)
+  for (const { roots, isPublic } of trees) for (const root of isPublic ? roots : []) root.expose()
+}
+
 async function restore(world: World, chosen: Backup | undefined, args: Args): Promise<void> {
   const candidates = chosen ? [chosen] : defaultsOf(world)
   // No pin of a backup may expire during its restore.
@@ -91,6 +102,7 @@ async function restore(world: World, chosen: Backup | undefined, args: Args): Pr
   const fresh = world.entries.filter(({ mayBePinned }) => !mayBePinned)
   const isFollowing = world.entries.some(({ claims }) => claims.has('follow'))
   const words = [...(chosen ? ['--backup', chosen.id] : []), ...(withNames ? ['--include', 'names'] : [])]
+  for (const backup of candidates) if (backup !== undefined) exposeSaved(backup)
   const startMs = Date.now()
   const { code, results, said } = await runBackup<Restored>(world, args.at, 'restore', ...words)
   const [report] = results
@@ -163,6 +175,7 @@ export async function judgeBackups(world: World): Promise<void> {
   if (world.backups.length > 0) await checkListing(world)
   for (const backup of world.backups.filter(({ isHarmed, isEmpty }) => !isHarmed && !isEmpty)) {
     world.clear()
+    forgetExposure(world)
     await restore(world, backup, { names: 'yes' })
     await judge(world)
     await judgeRemoval(world)

@@ -13,15 +13,27 @@ import { checkOwners, usageOf } from '../owners.ts'
 import { removeFolder } from '../peer.ts'
 import type { Args } from '../script.ts'
 import type { Content, Tree } from '../tree.ts'
-import { canChange, clientFor, followTree, isOnRunningPeers, minimumOf } from '../trees.ts'
+import { canChange, clientFor, entryOfFolder, followTree, isOnRunningPeers, isOwed, minimumOf } from '../trees.ts'
 import { Dav, tokenFor } from '../webdav.ts'
 import { demandNow, type World } from '../world.ts'
 import { faultOperations } from './faults.ts'
-import { allEnded, COPIES, FLAG, FULL, ITEM, type Operation, type Operations, PEER, UNDER_GC } from './operation.ts'
+import {
+  allEnded,
+  COPIES,
+  FLAG,
+  FULL,
+  ITEM,
+  type Operation,
+  type Operations,
+  PEER,
+  PRIVACY,
+  UNDER_GC
+} from './operation.ts'
 import { setLimits } from './owners.ts'
 import { pinOperations } from './pins.ts'
 
 const PATH = ['/p', '/p', '/q', '/d/r']
+const SNAPSHOT = { copies: COPIES.copies, ...PRIVACY }
 /** More than the folders and the file roots that one change can add. */
 const FOLDER_BYTES = 5000
 
@@ -71,6 +83,8 @@ function ofTree({ args, options, ...more }: Partial<Operation>, plan: Plan): Ope
       const before = usageOf(world, owner ?? '').most
       const mayExceed = quotaBytes > 0 && before + (change.bytes ?? -Infinity) + FOLDER_BYTES > quotaBytes
       const { root, outer } = tree
+      // What is sent to a public tree may be public, even if the tree does not get all of it.
+      if (tree.isPublic && args.item) (await world.entry(args.item)).expose()
       const dav = args.dav && more.dav ? new Dav(world.cluster, args.at, await tokenFor(world, owner)) : undefined
       const isAccepted = await world.request(false, () =>
         change.send(clientFor(world, tree, args.at).files, dav).then(
@@ -340,6 +354,17 @@ export const treeOperations: Operations = {
     }
   }),
 
+  /** Makes a private tree public, or a public tree private. */
+  'tree-public': ofTree({}, (world, tree, { at }) => {
+    const isPublic = !tree.isPublic
+    if (tree.root === undefined) return undefined
+    return {
+      bytes: undefined,
+      send: () => world.cluster.client(at).files.setPublic(isPublic, { owner: tree.owner }),
+      apply: () => Object.assign(tree, { isPublic })
+    }
+  }),
+
   /** Syncs a folder that has the files of an item, and a hidden file that differs each time. */
   sync: ofTree({ args: { item: ITEM, path: PATH }, options: { checksum: FLAG } }, async (world, tree, args) => {
     const { item, checksum, at } = args
@@ -368,7 +393,21 @@ export const treeOperations: Operations = {
     return { bytes: sizeOf(content), send, apply: () => tree.put(path, content) }
   }),
 
-  snapshot: onRoot('root', pinOperations.pin!, { args: { at: PEER }, options: { copies: COPIES.copies } }),
+  snapshot: onRoot('root', pinOperations.pin!, { args: { at: PEER }, options: SNAPSHOT }),
+  /** Pins a synced folder or the folder `/d`. Neither has the CID of an item. */
+  'snapshot-folder': {
+    usesClaims: true,
+    args: { path: PATH, at: PEER },
+    options: SNAPSHOT,
+    async run(world, args) {
+      const tree = world.trees.get(undefined)
+      if (tree === undefined || !world.cluster.isWhole || world.harmed.size > 0 || !isOwed(tree)) return false
+      const synced = pathWhere(args, (it) => tree.contents.get(it)?.has('/.hidden') === true)
+      const path = synced ?? (tree.contents.has('/d/r') ? '/d' : undefined)
+      if (path === undefined) return false
+      return await pinOperations.pin!.run(world, { ...args, item: (await entryOfFolder(world, tree, path)).item.name })
+    }
+  },
   /** Shares the current root. The share is a pin of the same blocks under a CID of its own, which `snapshot-rm` ends. */
   share: {
     usesClaims: true,
@@ -385,7 +424,7 @@ export const treeOperations: Operations = {
       const send = () => createShare(world.cluster.client(at), { cid, path: '/' }, copies)
       const share = await world.request(false, send)
       const entry = world.entryOfTree(share!.id, blocks, new Map())
-      entry.claim('operator', { ...ONE_COPY, copies: min })
+      entry.claim('operator', { ...ONE_COPY, copies: min, privacy: 'private' })
       entry.store(ALL)
       return true
     }

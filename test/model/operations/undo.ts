@@ -3,7 +3,7 @@
 import type { Pin } from '@quorate/client'
 import { collect } from '../../../packages/ipfs/test/blocks.ts'
 import { isObtainable, untilStored } from '../copies.ts'
-import { ALL, type Entry, ROOT } from '../model.ts'
+import { ALL, commonPrivacy, type Entry, ROOT } from '../model.ts'
 import { allowShardsToStay } from '../owners.ts'
 import { demand, demandNow, type World } from '../world.ts'
 import { FLAG, FULL, ITEM, lacksPeers, type Operations, PEER, UNDER_GC } from './operation.ts'
@@ -46,7 +46,9 @@ export const undoOperations: Operations = {
       const { mode, replicationFactorMin: min, expireAtMs = Infinity } = removed.pin
       const extent = mode === 'direct' ? ROOT : ALL
       checkEntry(entry, removed.pin)
-      const claim = { extent, copies: min < 0 ? Infinity : min, expiresAtMs: expireAtMs, isProtected: false }
+      const privacy = entry.trashed && commonPrivacy(entry.trashed, entry.claims.get('operator'))
+      if (privacy !== 'private') entry.expose(extent)
+      const claim = { extent, copies: min < 0 ? Infinity : min, expiresAtMs: expireAtMs, isProtected: false, privacy }
       const isThere = await isObtainable(world, entry, extent)
       const [outcome] = (await world.request(false, () => collect(client.restorePins({ cids: [cid] })))) ?? []
       if (outcome?.error !== '') {

@@ -108,6 +108,10 @@ const SCRIPTS: Readonly<Record<string, string>> = {
     'cluster peers=2 client keep-removed; tree-write path=/d/r item=a dav=if-none-match; tree-write path=/d/r at=2 dav=if-match blackout; tree-write path=/d/r dav=stale; tree-write path=/d/r item=ab dav=cut; tree-mv keep dav; tree-write path=/q dav; tree-mv path=/q dav=no-overwrite; tree-mv path=/q at=2 dav=overwrite; tree-restore path=/d/r; tree-write tree-of=x at=2 dav; tree-write tree-of=x item=a dav=cut-chunked; tree-rm tree-of=x dav; gc; tree-restore tree-of=x',
   'never depends on a storing member':
     'cluster peers=2 storing; add item=a copies=1-2; tree-write; drain peer=1; restart-storing lose=ipfs',
+  'withholds what a tree shares with a removed pin, until somebody publishes it again':
+    'cluster peers=2 keep-removed; add item=a; tree-cp item=a; tree-write item=ab path=/d/r at=2; rm item=a; gc; pin item=a; owner-pin item=a; snapshot-folder; restart lose=index; owner-pin item=a as=public; owner-unpin item=a; gc; rm item=a; restore item=a; name-point',
+  'keeps private and public content apart in a mirror and a backup':
+    'cluster mirror; add item=tiny as=private; sync item=chunk; tree-public; snapshot-folder; tree-public; tree-write path=/q; snapshot; gc; backup',
   'keeps pins and the trash while the clock of a lone server jumps':
     'cluster keep-removed; add item=a expire=late; add item=tiny; rm item=tiny; gc amid=clock-jump for=3000'
 }
