@@ -97,6 +97,7 @@ export class PinPrivacy {
     if (own !== undefined && (isPrivate(own) || options.private === undefined))
       return { private: own.private ?? (isPrivate(own) ? undefined : false), isForeign: own.isForeign }
     const isAsked = isShare || (options.private ?? (source !== undefined && isPrivate(source)))
+    if (!isAsked && !this.#hasPrivateContent) return { private: false }
     const holding = await this.#holdingOf(cid, call)
     if (holding === 'unknown' && !isAsked) throw unknownPrivacy(cid)
     if (holding !== 'private' && !isAsked) return { private: false }
@@ -104,6 +105,11 @@ export class PinPrivacy {
     if (isShare && !(await privacySwitch.tryOn(call))) return { private: undefined }
     await privacySwitch.require(`${cid} cannot get a private pin`, call)
     return { private: true, isForeign: holding === 'elsewhere' || undefined }
+  }
+
+  get #hasPrivateContent(): boolean {
+    const { state } = this.#parts
+    return state.policy()?.hasPrivateContent ?? state.trees().size > 0
   }
 
   async #holdingOf(cid: CidString, call: AbortOptions): Promise<Holding> {
@@ -114,7 +120,7 @@ export class PinPrivacy {
       const { visibility } = await survey.of(cid, call)
       return visibility === 'public' ? 'public' : 'private'
     }
-    if (!(state.policy()?.hasPrivateContent ?? state.trees().size > 0)) return 'elsewhere'
+    if (!this.#hasPrivateContent) return 'elsewhere'
     const { visibility, ...turnout } = await survey.of(cid, call)
     if (visibility === 'public' || visibility === 'private') return visibility
     return visibility === 'absent' && (await this.#hasUnreachablePin(turnout)) ? 'unknown' : 'elsewhere'
