@@ -26,6 +26,7 @@ import {
 import type { HttpApiSection } from '@quorate/config'
 import type { AccessTokens, ClusterPeer } from '@quorate/ports'
 import { clusterClock, idOfToken, isTokenOf } from '@quorate/rules'
+import { belowAdmin } from './below-admin.ts'
 import { callerOf } from './forwarded.ts'
 import { verifyJwt } from './json-web-token.ts'
 
@@ -146,12 +147,18 @@ export function actingAs(sender: Sender, { headers }: IncomingMessage): Sender {
   return { ...sender, role: 'pin', owner: parseOwnerName(String(named)) }
 }
 
+/** Whether an operator may see the CIDs of the owners' private content. A mirror needs them to copy that content. */
+export const seesAllCids = (sender: Sender | undefined): boolean =>
+  sender === undefined || sender.isMirror === true || (sender.role === 'admin' && sender.names === undefined)
+
 /**
- * Returns the peer's API as the sender may use it. An owner gets a view that is restricted to that owner's content.
- * Everybody else gets the whole API.
+ * Returns the peer's API as the sender may use it. An owner gets a view that is restricted to that owner's content, and
+ * an operator below `admin` gets one without the owners' private content.
  */
-export const peerFor = (peer: ClusterPeer, sender: Sender | undefined): ClusterPeer =>
-  sender?.owner === undefined ? peer : peer.ofOwner(sender.owner)
+export function peerFor(peer: ClusterPeer, sender: Sender | undefined): ClusterPeer {
+  if (sender?.owner !== undefined) return peer.ofOwner(sender.owner)
+  return seesAllCids(sender) ? peer : belowAdmin(peer)
+}
 
 /**
  * Passes on the items of a long-running request or response stream. Throws at the next item once the sender's access

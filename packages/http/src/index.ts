@@ -43,9 +43,11 @@ export {
   refusalOr,
   rememberSender,
   type Sender,
+  seesAllCids,
   senderOf,
   whileAdmitted
 } from './authenticate.ts'
+export { belowAdmin, isShownCid } from './below-admin.ts'
 export { chunkGroups } from './chunk-groups.ts'
 export { cleanLocation } from './clean-path.ts'
 export { closeInStages } from './connections.ts'

@@ -19,6 +19,7 @@ import type { HttpApiSection, IpfsProxySection } from '@quorate/config'
 import {
   answerBytes,
   answerLines,
+  belowAdmin,
   closeInStages,
   type EndpointContext,
   type ErrorResponse,
@@ -34,6 +35,7 @@ import {
   requestSignal,
   errorResponse as restErrorResponse,
   type Sender,
+  seesAllCids,
   senderOf
 } from '@quorate/http'
 import { ReadGuard } from '@quorate/ipfs/dag'
@@ -150,10 +152,19 @@ export function createIpfsProxy(given: IpfsProxyComponents, config: IpfsProxySec
     register(app: FastifyInstance, context: EndpointContext) {
       const usual = { commands, forwarder, extracted, choose }
       const refusing = { ...usual, commands: { ...commands, ...(forwarder && contentCommandsOver(forwarder, ruled)) } }
-      const unlimited = (): Answering => (parts.denyList?.get().isEmpty === false ? refusing : usual)
       const partsFor = limitedParts(parts, context.stopping)
-      const answering = (sender: Sender | undefined): Answering =>
-        isLimited(sender) ? commandsOf(partsFor(sender), config.reportedVersion, undefined) : unlimited()
+      const shownLists = pinListCommands({ ...parts, peer: belowAdmin(parts.peer) })
+      const hiding = (all: Answering): Answering => ({ ...all, commands: { ...all.commands, ...shownLists } })
+      const [forAdmins, forOthers] = [
+        { usual, refusing },
+        { usual: hiding(usual), refusing: hiding(refusing) }
+      ]
+      const answering = (sender: Sender | undefined): Answering => {
+        if (isLimited(sender)) return commandsOf(partsFor(sender), config.reportedVersion, undefined)
+        return (seesAllCids(sender) ? forAdmins : forOthers)[
+          parts.denyList?.get().isEmpty === false ? 'refusing' : 'usual'
+        ]
+      }
       const needsPeer = (request: IncomingMessage): boolean =>
         isLimited(senderOf(request)) || findCommand(request, commands) !== undefined
       // A forwarded command that may return content must wait until the deny list is known. Other forwarded commands do

@@ -18,6 +18,8 @@ export interface FollowedEvents extends EventsQuery {
    * datacenters use this.
    */
   readonly withHidden?: boolean | undefined
+  /** If true, no event shows a CID of an owner's private content. */
+  readonly isBelowAdmin?: boolean | undefined
 }
 
 /** What the cluster did since the previous sample. The charts of the dashboard show these numbers. */

@@ -332,7 +332,12 @@ export interface SizesApi {
    * the order of the pinset.
    */
   list(query: SizesQuery, call?: AbortOptions): AsyncIterable<readonly SizedPin[]>
-  largest(limit: number, call?: AbortOptions): Promise<LargestPins>
+  largest(limit: number, call?: LargestCall): Promise<LargestPins>
+}
+
+export interface LargestCall extends AbortOptions {
+  /** Selects the pins to rank. @default all pins */
+  readonly includes?: (pin: Pin) => boolean
 }
 
 /** One line of a bulk pin request. `request` is the parsed request, or the error if the line could not be parsed. */

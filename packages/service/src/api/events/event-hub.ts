@@ -8,8 +8,10 @@
  */
 
 import { Wakeup } from '@quorate/base'
-import { ApiError, type EventsQuery } from '@quorate/client/api'
+import { ApiError, type ClusterEvent, type EventsQuery } from '@quorate/client/api'
+import { isShownCid } from '@quorate/http'
 import type { ClusterEvents, FollowedEvents, FollowPins, SentEvent } from '@quorate/ports'
+import { isOwnersContent, withoutCids } from '@quorate/rules'
 import type { LocalPinTracker } from '../../pins/tracker/tracker.ts'
 import { type ChangeCounts, ClusterWatch, type ClusterWatchComponents } from './cluster-watch.ts'
 import { EventLog } from './event-log.ts'
@@ -49,6 +51,12 @@ interface Source {
   stop(): void
 }
 
+/** Whether an event is about private content of an owner, or about a copy that may be such content. */
+function isForAdmins(event: ClusterEvent): boolean {
+  if (event.type === 'pin') return isOwnersContent(event.pin)
+  return (event.type === 'unpin' || event.type === 'copy') && ('isUnknown' in event || isOwnersContent(event))
+}
+
 export class EventHub implements ClusterEvents {
   readonly #parts: EventHubComponents
   readonly #id: string
@@ -83,15 +91,19 @@ export class EventHub implements ClusterEvents {
   async *#read(
     log: EventLog,
     watch: ClusterWatch,
-    { types, after, withHidden }: FollowedEvents,
+    { types, after, withHidden, isBelowAdmin }: FollowedEvents,
     signal: AbortSignal
   ): AsyncGenerator<readonly SentEvent[]> {
     const isWanted = ({ type }: Pick<SentEvent, 'type'>): boolean =>
       types === undefined || types.has(type) || type === 'restored'
     const found = after === undefined ? log.end : log.positionAfter(after)
     let position = found ?? log.end
+    const dataOf = ({ type, data }: Pick<SentEvent, 'type' | 'data'>): string =>
+      isBelowAdmin === true && (type === 'state' || type === 'alert') ? withoutCids(data) : data
     const begin = (missed: boolean, index: number | undefined): SentEvent[] =>
-      [...(missed ? [sent({ type: 'restored' }, index)] : []), sent(watch.state(), index)].filter(isWanted)
+      [...(missed ? [sent({ type: 'restored' }, index)] : []), sent(watch.state(), index)]
+        .filter(isWanted)
+        .map((event) => ({ ...event, data: dataOf(event) }))
     yield begin(found === undefined, position === log.end ? log.lastIndex : undefined)
     while (!signal.aborted) {
       const events = log.read(position, BLOCK_EVENTS)
@@ -102,16 +114,20 @@ export class EventHub implements ClusterEvents {
       }
       const block: SentEvent[] = []
       let characters = 0
-      for (const event of events) {
+      for (const logged of events) {
         if (characters >= BLOCK_CHARACTERS) break
         position++
-        const { hidden, index, isLast } = event
-        const shown =
-          hidden === undefined || withHidden === true ? event : hidden.instead && sent(hidden.instead, index)
-        if (shown === undefined || !isWanted(shown)) continue
-        const { type, data } = shown
+        const { hidden, index, isLast } = logged
+        let event = hidden === undefined || withHidden === true ? logged.event : hidden.instead
+        if (event === undefined || !isWanted(event) || (isBelowAdmin === true && isForAdmins(event))) continue
+        // The public pin of an owner has no name, and its successor may be private.
+        if (isBelowAdmin === true && event.type === 'unpin' && event.name === '' && event.successor !== undefined) {
+          const { successor, ...alone } = event
+          if (!(await isShownCid(this.#parts.peer.pins, successor, { signal }))) event = alone
+        }
+        const data = dataOf(event === logged.event ? logged : sent(event, index))
         characters += data.length
-        block.push({ type, data, index: isLast ? index : undefined })
+        block.push({ type: event.type, data, index: isLast ? index : undefined })
       }
       if (block.length > 0) yield block
       else if (events.length === 0 && !(await this.#changed(signal))) yield []

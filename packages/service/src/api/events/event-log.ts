@@ -20,6 +20,7 @@ export interface LoggedEvent {
    * this change.
    */
   readonly isLast: boolean
+  readonly event: ClusterEvent
   /** The event, encoded as JSON. */
   readonly data: string
   /**
@@ -41,7 +42,7 @@ class Entry implements LoggedEvent, Sized {
   isLast = true
   hidden: LoggedEvent['hidden']
   readonly bytes: number
-  readonly #event: ClusterEvent
+  readonly event: ClusterEvent
   readonly #budget: Budget
   #data: string | undefined
 
@@ -49,13 +50,13 @@ class Entry implements LoggedEvent, Sized {
     this.type = event.type
     this.index = index
     this.bytes = approximateBytes(event)
-    this.#event = event
+    this.event = event
     this.#budget = budget
   }
 
   get data(): string {
     if (this.#data !== undefined) return this.#data
-    const data = encodeJson(clusterEventCodec.encode(this.#event))
+    const data = encodeJson(clusterEventCodec.encode(this.event))
     if (this.#budget.characters + data.length <= MAX_ENCODED_CHARACTERS) {
       this.#data = data
       this.#budget.characters += data.length

@@ -19,7 +19,7 @@ import {
   type SizesQuery
 } from '@quorate/client/api'
 import type { IpfsConnector, LargestQuery, MeasuredPin, PinSizes } from '@quorate/ipfs'
-import type { Member, Members, Pins, SizesApi } from '@quorate/ports'
+import type { LargestCall, Member, Members, Pins, SizesApi } from '@quorate/ports'
 import { MAX_LARGEST, rpcMethods } from '../../cluster/rpc/methods.ts'
 import type { PeerRpc } from '../../cluster/rpc/peer-rpc.ts'
 import { MAX_CIDS } from '../../cluster/rpc/schemas.ts'
@@ -133,7 +133,7 @@ export class SizeOperations implements SizesApi {
     }
   }
 
-  async largest(limit: number, call: AbortOptions = {}): Promise<LargestPins> {
+  async largest(limit: number, call: LargestCall = {}): Promise<LargestPins> {
     const holders = this.#holders()
     await this.#parts.pins.refresh('default', call)
     const storing = this.#storing()
@@ -165,7 +165,7 @@ export class SizeOperations implements SizesApi {
     peer: PeerIdString,
     limit: number,
     storing: ReadonlySet<PeerIdString>,
-    call: AbortOptions
+    { includes = () => true, ...call }: LargestCall
   ): Promise<{ found: KnownSize[]; isComplete: boolean }> {
     const onlyStores = storing.has(peer)
     using deadline = new Deadline(onlyStores ? STORING_TIMEOUT_MS : Number.POSITIVE_INFINITY, call.signal)
@@ -180,7 +180,7 @@ export class SizeOperations implements SizesApi {
       for (let at = 0; at < measured.length && found.length < limit; at += CONCURRENT_READS) {
         signal.throwIfAborted()
         const known = await this.#inPinset(measured.slice(at, at + CONCURRENT_READS))
-        found.push(...known.filter(({ pin }) => !onlyStores || isSourceOf(pin, peer, storing)))
+        found.push(...known.filter(({ pin }) => includes(pin) && (!onlyStores || isSourceOf(pin, peer, storing))))
       }
       // A storing member is asked only `STORING_CALLS` times. Any pins that it has not reported by then are smaller
       // than the many pins that it has reported and shares with other members.

@@ -4,13 +4,13 @@
  */
 
 import { routes } from '@quorate/client/api'
-import type { RouteServer } from '@quorate/http'
+import { peerFor, type RouteServer } from '@quorate/http'
 import type { ClusterPeer } from '@quorate/ports'
 import { MIRRORS_METRIC, mirrorsIn } from './mirrors/mirrors-metric.ts'
 
 export function mirrorRoutes(server: RouteServer, { peer }: { readonly peer: ClusterPeer }): void {
-  server.stream(routes.mirrors, async function* ({ signal }) {
-    yield* mirrorsIn((await peer.health.report(MIRRORS_METRIC, { signal })).metrics)
+  server.stream(routes.mirrors, async function* ({ sender, signal }) {
+    yield* mirrorsIn((await peerFor(peer, sender).health.report(MIRRORS_METRIC, { signal })).metrics)
   })
   server.none(routes.mirrorKeep, ({ params, signal }) => peer.mirrors.decide(params.name, 'keep', { signal }))
   server.none(routes.mirrorRelease, ({ params, signal }) => peer.mirrors.decide(params.name, 'release', { signal }))

@@ -157,7 +157,7 @@ export function fileRoutes(
     problems: await filesOf(call).repair({ ...call.query, signal: call.signal })
   }))
 
-  server.stream(routes.filesLost, ({ signal }) => parts.peer.trees.lost({ signal }))
+  server.stream(routes.filesLost, ({ sender, signal }) => peerFor(parts.peer, sender).trees.lost({ signal }))
   server.object(routes.filesRollback, async ({ query: { owner = '', ...options }, signal }) => {
     if (owner !== '') await parts.peer.owners.get(owner, { signal })
     return await parts.peer.trees.rollBack(owner, { ...options, signal })

@@ -33,6 +33,7 @@ import { whyNotReplaced } from '../../pins/requests/why.ts'
 import { failure, isSelected, renewed } from '../../pins/trash/local-trash.ts'
 import { splitBatch } from '../../state/log/ops.ts'
 import {
+  adding,
   listedPin,
   noContent,
   type OwnedContent,
@@ -167,7 +168,9 @@ export class LocalOwnerClaims implements OwnerClaims {
       if (claim === undefined || claim instanceof Error || claim.isUnpinned === true) continue
       const [content] = found.get(claim.pin.cid)!
       const own = content && ownClaim(content, ownerClaimant(name))
-      const privacy = privacyWarning(requests[at]!.options, own, claim.pin)
+      // Only the owner's own versions and follows are named as a reason why the content stays public.
+      const all = content && listedPin(adding(content, { claimant: ownerClaimant(name), pin: claim.pin }, 0))
+      const privacy = privacyWarning(requests[at]!.options, own, claim.pin, all)
       const warnings = [weakening(own, claim.pin), privacy, staying[at]].filter(Boolean)
       if (warnings.length > 0) warn?.(warnings.join('. '), claim.pin.cid)
     }

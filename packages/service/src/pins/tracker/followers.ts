@@ -6,7 +6,10 @@ import type { Update } from './operation-store.ts'
 import { statusOf } from './status.ts'
 
 /** A notification that this peer's copy of a pin has a new status. */
-export type CopyChange = Pick<PinInfo, 'cid' | 'name' | 'status' | 'error'>
+export interface CopyChange extends Pick<PinInfo, 'cid' | 'name' | 'status' | 'error'> {
+  /** Set if the tracker does not know whose pin the copy belonged to (see `placeholderPin`). */
+  readonly isUnknown?: true
+}
 
 export class Followers {
   readonly #followers = new Set<(copy: CopyChange) => void>()
@@ -27,10 +30,11 @@ export class Followers {
       const pin = (after.operation ?? before.operation)?.pin ?? leased
       if (pin === undefined) continue
       const { cid, name } = pin
+      const known = { cid, name, ...(pin.timestampMs === 0 && { isUnknown: true as const }) }
       const copy: CopyChange =
         after.operation === undefined
-          ? { cid, name, status: after.held ? 'pinned' : 'unpinned', error: '' }
-          : { cid, name, status: statusOf(after.operation, false, this.#clock.now()), error: after.operation.error }
+          ? { ...known, status: after.held ? 'pinned' : 'unpinned', error: '' }
+          : { ...known, status: statusOf(after.operation, false, this.#clock.now()), error: after.operation.error }
       for (const follower of this.#followers) follower(copy)
     }
   }

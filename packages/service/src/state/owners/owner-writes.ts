@@ -620,6 +620,10 @@ function claiming(before: OwnedContent, claim: Claim, bytes: number): OwnedConte
   // for any version.
   after = { ...after, newer: undefined }
   if (claim.claimant === ownerClaimant(owner)) after = { ...after, request: undefined }
+  // The owner does not see its unlisted claims as pins, so they must not keep the content of a private pin public.
+  if (claim.claimant === ownerClaimant(owner) && claim.pin.private === true)
+    for (const { claimant, pin } of after.claims.filter((other) => !isListed(other) && other.pin.private !== true))
+      after = adding(after, { claimant, pin: { ...pin, private: true } }, 0)
   // A pin that covers the content of a trash entry hides the entry. The hidden entry is dropped, unless it still
   // retains content. It must then stay, because the pin might later be removed through a server that has no retention
   // period.

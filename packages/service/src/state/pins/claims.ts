@@ -12,6 +12,7 @@
 import type { CidString, PeerIdString, Pin, PinOptions } from '@quorate/client/api'
 import { isPrivate } from '@quorate/client/api'
 import type { Claim, Claimant } from '@quorate/ports'
+import { OWNERS_PRIVATE_PIN } from '@quorate/rules'
 import { withoutMarks } from './marks.ts'
 import { isPart, keepsAllOf } from './removed-pin.ts'
 
@@ -57,11 +58,11 @@ export const isOfOwner = ({ claimant }: Pick<Claim, 'claimant'>): boolean => cla
 /**
  * Strips an owner's claim of its name, metadata, origins and other private options. All claimants of a CID share one
  * pin in the pinset. That pin stores only the stripped claim, so that other claimants cannot see the owner's private
- * options.
+ * options. A private claim gets a fixed name, by which the APIs hide the pin from callers below `admin`.
  */
 export const bare = (pin: Pin): Pin => ({
   ...pin,
-  name: '',
+  name: pin.private === true ? OWNERS_PRIVATE_PIN : '',
   metadata: {},
   origins: [],
   shardSizeBytes: 0,
@@ -186,7 +187,9 @@ export function derivePin(unsorted: readonly Claim[], shared: Pin): ClaimedPin {
   const claims = unsorted
     .map(({ claimant, pin }) => ({ claimant, pin: sharing(pin, shared) }))
     .sort((a, b) => rankOf(a.claimant) - rankOf(b.claimant) || (a.claimant < b.claimant ? -1 : 1))
-  return { pin: merge(claims.map(({ pin }) => pin)), claims }
+  const pin = merge(claims.map((claim) => claim.pin))
+  // If several owners claim the CID, the name must follow the privacy of all their claims together.
+  return { pin: claims.length > 1 && isOfOwner(claims[0]!) ? bare(pin) : pin, claims }
 }
 
 /**

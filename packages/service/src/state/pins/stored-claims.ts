@@ -104,15 +104,15 @@ function decodeBare(record: Uint8Array, shared: Pin): Pin {
   const privacy = privacyOfBits(reader.remaining > 0 ? reader.u8() : 0)
   reader.end()
   const mode = maxDepth === 0 ? 'direct' : 'recursive'
-  return {
-    ...withoutPrivacy(bare(shared)),
+  return bare({
+    ...withoutPrivacy(shared),
     replicationFactorMin,
     replicationFactorMax,
     maxDepth,
     mode,
     ...times,
     ...privacy
-  }
+  })
 }
 
 /**

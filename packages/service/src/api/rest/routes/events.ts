@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { threadTurns } from '@quorate/base'
 import { routes } from '@quorate/client/api'
-import { headersOf, type RouteServer, whileAdmitted } from '@quorate/http'
+import { headersOf, type RouteServer, seesAllCids, whileAdmitted } from '@quorate/http'
 import type { ClusterEvents, SentEvent } from '@quorate/ports'
 import type { FastifyRequest } from 'fastify'
 
@@ -14,7 +14,12 @@ export function eventRoutes(server: RouteServer, events: ClusterEvents): void {
   server.raw(routes.events, async ({ query, sender, signal }, request, reply) => {
     const response = reply.raw
     const followed = events.follow(
-      { ...query, after: lastSeen(request) ?? query.after, withHidden: sender?.isMirror },
+      {
+        ...query,
+        after: lastSeen(request) ?? query.after,
+        withHidden: sender?.isMirror,
+        isBelowAdmin: !seesAllCids(sender)
+      },
       signal,
       sender?.owner
     )

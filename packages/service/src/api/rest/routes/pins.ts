@@ -66,7 +66,7 @@ export function pinRoutes(server: RouteServer, peer: ClusterPeer, rules: DeniedP
 
   server.stream(routes.pinsContaining, ({ params, signal }) => peer.takedown.search(sharedCid(params.cid), { signal }))
   server.object(routes.pinClaims, ({ params, sender, signal }) => pins(sender).claims(params.cid, { signal }))
-  server.pages(routes.replacements, ({ signal }) => peer.pins.replacements({ signal }))
+  server.pages(routes.replacements, ({ sender, signal }) => pins(sender).replacements({ signal }))
   server.object(routes.protect, ({ params, sender, signal }) => pins(sender).protect(params.cid, true, { signal }))
   server.object(routes.unprotect, ({ params, sender, signal }) =>
     withWarning((warn) => pins(sender).protect(params.cid, false, { signal, warn }))

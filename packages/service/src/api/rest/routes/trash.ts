@@ -6,8 +6,8 @@ import type { ClusterPeer } from '@quorate/ports'
 
 export function trashRoutes(server: RouteServer, peer: ClusterPeer): void {
   server.pages(routes.removedPins, ({ query, sender, signal }) => peerFor(peer, sender).trash.list(query, { signal }))
-  server.pages(routes.lackingRetained, ({ signal }) => peer.audit.lackingRetained({ signal }))
-  server.stream(routes.unexplainedPins, ({ signal }) => peer.audit.unexplained({ signal }))
+  server.pages(routes.lackingRetained, ({ sender, signal }) => peerFor(peer, sender).audit.lackingRetained({ signal }))
+  server.stream(routes.unexplainedPins, ({ sender, signal }) => peerFor(peer, sender).audit.unexplained({ signal }))
   server.object(routes.releaseUnexplained, async ({ query, signal }) => ({
     cids: await peer.audit.release(query.peer ?? peer.id, query.cids, { signal })
   }))

@@ -10,6 +10,7 @@ import { type AbortOptions, BoundedMap, each, errorMessage } from '@quorate/base
 import { type CidString, type NameContent, type Pin, parseContentPath } from '@quorate/client/api'
 import { blockKey, DAG_PB, inlineBytes, linksOf, PbNode, parseCid, RAW, SHA2_256, unpackCid } from '@quorate/ipfs/dag'
 import type { ListedName, OwnerClaims, PinsetReader, ReadBlocks, TrashApi, VersionStore } from '@quorate/ports'
+import { isOwnersContent } from '@quorate/rules'
 import type { CID } from 'multiformats/cid'
 import type { CopySurvey } from '../../../pins/copies/copy-survey.ts'
 import type { PeerParts } from '../../feature.ts'
@@ -250,6 +251,7 @@ export class NameContents {
 async function ofPin(pin: Pin, survey: Pick<CopySurvey, 'gapOf'>): Promise<NameContent> {
   const gap = await survey.gapOf(pin)
   if (gap === undefined) return kept
+  if (isOwnersContent(pin)) return unknown('it has no pin of its own, and the pin that contains it is incomplete')
   if (gap.status === 'pin_error') return notKept(gap.reason, `see what to do: quorate-ctl status ${pin.cid}`)
   return gap.status === 'pinning' ? unknown(gap.next) : unknown(gap.reason)
 }

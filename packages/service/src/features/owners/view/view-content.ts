@@ -182,6 +182,9 @@ interface MeasuredRoot {
 /** Error codes that prove that a claim was not committed. After any other error, it may have been committed. */
 const REFUSALS: ReadonlySet<string> = new Set(['over-quota', 'invalid-pin', 'bad-request'])
 
+/** The options of the pin of a single block. Like every upload, it publishes its content. */
+const PUBLISHED = { ...defaultPinOptions, private: false }
+
 class MissingBlockError extends InvalidPinError {}
 
 class OwnerUpload implements UploadHandler {
@@ -272,14 +275,14 @@ class OwnerUpload implements UploadHandler {
   async keepBlock(cid: CidString): Promise<void> {
     if (!this.#isUnpinned) {
       try {
-        return void (await this.keep([cid], defaultPinOptions))
+        return void (await this.keep([cid], PUBLISHED))
       } catch (error) {
         if (!(error instanceof MissingBlockError)) throw error
       }
     }
     const { bytes } = await this.#measure({ cid, mode: 'direct' })
     await this.#commit(bytes, true, () => this.#request([this.#unpinned({ cid, bytes }, 'direct')]))
-    if (!this.#isUnpinned) await this.#request([{ cid, options: defaultPinOptions }])
+    if (!this.#isUnpinned) await this.#request([{ cid, options: PUBLISHED }])
   }
 
   async measure(cid: CidString): Promise<number> {
@@ -354,7 +357,8 @@ class OwnerUpload implements UploadHandler {
     const names = await Promise.all(roots.map(({ cid }) => nameOf(cid)))
     const sum = roots.reduce((total, { bytes }) => total + bytes, 0)
     const pins = await this.#commit(sum, roots.length === 1, async () => {
-      if (this.#isUnpinned) return void (await this.#request(roots.map((root) => this.#unpinned(root, 'recursive'))))
+      if (this.#isUnpinned)
+        return void (await this.#request(roots.map((root) => this.#unpinned(root, 'recursive', options.private))))
       if (this.#pinRoot !== undefined) return [await this.#pinRoot(roots[0]!.cid, options, sum)]
       return await this.#request(
         roots.map((root, at) => ({ ...root, placed, options: { ...options, name: names[at]!, userAllocations: [] } }))
@@ -379,9 +383,10 @@ class OwnerUpload implements UploadHandler {
     })
   }
 
-  #unpinned(root: MeasuredRoot, mode: PinOptions['mode']): OwnerRequest {
+  #unpinned(root: MeasuredRoot, mode: PinOptions['mode'], isPrivate = false): OwnerRequest {
     const oneCopy = { replicationFactorMin: 1, replicationFactorMax: 1 }
-    const options = { ...defaultPinOptions, ...oneCopy, mode, expireAtMs: clusterClock.after(UNPINNED_MS) }
+    const expireAtMs = clusterClock.after(UNPINNED_MS)
+    const options = { ...defaultPinOptions, ...oneCopy, mode, expireAtMs, ...(isPrivate && { private: true }) }
     return { ...root, options, isUnpinned: true, placed: [this.#parts.peer.id] }
   }
 

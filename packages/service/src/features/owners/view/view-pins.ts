@@ -167,9 +167,9 @@ async function claimsOf(
     if (!clusterClock.hasPassed(keptUntilMs))
       claims.push({ holder: 'trash', id: by, pin: { ...pin, expireAtMs: keptUntilMs } })
   const kept = await pins.claims(cid, call)
-  // Hide the allocations and the protection, because they come from the cluster's pin and would reveal other claimants.
+  // Hide what comes from the cluster's pin. The allocations and the protection would reveal other claimants.
   for (const claim of kept.claims.filter(({ holder, id }) => holder === 'owner-superseded' && id === owner))
-    claims.push({ ...claim, pin: { ...claim.pin, allocations: [], protected: undefined } })
+    claims.push({ ...claim, pin: { ...claim.pin, name: '', allocations: [], protected: undefined } })
   const pointing = (await names.list(call)).filter(({ published }) => pointsInto(published?.value, cid))
   return { cid, claims, names: pointing.map(({ label }) => label) }
 }
